@@ -18,7 +18,7 @@ export interface Operation {
 export interface Backlog {
   readonly entries: number;
   /** Operation numbers at which all earlier operations must have completed. */
-  readonly borders: readonly number[];
+  readonly barriers: readonly number[];
   readonly operation: (number: number) => Operation;
   /** The key put by the first entry, and the key that only the last entry puts. */
   readonly first: ByteString;
@@ -31,7 +31,7 @@ export interface Backlog {
 export function putsOnly(entries: number, valueBytes?: number): Backlog {
   return {
     entries,
-    borders: [],
+    barriers: [],
     operation: number => ({ key: benchKey(number), value: benchValue(number, valueBytes) }),
     first: benchKey(0),
     last: benchKey(entries - 1),
@@ -53,7 +53,7 @@ export function putsThenMixed(keys: number): Backlog {
   const deleted = mixed.filter(({ value }) => value === undefined).length;
   return {
     entries: 2 * keys + 1,
-    borders: [keys, 2 * keys],
+    barriers: [keys, 2 * keys],
     operation,
     first: puts.first,
     last: benchKey(2 * keys),

@@ -20,8 +20,8 @@ const PAGES = 200;
  * Encodes operations [from, to) as one Txn request, nested to fit etcd's default limits. No key may
  * occur twice in the range.
  */
-export function txnOf({ operation }: Backlog, from: number, to: number): Uint8Array {
-  const whole = new Writer(64 * 1024);
+export function encodeBulkTxn({ operation }: Backlog, from: number, to: number): Uint8Array {
+  const txn = new Writer(64 * 1024);
   const child = new Writer(64 * 1024);
   for (let start = from; start < to; start += childOps) {
     child.reset();
@@ -31,10 +31,10 @@ export function txnOf({ operation }: Backlog, from: number, to: number): Uint8Ar
       else writePutOp(child, key, value, 0n);
     }
     const ops = child.finish();
-    writeNestedTxnHead(whole, ops.length);
-    whole.raw(ops);
+    writeNestedTxnHead(txn, ops.length);
+    txn.raw(ops);
   }
-  return whole.finish();
+  return txn.finish();
 }
 
 /** Loads keys into a cluster with large transactions, which take few log entries. */
@@ -47,7 +47,7 @@ export async function loadInBulk(
   const backlog = putsOnly(keys, valueBytes);
   await forEachNumber(0, Math.ceil(keys / LOAD_OPS), LOAD_IN_FLIGHT, async number => {
     const from = number * LOAD_OPS;
-    await client.txn(txnOf(backlog, from, Math.min(keys, from + LOAD_OPS)));
+    await client.txn(encodeBulkTxn(backlog, from, Math.min(keys, from + LOAD_OPS)));
   });
   client.close();
 }
@@ -66,8 +66,8 @@ export async function expectCopied(
   try {
     for (let from = 0; from < keys; from += Math.max(PAGE_KEYS, Math.ceil(keys / PAGES))) {
       const to = from + PAGE_KEYS;
-      const [wanted, found] = await Promise.all([original.digest(from, to), copy.digest(from, to)]);
-      if (wanted !== found) throw new Error(`the destination differs in keys ${from} to ${to}`);
+      const [expected, actual] = await Promise.all([original.digest(from, to), copy.digest(from, to)]);
+      if (expected !== actual) throw new Error(`the destination differs in keys ${from} to ${to}`);
     }
     const count = await copy.count();
     if (count !== keys) throw new Error(`the destination has ${count} of ${keys} keys`);

@@ -4,7 +4,7 @@
 import { performance } from 'node:perf_hooks';
 import { parseArgs } from 'node:util';
 import { putsOnly, putsThenMixed } from './backlog.ts';
-import { txnOf } from './bulk-load.ts';
+import { encodeBulkTxn } from './bulk-load.ts';
 import { forEachNumber, RawClient } from './raw-client.ts';
 
 const { values } = parseArgs({
@@ -24,7 +24,7 @@ const backlog = isMixed ? putsThenMixed(keys) : putsOnly(keys, Number(values['va
 
 const requests: Uint8Array[] = [];
 for (let from = 0; from < backlog.entries; from += ops) {
-  requests.push(txnOf(backlog, from, Math.min(backlog.entries, from + ops)));
+  requests.push(encodeBulkTxn(backlog, from, Math.min(backlog.entries, from + ops)));
 }
 const client = new RawClient(values.endpoint);
 await client.count();

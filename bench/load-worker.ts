@@ -28,22 +28,22 @@ async function put(number: number): Promise<void> {
 
 /** Sends each put on schedule, however long the responses take. */
 async function putAtRate(puts: number): Promise<void> {
-  const underWay = new Set<Promise<void>>();
+  const inFlight = new Set<Promise<void>>();
   for (let number = 0; number < puts; number += 1) {
     const wait = startedMs + (1_000 * number) / rate - nowMs();
     if (wait > 0) await sleep(wait);
-    const sent = put(number).finally(() => underWay.delete(sent));
-    underWay.add(sent);
+    const sent = put(number).finally(() => inFlight.delete(sent));
+    inFlight.add(sent);
   }
-  await Promise.all(underWay);
+  await Promise.all(inFlight);
 }
 
 const startedMs = nowMs();
 const endMs = startedMs + Number(values.ms);
 if (rate > 0) await putAtRate((rate * Number(values.ms)) / 1_000);
 else {
-  const isOver = (): boolean => nowMs() > endMs;
-  await forEachNumber(0, Number.POSITIVE_INFINITY, Number(values['in-flight']), put, isOver);
+  const isDone = (): boolean => nowMs() > endMs;
+  await forEachNumber(0, Number.POSITIVE_INFINITY, Number(values['in-flight']), put, isDone);
 }
 const seconds = (nowMs() - startedMs) / 1_000;
 client.close();

@@ -60,9 +60,9 @@ const { values } = parseArgs({
   },
 });
 
-const wanted =
+const selected =
   values.scenario?.flatMap(names => names.split(',')) ?? SCENARIOS.map(({ name }) => name);
-const unknown = wanted.filter(name => SCENARIOS.every(scenario => scenario.name !== name));
+const unknown = selected.filter(name => SCENARIOS.every(scenario => scenario.name !== name));
 const rounds = positive('rounds', values.rounds);
 const scale = positive('scale', values.scale);
 const members = positive('members', values.members);
@@ -86,7 +86,7 @@ for (const node of values.node) {
 }
 
 const results = [];
-for (const scenario of SCENARIOS.filter(({ name }) => wanted.includes(name))) {
+for (const scenario of SCENARIOS.filter(({ name }) => selected.includes(name))) {
   const samples: Sample[] = [];
   const progress = (text: string): void => {
     process.stderr.write(`${scenario.name}: ${text}\n`);

@@ -14,7 +14,7 @@ export class ProcessGone extends Error {}
 
 /** CPU seconds used by all threads of a process. Throws ProcessGone if it has exited. */
 export function cpuSeconds(pid: number): number {
-  const stat = readOf(pid, 'stat');
+  const stat = readProcFile(pid, 'stat');
   // The command name is in parentheses and may contain spaces.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND;
@@ -22,13 +22,13 @@ export function cpuSeconds(pid: number): number {
 
 /** Peak resident memory of a process, in bytes. Throws ProcessGone if it has exited. */
 export function peakRssBytes(pid: number): number {
-  const line = /^VmHWM:\s+(\d+) kB$/m.exec(readOf(pid, 'status'));
+  const line = /^VmHWM:\s+(\d+) kB$/m.exec(readProcFile(pid, 'status'));
   // A zombie process has no memory statistics.
   if (line === null) throw new ProcessGone(`process ${pid} has no VmHWM`);
   return Number(line[1]) * 1024;
 }
 
-function readOf(pid: number, file: 'stat' | 'status'): string {
+function readProcFile(pid: number, file: 'stat' | 'status'): string {
   try {
     return readFileSync(`/proc/${pid}/${file}`, 'utf8');
   } catch (error) {

@@ -5,7 +5,7 @@ import { Writer } from '../src/etcd/wire/cursor.ts';
 import { etcdserverpb as pb } from '../src/etcd/wire/generated/rpc.js';
 
 const VALUE_BYTES = 128;
-const FILLING = 'v'.repeat(256);
+const PADDING = 'v'.repeat(256);
 
 /** The prefix of all benchmark keys. */
 export const PREFIX = 'bench/';
@@ -16,7 +16,7 @@ export function benchKey(number: number): ByteString {
 
 /** A value of up to 256 bytes that is different for each key. */
 export function benchValue(number: number, bytes = VALUE_BYTES): Uint8Array {
-  return Buffer.from(`${number}:${FILLING}`.slice(0, bytes), 'latin1');
+  return Buffer.from(`${number}:${PADDING}`.slice(0, bytes), 'latin1');
 }
 
 /** A gRPC client that sends and receives raw bytes, to keep the cost of generating load low. */
@@ -65,8 +65,8 @@ export class RawClient {
     const key = Buffer.from(PREFIX);
     const range_end = Buffer.from(PREFIX);
     range_end[range_end.length - 1] = (range_end.at(-1) ?? 0) + 1;
-    const answer = await this.#range({ key, range_end, count_only: true, serializable: true });
-    return Number(String(answer.count));
+    const response = await this.#range({ key, range_end, count_only: true, serializable: true });
+    return Number(String(response.count));
   }
 
   /** SHA-256 of the keys and values numbered [from, to). */
@@ -92,7 +92,7 @@ export class RawClient {
         (bytes: Buffer) => bytes,
         Buffer.from(request.buffer, request.byteOffset, request.length),
         { deadline: Date.now() + 30_000 },
-        (error, answer) => (error === null ? resolve(answer as Buffer) : reject(error)),
+        (error, response) => (error === null ? resolve(response as Buffer) : reject(error)),
       );
     });
   }
@@ -107,11 +107,11 @@ export async function forEachNumber(
   to: number,
   inFlight: number,
   work: (number: number) => Promise<void>,
-  isOver: () => boolean = () => false,
+  isDone: () => boolean = () => false,
 ): Promise<void> {
   let next = from;
   const worker = async (): Promise<void> => {
-    while (next < to && !isOver()) {
+    while (next < to && !isDone()) {
       const number = next;
       next += 1;
       await work(number);

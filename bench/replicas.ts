@@ -6,18 +6,18 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { EtcdBinaries } from '../test/kit/binaries-types.ts';
 import { type EtcdCluster, EtcdMember } from '../test/kit/cluster.ts';
-import { watchOver } from '../test/kit/fallen.ts';
+import { monitorForCrash } from '../test/kit/fallen.ts';
 import type { FaultLink } from '../test/kit/fault-link.ts';
 import { freePort } from '../test/kit/ports.ts';
 import { ReplicaPair } from '../test/kit/replica-pair.ts';
 import { Syncer, type SyncerOptions } from '../test/kit/syncer.ts';
 import type { Ensemble } from '../test/sources/zookeeper/kit/ensemble.ts';
-import { ROOMY } from './clusters.ts';
+import { LARGE_QUOTA } from './clusters.ts';
 import type { Build } from './types.ts';
 
-const SEAT_TRIES = 60;
+const ADD_LEARNER_RETRIES = 60;
 /** How many characters of a process's output are quoted in errors. */
-const SAID = 2_000;
+const OUTPUT_TAIL_LENGTH = 2_000;
 
 /**
  * A process under test that replicates a source: etcd-syncer in either mode, an etcd learner or
@@ -26,17 +26,17 @@ const SAID = 2_000;
 export interface Replica extends AsyncDisposable {
   readonly pid: number;
   /** The client URL that serves the replicated data: the destination's, or the learner's own. */
-  readonly readAt: string;
+  readonly readUrl: string;
   /** True for a native etcd learner, which does not serve watches. */
   readonly isLearner?: true;
 }
 
-interface OurReplica extends Replica {
+interface SyncerReplica extends Replica {
   readonly syncer: Syncer;
 }
 
 /** Optional proxies on etcd-syncer's connections. */
-export interface Detours {
+export interface Proxies {
   /** In front of the destination. */
   readonly destination?: FaultLink;
   /** In front of etcd-syncer's own peer port. */
@@ -50,9 +50,9 @@ export async function startSyncer(
   source: EtcdCluster,
   destination: EtcdCluster,
   profileDir?: string,
-  { destination: destinationProxy, peer }: Detours = {},
+  { destination: destinationProxy, peer }: Proxies = {},
   build?: Build,
-): Promise<OurReplica> {
+): Promise<SyncerReplica> {
   const args = [
     `--source-endpoints=${source.endpoints.join(',')}`,
     `--dest-endpoints=${destinationProxy?.url ?? destination.endpoints.join(',')}`,
@@ -60,16 +60,16 @@ export async function startSyncer(
   ];
   const syncer = await Syncer.create(args, { ...profiling(profileDir), ...build });
   if (peer !== undefined) peer.target = syncer.peerUrl;
-  const id = await addSeat(source, peer?.url ?? syncer.peerUrl);
-  const mayEnd = startWatched(syncer);
+  const id = await addLearner(source, peer?.url ?? syncer.peerUrl);
+  const stopMonitoring = startMonitored(syncer);
   return {
     syncer,
     get pid() {
       return syncer.pid;
     },
-    readAt: destination.endpoints[0] ?? '',
+    readUrl: destination.endpoints[0] ?? '',
     async [Symbol.asyncDispose]() {
-      mayEnd();
+      stopMonitoring();
       // The CPU profile is only written on a graceful exit.
       if (syncer.isRunning) await syncer.kill('SIGTERM');
       await syncer[Symbol.asyncDispose]();
@@ -79,37 +79,37 @@ export async function startSyncer(
 }
 
 /** Starts etcd-syncer with --source=watch, which needs no learner. */
-export function startWatcher(source: EtcdCluster, destination: EtcdCluster): Promise<OurReplica> {
+export function startWatcher(source: EtcdCluster, destination: EtcdCluster): Promise<SyncerReplica> {
   const from = ['--source=watch', `--source-endpoints=${source.endpoints.join(',')}`];
-  return startSeatless(from, destination);
+  return startWithoutLearner(from, destination);
 }
 
 /** Starts etcd-syncer as an observer of a ZooKeeper ensemble. */
-export function startObserver(ensemble: Ensemble, destination: EtcdCluster): Promise<OurReplica> {
-  return startSeatless([...ensemble.flags(), '--prefix=/dubbo'], destination);
+export function startObserver(ensemble: Ensemble, destination: EtcdCluster): Promise<SyncerReplica> {
+  return startWithoutLearner([...ensemble.flags(), '--prefix=/dubbo'], destination);
 }
 
-async function startSeatless(args: readonly string[], to: EtcdCluster): Promise<OurReplica> {
+async function startWithoutLearner(args: readonly string[], to: EtcdCluster): Promise<SyncerReplica> {
   const syncer = await Syncer.create([...args, `--dest-endpoints=${to.endpoints.join(',')}`]);
-  const mayEnd = startWatched(syncer);
+  const stopMonitoring = startMonitored(syncer);
   return {
     syncer,
     get pid() {
       return syncer.pid;
     },
-    readAt: to.endpoints[0] ?? '',
+    readUrl: to.endpoints[0] ?? '',
     async [Symbol.asyncDispose]() {
-      mayEnd();
+      stopMonitoring();
       await syncer[Symbol.asyncDispose]();
     },
   };
 }
 
 /** Starts etcd-syncer. If it exits before the returned function is called, the benchmark fails. */
-function startWatched(syncer: Syncer): () => void {
+function startMonitored(syncer: Syncer): () => void {
   syncer.start();
-  return watchOver(() =>
-    syncer.isRunning ? undefined : `etcd-syncer has exited:\n${syncer.output.slice(-SAID)}`,
+  return monitorForCrash(() =>
+    syncer.isRunning ? undefined : `etcd-syncer has exited:\n${syncer.output.slice(-OUTPUT_TAIL_LENGTH)}`,
   );
 }
 
@@ -129,34 +129,34 @@ export async function startReplicaMode(
   profileDir?: string,
 ): Promise<Replica> {
   const size = source.members.length;
-  const options = { standbyFlags: [ROOMY], syncerOptions: profiling(profileDir) };
+  const options = { standbyFlags: [LARGE_QUOTA], syncerOptions: profiling(profileDir) };
   const pair = await ReplicaPair.start({ programs, source, size, ...options });
   const { syncer } = pair;
-  const mayEnd = startWatched(syncer);
+  const stopMonitoring = startMonitored(syncer);
   return {
     get pid() {
       return syncer.pid;
     },
-    readAt: pair.members[0]?.clientUrl ?? '',
+    readUrl: pair.members[0]?.clientUrl ?? '',
     async [Symbol.asyncDispose]() {
-      mayEnd();
-      const { source: seat } = await syncer.status();
+      stopMonitoring();
+      const { source: sourceStatus } = await syncer.status();
       await syncer.kill('SIGTERM');
       await pair[Symbol.asyncDispose]();
-      if (seat.member_id !== undefined) await source.etcdctl(['member', 'remove', seat.member_id]);
+      if (sourceStatus.member_id !== undefined) await source.etcdctl(['member', 'remove', sourceStatus.member_id]);
     },
   };
 }
 
 /** Starts `etcdctl make-mirror` from the source's etcd release. */
-export function startMirror(
+export function startMakeMirror(
   source: EtcdCluster,
   destination: EtcdCluster,
   proxy?: FaultLink,
 ): Promise<Replica> {
   const target = (proxy?.url ?? destination.endpoints[0] ?? '').replace('http://', '');
   const args = [`--endpoints=${source.endpoints.join(',')}`, 'make-mirror', target];
-  return startRival('make-mirror', source.programs.etcdctl, args, destination);
+  return startOtherTool('make-mirror', source.programs.etcdctl, args, destination);
 }
 
 /**
@@ -175,10 +175,10 @@ export function startZk2etcd(
     `--zookeeper-servers=${ensemble.clients}`,
     `--etcd-servers=${destination.endpoints.join(',')}`,
   ];
-  return startRival('zk2etcd', program, args, destination);
+  return startOtherTool('zk2etcd', program, args, destination);
 }
 
-async function startRival(
+async function startOtherTool(
   name: string,
   program: string,
   args: readonly string[],
@@ -186,24 +186,24 @@ async function startRival(
 ): Promise<Replica> {
   const env = { PATH: process.env.PATH, ETCDCTL_API: '3' };
   const child = spawn(program, args, { stdio: ['ignore', 'ignore', 'pipe'], env });
-  let said = '';
+  let stderr = '';
   child.stderr.on('data', (chunk: Buffer) => {
-    said = (said + chunk.toString('utf8')).slice(-SAID);
+    stderr = (stderr + chunk.toString('utf8')).slice(-OUTPUT_TAIL_LENGTH);
   });
   await once(child, 'spawn');
-  const mayEnd = watchOver(() =>
+  const stopMonitoring = monitorForCrash(() =>
     child.exitCode === null && child.signalCode === null
       ? undefined
-      : `${name} has exited:\n${said}`,
+      : `${name} has exited:\n${stderr}`,
   );
   return {
     get pid() {
       return child.pid ?? 0;
     },
-    readAt: destination.endpoints[0] ?? '',
+    readUrl: destination.endpoints[0] ?? '',
     async [Symbol.asyncDispose]() {
-      mayEnd();
-      await ended(child);
+      stopMonitoring();
+      await killAndWait(child);
     },
   };
 }
@@ -219,7 +219,7 @@ export async function startLearner(
   const peerUrl = `http://127.0.0.1:${peer}`;
   const advertised = proxy?.url ?? peerUrl;
   if (proxy !== undefined) proxy.target = peerUrl;
-  const id = await addSeat(source, advertised);
+  const id = await addLearner(source, advertised);
   const members = source.members.map(({ name, advertisedPeerUrl: url }) => `${name}=${url}`);
   const member = new EtcdMember('learner', source.programs.etcd, dir, client, peer, [
     `--initial-cluster=${[...members, `learner=${advertised}`].join(',')}`,
@@ -232,7 +232,7 @@ export async function startLearner(
     get pid() {
       return member.pid;
     },
-    readAt: member.clientUrl,
+    readUrl: member.clientUrl,
     isLearner: true,
     async [Symbol.asyncDispose]() {
       await source.etcdctl(['member', 'remove', id]);
@@ -246,20 +246,20 @@ export async function startLearner(
  * Returns the member ID in hex. Retries, because a new cluster rejects members for its first few
  * seconds ("unhealthy cluster").
  */
-async function addSeat(source: EtcdCluster, peerUrl: string): Promise<string> {
+async function addLearner(source: EtcdCluster, peerUrl: string): Promise<string> {
   for (let attempt = 0; ; attempt += 1) {
     try {
       return (await source.addLearner(peerUrl)).toString(16);
     } catch (error) {
-      if (attempt === SEAT_TRIES || !String(error).includes('unhealthy cluster')) throw error;
+      if (attempt === ADD_LEARNER_RETRIES || !String(error).includes('unhealthy cluster')) throw error;
       await sleep(500);
     }
   }
 }
 
-async function ended(child: ChildProcess): Promise<void> {
+async function killAndWait(child: ChildProcess): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return;
-  const gone = once(child, 'exit');
+  const exited = once(child, 'exit');
   child.kill('SIGKILL');
-  await gone;
+  await exited;
 }

@@ -68,11 +68,11 @@ function summary(samples: readonly Sample[], name: string): Summary {
 
 function cell(value: Summary | undefined): string {
   if (value === undefined) return '-';
-  const text = short(value.median);
-  return value.min === value.max ? text : `${text} (${short(value.min)}-${short(value.max)})`;
+  const text = formatNumber(value.median);
+  return value.min === value.max ? text : `${text} (${formatNumber(value.min)}-${formatNumber(value.max)})`;
 }
 
-function short(value: number): string {
+function formatNumber(value: number): string {
   if (Math.abs(value) >= 100) return String(Math.round(value));
   return value.toFixed(Math.abs(value) >= 10 ? 1 : 2);
 }

@@ -14,11 +14,11 @@ export async function runWorker<T>(
   const child = spawn(process.execPath, ['--import', 'tsx', file, ...flags], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
-  let said = '';
+  let stdout = '';
   child.stdout.on('data', (chunk: Buffer) => {
-    said += chunk.toString('utf8');
+    stdout += chunk.toString('utf8');
   });
   const [code, signal] = (await once(child, 'close')) as [number | null, string | null];
   if (code !== 0) throw new Error(`${file} exited with ${code ?? signal}`);
-  return JSON.parse(said) as T;
+  return JSON.parse(stdout) as T;
 }

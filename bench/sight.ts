@@ -9,7 +9,7 @@ const POLL_MS = 1;
  * Records when each benchmark key is first seen in the replicated cluster. Keys must be put once
  * each, in order.
  */
-export interface Sight {
+export interface KeyArrivals {
   /** The number of keys seen so far. */
   readonly count: number;
   /** On the `nowMs` clock; NaN = not seen yet. */
@@ -18,7 +18,7 @@ export interface Sight {
 }
 
 /** Records arrivals with a watch. */
-export async function watchKeys(endpoints: string[]): Promise<Sight> {
+export async function watchKeys(endpoints: string[]): Promise<KeyArrivals> {
   const seen = new Map<string, number>();
   const client = new Etcd3({ hosts: endpoints });
   const watcher = await client.watch().prefix(PREFIX).create();
@@ -42,13 +42,13 @@ export async function watchKeys(endpoints: string[]): Promise<Sight> {
  * serve watches (etcd api/v3rpc interceptor.go). The n-th revision is attributed to the n-th key,
  * although concurrent puts may have been reordered.
  */
-export async function askForRevision(endpoint: string): Promise<Sight> {
+export async function pollRevision(endpoint: string): Promise<KeyArrivals> {
   const client = new RawClient(endpoint);
   const seen: number[] = [];
   const first = await client.revision();
-  let isOver = false;
-  const asking = (async () => {
-    while (!isOver) {
+  let isClosed = false;
+  const polling = (async () => {
+    while (!isClosed) {
       const revision = await client.revision();
       while (seen.length < revision - first) seen.push(nowMs());
       await sleep(POLL_MS);
@@ -60,8 +60,8 @@ export async function askForRevision(endpoint: string): Promise<Sight> {
     },
     seenMs: number => seen[number] ?? Number.NaN,
     async close() {
-      isOver = true;
-      await asking;
+      isClosed = true;
+      await polling;
       client.close();
     },
   };

@@ -17,7 +17,7 @@ const CANDIDATES = [
 ] as const;
 
 const here = import.meta.dirname;
-const say = (text: string): boolean => process.stdout.write(`${text}\n`);
+const print = (text: string): boolean => process.stdout.write(`${text}\n`);
 const MIB = 1024 * 1024;
 
 /**
@@ -78,13 +78,13 @@ function row(name: string, installed: string, measured: Measured): string {
 
 const root = mkdtempSync(join(tmpdir(), 'etcd-syncer-bench-'));
 try {
-  say(
+  print(
     `${cpus().length} cores, Node.js ${process.version}, ${KEYS} keys with values of 256 bytes\n`,
   );
-  say(
+  print(
     '| Store | Installs | CPU per put, 1000 per commit | Commit p50 / p99 | CPU per random get | CPU per scanned key | Anonymous memory of RSS | Disk |',
   );
-  say('|---|---|---|---|---|---|---|---|');
+  print('|---|---|---|---|---|---|---|---|');
   for (const { name, install: spec } of CANDIDATES) {
     const dir = join(root, name);
     mkdirSync(dir);
@@ -96,7 +96,7 @@ try {
       ['--import', 'tsx', join(here, 'state-workload.ts'), name, dir, modules, String(KEYS)],
       { encoding: 'utf8', stdio: ['ignore', 'pipe', 'inherit'] },
     );
-    say(row(`${name} ${version}`, how, JSON.parse(printed) as Measured));
+    print(row(`${name} ${version}`, how, JSON.parse(printed) as Measured));
     rmSync(dir, { recursive: true });
   }
 } finally {

@@ -1,18 +1,18 @@
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { throwIfFallen } from '../test/kit/fallen.ts';
+import { throwIfCrashed } from '../test/kit/fallen.ts';
 
 const POLL_MS = 10;
-const PATIENCE_MS = 600_000;
+const TIMEOUT_MS = 600_000;
 
 /**
  * Polls until the condition holds. Errors are retried, since a server may still be starting, but a
  * crashed process fails the wait immediately.
  */
 export async function until(condition: () => Promise<boolean>, pollMs = POLL_MS): Promise<void> {
-  const deadline = performance.now() + PATIENCE_MS;
+  const deadline = performance.now() + TIMEOUT_MS;
   for (;;) {
-    throwIfFallen();
+    throwIfCrashed();
     try {
       if (await condition()) return;
     } catch (error) {

@@ -7,13 +7,13 @@ import { Etcd3 } from 'etcd3';
 import { decodePayload } from '../src/etcd/wire/internal-raft-request.ts';
 import { EntryType, MessageType } from '../src/etcd/wire/types.ts';
 import { CaptureLoad } from '../test/etcd/wire/capture-load.ts';
-import { CaptureSeat } from '../test/etcd/wire/capture-seat.ts';
+import { CaptureLearner } from '../test/etcd/wire/capture-seat.ts';
 import { availableReleases } from '../test/kit/binaries.ts';
 import type { EtcdBinaries } from '../test/kit/binaries-types.ts';
 import { EtcdCluster, type EtcdMember } from '../test/kit/cluster.ts';
 import { header, type RawMessage, readExchanges, readMessages } from '../test/kit/http-record.ts';
 import { until } from '../test/kit/until.ts';
-import { addSeat } from '../test/transport/follower.ts';
+import { addLearnerWithRetry } from '../test/transport/follower.ts';
 
 const folder = join(import.meta.dirname, '..', 'testdata', 'wire');
 /**
@@ -31,10 +31,10 @@ const DATABASE_FRONT_BYTES = 512;
 /** Headers that depend on the machine or the time of recording. */
 const UNWANTED_HEADERS = new Set(['host', 'date']);
 
-function checkpointFlags(line: string): string[] {
+function checkpointFlags(minorVersion: string): string[] {
   // With its default logger, 3.4 panics when it warns about this flag.
-  if (line === '3.4') return ['--experimental-enable-lease-checkpoint=true', '--logger=zap'];
-  if (line === '3.5') return ['--experimental-enable-lease-checkpoint=true'];
+  if (minorVersion === '3.4') return ['--experimental-enable-lease-checkpoint=true', '--logger=zap'];
+  if (minorVersion === '3.5') return ['--experimental-enable-lease-checkpoint=true'];
   return ['--feature-gates=LeaseCheckpoint=true'];
 }
 
@@ -43,8 +43,8 @@ class Recording {
   readonly #dir: string;
   readonly #index: Record<string, unknown>[] = [];
 
-  constructor(line: string) {
-    this.#dir = join(folder, line);
+  constructor(minorVersion: string) {
+    this.#dir = join(folder, minorVersion);
     rmSync(this.#dir, { recursive: true, force: true });
     mkdirSync(this.#dir, { recursive: true });
   }
@@ -89,21 +89,21 @@ async function moveLeader(cluster: EtcdCluster, to: bigint): Promise<void> {
   await cluster.etcdctl(['move-leader', to.toString(16)]);
 }
 
-function hasLeaseCheckpoint(seat: CaptureSeat, line: string): boolean {
-  const appends = seat.follower.messages.filter(({ type }) => type === MessageType.App);
+function hasLeaseCheckpoint(learner: CaptureLearner, minorVersion: string): boolean {
+  const appends = learner.follower.messages.filter(({ type }) => type === MessageType.App);
   return appends.some(({ entries }) =>
     entries.some(({ type, data }) => {
       if (type !== EntryType.Normal || data.length === 0) return false;
-      const payload = decodePayload(data, { v2Requests: line !== '3.7' });
+      const payload = decodePayload(data, { v2Requests: minorVersion !== '3.7' });
       return payload.kind === 'v3' && payload.request.kind === 'lease-checkpoint';
     }),
   );
 }
 
-function saveDialed(recording: Recording, member: EtcdMember, id: bigint, seat: CaptureSeat): void {
+function saveDialed(recording: Recording, member: EtcdMember, id: bigint, learner: CaptureLearner): void {
   const counts = new Map<string, number>();
   const seen = new Set<string>();
-  for (const { sent, answered } of seat.outbound.get(member)?.recorded ?? []) {
+  for (const { sent, answered } of learner.outbound.get(member)?.recorded ?? []) {
     for (const { path, answer } of readExchanges(Buffer.concat(sent), Buffer.concat(answered))) {
       if (answer === undefined) continue;
       const stream = /^\/raft\/stream\/(msgapp|message)\//.exec(path)?.[1];
@@ -121,10 +121,10 @@ function saveDialed(recording: Recording, member: EtcdMember, id: bigint, seat: 
 }
 
 /** Saves the bodies of POST /raft, each prefixed with its length as on a message stream. */
-function savePosts(recording: Recording, seat: CaptureSeat): void {
+function savePosts(recording: Recording, learner: CaptureLearner): void {
   const parts: Buffer[] = [];
   let first: RawMessage | undefined;
-  for (const { sent } of seat.inbound.recorded) {
+  for (const { sent } of learner.inbound.recorded) {
     for (const request of readMessages(Buffer.concat(sent))) {
       if (request.start !== 'POST /raft HTTP/1.1') continue;
       first ??= request;
@@ -148,8 +148,8 @@ async function captureStreams({ line, ...programs }: EtcdBinaries, recording: Re
   const [m0, m1] = cluster.members.map(member => ids.get(member));
   if (m0 === undefined || m1 === undefined) throw new Error('a member has no ID');
   await moveLeader(cluster, m0);
-  await using seat = await CaptureSeat.take(cluster);
-  const { follower } = seat;
+  await using learner = await CaptureLearner.join(cluster);
+  const { follower } = learner;
   await until(
     () => follower.transport.peers().every(p => p.msgappStream && p.servedMessageStream),
     'streams',
@@ -158,48 +158,48 @@ async function captureStreams({ line, ...programs }: EtcdBinaries, recording: Re
   try {
     await load.writeAll();
     await load.burst(60);
-    seat.readIndex();
-    await seat.receives(MessageType.ReadIndexResp, 0, 'the ReadIndex response');
+    learner.readIndex();
+    await learner.waitForMessage(MessageType.ReadIndexResp, 0, 'the ReadIndex response');
     const deadline = Date.now() + CHECKPOINT_MS;
-    while (!hasLeaseCheckpoint(seat, line)) {
+    while (!hasLeaseCheckpoint(learner, line)) {
       if (Date.now() > deadline) throw new Error(`${line}: no lease checkpoint was received`);
       await sleep(1_000);
     }
-    await endOfTheLeader(seat, load, m1);
+    await triggerLeaderChanges(learner, load, m1);
   } finally {
     load.close();
   }
-  for (const [member, id] of ids) saveDialed(recording, member, id, seat);
-  savePosts(recording, seat);
-  return { seat: seat.id, members: ids };
+  for (const [member, id] of ids) saveDialed(recording, member, id, learner);
+  savePosts(recording, learner);
+  return { learner: learner.id, members: ids };
 }
 
 /**
  * Triggers a leadership transfer, the learner's promotion to voter, membership changes, and an
  * election that requests its vote.
  */
-async function endOfTheLeader(seat: CaptureSeat, load: CaptureLoad, m1: bigint): Promise<void> {
-  const { cluster, follower } = seat;
+async function triggerLeaderChanges(learner: CaptureLearner, load: CaptureLoad, m1: bigint): Promise<void> {
+  const { cluster, follower } = learner;
   const appendsFrom = (id: bigint) => () =>
     follower.messages.some(({ type, from }) => type === MessageType.App && from === id);
   await moveLeader(cluster, m1);
   await until(appendsFrom(m1), 'appends from the second leader');
   await load.burst(5);
-  await cluster.etcdctl(['member', 'promote', seat.id.toString(16)]);
-  const passing = (await addSeat(cluster, 'http://127.0.0.1:1')).toString(16);
-  await cluster.etcdctl(['member', 'update', passing, '--peer-urls=http://127.0.0.1:2']);
-  await cluster.etcdctl(['member', 'remove', passing]);
+  await cluster.etcdctl(['member', 'promote', learner.id.toString(16)]);
+  const temporaryId = (await addLearnerWithRetry(cluster, 'http://127.0.0.1:1')).toString(16);
+  await cluster.etcdctl(['member', 'update', temporaryId, '--peer-urls=http://127.0.0.1:2']);
+  await cluster.etcdctl(['member', 'remove', temporaryId]);
   const before = follower.messages.length;
   const leader = await cluster.leader();
   // etcd-syncer never campaigns, so the leader abandons the transfer after an election timeout.
   await cluster
-    .etcdctl(['move-leader', seat.id.toString(16)])
+    .etcdctl(['move-leader', learner.id.toString(16)])
     .catch((error: unknown) => console.log(`failed as expected: ${String(error).split('\n')[0]}`));
-  await seat.receives(MessageType.TimeoutNow, before, 'the leadership transfer request');
+  await learner.waitForMessage(MessageType.TimeoutNow, before, 'the leadership transfer request');
   await leader.stop('SIGKILL');
-  await seat.receives(MessageType.Vote, before, 'a vote request');
+  await learner.waitForMessage(MessageType.Vote, before, 'a vote request');
   const afterVote = follower.messages.findLastIndex(({ type }) => type === MessageType.Vote);
-  await seat.receives(MessageType.App, afterVote, 'an append from the third leader');
+  await learner.waitForMessage(MessageType.App, afterVote, 'an append from the third leader');
   await load.burst(3);
   await sleep(500);
 }
@@ -217,10 +217,10 @@ async function captureSnapshot({ line, ...programs }: EtcdBinaries, recording: R
   } finally {
     client.close();
   }
-  await using seat = await CaptureSeat.take(cluster);
-  await until(() => seat.inbound.hasSent('POST /raft/snapshot HTTP/1.1'), 'a snapshot');
+  await using learner = await CaptureLearner.join(cluster);
+  await until(() => learner.inbound.hasSent('POST /raft/snapshot HTTP/1.1'), 'a snapshot');
   await sleep(1_000);
-  const requests = seat.inbound.recorded.flatMap(({ sent }) => readMessages(Buffer.concat(sent)));
+  const requests = learner.inbound.recorded.flatMap(({ sent }) => readMessages(Buffer.concat(sent)));
   const request = requests.find(({ start }) => start === 'POST /raft/snapshot HTTP/1.1');
   if (request === undefined) throw new Error('the snapshot was not recorded');
   const messageEnd = 8 + Number(request.body.readBigUInt64BE(0));
@@ -231,25 +231,25 @@ async function captureSnapshot({ line, ...programs }: EtcdBinaries, recording: R
 
 async function capture(release: EtcdBinaries): Promise<void> {
   const recording = new Recording(release.line);
-  const { seat, members } = await captureStreams(release, recording);
+  const { learner, members } = await captureStreams(release, recording);
   await captureSnapshot(release, recording);
   recording.finish({
     version: release.version,
-    seat: seat.toString(16),
+    seat: learner.toString(16),
     members: Object.fromEntries([...members].map(([{ name }, id]) => [name, id.toString(16)])),
   });
   console.log(`${release.version} captured`);
 }
 
-const lines = process.argv.slice(2);
+const minorVersions = process.argv.slice(2);
 const newest = new Map((await availableReleases()).map(release => [release.line, release]));
-const wanted = [...newest.values()].filter(
-  ({ line }) => lines.length === 0 || lines.includes(line),
+const selected = [...newest.values()].filter(
+  ({ line }) => minorVersions.length === 0 || minorVersions.includes(line),
 );
 // Nearly all of the time is spent waiting for the lease checkpoint, so the versions run
 // concurrently.
-const results = await Promise.allSettled(wanted.map(capture));
+const results = await Promise.allSettled(selected.map(capture));
 for (const [i, result] of results.entries()) {
-  if (result.status === 'rejected') console.error(wanted[i]?.line, result.reason);
+  if (result.status === 'rejected') console.error(selected[i]?.line, result.reason);
 }
 process.exitCode = results.every(({ status }) => status === 'fulfilled') ? 0 : 1;

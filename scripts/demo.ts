@@ -9,13 +9,13 @@ import { Pair } from '../test/kit/pair.ts';
 
 const started = Date.now();
 
-function say(text: string): void {
+function print(text: string): void {
   console.log(`${((Date.now() - started) / 1000).toFixed(1).padStart(6)} s  ${text}`);
 }
 
-async function sayLag(pair: Pair): Promise<void> {
+async function printLag(pair: Pair): Promise<void> {
   const { lag, positions, phase } = await pair.syncer.status();
-  say(
+  print(
     `        ${phase}: confirmed entry ${positions.confirmed} of ${positions.committed}, lag ${lag.entries} entries, ${(lag.seconds * 1000).toFixed(0)} ms`,
   );
 }
@@ -25,66 +25,66 @@ async function main(): Promise<number> {
     console.error(`${error.message}\nPut etcd on the PATH, or set ETCD_BIN_DIR to its directory.`);
   });
   if (release === undefined) return 3;
-  say(`etcd ${release.version}: starting a source of three members and a destination`);
+  print(`etcd ${release.version}: starting a source of three members and a destination`);
   await using pair = await Pair.start({ source: release, destination: release, sourceSize: 3 });
-  say(`added the learner: etcdctl member add etcd-syncer --learner --peer-urls=${pair.syncer.peerUrl}`);
+  print(`added the learner: etcdctl member add etcd-syncer --learner --peer-urls=${pair.syncer.peerUrl}`);
   pair.syncer.start();
   await pair.syncer.caughtUp();
-  say('etcd-syncer run: caught up');
-  say(`status page: http://${pair.syncer.httpAddress}/`);
+  print('etcd-syncer run: caught up');
+  print(`status page: http://${pair.syncer.httpAddress}/`);
 
   const load = new Load({ endpoints: pair.source.endpoints, seed: 42 });
-  say('load: registrations with leases, updates on mod revisions, deletes by prefix, transactions');
-  say('      and nested transactions, all through the etcd3 client');
+  print('load: registrations with leases, updates on mod revisions, deletes by prefix, transactions');
+  print('      and nested transactions, all through the etcd3 client');
   await sleep(4_000);
-  await sayLag(pair);
+  await printLag(pair);
 
   const leader = await pair.source.leader();
-  say(`sending SIGKILL to the source's leader, ${leader.name}`);
+  print(`sending SIGKILL to the source's leader, ${leader.name}`);
   await leader.stop('SIGKILL');
   await sleep(4_000);
-  await sayLag(pair);
+  await printLag(pair);
   leader.start();
-  say(`restarted ${leader.name}`);
+  print(`restarted ${leader.name}`);
 
-  say('sending SIGKILL to etcd-syncer');
+  print('sending SIGKILL to etcd-syncer');
   await pair.syncer.kill('SIGKILL');
   await sleep(2_000);
   pair.syncer.start();
   // Under load some entries are always in flight, so do not wait for zero lag.
   await pair.syncer.until(({ phase }) => phase === 'replicating');
-  say('restarted etcd-syncer: resumed from its checkpoint');
-  await sayLag(pair);
+  print('restarted etcd-syncer: resumed from its checkpoint');
+  await printLag(pair);
 
-  say('stopping the destination');
+  print('stopping the destination');
   await pair.destination.members[0]?.stop('SIGKILL');
   await sleep(4_000);
-  await sayLag(pair);
+  await printLag(pair);
   pair.destination.members[0]?.start();
   await pair.destination.ready();
-  say('restarted the destination');
+  print('restarted the destination');
   await sleep(3_000);
-  await sayLag(pair);
+  await printLag(pair);
 
   await load.stop();
-  say(`load stopped: ${load.done} requests, ${load.failed} failed while members were down`);
-  for (const [kind, count] of load.doneByKind) say(`        ${kind}: ${count}`);
+  print(`load stopped: ${load.done} requests, ${load.failed} failed while members were down`);
+  for (const [kind, count] of load.doneByKind) print(`        ${kind}: ${count}`);
   const found = await pair.settledDifferences();
   const { keys, leases } = await readContents(pair.destination.endpoints);
-  for (const line of found.slice(0, 20)) say(`        ${line}`);
+  for (const line of found.slice(0, 20)) print(`        ${line}`);
   if (found.length > 0) {
-    say(`NOT equal: ${found.length} differences`);
+    print(`NOT equal: ${found.length} differences`);
     return 1;
   }
-  say(
+  print(
     `equal: ${keys.size} keys with their values and leases, ${leases.size} leases, compared with the etcd3 client`,
   );
-  if (process.argv.includes('--keep')) await keep(pair, release.etcdctl);
+  if (process.argv.includes('--keep')) await keepRunning(pair, release.etcdctl);
   return 0;
 }
 
 /** Keeps both clusters and etcd-syncer running under a light load until Ctrl-C. */
-async function keep(pair: Pair, etcdctl: string): Promise<void> {
+async function keepRunning(pair: Pair, etcdctl: string): Promise<void> {
   const stopped = new Promise<void>(resolve => process.on('SIGINT', resolve));
   await using _ = new Load({
     endpoints: pair.source.endpoints,
@@ -92,14 +92,14 @@ async function keep(pair: Pair, etcdctl: string): Promise<void> {
     workers: 1,
     pauseMs: 200,
   });
-  say('--keep: still running, under a light load. Press Ctrl-C to stop');
-  say(`        page         http://${pair.syncer.httpAddress}/`);
-  say(`        source       ${etcdctl} --endpoints=${pair.source.endpoints.join(',')}`);
-  say(`        destination  ${etcdctl} --endpoints=${pair.destination.endpoints.join(',')}`);
+  print('--keep: still running, under a light load. Press Ctrl-C to stop');
+  print(`        page         http://${pair.syncer.httpAddress}/`);
+  print(`        source       ${etcdctl} --endpoints=${pair.source.endpoints.join(',')}`);
+  print(`        destination  ${etcdctl} --endpoints=${pair.destination.endpoints.join(',')}`);
   await stopped;
 }
 
 if (process.argv.includes('--mode=replica')) {
   const { demoReplica } = await import('./demo-replica.ts');
-  process.exitCode = await demoReplica(say);
+  process.exitCode = await demoReplica(print);
 } else process.exitCode = await main();

@@ -53,13 +53,13 @@ const SLOW = { delayMs: 250 };
 const BULK_KEYS = Array.from({ length: BULK.keys }, (_, i) => `${BULK.prefix}${1_000 + i}`);
 const BULK_VALUE = 'x'.repeat(BULK.valueBytes);
 
-const [given, ...wanted] = process.argv.slice(2);
+const [given, ...selected] = process.argv.slice(2);
 if (given === undefined) throw new Error('usage: record-samples.ts BUILT_CHECKOUT [SAMPLE...]');
 const checkout = resolve(given);
 const commit = await runCommand('git', ['rev-parse', '--short=7', 'HEAD'], { cwd: checkout });
 const folder = join(SAMPLES, commit.trim());
 mkdirSync(folder, { recursive: true });
-for (const name of wanted.length > 0 ? wanted : Object.keys(RECIPES)) {
+for (const name of selected.length > 0 ? selected : Object.keys(RECIPES)) {
   const recipe = RECIPES[name];
   if (recipe === undefined) throw new Error(`unknown sample ${name}; available samples: ${Object.keys(RECIPES).join()}`);
   const { configuration, flags = [], record } = recipe;
@@ -146,9 +146,9 @@ async function withPendingSnapshot(sample: Sample): Promise<void> {
   const syncer = await sample.run(0, [`--dest-endpoints=${link.url}`]);
   const dir = join(sample.dataDir(), 'picture');
   const record = (): string | undefined => readdirSync(dir).find(name => name.endsWith('.json'));
-  const standing = join(sample.dataDir(), 'watch/standing.json');
+  const watchStateFile = join(sample.dataDir(), 'watch/standing.json');
   await until(
-    () => record() !== undefined && !JSON.parse(readFileSync(standing, 'utf8')).broken,
+    () => record() !== undefined && !JSON.parse(readFileSync(watchStateFile, 'utf8')).broken,
     'the snapshot file',
   );
   await syncer.kill('SIGKILL');

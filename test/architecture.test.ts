@@ -28,7 +28,7 @@ const FOLDERS = [
 const LEARNER_ONLY = ['apply', 'raft', 'transport'];
 const PURE = /^(base\/model|etcd\/wire|raft|apply|mirror\/writer\/planner|replica\/core)\//;
 /** A file longer than this almost certainly has a second job. */
-const MOST_LINES = 640;
+const MAX_LINES = 640;
 
 function textOf(file: string): string {
   return readFileSync(join(src, file), 'utf8');
@@ -92,17 +92,17 @@ test('the pure folders have no file, socket, clock, timer or random number', () 
 
 test('there are no import cycles, types included', () => {
   const done = new Set<string>();
-  const circles: string[] = [];
+  const cycles: string[] = [];
   const visit = (file: string, path: readonly string[]): void => {
-    if (path.includes(file)) circles.push([...path, file].join(' -> '));
+    if (path.includes(file)) cycles.push([...path, file].join(' -> '));
     if (path.includes(file) || done.has(file) || !files.includes(file)) return;
     for (const next of importsOf(file, textOf(file))) visit(next, [...path, file]);
     done.add(file);
   };
   for (const file of files) visit(file, []);
-  expect(circles).toEqual([]);
+  expect(cycles).toEqual([]);
 });
 
 test('no file is too long', () => {
-  expect(files.filter(file => textOf(file).split('\n').length > MOST_LINES)).toEqual([]);
+  expect(files.filter(file => textOf(file).split('\n').length > MAX_LINES)).toEqual([]);
 });

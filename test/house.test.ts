@@ -93,10 +93,10 @@ function failures(): (readonly [code: string, files: readonly string[]])[] {
 }
 
 /** Expands an abbreviated code: `_B` after `X_A` is `X_B`, and after `X_Y_A` it may be `X_Y_B`. */
-function fullCode(before: string, end: string): string {
-  const words = before.split('_');
-  const known = words.map((_, i) => words.slice(0, i).join('_') + end);
-  return known.find(code => code in ERROR_CODES) ?? `${before}...${end}`;
+function fullCode(previous: string, suffix: string): string {
+  const words = previous.split('_');
+  const known = words.map((_, i) => words.slice(0, i).join('_') + suffix);
+  return known.find(code => code in ERROR_CODES) ?? `${previous}...${suffix}`;
 }
 
 describe('the table of failures', () => {

@@ -14,7 +14,7 @@ import { startSyncer } from '../replicas.ts';
 import { rounds } from '../rounds.ts';
 import type { Figures, Scenario, ScenarioOptions } from '../types.ts';
 import { until } from '../until.ts';
-import { meanDurations } from './catch-up.ts';
+import { readSyncerFigures } from './catch-up.ts';
 
 const VALUES = 2_000;
 const VALUE_BYTES = 100 * 1024;
@@ -23,11 +23,11 @@ const TXN_OPS = 128;
 const DELETED = 100_000;
 const LEASES = 100_000;
 const LEASE_TTL = 60;
-const REST_SECONDS = 20;
+const IDLE_SECONDS = 20;
 const IN_FLIGHT = 64;
 
 /** Both clusters, with etcd-syncer replicating between them and caught up. */
-interface Standby {
+interface Setup {
   readonly sourceEndpoints: readonly string[];
   readonly source: RawClient;
   readonly destination: RawClient;
@@ -53,7 +53,7 @@ async function run(options: ScenarioOptions): Promise<void> {
 
 function largeValues(options: ScenarioOptions, count: number): Promise<Figures> {
   const value = Buffer.alloc(VALUE_BYTES, 'v');
-  return following(options, 0, async ({ source, destination }) => {
+  return measureReplication(options, 0, async ({ source, destination }) => {
     await forEachNumber(0, count, IN_FLIGHT, number => source.put(benchKey(number), value));
     await until(async () => (await destination.count()) === count);
     return { mb: (count * VALUE_BYTES) / 1024 ** 2 };
@@ -61,7 +61,7 @@ function largeValues(options: ScenarioOptions, count: number): Promise<Figures> 
 }
 
 function largeTxns(options: ScenarioOptions, count: number): Promise<Figures> {
-  return following(options, 0, async ({ source, destination }) => {
+  return measureReplication(options, 0, async ({ source, destination }) => {
     await forEachNumber(0, count, IN_FLIGHT, async number => {
       const request = new Writer(32 * 1024);
       for (let i = 0; i < TXN_OPS; i += 1) {
@@ -76,7 +76,7 @@ function largeTxns(options: ScenarioOptions, count: number): Promise<Figures> {
 }
 
 function prefixDelete(options: ScenarioOptions, keys: number): Promise<Figures> {
-  return following(options, keys, async ({ source, destination }) => {
+  return measureReplication(options, keys, async ({ source, destination }) => {
     const start = PREFIX as ByteString;
     const request = new Writer().byteStringField(1, start);
     request.byteStringField(2, prefixEnd(start) ?? start);
@@ -88,7 +88,7 @@ function prefixDelete(options: ScenarioOptions, keys: number): Promise<Figures> 
 
 /** Grants leases with one key each, only keeps them alive for a while, then revokes them all. */
 function manyLeases(options: ScenarioOptions, count: number): Promise<Figures> {
-  return following(options, 0, async ({ sourceEndpoints, source, destination, replicaPid }) => {
+  return measureReplication(options, 0, async ({ sourceEndpoints, source, destination, replicaPid }) => {
     await using owner = await LeaseOwner.start(sourceEndpoints, LEASE_TTL);
     const started = performance.now();
     await forEachNumber(0, count, IN_FLIGHT, async number => {
@@ -107,8 +107,8 @@ function manyLeases(options: ScenarioOptions, count: number): Promise<Figures> {
     await until(async () => (await destination.count()) === (await source.count()));
     const grantSeconds = (performance.now() - started) / 1_000;
     const before = cpuSeconds(replicaPid);
-    await sleep(REST_SECONDS * 1_000);
-    const restCpu = cpuSeconds(replicaPid) - before;
+    await sleep(IDLE_SECONDS * 1_000);
+    const idleCpu = cpuSeconds(replicaPid) - before;
     const revoked = performance.now();
     let ran_out = 0;
     await forEachNumber(0, count, IN_FLIGHT, async number => {
@@ -127,16 +127,16 @@ function manyLeases(options: ScenarioOptions, count: number): Promise<Figures> {
       leases: count,
       ran_out,
       grants_per_s: count / grantSeconds,
-      rest_cpu_share: restCpu / REST_SECONDS,
+      rest_cpu_share: idleCpu / IDLE_SECONDS,
       revokes_per_s: (1_000 * (count - ran_out)) / (performance.now() - revoked),
     };
   });
 }
 
-async function following(
+async function measureReplication(
   options: ScenarioOptions,
   keys: number,
-  act: (standby: Standby) => Promise<Figures>,
+  act: (setup: Setup) => Promise<Figures>,
 ): Promise<Figures> {
   await using from = await startSource(options);
   await using to = await startDestination(options);
@@ -156,7 +156,7 @@ async function following(
       sourceEndpoints: from.endpoints,
     });
     const seconds = (performance.now() - started) / 1_000;
-    const { stall_p999_ms = Number.NaN } = await meanDurations(replica.syncer);
+    const { stall_p999_ms = Number.NaN } = await readSyncerFigures(replica.syncer);
     return { seconds, ...figures, stall_p999_ms, ...meter.read() };
   } finally {
     source.close();

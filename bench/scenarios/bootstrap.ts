@@ -6,11 +6,11 @@ import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { EtcdCluster } from '../../test/kit/cluster.ts';
-import { bornStandby } from '../../test/kit/new-standby.ts';
+import { startRestoredStandby } from '../../test/kit/new-standby.ts';
 import { Program } from '../../test/kit/program.ts';
 import { putsOnly } from '../backlog.ts';
 import { expectCopied, loadInBulk } from '../bulk-load.ts';
-import { pidsOf, ROOMY, startDestination, startSource } from '../clusters.ts';
+import { pidsOf, LARGE_QUOTA, startDestination, startSource } from '../clusters.ts';
 import { Meter } from '../measure.ts';
 import { rounds } from '../rounds.ts';
 import type { Figures, Scenario, ScenarioOptions } from '../types.ts';
@@ -102,8 +102,8 @@ async function newStandby(
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-bench-state-'));
   const started = performance.now();
   try {
-    const { standby, seconds: file_s } = await bornStandby(
-      { programs: destination, size: members, flags: [ROOMY] },
+    const { standby, seconds: file_s } = await startRestoredStandby(
+      { programs: destination, size: members, flags: [LARGE_QUOTA] },
       [`--snapshot=${file}`, `--data-dir=${dir}`, `--source-endpoints=${source.endpoints[0]}`],
     );
     await using _ = standby;

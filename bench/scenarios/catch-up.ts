@@ -11,7 +11,7 @@ import { pidsOf, startDestination, startSource } from '../clusters.ts';
 import { Http2Puts } from '../http2-puts.ts';
 import { Meter, type Metered } from '../measure.ts';
 import { forEachNumber, RawClient } from '../raw-client.ts';
-import { type Detours, type Replica, startLearner, startMirror, startSyncer } from '../replicas.ts';
+import { type Proxies, type Replica, startLearner, startMakeMirror, startSyncer } from '../replicas.ts';
 import { rounds } from '../rounds.ts';
 import { runWorker } from '../run-worker.ts';
 import type { Build, Figures, Scenario, ScenarioOptions } from '../types.ts';
@@ -47,7 +47,7 @@ async function run(options: ScenarioOptions): Promise<void> {
     limit: () => limit(options, keys),
     'etcd-syncer': () => syncer(options, source, backlog),
     ...Object.fromEntries(builds),
-    'native learner': () => wholly(source, backlog, () => startLearner(source, WHOLE_LOG)),
+    'native learner': () => measureWholeRun(source, backlog, () => startLearner(source, WHOLE_LOG)),
     'make-mirror': () => mirror(options, source),
   });
 }
@@ -56,7 +56,7 @@ async function run(options: ScenarioOptions): Promise<void> {
 export async function fill(
   options: ScenarioOptions,
   source: EtcdCluster,
-  { entries, borders, operation }: Backlog,
+  { entries, barriers, operation }: Backlog,
 ): Promise<void> {
   options.progress(`filling the source with ${entries} entries`);
   const client = new RawClient(source.endpoints[0] ?? '');
@@ -67,7 +67,7 @@ export async function fill(
     else await client.call('KV/DeleteRange', new Writer().byteStringField(1, key).finish());
   };
   let from = 0;
-  for (const to of [...borders, entries]) {
+  for (const to of [...barriers, entries]) {
     await forEachNumber(from, to, FILL_IN_FLIGHT, write);
     from = to;
   }
@@ -103,7 +103,7 @@ export async function syncer(
   options: ScenarioOptions,
   source: EtcdCluster,
   backlog: Backlog,
-  detours: (destination: EtcdCluster) => Detours = () => ({}),
+  setUpProxies: (destination: EtcdCluster) => Proxies = () => ({}),
   build?: Build,
 ): Promise<Figures> {
   await using destination = await startDestination(options);
@@ -113,13 +113,13 @@ export async function syncer(
     source,
     destination,
     profileDir,
-    detours(destination),
+    setUpProxies(destination),
     build,
   );
-  const figures = await drained(source, replica, backlog, started, {
+  const figures = await measureCatchUp(source, replica, backlog, started, {
     destination: pidsOf(destination),
   });
-  const means = await meanDurations(replica.syncer);
+  const means = await readSyncerFigures(replica.syncer);
   // Verify the copy outside the timed section: a fast but wrong run must not produce a figure.
   await replica.syncer.caughtUp();
   const found = differences(
@@ -133,7 +133,7 @@ export async function syncer(
 /**
  * Reads etcd-syncer's own metrics, including the count and mean duration of batches and log fsyncs.
  */
-export async function meanDurations(syncer: Syncer): Promise<Figures> {
+export async function readSyncerFigures(syncer: Syncer): Promise<Figures> {
   const text = await syncer.get('/metrics');
   const value = (name: string): number =>
     Number(new RegExp(`^etcd_syncer_${name} (\\S+)$`, 'm').exec(text)?.[1] ?? Number.NaN);
@@ -153,14 +153,14 @@ export async function meanDurations(syncer: Syncer): Promise<Figures> {
  * For a process that serves no reads until it has caught up. Its rate is computed over the whole
  * run.
  */
-async function wholly(
+async function measureWholeRun(
   source: EtcdCluster,
   backlog: Backlog,
   start: () => Promise<Replica>,
 ): Promise<Figures> {
   const started = performance.now();
   await using replica = await start();
-  const { whole_s = 0, ...figures } = await drained(source, replica, backlog, started, {});
+  const { whole_s = 0, ...figures } = await measureCatchUp(source, replica, backlog, started, {});
   return { ...figures, whole_s, rate_per_s: backlog.entries / whole_s };
 }
 
@@ -170,8 +170,8 @@ export async function mirror(
   proxyTo: (destination: EtcdCluster) => FaultLink | undefined = () => undefined,
 ): Promise<Figures> {
   await using destination = await startDestination(options);
-  await using replica = await startMirror(source, destination, proxyTo(destination));
-  const client = new RawClient(replica.readAt);
+  await using replica = await startMakeMirror(source, destination, proxyTo(destination));
+  const client = new RawClient(replica.readUrl);
   try {
     const meter = meterOf(source, replica, { destination: pidsOf(destination) });
     await until(async () => (await client.count()) > 0);
@@ -188,14 +188,14 @@ export async function mirror(
  * Times the arrival of the first and the last key. Entries arrive in order, so the last key implies
  * all others.
  */
-export async function drained(
+export async function measureCatchUp(
   source: EtcdCluster,
   replica: Replica,
   { entries, first: firstKey, last: lastKey, keys }: Backlog,
   startedMs: number,
   others: Metered,
 ): Promise<Figures> {
-  const client = new RawClient(replica.readAt);
+  const client = new RawClient(replica.readUrl);
   try {
     const meter = meterOf(source, replica, others);
     await until(() => client.has(firstKey));

@@ -11,7 +11,7 @@ import { startSyncer } from '../replicas.ts';
 import { rounds } from '../rounds.ts';
 import type { Figures, Scenario, ScenarioOptions } from '../types.ts';
 import { until } from '../until.ts';
-import { meanDurations } from './catch-up.ts';
+import { readSyncerFigures } from './catch-up.ts';
 
 const KEYS = [10_000, 100_000, 1_000_000];
 const VALUE_BYTES = 256;
@@ -53,7 +53,7 @@ async function run(options: ScenarioOptions): Promise<void> {
  */
 function measureEntries(options: ScenarioOptions, entries: number): Promise<Figures> {
   const keys = Math.min(ENTRY_KEYS, entries);
-  return following(options, keys, entries, async ({ endpoint, replicaPid, client, arrive }) => {
+  return measureReplication(options, keys, entries, async ({ endpoint, replicaPid, client, putAndWait }) => {
     const puts = new Http2Puts(endpoint);
     const put = async (number: number): Promise<void> => {
       const key = (number * STRIDE) % keys;
@@ -72,7 +72,7 @@ function measureEntries(options: ScenarioOptions, entries: number): Promise<Figu
         ];
         const before = cpuSeconds(replicaPid);
         await forEachNumber(from, to, ENTRIES_IN_FLIGHT, put);
-        await arrive(keys + part);
+        await putAndWait(keys + part);
         tenths.push((1e6 * (cpuSeconds(replicaPid) - before)) / (to - from));
         options.progress(`${to} entries: ${tenths.at(-1)?.toFixed(1)} us each`);
       }
@@ -87,17 +87,17 @@ function measureEntries(options: ScenarioOptions, entries: number): Promise<Figu
 }
 
 function measure(options: ScenarioOptions, keys: number, puts: number): Promise<Figures> {
-  return following(options, keys, puts, async ({ client, arrive }) => {
+  return measureReplication(options, keys, puts, async ({ client, putAndWait }) => {
     await forEachNumber(0, puts, IN_FLIGHT, number => {
       const key = (number * STRIDE) % keys;
       return client.put(benchKey(key), benchValue(number, VALUE_BYTES));
     });
-    await arrive(keys);
+    await putAndWait(keys);
     return {};
   });
 }
 
-interface Following {
+interface Setup {
   readonly endpoint: string;
   readonly replicaPid: number;
   readonly client: RawClient;
@@ -105,17 +105,17 @@ interface Following {
    * Puts one more key and waits until it, and therefore every earlier write, has reached the
    * destination.
    */
-  readonly arrive: (number: number) => Promise<void>;
+  readonly putAndWait: (number: number) => Promise<void>;
 }
 
 /**
  * @param puts the number of puts that `act` makes. It runs once the destination has `keys` keys.
  */
-async function following(
+async function measureReplication(
   options: ScenarioOptions,
   keys: number,
   puts: number,
-  act: (following: Following) => Promise<Figures>,
+  act: (setup: Setup) => Promise<Figures>,
 ): Promise<Figures> {
   await using source = await startSource(options);
   await using destination = await startDestination(options);
@@ -123,24 +123,24 @@ async function following(
   await loadInBulk(endpoint, keys, VALUE_BYTES);
   await using replica = await startSyncer(source, destination, options.profileDir);
   const client = new RawClient(endpoint);
-  const there = new RawClient(replica.readAt);
+  const destinationClient = new RawClient(replica.readUrl);
   const memory = new MemorySampler(() => replica.pid);
-  const arrive = async (number: number): Promise<void> => {
+  const putAndWait = async (number: number): Promise<void> => {
     await client.put(benchKey(number), benchValue(number));
-    await until(() => there.has(benchKey(number)));
+    await until(() => destinationClient.has(benchKey(number)));
   };
   try {
-    await until(async () => (await there.count()) === keys);
+    await until(async () => (await destinationClient.count()) === keys);
     const meter = new Meter({
       replica: replica.pid,
       source: pidsOf(source),
       destination: pidsOf(destination),
     });
     const started = performance.now();
-    const own = await act({ endpoint, replicaPid: replica.pid, client, arrive });
+    const own = await act({ endpoint, replicaPid: replica.pid, client, putAndWait });
     const seconds = (performance.now() - started) / 1_000;
     const { replica_cpu_s = Number.NaN, ...figures } = meter.read();
-    const { stall_p999_ms = Number.NaN } = await meanDurations(replica.syncer);
+    const { stall_p999_ms = Number.NaN } = await readSyncerFigures(replica.syncer);
     const replica_us_per_put = (1e6 * replica_cpu_s) / puts;
     // Most of the RSS of a large state is its memory-mapped file.
     const replica_anonymous_mb = memory.max.anonymous / 1024 ** 2;
@@ -155,6 +155,6 @@ async function following(
   } finally {
     memory.stop();
     client.close();
-    there.close();
+    destinationClient.close();
   }
 }

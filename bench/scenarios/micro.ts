@@ -48,17 +48,17 @@ async function run(options: ScenarioOptions): Promise<void> {
   const log = await SegmentedLog.open({ dir: join(dir, 'log'), clusterId: CLUSTER_ID });
   try {
     await rounds(options, {
-      'msgapp frames to entries': () => timed(() => msgAppFrame(), received),
+      'msgapp frames to entries': () => timed(() => msgAppFrame(), parseFrame),
       'log append and fsync': () => timed(() => putEntries(log.lastIndex + 1), appendTo(log)),
       'entries to outcomes': () =>
         timed(
           () => putEntries(1),
           entries => outcomes(entries, state),
         ),
-      'outcomes to a batch': () => timed(() => outcomes(putEntries(1), state), planned(state)),
+      'outcomes to a batch': () => timed(() => outcomes(putEntries(1), state), planWith(state)),
       'batch to request bytes': () => {
-        const batch = planned(state)(outcomes(putEntries(1), state));
-        return timed(() => batch, encoded);
+        const batch = planWith(state)(outcomes(putEntries(1), state));
+        return timed(() => batch, encodeBatch);
       },
       'state commit': () => timed(() => outcomes(putEntries(1), state), commitTo(state)),
     });
@@ -99,7 +99,7 @@ function msgAppFrame(): Buffer {
   return frame;
 }
 
-function received(frame: Buffer): number {
+function parseFrame(frame: Buffer): number {
   let count = 0;
   const parser = new MsgAppParser(2n, 3n, {
     message: ({ entries }) => {
@@ -125,7 +125,7 @@ function outcomes(entries: readonly Entry[], state: State): Applied[] {
   return entries.map(entry => applyEntry(entry, state, PROFILE));
 }
 
-function planned(state: State): (applied: readonly Applied[]) => Batch {
+function planWith(state: State): (applied: readonly Applied[]) => Batch {
   return applied => {
     const effects = applied.map((each, i) => effectsOf({ index: i, term: 1 }, each, FILTER, state));
     const result = planBatch(effects, LIMITS);
@@ -134,7 +134,7 @@ function planned(state: State): (applied: readonly Applied[]) => Batch {
   };
 }
 
-function encoded({ ops }: Batch): Uint8Array {
+function encodeBatch({ ops }: Batch): Uint8Array {
   const guard = { checkpointKey: CHECKPOINT, guardVersion: 1, checkpoint: new Uint8Array(100) };
   return encodeTxn({ ...guard, ops }, LIMITS);
 }

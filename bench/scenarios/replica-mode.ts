@@ -4,11 +4,11 @@ import type { EtcdCluster } from '../../test/kit/cluster.ts';
 import { type Backlog, putsOnly } from '../backlog.ts';
 import { startDestination, startSource } from '../clusters.ts';
 import { benchValue, RawClient } from '../raw-client.ts';
-import { startLearner, startMirror, startReplicaMode, startSyncer } from '../replicas.ts';
+import { startLearner, startMakeMirror, startReplicaMode, startSyncer } from '../replicas.ts';
 import { rounds } from '../rounds.ts';
 import type { Figures, Scenario, ScenarioOptions } from '../types.ts';
 import { until } from '../until.ts';
-import { drained, fill, WHOLE_LOG } from './catch-up.ts';
+import { measureCatchUp, fill, WHOLE_LOG } from './catch-up.ts';
 import { measure, NATIVE_WARM_UP, type Start } from './steady.ts';
 
 const BACKLOG = 300_000;
@@ -33,7 +33,7 @@ async function run(options: ScenarioOptions): Promise<void> {
       [
         [`replica mode, ${rate}/s`, () => measure(options, rate, replica)],
         [`mirror mode, ${rate}/s`, () => measure(options, rate, startSyncer)],
-        [`make-mirror, ${rate}/s`, () => measure(options, rate, startMirror, NATIVE_WARM_UP)],
+        [`make-mirror, ${rate}/s`, () => measure(options, rate, startMakeMirror, NATIVE_WARM_UP)],
         [`native learner, ${rate}/s`, () => measure(options, rate, learner, NATIVE_WARM_UP)],
       ] as const,
   );
@@ -53,22 +53,22 @@ async function catchUp(options: ScenarioOptions, backlog: Backlog, start: Start)
   await using source = await startSource(options, WHOLE_LOG);
   await using destination = await startDestination(options);
   await using replica = await start(source, destination);
-  await untilFollowing(source, replica.readAt);
+  await untilReplicating(source, replica.readUrl);
   process.kill(replica.pid, 'SIGSTOP');
   try {
     await fill(options, source, backlog);
   } finally {
     process.kill(replica.pid, 'SIGCONT');
   }
-  const figures = await drained(source, replica, backlog, performance.now(), {});
+  const figures = await measureCatchUp(source, replica, backlog, performance.now(), {});
   const { whole_s = Number.NaN, replica_cpu_s = Number.NaN } = figures;
   const { entries } = backlog;
   return { ...figures, rate_per_s: entries / whole_s, entry_us: (1e6 * replica_cpu_s) / entries };
 }
 
-async function untilFollowing(source: EtcdCluster, readAt: string): Promise<void> {
+async function untilReplicating(source: EtcdCluster, readUrl: string): Promise<void> {
   const original = new RawClient(source.endpoints[0] ?? '');
-  const copy = new RawClient(readAt);
+  const copy = new RawClient(readUrl);
   try {
     await original.put(FIRST_KEY, benchValue(0));
     await until(() => copy.has(FIRST_KEY));

@@ -6,8 +6,8 @@ import { FaultLink } from '../../test/kit/fault-link.ts';
 import { ReplicaPair } from '../../test/kit/replica-pair.ts';
 import { Uplink } from '../../test/kit/uplink.ts';
 import { putsOnly } from '../backlog.ts';
-import { txnOf } from '../bulk-load.ts';
-import { ROOMY } from '../clusters.ts';
+import { encodeBulkTxn } from '../bulk-load.ts';
+import { LARGE_QUOTA } from '../clusters.ts';
 import { peakRssBytes } from '../measure.ts';
 import { benchKey, benchValue, forEachNumber, RawClient } from '../raw-client.ts';
 import { startLearner } from '../replicas.ts';
@@ -52,16 +52,16 @@ export const replicaSeeding: Scenario = {
 
 async function run(options: ScenarioOptions): Promise<void> {
   for (const setting of SETTINGS) {
-    const [ours, native] = [`${setting.name}: replica mode`, `${setting.name}: native learner`];
-    if (options.variants?.some(name => name === ours || name === native) === false) continue;
+    const [replicaVariant, nativeVariant] = [`${setting.name}: replica mode`, `${setting.name}: native learner`];
+    if (options.variants?.some(name => name === replicaVariant || name === nativeVariant) === false) continue;
     await using peer = await FaultLink.start();
     await using client = await FaultLink.start();
     await using learner = await FaultLink.start();
     const links = setting.link && slowDown({ peer, client, learner }, setting.link);
     await using source = await filledSource(options, setting, links);
     await rounds(options, {
-      [ours]: () => seedStandby(options, source, links),
-      [native]: () => seedLearner(source, links),
+      [replicaVariant]: () => seedStandby(options, source, links),
+      [nativeVariant]: () => seedLearner(source, links),
     });
   }
 }
@@ -82,7 +82,7 @@ async function filledSource(
 ): Promise<EtcdCluster> {
   const source = await EtcdCluster.start({
     programs: options.source,
-    flags: [ROOMY, SHORT_LOG],
+    flags: [LARGE_QUOTA, SHORT_LOG],
     // A hash reads the whole database.
     ctlFlags: ['--command-timeout=300s'],
     advertisePeer: async url => {
@@ -98,7 +98,7 @@ async function filledSource(
   const operation = (n: number) => ({ key: benchKey(n), value: VALUE });
   const backlog = { ...putsOnly(txns * KEYS_PER_TXN), operation };
   await forEachNumber(0, txns, 2, async n => {
-    await writer.txn(txnOf(backlog, n * KEYS_PER_TXN, (n + 1) * KEYS_PER_TXN));
+    await writer.txn(encodeBulkTxn(backlog, n * KEYS_PER_TXN, (n + 1) * KEYS_PER_TXN));
   });
   await forEachNumber(
     0,
@@ -115,7 +115,7 @@ async function seedStandby(
   source: EtcdCluster,
   links: Links | undefined,
 ): Promise<Figures> {
-  const detour = links && [
+  const proxyArgs = links && [
     `--source-endpoints=${links.client.url}`,
     `--initial-advertise-peer-urls=${links.learner.url}`,
   ];
@@ -123,8 +123,8 @@ async function seedStandby(
     programs: options.destination,
     source,
     size: MEMBERS,
-    standbyFlags: [ROOMY],
-    syncerArgs: detour ?? [],
+    standbyFlags: [LARGE_QUOTA],
+    syncerArgs: proxyArgs ?? [],
   });
   const { syncer, members } = pair;
   if (links !== undefined) links.learner.target = syncer.peerUrl;
@@ -134,7 +134,7 @@ async function seedStandby(
   syncer.start();
   const seconds_s = await timeUntilServed(source, urls);
   const peak_mb = peakRssBytes(syncer.pid) / 1e6;
-  await pair.equal();
+  await pair.untilEqual();
   const received = await Promise.all(urls.map(url => sum(url, /^etcd_network_snapshot_receive_s/)));
   const figures = {
     seconds_s,
@@ -150,8 +150,8 @@ async function seedStandby(
 }
 
 async function seedLearner(source: EtcdCluster, links: Links | undefined): Promise<Figures> {
-  await using learner = await startLearner(source, [ROOMY], links?.learner);
-  return { seconds_s: await timeUntilServed(source, [learner.readAt]) };
+  await using learner = await startLearner(source, [LARGE_QUOTA], links?.learner);
+  return { seconds_s: await timeUntilServed(source, [learner.readUrl]) };
 }
 
 /**

@@ -13,11 +13,11 @@ import { fill, WHOLE_LOG } from './catch-up.ts';
 const BACKLOG = 400_000;
 const VALUE_BYTES = 256;
 /** An entry's size on the wire, excluding its value: key, numbers and length prefixes. */
-const OTHER_BYTES = 60;
+const OVERHEAD_BYTES = 60;
 const LINKS_MBIT = [16, 50, 100];
 const ROUND_TRIPS_MS = [20, 80];
 /** More than the handshakes need, so beyond this the log transfer has started. */
-const BEGUN_BYTES = 64 * 1_024;
+const TRANSFER_STARTED_BYTES = 64 * 1_024;
 
 export const slowLink: Scenario = {
   name: 'slow-link',
@@ -38,9 +38,9 @@ async function run(options: ScenarioOptions): Promise<void> {
   });
   const backlog = putsOnly(Math.max(1_000, Math.round(BACKLOG * options.scale)), VALUE_BYTES);
   await fill(options, source, backlog);
-  const logBytes = backlog.entries * (VALUE_BYTES + OTHER_BYTES);
+  const logBytes = backlog.entries * (VALUE_BYTES + OVERHEAD_BYTES);
 
-  const over =
+  const overLink =
     (mbit: number, roundTripMs: number, start: (destination: EtcdCluster) => Promise<Replica>) =>
     async (): Promise<Figures> => {
       const bytesPerSecond = (mbit * 1_000_000) / 8;
@@ -50,12 +50,12 @@ async function run(options: ScenarioOptions): Promise<void> {
       toReplica.set({ delayMs, uplinks: { answers: answered, requests: sent } });
       await using destination = await startDestination(options);
       await using replica = await start(destination);
-      const client = new RawClient(replica.readAt);
+      const client = new RawClient(replica.readUrl);
       try {
-        await until(async () => sent.bytes > BEGUN_BYTES);
-        const begunMs = performance.now();
+        await until(async () => sent.bytes > TRANSFER_STARTED_BYTES);
+        const startedMs = performance.now();
         await until(() => client.has(backlog.last));
-        const seconds = (performance.now() - begunMs) / 1_000;
+        const seconds = (performance.now() - startedMs) / 1_000;
         return {
           time_ratio: (seconds * bytesPerSecond) / logBytes,
           bytes_ratio: sent.bytes / logBytes,
@@ -70,10 +70,10 @@ async function run(options: ScenarioOptions): Promise<void> {
   for (const mbit of LINKS_MBIT) {
     for (const roundTripMs of ROUND_TRIPS_MS) {
       const link = `${mbit} Mbit/s, ${roundTripMs} ms`;
-      variants[`${link}: etcd-syncer`] = over(mbit, roundTripMs, destination =>
+      variants[`${link}: etcd-syncer`] = overLink(mbit, roundTripMs, destination =>
         startSyncer(source, destination, options.profileDir, { peer: toReplica }),
       );
-      variants[`${link}: native learner`] = over(mbit, roundTripMs, () =>
+      variants[`${link}: native learner`] = overLink(mbit, roundTripMs, () =>
         startLearner(source, WHOLE_LOG, toReplica),
       );
     }

@@ -1,10 +1,10 @@
 import { performance } from 'node:perf_hooks';
 import type { EtcdCluster } from '../../test/kit/cluster.ts';
-import { DESTINATION_PROCESSOR, keepOn, SOURCE_PROCESSOR } from '../../test/kit/processor.ts';
+import { DESTINATION_PROCESSOR, pinToProcessor, SOURCE_PROCESSOR } from '../../test/kit/processor.ts';
 import { pidsOf, startDestination, startSource } from '../clusters.ts';
 import { Meter, quantile } from '../measure.ts';
 import { benchKey, benchValue, forEachNumber, RawClient } from '../raw-client.ts';
-import { type Replica, startLearner, startMirror, startSyncer } from '../replicas.ts';
+import { type Replica, startLearner, startMakeMirror, startSyncer } from '../replicas.ts';
 import { rounds } from '../rounds.ts';
 import type { Figures, Scenario, ScenarioOptions } from '../types.ts';
 import { until } from '../until.ts';
@@ -28,7 +28,7 @@ async function run(options: ScenarioOptions): Promise<void> {
     nobody: () => measure(options, undefined),
     'native learner': () => measure(options, source => startLearner(source, [])),
     'etcd-syncer': () => measure(options, (from, to) => startSyncer(from, to, options.profileDir)),
-    'make-mirror': () => measure(options, startMirror),
+    'make-mirror': () => measure(options, startMakeMirror),
   });
 }
 
@@ -39,8 +39,8 @@ async function measure(options: ScenarioOptions, start: Start | undefined): Prom
   const client = new RawClient(source.endpoints[0] ?? '');
   try {
     await client.put(benchKey(0), benchValue(0));
-    if (replica !== undefined) await isThere(replica.readAt, 0);
-    if (options.apart) await keepApart(source, [...destination.members, replica]);
+    if (replica !== undefined) await untilReplicated(replica.readUrl, 0);
+    if (options.apart) await pinSides(source, [...destination.members, replica]);
     const put = async (number: number): Promise<number> => {
       const sent = performance.now();
       await client.put(benchKey(number), benchValue(number));
@@ -51,15 +51,15 @@ async function measure(options: ScenarioOptions, start: Start | undefined): Prom
       source: pidsOf(source),
       ...(replica === undefined ? {} : { replica: replica.pid }),
     });
-    const { took, seconds } = await putFor(
+    const { latencies, seconds } = await putFor(
       Math.max(1, SECONDS * Math.min(1, options.scale)),
-      1 + warm.took.length,
+      1 + warm.latencies.length,
       put,
     );
     return {
-      put_per_s: took.length / seconds,
-      p50_ms: quantile(took, 0.5),
-      p99_ms: quantile(took, 0.99),
+      put_per_s: latencies.length / seconds,
+      p50_ms: quantile(latencies, 0.5),
+      p99_ms: quantile(latencies, 0.99),
       ...meter.read(),
     };
   } finally {
@@ -75,35 +75,35 @@ async function putFor(
   seconds: number,
   from: number,
   put: (number: number) => Promise<number>,
-): Promise<{ readonly took: readonly number[]; readonly seconds: number }> {
-  const took: number[] = [];
+): Promise<{ readonly latencies: readonly number[]; readonly seconds: number }> {
+  const latencies: number[] = [];
   const started = performance.now();
   await forEachNumber(
     from,
     Number.POSITIVE_INFINITY,
     IN_FLIGHT,
     async number => {
-      took.push(await put(number));
+      latencies.push(await put(number));
     },
     () => performance.now() > started + 1_000 * seconds,
   );
-  return { took, seconds: (performance.now() - started) / 1_000 };
+  return { latencies, seconds: (performance.now() - started) / 1_000 };
 }
 
 /**
  * Pins each side to its own processor. This process generates the load, so it shares the source's.
  */
-async function keepApart(
+async function pinSides(
   source: EtcdCluster,
   others: readonly ({ readonly pid: number } | undefined)[],
 ): Promise<void> {
-  for (const { pid } of [process, ...source.members]) await keepOn(SOURCE_PROCESSOR, pid);
+  for (const { pid } of [process, ...source.members]) await pinToProcessor(SOURCE_PROCESSOR, pid);
   for (const other of others) {
-    if (other !== undefined) await keepOn(DESTINATION_PROCESSOR, other.pid);
+    if (other !== undefined) await pinToProcessor(DESTINATION_PROCESSOR, other.pid);
   }
 }
 
-async function isThere(endpoint: string, number: number): Promise<void> {
+async function untilReplicated(endpoint: string, number: number): Promise<void> {
   const client = new RawClient(endpoint);
   try {
     await until(() => client.has(benchKey(number)));

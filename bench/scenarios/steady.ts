@@ -3,10 +3,10 @@ import type { EtcdCluster } from '../../test/kit/cluster.ts';
 import { pidsOf, startDestination, startSource } from '../clusters.ts';
 import { Meter, quantile } from '../measure.ts';
 import { benchKey, benchValue, forEachNumber, RawClient } from '../raw-client.ts';
-import { type Replica, startLearner, startMirror, startSyncer } from '../replicas.ts';
+import { type Replica, startLearner, startMakeMirror, startSyncer } from '../replicas.ts';
 import { rounds } from '../rounds.ts';
 import { runWorker } from '../run-worker.ts';
-import { askForRevision, type Sight, watchKeys } from '../sight.ts';
+import { pollRevision, type KeyArrivals, watchKeys } from '../sight.ts';
 import type { Build, Figures, Scenario, ScenarioOptions } from '../types.ts';
 import { until } from '../until.ts';
 
@@ -38,7 +38,7 @@ async function run(options: ScenarioOptions): Promise<void> {
       ...[...options.builds].map(
         ([name, build]) => [`${name}, ${at}`, () => syncer(rate, build)] as const,
       ),
-      [`make-mirror, ${at}`, () => native(rate, startMirror)],
+      [`make-mirror, ${at}`, () => native(rate, startMakeMirror)],
       [`native learner, ${at}`, () => native(rate, from => startLearner(from, []))],
     ] as const;
   });
@@ -88,14 +88,14 @@ export async function measureLags(
   await using destination = await startDestination(options);
   await using replica = await start(source, destination);
   const client = new RawClient(source.endpoints[0] ?? '');
-  let sight: Sight | undefined;
+  let arrivalsToClose: KeyArrivals | undefined;
   try {
-    const seeing = await lookAt(replica);
-    sight = seeing;
+    const arrivals = await trackArrivals(replica);
+    arrivalsToClose = arrivals;
     await forEachNumber(0, warmUp, WARM_UP_IN_FLIGHT, number =>
       client.put(benchKey(number), benchValue(number)),
     );
-    await until(async () => seeing.count === warmUp);
+    await until(async () => arrivals.count === warmUp);
     const meter = new Meter({
       replica: replica.pid,
       source: pidsOf(source),
@@ -103,13 +103,13 @@ export async function measureLags(
     });
     const loaded = await load(source.endpoints[0] ?? '', rate, warmUp, 1_000 * seconds);
     const { answeredMs } = loaded;
-    await until(async () => seeing.count === warmUp + answeredMs.length);
+    await until(async () => arrivals.count === warmUp + answeredMs.length);
     // A key can be seen before its put is acknowledged, which counts as zero lag.
-    const lags = answeredMs.map((at, number) => Math.max(0, seeing.seenMs(warmUp + number) - at));
+    const lags = answeredMs.map((at, number) => Math.max(0, arrivals.seenMs(warmUp + number) - at));
     return { lags, put_per_s: answeredMs.length / loaded.seconds, used: meter.read() };
   } finally {
     client.close();
-    await sight?.close();
+    await arrivalsToClose?.close();
   }
 }
 
@@ -117,14 +117,14 @@ export async function measureLags(
  * Starts recording when keys arrive. First waits for the replicated cluster to respond, since it
  * may still be starting.
  */
-async function lookAt({ readAt, isLearner }: Replica): Promise<Sight> {
-  const client = new RawClient(readAt);
+async function trackArrivals({ readUrl, isLearner }: Replica): Promise<KeyArrivals> {
+  const client = new RawClient(readUrl);
   try {
     await until(async () => (await client.revision()) > 0);
   } finally {
     client.close();
   }
-  return isLearner ? await askForRevision(readAt) : await watchKeys([readAt]);
+  return isLearner ? await pollRevision(readUrl) : await watchKeys([readUrl]);
 }
 
 /** The output of load-worker.ts. */

@@ -1,7 +1,7 @@
 import { EtcdCluster } from '../../test/kit/cluster.ts';
 import { FaultLink } from '../../test/kit/fault-link.ts';
 import { putsOnly } from '../backlog.ts';
-import { type Detours, startSyncer } from '../replicas.ts';
+import { type Proxies, startSyncer } from '../replicas.ts';
 import { rounds } from '../rounds.ts';
 import type { Scenario, ScenarioOptions } from '../types.ts';
 import { fill, mirror, syncer, WHOLE_LOG } from './catch-up.ts';
@@ -36,7 +36,7 @@ async function run(options: ScenarioOptions): Promise<void> {
   const backlog = putsOnly(keys);
   await fill(options, source, backlog);
 
-  const far = (proxies: readonly FaultLink[]): void => {
+  const delayOnly = (proxies: readonly FaultLink[]): void => {
     for (const proxy of [toSource, toPeer, toDestination]) {
       proxy.set({ delayMs: proxies.includes(proxy) ? ROUND_TRIP_MS / 2 : 0 });
     }
@@ -45,24 +45,24 @@ async function run(options: ScenarioOptions): Promise<void> {
     toDestination.target = destination.endpoints[0] ?? '';
     return toDestination;
   };
-  const detours = (destination: EtcdCluster): Detours => ({
+  const setUpProxies = (destination: EtcdCluster): Proxies => ({
     destination: to(destination),
     peer: toPeer,
   });
   const catchUp = (proxies: readonly FaultLink[]) => () => {
-    far(proxies);
-    return syncer(options, source, backlog, detours);
+    delayOnly(proxies);
+    return syncer(options, source, backlog, setUpProxies);
   };
   await rounds(options, {
     'no delay': catchUp([]),
     'source far': catchUp([toSource, toPeer]),
     'destination far': catchUp([toDestination]),
     'make-mirror, destination far': () => {
-      far([toDestination]);
+      delayOnly([toDestination]);
       return mirror(options, source, to);
     },
     [`steady ${STEADY_RATE}/s, destination far`]: () => {
-      far([toDestination]);
+      delayOnly([toDestination]);
       return measure(options, STEADY_RATE, (from, destination) =>
         startSyncer(from, destination, options.profileDir, { destination: to(destination) }),
       );

@@ -5,7 +5,7 @@ import { expectCopied, loadInBulk } from '../bulk-load.ts';
 import { pidsOf, startDestination, startSource } from '../clusters.ts';
 import { Meter } from '../measure.ts';
 import { RawClient } from '../raw-client.ts';
-import { startMirror, startWatcher } from '../replicas.ts';
+import { startMakeMirror, startWatcher } from '../replicas.ts';
 import { rounds } from '../rounds.ts';
 import type { Figures, Scenario, ScenarioOptions } from '../types.ts';
 import { until } from '../until.ts';
@@ -18,7 +18,7 @@ const VALUE_BYTES = 128;
  * The interval between polls for the last key. Each poll makes the destination copy its buffer of
  * recent writes.
  */
-const LOOK_MS = 100;
+const POLL_MS = 100;
 
 export const watch: Scenario = {
   name: 'watch',
@@ -34,7 +34,7 @@ async function run(options: ScenarioOptions): Promise<void> {
   await rounds(options, {
     'make-mirror, first copy': () => mirror(options, source),
     'etcd-syncer, first copy': () => firstCopy(options, source, keys),
-    'make-mirror, following': () => measure(options, 0, startMirror, 1_000),
+    'make-mirror, following': () => measure(options, 0, startMakeMirror, 1_000),
     'etcd-syncer, following': () => measure(options, 0, startWatcher),
   });
 }
@@ -50,7 +50,7 @@ async function firstCopy(
   await using destination = await startDestination(options);
   const started = performance.now();
   await using replica = await startWatcher(source, destination);
-  const client = new RawClient(replica.readAt);
+  const client = new RawClient(replica.readUrl);
   try {
     const meter = new Meter({
       replica: replica.pid,
@@ -58,7 +58,7 @@ async function firstCopy(
       destination: pidsOf(destination),
     });
     const { last } = putsOnly(keys, VALUE_BYTES);
-    await until(() => client.has(last), LOOK_MS);
+    await until(() => client.has(last), POLL_MS);
     const ended = performance.now();
     const figures = meter.read();
     const count = await client.count();

@@ -35,9 +35,9 @@ export const zookeeperMemory: Scenario = {
 };
 
 async function run(options: ScenarioOptions): Promise<void> {
-  const lack = whyNoZooKeeper(NEWEST_ZOOKEEPER);
-  if (lack !== undefined) {
-    options.progress(`not run: ${lack}`);
+  const skipReason = whyNoZooKeeper(NEWEST_ZOOKEEPER);
+  if (skipReason !== undefined) {
+    options.progress(`not run: ${skipReason}`);
     return;
   }
   const limited = async (): Promise<Figures> => {

@@ -28,7 +28,7 @@ const SAMPLE_GAP_MS = 100;
 /** The interval between key counts. Each count makes the destination scan all keys. */
 const COUNT_MS = 250;
 /** A process counts as idle if it uses less CPU time than this per second. */
-const AT_REST_CPU_S = 0.1;
+const IDLE_CPU_S = 0.1;
 
 type Start = (ensemble: Ensemble, destination: EtcdCluster) => Promise<Replica>;
 
@@ -40,16 +40,16 @@ export const zookeeper: Scenario = {
 };
 
 async function run(options: ScenarioOptions): Promise<void> {
-  const lack = whyNoZooKeeper(NEWEST_ZOOKEEPER);
-  if (lack !== undefined) {
-    options.progress(`not run: ${lack}`);
+  const skipReason = whyNoZooKeeper(NEWEST_ZOOKEEPER);
+  if (skipReason !== undefined) {
+    options.progress(`not run: ${skipReason}`);
     return;
   }
-  const rival = findZk2etcd(options);
-  const zk2etcd: Start = (from, to) => startZk2etcd(rival ?? '', from, to);
+  const zk2etcdPath = findZk2etcd(options);
+  const zk2etcd: Start = (from, to) => startZk2etcd(zk2etcdPath ?? '', from, to);
   await rounds(options, {
     'etcd-syncer': () => measure(options, startObserver),
-    ...(rival === undefined ? {} : { zk2etcd: () => measure(options, zk2etcd) }),
+    ...(zk2etcdPath === undefined ? {} : { zk2etcd: () => measure(options, zk2etcd) }),
   });
 }
 
@@ -81,7 +81,7 @@ async function measure(options: ScenarioOptions, start: Start): Promise<Figures>
     const count = (): Promise<number> => client.getAll().prefix('/dubbo').count();
     await until(async () => (await count()) === nodesOf(sessions), COUNT_MS);
     const whole_s = (performance.now() - started) / 1_000;
-    await untilAtRest(replica);
+    await untilIdle(replica);
     const lags = lagFigures(await sampleLags(ensemble, client));
     return { whole_s, ...lags, ...meter.read(), anonymous_mb: memory.max.anonymous / 1024 ** 2 };
   } finally {
@@ -94,11 +94,11 @@ async function measure(options: ScenarioOptions, start: Start): Promise<Figures>
  * Waits for start-up to finish. zk2etcd sets its watches after its initial copy, and misses earlier
  * changes.
  */
-async function untilAtRest({ pid }: Replica): Promise<void> {
+async function untilIdle({ pid }: Replica): Promise<void> {
   await until(async () => {
     const meter = new Meter({ replica: pid });
     await sleep(1_000);
-    return (meter.read().replica_cpu_s ?? 0) < AT_REST_CPU_S;
+    return (meter.read().replica_cpu_s ?? 0) < IDLE_CPU_S;
   });
 }
 

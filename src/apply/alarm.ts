@@ -19,35 +19,35 @@ export function applyAlarm(
   const alarm: Alarm = { memberId: request.memberId, type: request.alarm };
   if (request.action === ACTIVATE) {
     if (alarm.type === AlarmType.None && !semantics.storesNoneAlarm) return [];
-    return changed(before, activate(before, alarm));
+    return toChanges(before, activate(before, alarm));
   }
-  if (request.action === DEACTIVATE) return changed(before, deactivate(before, alarm));
+  if (request.action === DEACTIVATE) return toChanges(before, deactivate(before, alarm));
   return [];
 }
 
 function activate(before: AlarmState, alarm: Alarm): AlarmState {
-  if (before.alarms.some(held => sameAlarm(held, alarm))) return before;
-  const first = !isRaised(before, alarm.type);
+  if (before.alarms.some(existing => sameAlarm(existing, alarm))) return before;
+  const isFirstOfType = !isRaised(before, alarm.type);
   let { runtimeApplier } = before;
   // Up to 3.5 the applier is replaced only when the first alarm of its type is raised.
-  if (first && alarm.type === AlarmType.NoSpace) runtimeApplier = 'capped';
-  if (first && alarm.type === AlarmType.Corrupt) runtimeApplier = 'corrupt';
+  if (isFirstOfType && alarm.type === AlarmType.NoSpace) runtimeApplier = 'capped';
+  if (isFirstOfType && alarm.type === AlarmType.Corrupt) runtimeApplier = 'corrupt';
   return { alarms: [...before.alarms, alarm], runtimeApplier };
 }
 
 function deactivate(before: AlarmState, alarm: Alarm): AlarmState {
-  if (!before.alarms.some(held => sameAlarm(held, alarm))) return before;
-  const alarms = before.alarms.filter(held => !sameAlarm(held, alarm));
-  const cleared = !alarms.some(held => held.type === alarm.type);
-  const switches = alarm.type === AlarmType.NoSpace || alarm.type === AlarmType.Corrupt;
+  if (!before.alarms.some(existing => sameAlarm(existing, alarm))) return before;
+  const alarms = before.alarms.filter(existing => !sameAlarm(existing, alarm));
+  const cleared = !alarms.some(existing => existing.type === alarm.type);
+  const replacesApplier = alarm.type === AlarmType.NoSpace || alarm.type === AlarmType.Corrupt;
   // Up to 3.5 the normal applier is restored even if the other alarm is still raised.
-  return { alarms, runtimeApplier: cleared && switches ? 'normal' : before.runtimeApplier };
+  return { alarms, runtimeApplier: cleared && replacesApplier ? 'normal' : before.runtimeApplier };
 }
 
 function sameAlarm(a: Alarm, b: Alarm): boolean {
   return a.memberId === b.memberId && a.type === b.type;
 }
 
-function changed(before: AlarmState, after: AlarmState): Change[] {
+function toChanges(before: AlarmState, after: AlarmState): Change[] {
   return after === before ? [] : [{ kind: 'alarms', alarms: after }];
 }

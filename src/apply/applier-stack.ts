@@ -23,17 +23,17 @@ const APPLIED = { kind: 'applied' } as const;
 const NO_CHANGES: readonly Change[] = [];
 
 /** The result of an entry that succeeds without changing anything. */
-export const NOTHING: Applied = { outcome: { kind: 'none' }, changes: NO_CHANGES };
+export const NO_OP: Applied = { outcome: { kind: 'none' }, changes: NO_CHANGES };
 
 /** Wraps a list of changes as an entry's result. */
-export function applied(changes: readonly Change[]): Applied {
-  return changes.length === 0 ? NOTHING : { outcome: APPLIED, changes };
+export function toApplied(changes: readonly Change[]): Applied {
+  return changes.length === 0 ? NO_OP : { outcome: APPLIED, changes };
 }
 
 /** Runs `apply`, and turns a thrown Refusal into a 'refused' result. */
-export function attempt(act: () => Applied): Applied {
+export function catchRefusal(apply: () => Applied): Applied {
   try {
-    return act();
+    return apply();
   } catch (error) {
     if (!(error instanceof Refusal)) throw error;
     return { outcome: { kind: 'refused', reason: error.message }, changes: NO_CHANGES };
@@ -51,18 +51,18 @@ export function attempt(act: () => Applied): Applied {
  * @param minLeaseTtl in seconds
  */
 export function applyRequest(
-  given: Request,
+  original: Request,
   caller: Caller,
   state: StateReader,
   semantics: Semantics,
   minLeaseTtl: number,
 ): Applied {
   const request =
-    given.kind === 'txn' && semantics.stripTopLevelRanges ? withoutTopLevelRanges(given) : given;
-  const authOn = isActive('auth', state, semantics);
+    original.kind === 'txn' && semantics.stripTopLevelRanges ? withoutTopLevelRanges(original) : original;
+  const authOn = isApplierActive('auth', state, semantics);
   if (authOn && needsAdmin(request, semantics)) checkAdmin(state.auth, caller);
-  if (isActive('corrupt', state, semantics)) refuseWhenCorrupt(request);
-  if (isActive('capped', state, semantics)) refuseWhenCapped(request, semantics);
+  if (isApplierActive('corrupt', state, semantics)) refuseWhenCorrupt(request);
+  if (isApplierActive('capped', state, semantics)) refuseWhenCapped(request, semantics);
   if (authOn) checkRequest(request, caller, state, semantics);
   return applyToBackend(request, state, semantics, minLeaseTtl);
 }
@@ -72,7 +72,7 @@ export function applyRequest(
  * appliers with its own, including auth. Later versions, and restarted members, build the stack
  * from the stored alarms.
  */
-function isActive(
+function isApplierActive(
   applier: 'auth' | 'corrupt' | 'capped',
   { auth, alarms }: StateReader,
   { alarmDropsAuth }: Semantics,
@@ -117,34 +117,34 @@ function applyToBackend(
       return { outcome: APPLIED, changes: applyPut(request, state) };
     case 'delete-range': {
       const range = requestRange(request.key, request.rangeEnd);
-      const result = applied(applyDeleteRange(request, state));
+      const result = toApplied(applyDeleteRange(request, state));
       return range === undefined || result.changes.length === 0 ? result : { ...result, range };
     }
     case 'txn':
-      return applied(applyTxn(request, state));
+      return toApplied(applyTxn(request, state));
     case 'compaction':
-      return applied(applyCompaction(request.revision, state));
+      return toApplied(applyCompaction(request.revision, state));
     case 'lease-grant':
-      return applied(applyLeaseGrant(request, state, minLeaseTtl));
+      return toApplied(applyLeaseGrant(request, state, minLeaseTtl));
     case 'lease-revoke':
-      return applied(applyLeaseRevoke(request.id, state));
+      return toApplied(applyLeaseRevoke(request.id, state));
     case 'lease-checkpoint':
-      return applied(applyLeaseCheckpoint(request, state));
+      return toApplied(applyLeaseCheckpoint(request, state));
     case 'alarm':
-      return applied(applyAlarm(request, state, semantics));
+      return toApplied(applyAlarm(request, state, semantics));
     case 'cluster-version-set':
-      return applied(applyClusterVersion(request.version, state.membership));
+      return toApplied(applyClusterVersion(request.version, state.membership));
     case 'cluster-member-attr-set': {
       const { memberId, name, clientUrls } = request;
-      return applied(applyMemberAttributes(memberId, name, clientUrls, state.membership));
+      return toApplied(applyMemberAttributes(memberId, name, clientUrls, state.membership));
     }
     case 'range':
     case 'authenticate':
     case 'auth-status':
     case 'downgrade-info-set':
     case 'downgrade-version-test':
-      return NOTHING;
+      return NO_OP;
     default:
-      return applied(applyAuth(request, state.auth, semantics));
+      return toApplied(applyAuth(request, state.auth, semantics));
   }
 }

@@ -3,7 +3,7 @@ import type { Applied, StateReader } from '../base/model/changes.ts';
 import { WireError } from '../etcd/wire/cursor.ts';
 import { decodePayload } from '../etcd/wire/internal-raft-request.ts';
 import { type Entry, EntryType, type Payload } from '../etcd/wire/types.ts';
-import { applied, applyRequest, attempt, NOTHING } from './applier-stack.ts';
+import { toApplied, applyRequest, catchRefusal, NO_OP } from './applier-stack.ts';
 import { applyConfChange, applyV2, isV2Write } from './membership.ts';
 import { CONF_CHANGE_SWITCHES, evaluateReadings, relevantSwitches } from './readings.ts';
 import type { SourceProfile } from './types.ts';
@@ -13,7 +13,7 @@ import type { SourceProfile } from './types.ts';
  * applier-stack.ts. The code is pure: the same entry and state always produce the same changes.
  */
 
-const LEFT_OUT: Applied = { outcome: { kind: 'left-out' }, changes: [] };
+const SKIPPED: Applied = { outcome: { kind: 'left-out' }, changes: [] };
 
 /**
  * Computes what a committed entry did at the source, given the state before it (EtcdServer.apply).
@@ -25,17 +25,17 @@ export function applyEntry(entry: Entry, state: StateReader, profile: SourceProf
   try {
     switch (entry.type) {
       case EntryType.Normal:
-        return applyPayload(decodePayload(entry.data, optionsOf(profile)), state, profile);
+        return applyPayload(decodePayload(entry.data, decodeOptions(profile)), state, profile);
       case EntryType.ConfChange:
         return evaluateReadings(profile.readings, CONF_CHANGE_SWITCHES, semantics =>
-          attempt(() => applied(applyConfChange(entry.data, state.membership, semantics))),
+          catchRefusal(() => toApplied(applyConfChange(entry.data, state.membership, semantics))),
         );
       default:
         // etcd never proposes joint consensus, and panics on such entries.
         throw new WireError(`unsupported entry type ${entry.type}`, 0);
     }
   } catch (error) {
-    throw describedFor(entry, error);
+    throw withEntryContext(entry, error);
   }
 }
 
@@ -45,25 +45,25 @@ export function applyPayload(
   state: StateReader,
   profile: SourceProfile,
 ): Applied {
-  if (payload.kind === 'empty') return NOTHING;
+  if (payload.kind === 'empty') return NO_OP;
   if (payload.kind === 'v2') {
     const { method, path, value } = payload;
     const changes = applyV2(method, path, value, state.membership);
-    return changes.length === 0 && isV2Write(method, path) ? LEFT_OUT : applied(changes);
+    return changes.length === 0 && isV2Write(method, path) ? SKIPPED : toApplied(changes);
   }
   const { request, header } = payload;
   const { readings, minLeaseTtl } = profile;
   return evaluateReadings(readings, relevantSwitches(request, state), semantics =>
-    attempt(() => applyRequest(request, header, state, semantics, minLeaseTtl)),
+    catchRefusal(() => applyRequest(request, header, state, semantics, minLeaseTtl)),
   );
 }
 
 /** Allows v2 requests if any member may be running a version that decodes them. */
-function optionsOf({ readings }: SourceProfile): { readonly v2Requests: boolean } {
+function decodeOptions({ readings }: SourceProfile): { readonly v2Requests: boolean } {
   return { v2Requests: readings.some(({ semantics }) => semantics.v2Requests) };
 }
 
-function describedFor({ index, term }: Entry, error: unknown): unknown {
+function withEntryContext({ index, term }: Entry, error: unknown): unknown {
   if (error instanceof WireError) {
     const message = `entry ${index} is not one that any etcd member could apply: ${error.message}`;
     return new SyncerError('SOURCE_ENTRY_UNKNOWN', message, { index, term }, { cause: error });

@@ -128,11 +128,11 @@ export function applyV2(
   if (path === V2_VERSION) return applyClusterVersion(value, state);
   const id = V2_ATTRIBUTES.test(path) ? V2_MEMBER_ID.exec(path)?.[1] : undefined;
   if (id === undefined) return [];
-  const { name, clientURLs } = attributes(value);
+  const { name, clientURLs } = parseAttributes(value);
   return applyMemberAttributes(BigInt(`0x${id}`), name, clientURLs, state);
 }
 
-function attributes(value: string): { name: string; clientURLs: string[] } {
+function parseAttributes(value: string): { name: string; clientURLs: string[] } {
   let json: unknown;
   try {
     json = JSON.parse(value);

@@ -64,7 +64,7 @@ function switchesOf(request: Request, authOn: boolean): readonly Switch[] {
       const ranges = request.success.some(isRange) || request.failure.some(isRange) ? RANGES : NONE;
       if (!authOn) return ranges;
       const isPlain =
-        request.success.every(isCheckedAlike) && request.failure.every(isCheckedAlike);
+        request.success.every(hasUniformAuth) && request.failure.every(hasUniformAuth);
       return [...ranges, ...(isPlain ? ACCESS : TXN_AUTH)];
     }
     case 'role-grant-permission':
@@ -80,7 +80,7 @@ function switchesOf(request: Request, authOn: boolean): readonly Switch[] {
 }
 
 /** True if all releases apply the same auth checks to this transaction operation. */
-function isCheckedAlike(op: RequestOp): boolean {
+function hasUniformAuth(op: RequestOp): boolean {
   return op.kind === 'put' ? op.lease === 0n && !op.prevKv : op.kind !== 'txn';
 }
 
@@ -88,7 +88,7 @@ function isCheckedAlike(op: RequestOp): boolean {
 export const CONF_CHANGE_SWITCHES: readonly Switch[] = ['updateNodeKeepsLearner', 'maxLearners'];
 
 /** Returns the default reading. */
-export function firstReading([first]: readonly Reading[]): Reading {
+export function defaultReading([first]: readonly Reading[]): Reading {
   if (first === undefined) throw new SyncerError('INTERNAL', 'no reading is available to apply entries');
   return first;
 }
@@ -104,22 +104,22 @@ export function evaluateReadings(
   switches: readonly Switch[],
   evaluate: (semantics: Semantics) => Applied,
 ): Applied {
-  const first = firstReading(readings);
+  const first = defaultReading(readings);
   if (switches.length === 0) return evaluate(first.semantics);
-  const taken = survived(() => evaluate(first.semantics));
+  const taken = unlessPoison(() => evaluate(first.semantics));
   if (taken === undefined) {
     // Members with the default reading crashed on this entry. The outcome is that of the members
     // that survived it, possibly after an upgrade.
-    const others = toldApart(readings, switches).filter(reading => reading !== first);
+    const others = distinctReadings(readings, switches).filter(reading => reading !== first);
     return others.length === 0
       ? evaluate(first.semantics)
       : evaluateReadings(others, switches, evaluate);
   }
   const differing: string[] = [];
   const alternatives: Alternative[] = [];
-  for (const reading of toldApart(readings, switches)) {
+  for (const reading of distinctReadings(readings, switches)) {
     if (reading === first) continue;
-    const other = survived(() => evaluate(reading.semantics));
+    const other = unlessPoison(() => evaluate(reading.semantics));
     if (other !== undefined && sameChanges(taken.changes, other.changes)) continue;
     differing.push(reading.name);
     if (other === undefined) continue;
@@ -140,27 +140,27 @@ export function evaluateReadings(
  * Cache for `distinctReadings`. There may be dozens of readings, and it is called for every entry
  * during a catch-up.
  */
-const TOLD_APART = new WeakMap<readonly Reading[], Map<string, readonly Reading[]>>();
+const DISTINCT_READINGS = new WeakMap<readonly Reading[], Map<string, readonly Reading[]>>();
 
 /** Returns the first reading for each distinct setting of the switches. */
-function toldApart(readings: readonly Reading[], switches: readonly Switch[]): readonly Reading[] {
-  const known = TOLD_APART.get(readings) ?? new Map<string, readonly Reading[]>();
-  TOLD_APART.set(readings, known);
-  const by = switches.join();
-  const found = known.get(by);
+function distinctReadings(readings: readonly Reading[], switches: readonly Switch[]): readonly Reading[] {
+  const cache = DISTINCT_READINGS.get(readings) ?? new Map<string, readonly Reading[]>();
+  DISTINCT_READINGS.set(readings, cache);
+  const cacheKey = switches.join();
+  const found = cache.get(cacheKey);
   if (found !== undefined) return found;
   const settings = new Map<string, Reading>();
   for (const reading of readings) {
     const setting = switches.map(name => String(reading.semantics[name])).join();
     if (!settings.has(setting)) settings.set(setting, reading);
   }
-  const apart = [...settings.values()];
-  known.set(by, apart);
-  return apart;
+  const distinct = [...settings.values()];
+  cache.set(cacheKey, distinct);
+  return distinct;
 }
 
 /** Returns undefined if the entry crashes members with this reading. */
-function survived(evaluate: () => Applied): Applied | undefined {
+function unlessPoison(evaluate: () => Applied): Applied | undefined {
   try {
     return evaluate();
   } catch (error) {

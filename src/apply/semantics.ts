@@ -1,12 +1,12 @@
-import { compareVersions, numbersOf } from '../base/model/versions.ts';
+import { compareVersions, versionNumbers } from '../base/model/versions.ts';
 import type { Reading, Semantics, SourceProfile } from './types.ts';
 
-const LINES = ['3.4', '3.5', '3.6', '3.7'] as const;
+const MINOR_VERSIONS = ['3.4', '3.5', '3.6', '3.7'] as const;
 
 /**
  * A patch number for each minor version. 0 is its first release, and undefined means no release.
  */
-type Patches = Readonly<Record<(typeof LINES)[number], number | undefined>>;
+type Patches = Readonly<Record<(typeof MINOR_VERSIONS)[number], number | undefined>>;
 
 const never = undefined;
 
@@ -40,8 +40,8 @@ const UNTIL = {
  * newest known one.
  */
 export function semanticsOf(version: string): Semantics {
-  const { line, patch } = parseVersion(version);
-  const reached = ({ [line]: first }: Patches): boolean => first !== undefined && patch >= first;
+  const { minorVersion, patch } = parseVersion(version);
+  const reached = ({ [minorVersion]: first }: Patches): boolean => first !== undefined && patch >= first;
   return {
     stripTopLevelRanges: !reached(UNTIL.stripTopLevelRanges),
     alarmDropsAuth: !reached(UNTIL.alarmDropsAuth),
@@ -66,12 +66,12 @@ export function semanticsOf(version: string): Semantics {
  * For the minor versions among `versions`, returns one release for each range of patches with the
  * same semantics.
  */
-export function releasesOfLines(versions: readonly string[]): string[] {
-  const lines = LINES.filter(line => versions.some(version => version.startsWith(`${line}.`)));
+export function representativeReleases(versions: readonly string[]): string[] {
+  const minorVersions = MINOR_VERSIONS.filter(minorVersion => versions.some(version => version.startsWith(`${minorVersion}.`)));
   const changes: readonly Patches[] = [...Object.values(SINCE), ...Object.values(UNTIL)];
-  return lines.flatMap(line => {
-    const patches = new Set([0, ...changes.map(first => first[line] ?? 0)]);
-    return [...patches].map(patch => `${line}.${patch}`);
+  return minorVersions.flatMap(minorVersion => {
+    const patches = new Set([0, ...changes.map(first => first[minorVersion] ?? 0)]);
+    return [...patches].map(patch => `${minorVersion}.${patch}`);
   });
 }
 
@@ -79,11 +79,11 @@ export function releasesOfLines(versions: readonly string[]): string[] {
  * Splits a version into minor version and patch. Anything before 3.4 counts as 3.4.0, and anything
  * after 3.7 as the newest 3.7 patch.
  */
-function parseVersion(version: string): { line: keyof Patches; patch: number } {
-  const [major = 0, minor = 0, patch = 0] = numbersOf(version);
-  if (major < 3 || (major === 3 && minor < 4)) return { line: '3.4', patch: 0 };
-  if (major > 3 || minor > 7) return { line: '3.7', patch: Number.MAX_SAFE_INTEGER };
-  return { line: `3.${minor}` as keyof Patches, patch };
+function parseVersion(version: string): { minorVersion: keyof Patches; patch: number } {
+  const [major = 0, minor = 0, patch = 0] = versionNumbers(version);
+  if (major < 3 || (major === 3 && minor < 4)) return { minorVersion: '3.4', patch: 0 };
+  if (major > 3 || minor > 7) return { minorVersion: '3.7', patch: Number.MAX_SAFE_INTEGER };
+  return { minorVersion: `3.${minor}` as keyof Patches, patch };
 }
 
 /**
@@ -105,13 +105,13 @@ export function sourceProfile(
   minLeaseTtl: number,
   maxLearners = DEFAULT_MAX_LEARNERS,
 ): SourceProfile {
-  const known = versions.length === 0 ? ANY_LINE : byWeight(versions);
+  const known = versions.length === 0 ? FALLBACK_VERSIONS : sortByFrequency(versions);
   const readings = known.flatMap(version => readingsOf(version, voters, maxLearners));
   return { readings, minLeaseTtl };
 }
 
 /** One release of each minor version, for when no member's version is known. */
-const ANY_LINE = ['3.6.14', '3.7.1', '3.5.33', '3.4.45'];
+const FALLBACK_VERSIONS = ['3.6.14', '3.7.1', '3.5.33', '3.4.45'];
 const DEFAULT_MAX_LEARNERS = 1;
 
 /**
@@ -119,18 +119,18 @@ const DEFAULT_MAX_LEARNERS = 1;
  * result after the members change release. Returns `profile` unchanged if no release has that
  * reading.
  */
-export function onlyReading(name: string, profile: SourceProfile): SourceProfile {
+export function restrictToReading(name: string, profile: SourceProfile): SourceProfile {
   // Every name starts with the version.
   const [version = ''] = name.split(' ');
   const { maxLearners = DEFAULT_MAX_LEARNERS } = profile.readings[0]?.semantics ?? {};
-  const found = readingsOf(version, SOME_VOTERS, maxLearners).find(
+  const found = readingsOf(version, ANY_VOTER_COUNT, maxLearners).find(
     reading => reading.name === name,
   );
   return found === undefined ? profile : { ...profile, readings: [found] };
 }
 
 /** Any number will do, since the number of voters affects only the order of readings. */
-const SOME_VOTERS = 3;
+const ANY_VOTER_COUNT = 3;
 
 function readingsOf(version: string, voters: number, maxLearners: number): Reading[] {
   const semantics = { ...semanticsOf(version), maxLearners: learnerLimit(version, maxLearners) };
@@ -169,15 +169,15 @@ function learnerLimit(version: string, configured: number): number {
 }
 
 function isBefore36(version: string): boolean {
-  const { line } = parseVersion(version);
-  return line === '3.4' || line === '3.5';
+  const { minorVersion } = parseVersion(version);
+  return minorVersion === '3.4' || minorVersion === '3.5';
 }
 
 /** Returns the distinct versions, most common first, and newest first in a tie. */
-export function byWeight(versions: readonly string[]): string[] {
-  const weight = new Map<string, number>();
-  for (const version of versions) weight.set(version, (weight.get(version) ?? 0) + 1);
-  return [...weight]
+export function sortByFrequency(versions: readonly string[]): string[] {
+  const counts = new Map<string, number>();
+  for (const version of versions) counts.set(version, (counts.get(version) ?? 0) + 1);
+  return [...counts]
     .sort(([a, m], [b, n]) => n - m || compareVersions(b, a))
     .map(([version]) => version);
 }

@@ -16,13 +16,13 @@ const MAX_KEYS = 16;
 /**
  * A member's records for some keys at a revision, or 'future' if it has not reached that revision.
  */
-export type Observed = ReadonlyMap<ByteString, KeyRecord | undefined> | 'future';
+export type ObservedRecords = ReadonlyMap<ByteString, KeyRecord | undefined> | 'future';
 
 /**
  * Returns the keys that an ambiguous entry changes under any reading, up to MAX_KEYS. Empty if it
  * changes no keys.
  */
-export function keysToAsk({ alternatives = [] }: Applied): readonly ByteString[] {
+export function keysToCompare({ alternatives = [] }: Applied): readonly ByteString[] {
   const keys = new Set(alternatives.flatMap(({ applied }) => [...writtenBy(applied).keys()]));
   return [...keys].slice(0, MAX_KEYS);
 }
@@ -31,9 +31,9 @@ export function keysToAsk({ alternatives = [] }: Applied): readonly ByteString[]
  * True if the member's records matched the local state before the entry. If not, its revisions are
  * not comparable and prove nothing.
  */
-export function agreesBefore(observed: Observed, before: StateReader): boolean {
+export function matchesPriorState(observed: ObservedRecords, before: StateReader): boolean {
   if (observed === 'future') return false;
-  return [...observed].every(([key, record]) => isSame(record, before.getKey(key)));
+  return [...observed].every(([key, record]) => isSameRecord(record, before.getKey(key)));
 }
 
 /**
@@ -42,26 +42,26 @@ export function agreesBefore(observed: Observed, before: StateReader): boolean {
  * records exactly. A reading that writes nothing is chosen only if no other matches, since the
  * revision may then belong to a later entry. Returns undefined if the records are inconclusive.
  */
-export function readingOf(
+export function findMatchingReading(
   { alternatives = [] }: Applied,
-  observed: Observed,
+  observed: ObservedRecords,
   before: StateReader,
 ): Alternative | undefined {
   const writing = alternatives.filter(({ applied }) => writtenBy(applied).size > 0);
-  const fitting = writing.filter(({ applied }) => fits(writtenBy(applied), observed, before));
-  if (fitting.length > 0) return fitting.length === 1 ? fitting[0] : undefined;
-  const silent = alternatives.filter(alternative => !writing.includes(alternative));
-  return silent.length === 1 ? silent[0] : undefined;
+  const matching = writing.filter(({ applied }) => matchesWrites(writtenBy(applied), observed, before));
+  if (matching.length > 0) return matching.length === 1 ? matching[0] : undefined;
+  const nonWriting = alternatives.filter(alternative => !writing.includes(alternative));
+  return nonWriting.length === 1 ? nonWriting[0] : undefined;
 }
 
-function fits(
+function matchesWrites(
   written: ReadonlyMap<ByteString, KeyRecord | undefined>,
-  observed: Observed,
+  observed: ObservedRecords,
   before: StateReader,
 ): boolean {
   if (observed === 'future') return false;
   return [...observed].every(([key, record]) =>
-    isSame(record, written.has(key) ? written.get(key) : before.getKey(key)),
+    isSameRecord(record, written.has(key) ? written.get(key) : before.getKey(key)),
   );
 }
 
@@ -80,7 +80,7 @@ function writtenBy({
   return written;
 }
 
-function isSame(a: KeyRecord | undefined, b: KeyRecord | undefined): boolean {
+function isSameRecord(a: KeyRecord | undefined, b: KeyRecord | undefined): boolean {
   if (a === undefined || b === undefined) return a === b;
   return (
     a.modRevision === b.modRevision &&

@@ -6,16 +6,16 @@ import type { Logger } from './logger.ts';
  * Concurrent requests each add a listener to a shared abort signal, and up to 64 of one kind can be
  * in flight.
  */
-const MOST_LISTENERS = 256;
+const MAX_LISTENERS = 256;
 
 /**
  * Routes warnings from Node.js and gRPC to the logger. Otherwise they appear unformatted on
  * standard error.
  */
-export function logStrayWords(logger: Logger): void {
-  setMaxListeners(MOST_LISTENERS);
+export function captureRuntimeWarnings(logger: Logger): void {
+  setMaxListeners(MAX_LISTENERS);
   process.removeAllListeners('warning');
   process.on('warning', ({ name, message }) => logger.warn({ warning: name }, message));
-  const warn = (...words: unknown[]): void => logger.warn({ warning: 'gRPC' }, words.join(' '));
+  const warn = (...args: unknown[]): void => logger.warn({ warning: 'gRPC' }, args.join(' '));
   setLogger({ error: warn, info: warn, debug: warn });
 }

@@ -33,7 +33,7 @@ export function createLogger(options: {
 }): Logger {
   const { isTTY = false } = options.destination ?? process.stdout;
   const format = options.format ?? (isTTY ? 'console' : 'json');
-  const destination = options.destination ?? LogOutput.ofProcess();
+  const destination = options.destination ?? LogOutput.shared();
   return pino(
     {
       level: options.level,
@@ -57,8 +57,8 @@ function serializeError(error: unknown): unknown {
 function consoleStream(destination: DestinationStream): DestinationStream {
   return {
     write(line: string) {
-      const { time, level, msg, ...facts } = JSON.parse(line) as Record<string, unknown>;
-      const rest = Object.entries(facts)
+      const { time, level, msg, ...fields } = JSON.parse(line) as Record<string, unknown>;
+      const rest = Object.entries(fields)
         .map(
           ([name, value]) =>
             ` ${name}=${typeof value === 'string' ? value : JSON.stringify(value)}`,
@@ -74,19 +74,19 @@ function consoleStream(destination: DestinationStream): DestinationStream {
  * Limit on the output that is buffered while the disk is full or the reader is stalled. Further
  * lines are dropped.
  */
-const MOST_KEPT_BYTES = 1024 * 1024;
-const TRY_AGAIN_MS = 100;
+const MAX_BUFFERED_BYTES = 1024 * 1024;
+const RETRY_MS = 100;
 /** How long an exiting process waits for the reader to accept the buffered output. */
-const LAST_BYTES_MS = 2_000;
+const EXIT_FLUSH_MS = 2_000;
 
 /**
  * Writes the log to standard output without blocking the process. Lines that cannot be written
  * immediately are buffered and retried.
  */
 class LogOutput {
-  static #ofProcess: LogOutput | undefined;
-  #kept: Buffer[] = [];
-  #keptBytes = 0;
+  static #shared: LogOutput | undefined;
+  #buffered: Buffer[] = [];
+  #bufferedBytes = 0;
   /** True if the last write failed because of a slow reader, rather than a full disk. */
   #isReaderSlow = false;
 
@@ -101,42 +101,42 @@ class LogOutput {
    * Returns the instance that all loggers share. Two instances could interleave their lines after a
    * partial write.
    */
-  static ofProcess(): LogOutput {
-    LogOutput.#ofProcess ??= new LogOutput();
-    return LogOutput.#ofProcess;
+  static shared(): LogOutput {
+    LogOutput.#shared ??= new LogOutput();
+    return LogOutput.#shared;
   }
 
   write(line: string): void {
-    const isFirst = this.#kept.length === 0;
+    const wasEmpty = this.#buffered.length === 0;
     const bytes = Buffer.from(line);
-    if (this.#keptBytes + bytes.length > MOST_KEPT_BYTES) return;
-    this.#kept.push(bytes);
-    this.#keptBytes += bytes.length;
-    if (isFirst) this.#write();
+    if (this.#bufferedBytes + bytes.length > MAX_BUFFERED_BYTES) return;
+    this.#buffered.push(bytes);
+    this.#bufferedBytes += bytes.length;
+    if (wasEmpty) this.#write();
   }
 
   /**
    * Flushes the buffer at exit, waiting briefly for a slow reader. pino calls this method by name.
    */
   flushSync(): void {
-    const untilMs = performance.now() + LAST_BYTES_MS;
-    while (!this.#writeAll() && this.#isReaderSlow && performance.now() < untilMs) {
-      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, TRY_AGAIN_MS);
+    const deadlineMs = performance.now() + EXIT_FLUSH_MS;
+    while (!this.#writeAll() && this.#isReaderSlow && performance.now() < deadlineMs) {
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, RETRY_MS);
     }
   }
 
   #write(): void {
-    if (!this.#writeAll()) setTimeout(() => this.#write(), TRY_AGAIN_MS).unref();
+    if (!this.#writeAll()) setTimeout(() => this.#write(), RETRY_MS).unref();
   }
 
   /** Returns false if some output is still buffered. */
   #writeAll(): boolean {
     try {
-      for (let [first] = this.#kept; first !== undefined; [first] = this.#kept) {
+      for (let [first] = this.#buffered; first !== undefined; [first] = this.#buffered) {
         const written = writeSync(1, first);
-        this.#keptBytes -= written;
-        if (written === first.length) this.#kept.shift();
-        else this.#kept[0] = first.subarray(written);
+        this.#bufferedBytes -= written;
+        if (written === first.length) this.#buffered.shift();
+        else this.#buffered[0] = first.subarray(written);
       }
       return true;
     } catch (error) {

@@ -4,9 +4,9 @@ import { APPLIES, type Configuration } from './model/configuration.ts';
  * Row constructors for the Prometheus metric types. Each takes the help text, followed by the label
  * names.
  */
-const [gauge, counter, histogram] = [of('gauge'), of('counter'), of('histogram')];
+const [gauge, counter, histogram] = [metricOfKind('gauge'), metricOfKind('counter'), metricOfKind('histogram')];
 
-function of<Kind extends string>(kind: Kind) {
+function metricOfKind<Kind extends string>(kind: Kind) {
   return (help: string, ...labels: readonly string[]) => ({ kind, help, labels });
 }
 

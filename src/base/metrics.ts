@@ -8,9 +8,9 @@ type NameOf<Kind> = {
 }[MetricName];
 
 /** Bucket boundaries of all histograms, in seconds. */
-const SECONDS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
+const BUCKET_SECONDS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 
-export type TotalName = NameOf<'counter'>;
+export type CounterName = NameOf<'counter'>;
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -22,7 +22,7 @@ export class Metrics {
   readonly #registry = new Registry();
   readonly #metrics = new Map<string, Counter | Gauge | Histogram>();
   readonly #collectors: (() => void)[] = [];
-  readonly #loop = monitorEventLoopDelay({ resolution: 10 });
+  readonly #eventLoopDelay = monitorEventLoopDelay({ resolution: 10 });
 
   /**
    * @param configuration metrics that do not apply to it can be set but are not exported; undefined
@@ -34,10 +34,10 @@ export class Metrics {
       const common = { name, help, labelNames: labels, registers: applies ? [this.#registry] : [] };
       if (kind === 'counter') this.#metrics.set(name, new Counter(common));
       else if (kind === 'gauge') this.#metrics.set(name, new Gauge(common));
-      else this.#metrics.set(name, new Histogram({ ...common, buckets: SECONDS }));
+      else this.#metrics.set(name, new Histogram({ ...common, buckets: BUCKET_SECONDS }));
     }
     collectDefaultMetrics({ register: this.#registry });
-    this.#loop.enable();
+    this.#eventLoopDelay.enable();
   }
 
   add(name: NameOf<'counter'>, amount = 1, labels: Labels = {}): void {
@@ -62,7 +62,7 @@ export class Metrics {
    * Sets a counter to a running total that another component maintains. The total must never
    * decrease.
    */
-  total(name: NameOf<'counter'>, value: number): void {
+  setTotal(name: NameOf<'counter'>, value: number): void {
     const counter = this.#metrics.get(name) as Counter;
     counter.reset();
     counter.inc(value);
@@ -83,15 +83,15 @@ export class Metrics {
 
   /** Runs the collectors and renders all metrics in the Prometheus text format. */
   async text(): Promise<string> {
-    this.set('etcd_syncer_event_loop_stall_seconds', this.#loop.max / 1e9);
-    this.set('etcd_syncer_event_loop_stall_p999_seconds', this.#loop.percentile(99.9) / 1e9);
-    this.#loop.reset();
+    this.set('etcd_syncer_event_loop_stall_seconds', this.#eventLoopDelay.max / 1e9);
+    this.set('etcd_syncer_event_loop_stall_p999_seconds', this.#eventLoopDelay.percentile(99.9) / 1e9);
+    this.#eventLoopDelay.reset();
     for (const collector of this.#collectors) collector();
     return await this.#registry.metrics();
   }
 
   close(): void {
-    this.#loop.disable();
+    this.#eventLoopDelay.disable();
     this.#registry.clear();
   }
 }

@@ -5,12 +5,12 @@ import { type AdminConfig, openRunning, type RunningSyncer } from '../server/adm
 
 /* Output and signal handling shared by the short-lived commands. */
 
-const STOPPING = ['SIGTERM', 'SIGINT'] as const;
+const STOP_SIGNALS = ['SIGTERM', 'SIGINT'] as const;
 
 /**
  * Creates a logger that writes to standard error, leaving standard output for the command's result.
  */
-export function sideLogger(config: Pick<ProgramConfig, 'logLevel' | 'logFormat'>): Logger {
+export function stderrLogger(config: Pick<ProgramConfig, 'logLevel' | 'logFormat'>): Logger {
   return createLogger({
     level: config.logLevel,
     format: config.logFormat,
@@ -19,7 +19,7 @@ export function sideLogger(config: Pick<ProgramConfig, 'logLevel' | 'logFormat'>
 }
 
 /** Prints a command's result: `object` with --json, otherwise the human-readable `text`. */
-export function answer(
+export function printResult(
   { json }: { readonly json?: boolean },
   object: unknown,
   text: () => string,
@@ -32,14 +32,14 @@ export function answer(
  * default.
  */
 export function stopOnSignal(stop: () => void): void {
-  for (const signal of STOPPING) process.once(signal, stop);
+  for (const signal of STOP_SIGNALS) process.once(signal, stop);
 }
 
 /**
  * Returns a signal that aborts on the first SIGTERM or SIGINT. Its reason is an INTERRUPTED error
  * with `text` as the message.
  */
-export function untilInterrupted(text: string): AbortSignal {
+export function interruptSignal(text: string): AbortSignal {
   const stopped = new AbortController();
   stopOnSignal(() => stopped.abort(new SyncerError('INTERRUPTED', text)));
   return stopped.signal;

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { SyncerError } from '../base/errors/errors.ts';
 import { printable } from '../base/util/printable.ts';
-import { HeldAuthFiles, type HeldSince } from '../mirror/writer/auth/held-auth.ts';
+import { HeldAuthFiles, type HeldAuthRecord } from '../mirror/writer/auth/held-auth.ts';
 import { addOptions, configOf } from './command-options.ts';
 
 const EXAMPLES = `
@@ -62,6 +62,6 @@ async function openHeld(options: Record<string, unknown>): Promise<HeldAuthFiles
   return new HeldAuthFiles(dataDir.heldAuth);
 }
 
-function describe({ subject, code, what, since }: HeldSince): string {
+function describe({ subject, code, what, since }: HeldAuthRecord): string {
   return [subject, code, what, `since ${since}`].map(printable).join('\t');
 }

@@ -4,16 +4,16 @@ import { SyncerError } from '../base/errors/errors.ts';
 import type { Logger } from '../base/logger.ts';
 import { contextOf } from '../config/context.ts';
 import type { Config } from '../config/options.ts';
-import { requireEndpoints, requireRunnable } from '../config/required.ts';
+import { requireEndpoints, requireMirrorConfig } from '../config/required.ts';
 import { Bootstrap, type BootstrapReport } from '../mirror/bootstrap/bootstrap.ts';
 import { MirrorMode } from '../mirror/mirror-mode.ts';
 import { Server } from '../server/server.ts';
-import { refuseExisting } from '../storage/snapshot/new-file.ts';
-import { answer, sideLogger, stopOnSignal } from './answering.ts';
+import { requireCreatable } from '../storage/snapshot/new-file.ts';
+import { printResult, stderrLogger, stopOnSignal } from './answering.ts';
 import { addOptions, parseClusterId, parseCount } from './command-options.ts';
 import { loadKeyConfig, requireMirror } from './load-config.ts';
 import { logPreflight } from './log-preflight.ts';
-import { newStandby, type StandbyFlags } from './new-standby.ts';
+import { buildNewStandby, type StandbyFlags } from './new-standby.ts';
 import { parseMembers } from './next-commands.ts';
 import { ProgressBar } from './progress-bar.ts';
 import { sourceOf } from './sources.ts';
@@ -82,22 +82,22 @@ export function bootstrapCommand(parent: Command): void {
     .action(async (options: Record<string, unknown> & BootstrapFlags) => {
       const config = await loadKeyConfig(options);
       requireMirror('bootstrap', config);
-      checkFlags(options);
+      validateFlags(options);
       if (options.standbyOut === undefined) requireEndpoints('dest', config);
       else if (options.snapshot === undefined) requireEndpoints('source', config);
-      const logger = sideLogger(config);
-      if (options.standbyOut !== undefined) await newStandby(config, options, logger);
+      const logger = stderrLogger(config);
+      if (options.standbyOut !== undefined) await buildNewStandby(config, options, logger);
       else if (options.snapshot === undefined) await fromSource(config, options, logger);
-      else await fromFile(config, options, options.snapshot, logger);
+      else await bootstrapFromFile(config, options, options.snapshot, logger);
     });
 }
 
-function checkFlags(flags: BootstrapFlags): void {
-  const fault = faultOf(flags);
-  if (fault !== undefined) throw new SyncerError('CONFIG_INVALID', fault);
+function validateFlags(flags: BootstrapFlags): void {
+  const conflict = findFlagConflict(flags);
+  if (conflict !== undefined) throw new SyncerError('CONFIG_INVALID', conflict);
 }
 
-function faultOf(flags: BootstrapFlags): string | undefined {
+function findFlagConflict(flags: BootstrapFlags): string | undefined {
   const { snapshot, fromSource, dryRun, snapshotOut, standbyOut } = flags;
   if ((snapshot === undefined) !== (fromSource === true)) {
     return 'specify exactly one of --snapshot and --from-source';
@@ -112,7 +112,7 @@ function faultOf(flags: BootstrapFlags): string | undefined {
   return dryRun === true ? '--standby-out cannot be combined with --dry-run' : undefined;
 }
 
-async function fromFile(
+async function bootstrapFromFile(
   config: Config,
   flags: BootstrapFlags,
   snapshot: string,
@@ -124,7 +124,7 @@ async function fromFile(
     logger,
     snapshot,
     clusterId: flags.clusterId,
-    meet: sourceOf(config).identify,
+    identify: sourceOf(config).identify,
     dryRun: flags.dryRun === true,
   });
   stopOnSignal(() => bootstrap.stop());
@@ -132,7 +132,7 @@ async function fromFile(
   const report = await bootstrap.run();
   // JSON cannot hold a 64-bit ID as a number.
   const clusterId = report.clusterId.toString(16);
-  answer(flags, { ...report, clusterId }, () => reportText(report, flags));
+  printResult(flags, { ...report, clusterId }, () => reportText(report, flags));
 }
 
 /**
@@ -140,39 +140,39 @@ async function fromFile(
  * to send a snapshot or its log.
  */
 async function fromSource(config: Config, flags: BootstrapFlags, logger: Logger): Promise<void> {
-  await requireRunnable(config, process.env);
+  await requireMirrorConfig(config, process.env);
   // Reject an existing file up front. Failing later would make the leader resend its snapshot over
   // and over.
-  if (flags.snapshotOut !== undefined) await refuseExisting(flags.snapshotOut);
+  if (flags.snapshotOut !== undefined) await requireCreatable(flags.snapshotOut);
   const context = contextOf(config, logger);
-  const replicator = new Server(context, run => new MirrorMode(run, sourceOf(config), flags));
+  const server = new Server(context, run => new MirrorMode(run, sourceOf(config), flags));
   const ended = new AbortController();
   const preflight = logPreflight(context, ended.signal);
-  stopOnSignal(() => replicator.stop());
-  using _ = new ProgressBar(process.stderr, () => replicator.status().bootstrap);
-  let reached: number | undefined;
+  stopOnSignal(() => server.stop());
+  using _ = new ProgressBar(process.stderr, () => server.status().bootstrap);
+  let caughtUpIndex: number | undefined;
   const timer = setInterval(() => {
-    const { phase, positions } = replicator.status();
-    if (phase !== 'replicating' || reached !== undefined) return;
-    reached = positions.confirmed;
-    replicator.stop();
+    const { phase, positions } = server.status();
+    if (phase !== 'replicating' || caughtUpIndex !== undefined) return;
+    caughtUpIndex = positions.confirmed;
+    server.stop();
   }, POLL_MS);
   try {
-    await replicator.run();
+    await server.run();
   } finally {
     clearInterval(timer);
     ended.abort();
     await preflight;
   }
-  if (reached === undefined)
+  if (caughtUpIndex === undefined)
     throw new SyncerError('INTERRUPTED', 'interrupted before the destination had caught up: run the same command again to resume');
   if (flags.snapshotOut !== undefined && !existsSync(flags.snapshotOut)) {
     logger.warn(`the leader sent its log instead of a snapshot, so ${flags.snapshotOut} was not written`);
   }
   process.stdout.write(
     flags.json === true
-      ? `${JSON.stringify({ index: reached })}\n`
-      : `The destination is at entry ${reached}.\n`,
+      ? `${JSON.stringify({ index: caughtUpIndex })}\n`
+      : `The destination is at entry ${caughtUpIndex}.\n`,
   );
 }
 
@@ -180,11 +180,11 @@ function reportText(report: BootstrapReport, { dryRun }: BootstrapFlags): string
   const { clusterId, index, revision, preview, checkpoint, operations } = report;
   const from = `Snapshot: entry ${index}, revision ${revision}, cluster ${clusterId.toString(16)}.\n`;
   if (preview === undefined) {
-    const stands = `${from}The destination is at entry ${checkpoint}`;
-    if (!report.comparisonDue) return `${stands}; ${operations} puts and deletes were applied.\n`;
+    const position = `${from}The destination is at entry ${checkpoint}`;
+    if (!report.comparisonDue) return `${position}; ${operations} puts and deletes were applied.\n`;
     return dryRun === true
-      ? `${stands} and must be compared with the source.\nThis snapshot is too old to show what would change; use a newer one. Nothing was written.\n`
-      : `${stands}; ${operations} puts and deletes were applied.\nIt must still be compared with the source. The next \`run\` does that, and may delete keys.\n`;
+      ? `${position} and must be compared with the source.\nThis snapshot is too old to show what would change; use a newer one. Nothing was written.\n`
+      : `${position}; ${operations} puts and deletes were applied.\nIt must still be compared with the source. The next \`run\` does that, and may delete keys.\n`;
   }
   const { keys, puts, deletes, leaseGrants, authChanges } = preview;
   const auth =

@@ -5,7 +5,7 @@ import type { FilterConfig } from '../config/key-filter.ts';
 import type { DestinationConfig } from '../config/options/destination.ts';
 import type { Config } from '../config/options.ts';
 import { requireClientPorts } from '../config/required.ts';
-import { checkOptionsOf } from '../mirror/check/check.ts';
+import { defaultCheckOptions } from '../mirror/check/check.ts';
 
 /** The flags that only `check` has, in addition to the shared option table. */
 export interface CheckFlags {
@@ -33,16 +33,16 @@ export interface CheckFlags {
  * Throws CONFIG_INVALID if the flags conflict with each other, or do not apply to the source or
  * mode.
  */
-export function requireSense(config: Config, flags: CheckFlags, hasScope: boolean): void {
-  const fault =
-    flawOf(flags, hasScope) ??
-    (config.source === 'zookeeper' ? noEtcd(flags) : undefined) ??
-    (config.mode === 'replica' ? mirrorOnly(flags) : undefined);
-  if (fault !== undefined) throw new SyncerError('CONFIG_INVALID', fault);
+export function validateCheckFlags(config: Config, flags: CheckFlags, hasScope: boolean): void {
+  const conflict =
+    findFlagConflict(flags, hasScope) ??
+    (config.source === 'zookeeper' ? findEtcdOnlyFlags(flags) : undefined) ??
+    (config.mode === 'replica' ? findMirrorOnlyFlags(flags) : undefined);
+  if (conflict !== undefined) throw new SyncerError('CONFIG_INVALID', conflict);
   if (flags.snapshot === undefined) requireClientPorts(config);
 }
 
-function flawOf(flags: CheckFlags, hasScope: boolean): string | undefined {
+function findFlagConflict(flags: CheckFlags, hasScope: boolean): string | undefined {
   if ((flags.snapshot === undefined) !== (flags.clusterId === undefined)) {
     return '--snapshot and --cluster-id must be used together';
   }
@@ -59,12 +59,12 @@ function flawOf(flags: CheckFlags, hasScope: boolean): string | undefined {
   return hasScope ? undefined : '--only-prefix matches no keys that --prefix replicates';
 }
 
-function mirrorOnly({ snapshot, repair }: CheckFlags): string | undefined {
+function findMirrorOnlyFlags({ snapshot, repair }: CheckFlags): string | undefined {
   if (snapshot === undefined && repair !== true) return undefined;
   return '--repair and --snapshot need --mode=mirror. To repair a member in replica mode, start it with an empty data directory';
 }
 
-function noEtcd({ snapshot, logins, resume }: CheckFlags): string | undefined {
+function findEtcdOnlyFlags({ snapshot, logins, resume }: CheckFlags): string | undefined {
   if ((snapshot ?? logins ?? resume) === undefined) return undefined;
   return '--snapshot, --logins and --resume need an etcd source, and do not apply to --source=zookeeper';
 }
@@ -73,11 +73,11 @@ function noEtcd({ snapshot, logins, resume }: CheckFlags): string | undefined {
  * Returns the options for a check: defaults from the configuration of `run`, overridden by the
  * flags.
  */
-export function optionsOf(
+export function checkOptionsFromFlags(
   config: FilterConfig & DestinationConfig,
   flags: CheckFlags,
-): ReturnType<typeof checkOptionsOf> {
-  const options = checkOptionsOf(config);
+): ReturnType<typeof defaultCheckOptions> {
+  const options = defaultCheckOptions(config);
   return {
     ...options,
     onlyPrefix: utf8ToByteString(flags.onlyPrefix),
@@ -96,7 +96,7 @@ export function optionsOf(
  * Creates a --no-x flag that stands alone. By default commander treats it as the negation of --x,
  * so --no-auth would overwrite `--auth <mode>`.
  */
-export function flag(long: string, name: string, help: string): CommanderOption {
+export function standaloneFlag(long: string, name: string, help: string): CommanderOption {
   const option = new CommanderOption(long, help);
   option.negate = false;
   option.attributeName = () => name;

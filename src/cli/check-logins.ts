@@ -5,7 +5,7 @@ import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import type { Authenticate, Login } from '../mirror/check/logins.ts';
 
 const MAX_FILE_BYTES = 1024 * 1024;
-const REFUSALS: ReadonlySet<ErrorCode> = new Set(['SOURCE_UNAUTHORISED', 'DEST_UNAUTHORISED']);
+const LOGIN_REJECTED: ReadonlySet<ErrorCode> = new Set(['SOURCE_UNAUTHORISED', 'DEST_UNAUTHORISED']);
 
 /**
  * Reads one `user:password` per line, skipping empty lines and lines that start with #. Throws
@@ -36,14 +36,14 @@ export async function readLogins(path: string): Promise<readonly Login[]> {
  */
 export function authenticateAt(client: EtcdClient): Authenticate {
   return async ({ user, password }) => {
-    using own = client.as(user, password);
-    const { endpoint } = own;
+    using userClient = client.as(user, password);
+    const { endpoint } = userClient;
     try {
-      return (await own.authIsOn()) ? 'logs in' : 'off';
+      return (await userClient.isAuthEnabled()) ? 'logs in' : 'off';
     } catch (error) {
-      if (error instanceof SyncerError && REFUSALS.has(error.code)) return 'refused';
+      if (error instanceof SyncerError && LOGIN_REJECTED.has(error.code)) return 'refused';
       // A retry creates another client from `client`, which should start at the next endpoint.
-      if (own.endpoint !== endpoint) client.failOver(endpoint);
+      if (userClient.endpoint !== endpoint) client.failOver(endpoint);
       throw error;
     }
   };

@@ -2,11 +2,11 @@ import { createHash } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import { z } from 'zod';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
-import { readIfThere, replaceFile } from '../base/util/files.ts';
+import { readIfExists, replaceFile } from '../base/util/files.ts';
 import type { DestinationConfig } from '../config/options/destination.ts';
 import type { ReplicationConfig } from '../config/options/replication.ts';
 import type { SourceConfig } from '../config/options/source.ts';
-import type { CheckMark } from '../mirror/check/check.ts';
+import type { CheckResumePoint } from '../mirror/check/check.ts';
 import type { CheckFlags } from './check-flags.ts';
 
 const FORMAT_VERSION = 1;
@@ -15,16 +15,16 @@ const SAVE_MS = 5_000;
 const STORED = z.object({
   format: z.literal(FORMAT_VERSION),
   options: z.string(),
-  mark: z.custom<CheckMark>().optional(),
+  mark: z.custom<CheckResumePoint>().optional(),
 });
 
 /**
  * The file behind `check --resume`: it stores a check's progress so that an interrupted check can
  * continue.
  */
-export class MarkFile {
+export class CheckResumeFile {
   readonly #path: string;
-  readonly #options: string;
+  readonly #optionsHash: string;
 
   /**
    * The file is tied to a hash of these options, because saved progress is meaningless to a check
@@ -38,26 +38,26 @@ export class MarkFile {
     const { sourceEndpoints, destEndpoints, checkpointPrefix, onNonempty } = config;
     const { prefix, excludePrefix, destPrefix, noDestPrefix } = config;
     const { onlyPrefix, keysOnly, sample, seed } = flags;
-    const facts = [sourceEndpoints, destEndpoints, checkpointPrefix, onNonempty, prefix];
-    facts.push(excludePrefix, destPrefix ?? '', String(noDestPrefix), onlyPrefix);
-    facts.push(String(keysOnly === true), String(sample), String(seed));
+    const hashed = [sourceEndpoints, destEndpoints, checkpointPrefix, onNonempty, prefix];
+    hashed.push(excludePrefix, destPrefix ?? '', String(noDestPrefix), onlyPrefix);
+    hashed.push(String(keysOnly === true), String(sample), String(seed));
     this.#path = path;
-    this.#options = createHash('sha256').update(JSON.stringify(facts)).digest('hex');
+    this.#optionsHash = createHash('sha256').update(JSON.stringify(hashed)).digest('hex');
   }
 
   /**
    * Returns the saved progress, or undefined if there is no file. Throws CONFIG_FILE if the file is
    * unreadable or was written with different options.
    */
-  async read(): Promise<CheckMark | undefined> {
+  async read(): Promise<CheckResumePoint | undefined> {
     try {
-      const text = await readIfThere(this.#path);
+      const text = await readIfExists(this.#path);
       if (text === undefined) return undefined;
       const stored = STORED.safeParse(JSON.parse(text)).data;
-      if (stored?.options === this.#options) return stored.mark;
+      if (stored?.options === this.#optionsHash) return stored.mark;
       throw new Error('the file belongs to a check with different options: delete it, or pass another file to --resume');
     } catch (error) {
-      throw this.#failed(error);
+      throw this.#fileError(error);
     }
   }
 
@@ -65,15 +65,15 @@ export class MarkFile {
    * Saves the progress periodically, and once more on disposal. Errors go to `onFailed` instead of
    * being thrown, because a check is still useful if it cannot be resumed.
    */
-  keep(mark: () => CheckMark | undefined, onFailed: (error: SyncerError) => void): AsyncDisposable {
+  autosave(mark: () => CheckResumePoint | undefined, onFailed: (error: SyncerError) => void): AsyncDisposable {
     let saving: Promise<void> = Promise.resolve();
     const save = (): void => {
-      const now = mark();
-      if (now === undefined) return;
-      const text = JSON.stringify({ format: FORMAT_VERSION, options: this.#options, mark: now });
+      const current = mark();
+      if (current === undefined) return;
+      const text = JSON.stringify({ format: FORMAT_VERSION, options: this.#optionsHash, mark: current });
       saving = saving
         .then(() => replaceFile(this.#path, `${text}\n`))
-        .catch((error: unknown) => onFailed(this.#failed(error)));
+        .catch((error: unknown) => onFailed(this.#fileError(error)));
     };
     const timer = setInterval(save, SAVE_MS);
     return {
@@ -90,7 +90,7 @@ export class MarkFile {
     await rm(this.#path, { force: true });
   }
 
-  #failed(error: unknown): SyncerError {
+  #fileError(error: unknown): SyncerError {
     const text = `${this.#path}: ${errorText(error)}`;
     return new SyncerError('CONFIG_FILE', text, {}, { cause: error });
   }

@@ -5,7 +5,7 @@ import { chunksOf, type RepairStep } from '../mirror/check/repair-plan.ts';
 import {
   MAX_REPAIRS,
   REPAIR_PATH,
-  type RepairAnswer,
+  type RepairResponse,
   type RepairBody,
 } from '../mirror/check/repair-route.ts';
 import type { RunningSyncer } from '../server/admin-client.ts';
@@ -28,12 +28,12 @@ const TIMEOUT_MS = 60_000;
  * accept the real one. Throws STATUS_UNREACHABLE, REPAIR_NOT_NOW, HTTP_FORBIDDEN or
  * HTTP_UNAUTHORISED.
  */
-export async function requireWriter(running: RunningSyncer): Promise<void> {
+export async function requireRepairAccess(running: RunningSyncer): Promise<void> {
   const { ha, source } = await fetchStatus(running);
   if (ha !== undefined && ha.role !== 'writer') {
-    const who =
+    const active =
       ha.writer === undefined ? 'no instance is active' : `the active one is ${ha.writer.name} at ${ha.writer.url}`;
-    throw new SyncerError('REPAIR_NOT_NOW', `${running.url} is not the active instance; ${who}`);
+    throw new SyncerError('REPAIR_NOT_NOW', `${running.url} is not the active instance; ${active}`);
   }
   await post(running, {
     cluster_id: source.cluster_id,
@@ -50,8 +50,8 @@ export async function applyRepair(
   clusterId: bigint,
   plan: readonly RepairStep[],
   { logger, signal }: { readonly logger: Logger; readonly signal: AbortSignal },
-): Promise<RepairAnswer> {
-  let sum: RepairAnswer | undefined;
+): Promise<RepairResponse> {
+  let sum: RepairResponse | undefined;
   for (const chunk of chunksOf(plan, LIMITS)) {
     signal.throwIfAborted();
     const answer = await post(running, {
@@ -61,28 +61,28 @@ export async function applyRepair(
       users: chunk.users.map(base64),
       roles: chunk.roles.map(base64),
     });
-    sum = sum === undefined ? answer : added(sum, answer);
+    sum = sum === undefined ? answer : addResults(sum, answer);
     logger.info({ ...sum }, 'repairing');
   }
   if (sum === undefined) throw new SyncerError('INTERNAL', 'the repair plan is empty');
   return sum;
 }
 
-async function post(running: RunningSyncer, body: RepairBody): Promise<RepairAnswer> {
+async function post(running: RunningSyncer, body: RepairBody): Promise<RepairResponse> {
   const call = {
     method: 'POST',
     path: REPAIR_PATH,
     asOperator: true,
     timeoutMs: TIMEOUT_MS,
   } as const;
-  return (await running.call({ ...call, body })) as RepairAnswer;
+  return (await running.call({ ...call, body })) as RepairResponse;
 }
 
-function added(a: RepairAnswer, b: RepairAnswer): RepairAnswer {
-  const names = Object.keys(a) as (keyof RepairAnswer)[];
+function addResults(a: RepairResponse, b: RepairResponse): RepairResponse {
+  const names = Object.keys(a) as (keyof RepairResponse)[];
   return Object.fromEntries(
     names.map(name => [name, a[name] + b[name]]),
-  ) as unknown as RepairAnswer;
+  ) as unknown as RepairResponse;
 }
 
 function base64(bytes: ByteString): string {

@@ -1,7 +1,7 @@
 import type { ByteString } from '../base/model/bytes.ts';
 import { REPAIR_ACTIONS, type RepairStep } from '../mirror/check/repair-plan.ts';
-import type { RepairAnswer } from '../mirror/check/repair-route.ts';
-import { type CheckReport, resultOf, STALE } from '../mirror/check/report.ts';
+import type { RepairResponse } from '../mirror/check/repair-route.ts';
+import { type CheckReport, resultOf, STALE_MESSAGE } from '../mirror/check/report.ts';
 import type { Difference } from '../mirror/check/types.ts';
 import { escaped } from './snapshot-report.ts';
 
@@ -12,7 +12,7 @@ export interface RepairOutcome {
   readonly found: CheckReport;
   readonly plan: readonly RepairStep[];
   /** undefined = the plan was not applied. */
-  readonly done: RepairAnswer | undefined;
+  readonly done: RepairResponse | undefined;
 }
 
 /**
@@ -50,20 +50,20 @@ export function checkJson(report: CheckReport, limit: number, repair?: RepairOut
     unknown_keys: report.unknownKeys,
     differences: total,
     by_kind: counts,
-    first: first.slice(0, limit).map(shown),
+    first: first.slice(0, limit).map(escapeDifference),
     unsettled: report.unsettled,
-    first_unsettled: firstUnsettled.slice(0, limit).map(shown),
+    first_unsettled: firstUnsettled.slice(0, limit).map(escapeDifference),
     seconds: Number(report.seconds.toFixed(3)),
-    ...(repair === undefined ? {} : { repair: repairObject(repair, limit) }),
+    ...(repair === undefined ? {} : { repair: repairJson(repair, limit) }),
   };
   return `${JSON.stringify(object, null, 2)}\n`;
 }
 
-function repairObject({ found, plan, done }: RepairOutcome, limit: number): unknown {
+function repairJson({ found, plan, done }: RepairOutcome, limit: number): unknown {
   return {
     found: found.total,
     found_by_kind: found.counts,
-    planned: Object.fromEntries(plannedOf(plan)),
+    planned: Object.fromEntries(countByAction(plan)),
     first: plan
       .slice(0, limit)
       .map(({ action, subject }) => ({ action, subject: escaped(subject) })),
@@ -72,14 +72,14 @@ function repairObject({ found, plan, done }: RepairOutcome, limit: number): unkn
 }
 
 /** Counts the steps of a plan by action. */
-function plannedOf(plan: readonly RepairStep[]): [string, number][] {
+function countByAction(plan: readonly RepairStep[]): [string, number][] {
   return REPAIR_ACTIONS.map((action): [string, number] => [
     action,
     plan.filter(step => step.action === action).length,
   ]).filter(([, count]) => count > 0);
 }
 
-function shown({ kind, subject, source, destination }: Difference): Record<string, string> {
+function escapeDifference({ kind, subject, source, destination }: Difference): Record<string, string> {
   return {
     kind,
     subject: escaped(subject),
@@ -109,7 +109,7 @@ export function checkText(report: CheckReport, limit: number, repair?: RepairOut
 function planLines({ found, plan, done }: RepairOutcome, limit: number): string[] {
   if (found.total === 0) return ['There is nothing to repair.'];
   const lines = [
-    `Repair plan: ${plannedOf(plan)
+    `Repair plan: ${countByAction(plan)
       .map(([action, count]) => `${count} ${action}`)
       .join(', ')}.`,
     ...plan.slice(0, limit).map(({ action, subject }) => `  ${action}  ${escaped(subject)}`),
@@ -125,7 +125,7 @@ function planLines({ found, plan, done }: RepairOutcome, limit: number): string[
   return lines;
 }
 
-function doneLines(done: RepairAnswer): string[] {
+function doneLines(done: RepairResponse): string[] {
   const { puts, deletes, leases_granted, leases_renewed, leases_revoked, auth, right, kept } = done;
   const lines = [
     `Repaired: ${puts} puts, ${deletes} deletes, leases: ${leases_granted} granted, ${leases_renewed} renewed, ${leases_revoked} revoked; ${auth} user and role changes.`,
@@ -182,7 +182,7 @@ function reportLines(report: CheckReport, limit: number): string[] {
     );
   }
   if (report.isStale)
-    lines.push(`The destination is not up to date: ${STALE}. Check that \`etcd-syncer run\` is still replicating.`);
+    lines.push(`The destination is not up to date: ${STALE_MESSAGE}. Check that \`etcd-syncer run\` is still replicating.`);
   return lines;
 }
 
@@ -211,7 +211,7 @@ function kindsText({ counts }: CheckReport): string {
 
 function differenceLines(first: readonly Difference[], total: number): string[] {
   const lines = first.map(difference => {
-    const { kind, subject, source, destination } = shown(difference);
+    const { kind, subject, source, destination } = escapeDifference(difference);
     return `  ${kind}  ${subject}  source: ${source}; destination: ${destination}`;
   });
   if (total > first.length) lines.push(`  and ${total - first.length} more (--limit)`);

@@ -6,20 +6,20 @@ import { openSourceClient } from '../config/source-client.ts';
 import { Check, type CheckOptions } from '../mirror/check/check.ts';
 import type { Login } from '../mirror/check/logins.ts';
 import type { CheckReport } from '../mirror/check/report.ts';
-import { hasV2Keys, v2KeysLeftOut } from '../mirror/source/v2-keys.ts';
+import { hasV2Keys, v2KeysSkippedError } from '../mirror/source/v2-keys.ts';
 import type { RunningSyncer } from '../server/admin-client.ts';
 import { checkWithEnsemble } from '../sources/zookeeper/check/ensemble-check.ts';
 import type { CheckFlags } from './check-flags.ts';
 import { authenticateAt } from './check-logins.ts';
-import type { MarkFile } from './check-mark.ts';
+import type { CheckResumeFile } from './check-mark.ts';
 import { ProgressBar } from './progress-bar.ts';
 import { fetchStatus } from './status.ts';
 
 const LOG_EVERY_MS = 10_000;
-const LAG_MS = 1_000;
+const LAG_POLL_MS = 1_000;
 
 /** The check options that do not depend on the source or on the running etcd-syncer. */
-export type Common = Omit<CheckOptions, 'source' | 'confirmedIndex' | 'logins' | 'from'>;
+export type CommonCheckOptions = Omit<CheckOptions, 'source' | 'confirmedIndex' | 'logins' | 'from'>;
 
 /** The inputs for one comparison with a running source. */
 interface SourceCheck {
@@ -28,49 +28,49 @@ interface SourceCheck {
   readonly running: RunningSyncer;
   readonly logins: readonly Login[];
   /** The file that records the check's progress, for --resume. */
-  readonly marks: MarkFile | undefined;
+  readonly resumeFile: CheckResumeFile | undefined;
 }
 
 /**
  * Compares the destination with the running source, showing progress as a bar on a terminal and as
  * log lines otherwise.
  */
-export async function checkSource(about: SourceCheck, common: Common): Promise<CheckReport> {
-  const { config, flags, running, logins, marks } = about;
-  const beside = {
-    isBehind: lagWatch(running, flags.maxLag),
-    confirmedIndex: confirmedBy(running, common.logger),
+export async function checkSource(inputs: SourceCheck, common: CommonCheckOptions): Promise<CheckReport> {
+  const { config, flags, running, logins, resumeFile } = inputs;
+  const probes = {
+    isBehind: lagProbe(running, flags.maxLag),
+    confirmedIndex: confirmedIndexProbe(running, common.logger),
   };
   if (config.source === 'zookeeper')
-    return await checkWithEnsemble(config, { ...common, ...beside });
-  const from = await marks?.read();
+    return await checkWithEnsemble(config, { ...common, ...probes });
+  const from = await resumeFile?.read();
   using source = await openSourceClient(contextOf(config, common.logger), { usesHttp2: true });
-  const [at, there] = [authenticateAt(source), authenticateAt(common.destination)];
+  const [sourceLogin, destinationLogin] = [authenticateAt(source), authenticateAt(common.destination)];
   const run = new Check({
     ...common,
-    ...beside,
+    ...probes,
     withTotal: true,
     source,
     from,
-    logins: logins.length === 0 ? undefined : { list: logins, source: at, destination: there },
+    logins: logins.length === 0 ? undefined : { list: logins, source: sourceLogin, destination: destinationLogin },
   });
   const report = await withProgress(run, common.logger, async () => {
-    await using _ = marks?.keep(
+    await using _ = resumeFile?.autosave(
       () => run.mark,
       ({ code, message }) => common.logger.warn({ code }, message),
     );
     return await run.run();
   });
-  await marks?.remove();
+  await resumeFile?.remove();
   if ((await hasV2Keys(config, common.logger, new AbortController().signal)) === true) {
-    const { code, message } = v2KeysLeftOut();
+    const { code, message } = v2KeysSkippedError();
     common.logger.warn({ code }, message);
   }
   return report;
 }
 
 async function withProgress<T>(run: Check, logger: Logger, work: () => Promise<T>): Promise<T> {
-  const lines = setInterval(() => logProgress(run, logger), LOG_EVERY_MS);
+  const logTimer = setInterval(() => logProgress(run, logger), LOG_EVERY_MS);
   using _ = new ProgressBar(process.stderr, () => {
     const { progress } = run;
     return progress && { index: 0, writes: 0, ...progress };
@@ -78,7 +78,7 @@ async function withProgress<T>(run: Check, logger: Logger, work: () => Promise<T
   try {
     return await work();
   } finally {
-    clearInterval(lines);
+    clearInterval(logTimer);
   }
 }
 
@@ -86,13 +86,13 @@ async function withProgress<T>(run: Check, logger: Logger, work: () => Promise<T
  * Returns a function that tests whether the running etcd-syncer lags by more than `maxSeconds`. It
  * polls at most once a second, and returns false if no etcd-syncer is running.
  */
-function lagWatch(running: RunningSyncer, maxSeconds: number): () => Promise<boolean> {
-  let askedMs = Number.NEGATIVE_INFINITY;
+function lagProbe(running: RunningSyncer, maxSeconds: number): () => Promise<boolean> {
+  let polledMs = Number.NEGATIVE_INFINITY;
   let isBehind = Promise.resolve(false);
   return () => {
     if (maxSeconds === 0) return isBehind;
-    if (performance.now() - askedMs > LAG_MS) {
-      askedMs = performance.now();
+    if (performance.now() - polledMs > LAG_POLL_MS) {
+      polledMs = performance.now();
       isBehind = lagOf(running).then(seconds => seconds > maxSeconds);
     }
     return isBehind;
@@ -113,22 +113,22 @@ async function lagOf(running: RunningSyncer): Promise<number> {
  * it replicates this source to this destination. A failure must not discard the findings so far, so
  * it is logged once and the function returns undefined.
  */
-export function confirmedBy(
+export function confirmedIndexProbe(
   running: Pick<RunningSyncer, 'call'>,
   logger: Logger,
 ): CheckOptions['confirmedIndex'] {
-  let isTold = false;
+  let hasWarned = false;
   return async (from, to) => {
     try {
       const { source, destination, positions } = await fetchStatus(running);
-      const isOfPair =
+      const isSamePair =
         source.cluster_id === from.toString(16) && destination.cluster_id === to.toString(16);
-      return isOfPair ? positions.confirmed : undefined;
+      return isSamePair ? positions.confirmed : undefined;
     } catch (error) {
       if (!(error instanceof SyncerError)) throw error;
       const { code, message } = error;
-      if (!isTold) logger.warn({ code, reason: message }, 'could not get the status of the running etcd-syncer');
-      isTold = true;
+      if (!hasWarned) logger.warn({ code, reason: message }, 'could not get the status of the running etcd-syncer');
+      hasWarned = true;
       return undefined;
     }
   };

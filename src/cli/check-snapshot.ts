@@ -12,7 +12,7 @@ import { Store } from '../storage/state/store.ts';
  * Deletions are tracked for this many revisions before the snapshot's. That is enough, because the
  * revision that is compared is at most one batch older than the snapshot.
  */
-const KEPT_REVISIONS = 100_000;
+const DELETION_WINDOW_REVISIONS = 100_000;
 
 /**
  * Loads a snapshot into a temporary store for the duration of `use`. The file orders its rows by
@@ -33,8 +33,8 @@ export async function withSnapshot<T>(
     const position = { index, term };
     const onProgress = (): void => undefined;
     await loadState(file, store, { position, membership: undefined, onProgress, signal });
-    const deletionsAfter = file.meta.revision - KEPT_REVISIONS;
-    const deleted = await deletions(file, deletionsAfter);
+    const deletionsAfter = file.meta.revision - DELETION_WINDOW_REVISIONS;
+    const deleted = await readDeletions(file, deletionsAfter);
     const deletedAt = (key: ByteString): number | undefined => deleted.get(key);
     return await use({ state: storeReader(store), deletedAt, deletionsAfter });
   } finally {
@@ -43,7 +43,7 @@ export async function withSnapshot<T>(
 }
 
 /** Maps each key whose newest row is a tombstone later than `after` to the revision of that deletion. */
-async function deletions(
+async function readDeletions(
   file: SnapshotFile,
   after: number,
 ): Promise<ReadonlyMap<ByteString, number>> {

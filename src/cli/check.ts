@@ -5,16 +5,16 @@ import { WAIT_SECONDS } from '../mirror/check/check.ts';
 import { planRepair } from '../mirror/check/repair-plan.ts';
 import type { CheckReport } from '../mirror/check/report.ts';
 import { scopeOf } from '../mirror/check/scope.ts';
-import { checkSnapshot } from '../mirror/check/snapshot-check.ts';
+import { compareWithSnapshot } from '../mirror/check/snapshot-check.ts';
 import { alignEqualRevisions } from '../replica/equal-revisions.ts';
 import { openRunning } from '../server/admin-client.ts';
-import { sideLogger, untilInterrupted } from './answering.ts';
-import { type CheckFlags, flag, optionsOf, parsePercent, requireSense } from './check-flags.ts';
+import { stderrLogger, interruptSignal } from './answering.ts';
+import { type CheckFlags, standaloneFlag, checkOptionsFromFlags, parsePercent, validateCheckFlags } from './check-flags.ts';
 import { readLogins } from './check-logins.ts';
-import { MarkFile } from './check-mark.ts';
-import { applyRepair, requireWriter } from './check-repair.ts';
+import { CheckResumeFile } from './check-mark.ts';
+import { applyRepair, requireRepairAccess } from './check-repair.ts';
 import { checkJson, checkText, exitCodeOf, type RepairOutcome } from './check-report.ts';
-import { type Common, checkSource } from './check-run.ts';
+import { type CommonCheckOptions, checkSource } from './check-run.ts';
 import { withSnapshot } from './check-snapshot.ts';
 import { addOptions, parseClusterId, parseCount } from './command-options.ts';
 import { openDestination } from './destination.ts';
@@ -70,8 +70,8 @@ export function checkCommand(parent: Command): void {
       parseCount,
       WAIT_SECONDS,
     )
-    .addOption(flag('--no-leases', 'noLeases', 'skip leases; the lease ID of each key is still compared'))
-    .addOption(flag('--no-auth', 'noAuth', 'skip users and roles, as --auth=skip does'))
+    .addOption(standaloneFlag('--no-leases', 'noLeases', 'skip leases; the lease ID of each key is still compared'))
+    .addOption(standaloneFlag('--no-auth', 'noAuth', 'skip users and roles, as --auth=skip does'))
     .option('--repair', 'show a plan for repairing the differences')
     .option('--yes', 'with --repair: apply the plan through the running etcd-syncer, then check again')
     .option('--snapshot <file>', 'compare with this snapshot of the source instead of the running source')
@@ -87,16 +87,16 @@ export function checkCommand(parent: Command): void {
     });
 }
 
-interface Checked {
+interface CheckOutcome {
   readonly report: CheckReport;
   readonly repair?: RepairOutcome;
 }
 
-async function check(config: Config, flags: CheckFlags): Promise<Checked> {
-  const options = optionsOf(config, flags);
-  requireSense(config, flags, scopeOf(options.filter, options.onlyPrefix).source.length > 0);
-  const logger = sideLogger(config);
-  const signal = untilInterrupted('interrupted before the comparison was complete');
+async function check(config: Config, flags: CheckFlags): Promise<CheckOutcome> {
+  const options = checkOptionsFromFlags(config, flags);
+  validateCheckFlags(config, flags, scopeOf(options.filter, options.onlyPrefix).source.length > 0);
+  const logger = stderrLogger(config);
+  const signal = interruptSignal('interrupted before the comparison was complete');
   using access = await openDestination(contextOf(config, logger));
   try {
     const common = {
@@ -109,10 +109,10 @@ async function check(config: Config, flags: CheckFlags): Promise<Checked> {
     };
     const { snapshot, clusterId } = flags;
     if (snapshot === undefined || clusterId === undefined) {
-      return await withSource(config, flags, common);
+      return await checkAndRepair(config, flags, common);
     }
     return await withSnapshot(snapshot, clusterId, signal, async contents => ({
-      report: await checkSnapshot({ ...common, clusterId, contents }),
+      report: await compareWithSnapshot({ ...common, clusterId, contents }),
     }));
   } catch (error) {
     // An aborted timer throws its own error; report the signal's reason instead.
@@ -124,19 +124,19 @@ async function check(config: Config, flags: CheckFlags): Promise<Checked> {
 /**
  * Compares, repairs if requested, and compares again. The last comparison determines the result.
  */
-async function withSource(config: Config, flags: CheckFlags, common: Common): Promise<Checked> {
+async function checkAndRepair(config: Config, flags: CheckFlags, common: CommonCheckOptions): Promise<CheckOutcome> {
   using running = await openRunning(config, common.logger);
   // Fail now rather than after reading both clusters.
-  if (flags.yes === true) await requireWriter(running);
+  if (flags.yes === true) await requireRepairAccess(running);
   const logins = flags.logins === undefined ? [] : await readLogins(flags.logins);
-  const marks = flags.resume === undefined ? undefined : new MarkFile(flags.resume, config, flags);
-  const about = { config, flags, running, logins };
-  const found = await checkSource({ ...about, marks }, common);
+  const resumeFile = flags.resume === undefined ? undefined : new CheckResumeFile(flags.resume, config, flags);
+  const inputs = { config, flags, running, logins };
+  const found = await checkSource({ ...inputs, resumeFile }, common);
   if (flags.repair !== true) return { report: found };
   const plan = planRepair(found.first);
-  const before = { found, plan, done: undefined };
-  if (flags.yes !== true || plan.length === 0) return { report: found, repair: before };
+  const unapplied = { found, plan, done: undefined };
+  if (flags.yes !== true || plan.length === 0) return { report: found, repair: unapplied };
   const done = await applyRepair(running, found.clusterId, plan, common);
-  const report = await checkSource({ ...about, marks: undefined }, common);
-  return { report, repair: { ...before, done } };
+  const report = await checkSource({ ...inputs, resumeFile: undefined }, common);
+  return { report, repair: { ...unapplied, done } };
 }

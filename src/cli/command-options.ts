@@ -29,15 +29,15 @@ type IsUsed = (option: Option) => boolean;
 function addTable(commander: Commander, isUsed: IsUsed): void {
   for (const [name, option, heading] of optionsByHeading()) {
     const flags = `--${option.flag}${option.placeholder === undefined ? '' : ` ${option.placeholder}`}`;
-    const given = new CommanderOption(flags, describe(option));
+    const flagOption = new CommanderOption(flags, describe(option));
     if (option.kind === 'list') {
-      given.argParser((value: string, before: readonly string[] = []) => [...before, value]);
+      flagOption.argParser((value: string, previous: readonly string[] = []) => [...previous, value]);
     }
     // Commander treats --no-x as the negation of --x, but in the option table it is a separate
     // option.
-    given.negate = false;
-    given.attributeName = () => name;
-    commander.addOption(given.helpGroup(`${heading}:`).hideHelp(!isUsed(option)));
+    flagOption.negate = false;
+    flagOption.attributeName = () => name;
+    commander.addOption(flagOption.helpGroup(`${heading}:`).hideHelp(!isUsed(option)));
   }
   commander.hook('preAction', () => dropUnusedFlags(commander, isUsed));
 }
@@ -52,11 +52,11 @@ function dropUnusedFlags(commander: Commander, isUsed: IsUsed): void {
   commander.configureOutput().writeErr?.(`warning: this command ignores ${flags}\n`);
 }
 
-function describe({ help, default: initial }: Option): string {
-  const text = Array.isArray(initial) ? initial.join(',') : initial;
-  const byDefault =
+function describe({ help, default: defaultValue }: Option): string {
+  const text = Array.isArray(defaultValue) ? defaultValue.join(',') : defaultValue;
+  const defaultNote =
     text === undefined || text === '' || text === false ? '' : ` (default: ${String(text)})`;
-  return `${help}${byDefault}`;
+  return `${help}${defaultNote}`;
 }
 
 /** Loads a command's configuration from the flags that commander has parsed. */

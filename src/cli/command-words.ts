@@ -2,15 +2,15 @@ import type { Command } from 'commander';
 import { SyncerError } from '../base/errors/errors.ts';
 import { parseBoolean } from '../config/values.ts';
 
-const CLUSTERS = 'each cluster has its own flag';
+const PER_CLUSTER = 'each cluster has its own flag';
 /** etcdctl flags that users type out of habit, each with a hint on what to use instead. */
-const OF_ETCDCTL: ReadonlyMap<string, string> = new Map(
+const ETCDCTL_FLAG_HINTS: ReadonlyMap<string, string> = new Map(
   Object.entries({
-    '--endpoints': `${CLUSTERS}: --source-endpoints and --dest-endpoints`,
-    '--cacert': `${CLUSTERS}: --source-cacert and --dest-cacert`,
-    '--cert': `${CLUSTERS}: --source-cert and --dest-cert`,
-    '--key': `${CLUSTERS}: --source-key and --dest-key`,
-    '--user': `${CLUSTERS}: --source-user and --dest-user`,
+    '--endpoints': `${PER_CLUSTER}: --source-endpoints and --dest-endpoints`,
+    '--cacert': `${PER_CLUSTER}: --source-cacert and --dest-cacert`,
+    '--cert': `${PER_CLUSTER}: --source-cert and --dest-cert`,
+    '--key': `${PER_CLUSTER}: --source-key and --dest-key`,
+    '--user': `${PER_CLUSTER}: --source-user and --dest-user`,
     '--password':
       'passwords would be visible in the process list: use --source-password-file and --dest-password-file',
     '--insecure-skip-tls-verify':
@@ -30,50 +30,50 @@ const OF_ETCDCTL: ReadonlyMap<string, string> = new Map(
  *
  * @param args the command line, without the program name
  */
-export function takeWords(program: Command, words: readonly string[]): string[] {
-  const end = words.includes('--') ? words.indexOf('--') : words.length;
-  const command = commandOf(program, words.slice(0, end));
-  const left: string[] = [];
-  for (const word of joined(command, words.slice(0, end))) {
-    const [given = '', ...rest] = word.split('=');
-    const flag = knownFlag(command, given);
+export function normalizeArgs(program: Command, args: readonly string[]): string[] {
+  const end = args.includes('--') ? args.indexOf('--') : args.length;
+  const command = findCommand(program, args.slice(0, end));
+  const normalized: string[] = [];
+  for (const arg of joinBooleanValues(command, args.slice(0, end))) {
+    const [given = '', ...rest] = arg.split('=');
+    const flag = canonicalFlag(command, given);
     const value = rest.join('=');
-    const option = optionOf(command, flag);
+    const option = findOption(command, flag);
     if (option === undefined) {
-      const answer = OF_ETCDCTL.get(flag);
-      if (answer !== undefined) throw new SyncerError('CONFIG_INVALID', `${flag} is not supported; ${answer}`);
+      const hint = ETCDCTL_FLAG_HINTS.get(flag);
+      if (hint !== undefined) throw new SyncerError('CONFIG_INVALID', `${flag} is not supported; ${hint}`);
       // Drop the value: it may be a secret, and it would stop commander from suggesting a similar
       // flag.
-      left.push(...(flag.startsWith('--') && rest.length > 0 ? [flag] : [word]));
+      normalized.push(...(flag.startsWith('--') && rest.length > 0 ? [flag] : [arg]));
       continue;
     }
     const takesValue = option.required || option.optional;
     const isOn = takesValue ? undefined : parseBoolean(value || 'true');
     if (takesValue || isOn === undefined) {
-      left.push(rest.length === 0 ? flag : `${flag}=${value}`);
+      normalized.push(rest.length === 0 ? flag : `${flag}=${value}`);
       continue;
     }
-    while (left.includes(flag)) left.splice(left.indexOf(flag), 1);
-    if (isOn) left.push(flag);
+    while (normalized.includes(flag)) normalized.splice(normalized.indexOf(flag), 1);
+    if (isOn) normalized.push(flag);
     // Turn the flag off. For a --no-x flag that commander negates, off means that x is true.
     else command.setOptionValueWithSource(option.attributeName(), option.negate, 'cli');
   }
-  return [...left, ...words.slice(end)];
+  return [...normalized, ...args.slice(end)];
 }
 
 /** Turns `--join true` into `--join=true`. */
-function joined(command: Command, words: readonly string[]): string[] {
+function joinBooleanValues(command: Command, args: readonly string[]): string[] {
   const result: string[] = [];
-  for (const word of words) {
-    const before = optionOf(command, knownFlag(command, result.at(-1) ?? ''));
-    const isOnOrOff = before !== undefined && !before.required && !before.optional;
-    if (isOnOrOff && /^(true|false)$/.test(word)) result.push(`${result.pop()}=${word}`);
-    else result.push(word);
+  for (const arg of args) {
+    const previousOption = findOption(command, canonicalFlag(command, result.at(-1) ?? ''));
+    const isBoolean = previousOption !== undefined && !previousOption.required && !previousOption.optional;
+    if (isBoolean && /^(true|false)$/.test(arg)) result.push(`${result.pop()}=${arg}`);
+    else result.push(arg);
   }
   return result;
 }
 
-function optionOf({ options }: Command, flag: string): Command['options'][number] | undefined {
+function findOption({ options }: Command, flag: string): Command['options'][number] | undefined {
   return options.find(({ long }) => long === flag);
 }
 
@@ -81,15 +81,15 @@ function optionOf({ options }: Command, flag: string): Command['options'][number
  * Returns the canonical spelling of a flag that the command has. Any other argument is returned
  * unchanged.
  */
-function knownFlag(command: Command, given: string): string {
+function canonicalFlag(command: Command, given: string): string {
   if (!/^--?\w{2}/.test(given)) return given;
-  const meant = `--${given.replace(/^--?/, '').replaceAll('_', '-')}`;
-  return optionOf(command, meant) === undefined ? given : meant;
+  const canonical = `--${given.replace(/^--?/, '').replaceAll('_', '-')}`;
+  return findOption(command, canonical) === undefined ? given : canonical;
 }
 
 /** Finds the command or sub-command (such as `snapshot inspect`) that the arguments name. */
-function commandOf(program: Command, words: readonly string[]): Command {
-  const [name] = words;
+function findCommand(program: Command, args: readonly string[]): Command {
+  const [name] = args;
   const next = program.commands.find(command => command.name() === name);
-  return next === undefined ? program : commandOf(next, words.slice(1));
+  return next === undefined ? program : findCommand(next, args.slice(1));
 }

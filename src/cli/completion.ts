@@ -24,9 +24,9 @@ function nextWords(command: Command, names = ''): [string, string][] {
   const { commands } = command;
   const options = offeredOptions(command);
   const next = [...commands.map(child => child.name()), ...options.map(({ long }) => long)];
-  const below = commands.flatMap(child => nextWords(child, `${names} ${child.name()}`.trim()));
+  const nested = commands.flatMap(child => nextWords(child, `${names} ${child.name()}`.trim()));
   // The shell uses the first pattern that matches, so longer paths must come first.
-  return [...below, [names, next.join(' ')]];
+  return [...nested, [names, next.join(' ')]];
 }
 
 /** Omits hidden options, which the command accepts but does not use. */

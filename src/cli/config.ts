@@ -10,7 +10,7 @@ import { requireClientFiles } from '../config/required.ts';
 import { configWarnings, optionWarnings } from '../config/warnings.ts';
 import { httpOptionsOf } from '../server/admin-client.ts';
 import { readToken } from '../server/http/operators.ts';
-import { answer } from './answering.ts';
+import { printResult } from './answering.ts';
 import { addOptions, settingsOf } from './command-options.ts';
 import { modeOf } from './modes.ts';
 
@@ -45,7 +45,7 @@ export function configCommand(parent: Command): void {
       const failure = await validate(loaded, readsFiles);
       const error = failure === undefined ? null : { code: failure.code, message: failure.message };
       const report = { configuration: configurationOf(loaded.config), settings, warnings, error };
-      answer(options, report, () => formatSettings(settings) + formatWarnings(warnings));
+      printResult(options, report, () => formatSettings(settings) + formatWarnings(warnings));
       if (failure !== undefined) throw failure;
     });
 }

@@ -30,16 +30,16 @@ function listCodes(): string {
 
 /** Describes an error code or an alert. Throws CONFIG_INVALID for an unknown name, with similar names if there are any. */
 export function explain(name: string): string {
-  const isMeant = (known: string): boolean => normalizeName(known) === normalizeName(name);
+  const matchesName = (known: string): boolean => normalizeName(known) === normalizeName(name);
   const codes = Object.keys(ERROR_CODES) as ErrorCode[];
-  const code = codes.find(isMeant);
+  const code = codes.find(matchesName);
   if (code !== undefined) {
     const { what, why, action, effect, appliesTo } = ERROR_CODES[code];
     const actions = [action, ...otherActionsOf(ERROR_CODES[code])];
     return `${code} (${effect})\n\nWhat happened: ${what}\nApplies to: ${describeConfigurations(appliesTo)}\nWhy: ${why}\nWhat to do: ${actions.join('\n  ')}\n`;
   }
   const runbooks = readRunbooks();
-  const alert = [...runbooks.keys()].find(isMeant);
+  const alert = [...runbooks.keys()].find(matchesName);
   if (alert !== undefined) {
     return `${alert} (alert)\n\n${runbooks.get(alert)}\n\nSee docs/runbooks.md#${alert.toLowerCase()}\n`;
   }

@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 import { createLogger } from '../base/logger.ts';
 import { contextOf } from '../config/context.ts';
-import { leaveSeat } from '../sources/raft/remove-learner.ts';
-import { noteLeft } from '../storage/data-dir/learner-notes.ts';
+import { removeStoredLearner } from '../sources/raft/remove-learner.ts';
+import { recordLeft } from '../storage/data-dir/learner-notes.ts';
 import { addOptions, configOf } from './command-options.ts';
 
 export function leaveCommand(parent: Command): void {
@@ -15,11 +15,11 @@ export function leaveCommand(parent: Command): void {
     .action(async options => {
       const config = configOf(options);
       const logger = createLogger({ level: config.logLevel, format: config.logFormat });
-      const { memberId, wasThere } = await leaveSeat(contextOf(config, logger));
-      await noteLeft(config.dataDir, memberId);
+      const { memberId, wasMember } = await removeStoredLearner(contextOf(config, logger));
+      await recordLeft(config.dataDir, memberId);
       const id = memberId.toString(16);
       process.stdout.write(
-        wasThere
+        wasMember
           ? `Removed learner ${id} from the source.\n`
           : `Learner ${id} is no longer a member of the source. With --ha, another instance may have added a newer one: run this command there too.\n`,
       );

@@ -7,13 +7,13 @@ import type { DestinationConfig } from '../config/options/destination.ts';
 import { requireEndpoints } from '../config/required.ts';
 import { openSourceClient } from '../config/source-client.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
-import { readWriters } from '../mirror/guards/refuse-reversed.ts';
-import { firstRevision, judgeRevisions, readRevisions } from '../mirror/guards/revisions.ts';
-import { seatKey } from '../mirror/ha/leader-key.ts';
+import { readClusterCheckpoints } from '../mirror/guards/refuse-reversed.ts';
+import { firstRevision, compareRevisions, readRevisions } from '../mirror/guards/revisions.ts';
+import { learnerRecordKey } from '../mirror/ha/leader-key.ts';
 import { withoutDestination } from '../mirror/ha/learner-record.ts';
-import { answer, sideLogger } from './answering.ts';
+import { printResult, stderrLogger } from './answering.ts';
 import { addOptions, configOf } from './command-options.ts';
-import { quoted, restoreCommands, type StandbyMember } from './next-commands.ts';
+import { shellQuote, restoreCommands, type StandbyMember } from './next-commands.ts';
 
 const EXAMPLES = `
 Examples:
@@ -28,7 +28,7 @@ const FILE = 'standby.db';
  * The commands that raise a standby's revision by saving a snapshot and restoring it with
  * --bump-revision.
  */
-interface Lift {
+interface LiftCommands {
   /** Commands to run while the members are running. */
   readonly save: readonly string[];
   /** One command per member, to run after all members have been stopped. */
@@ -48,21 +48,21 @@ export function liftCommand(parent: Command): void {
         throw new SyncerError('CONFIG_INVALID', text);
       }
       requireEndpoints('dest', config);
-      const logger = sideLogger(config);
+      const logger = stderrLogger(config);
       using destination = await openDestinationClient(contextOf(config, logger));
       using source =
         config.sourceEndpoints.length === 0
           ? undefined
           : await openSourceClient(contextOf(config, logger));
       const revisions = await readRevisions(config, source, destination);
-      const { state, text } = judgeRevisions(revisions.source, revisions.destination);
+      const { state, text } = compareRevisions(revisions.source, revisions.destination);
       const target = firstRevision(revisions.source, undefined);
       const commands =
         state === 'high'
           ? { save: [], restore: [] }
           : await commandsFor(config, destination, target, target - revisions.destination);
-      const forPeople = state === 'high' ? `Nothing to do: ${text}.\n` : textOf(commands);
-      answer(options, { state, commands }, () => forPeople);
+      const instructions = state === 'high' ? `Nothing to do: ${text}.\n` : formatInstructions(commands);
+      printResult(options, { state, commands }, () => instructions);
     });
 }
 
@@ -70,18 +70,18 @@ async function commandsFor(
   config: DestinationConfig,
   client: EtcdClient,
   target: number,
-  by: number,
-): Promise<Lift> {
-  const etcdctl = ['etcdctl', ...ctlFlagsOf(config, client).map(quoted)].join(' ');
-  const records = await seatRecords(config, client);
+  increase: number,
+): Promise<LiftCommands> {
+  const etcdctl = ['etcdctl', ...etcdctlFlags(config, client).map(shellQuote)].join(' ');
+  const records = await readLearnerRecords(config, client);
   return {
     save: [
-      ...records.map(([key, value]) => `${etcdctl} put ${quoted(key)} ${quoted(value)}`),
+      ...records.map(([key, value]) => `${etcdctl} put ${shellQuote(key)} ${shellQuote(value)}`),
       `${etcdctl} snapshot save ${FILE}`,
     ],
-    restore: restoreCommands(FILE, await membersOf(client), {
+    restore: restoreCommands(FILE, await listVoters(client), {
       token: `revision-${target}`,
-      flags: [`--bump-revision=${by}`, '--mark-compacted'],
+      flags: [`--bump-revision=${increase}`, '--mark-compacted'],
     }),
   };
 }
@@ -90,14 +90,14 @@ async function commandsFor(
  * Returns the learner records that --ha stores at the destination, rewritten to stay valid after
  * the restore gives the cluster a new ID.
  */
-async function seatRecords(
+async function readLearnerRecords(
   { checkpointPrefix }: DestinationConfig,
   client: EtcdClient,
 ): Promise<readonly (readonly [key: string, value: string])[]> {
-  const { checkpoints } = await readWriters(client, checkpointPrefix);
+  const { checkpoints } = await readClusterCheckpoints(client, checkpointPrefix);
   const found = await Promise.all(
     checkpoints.map(({ clusterId }) => {
-      const key = seatKey(utf8ToByteString(checkpointPrefix), clusterId);
+      const key = learnerRecordKey(utf8ToByteString(checkpointPrefix), clusterId);
       return client.range({ key: fromByteString(key) });
     }),
   );
@@ -113,7 +113,7 @@ async function seatRecords(
  * Returns the voting members that have been started at least once. Throws CONFIG_INVALID if there
  * are none.
  */
-async function membersOf(client: EtcdClient): Promise<readonly StandbyMember[]> {
+async function listVoters(client: EtcdClient): Promise<readonly StandbyMember[]> {
   const { members } = await client.memberList();
   const found = (members ?? []).flatMap(({ name, peerURLs, isLearner }) =>
     name && peerURLs && peerURLs.length > 0 && isLearner !== true
@@ -129,7 +129,7 @@ async function membersOf(client: EtcdClient): Promise<readonly StandbyMember[]> 
  * Returns the flags with which etcdctl connects to the destination as etcd-syncer does. etcdctl
  * prompts for the password.
  */
-function ctlFlagsOf(
+function etcdctlFlags(
   { destCacert, destCert, destKey }: DestinationConfig,
   client: EtcdClient,
 ): string[] {
@@ -138,7 +138,7 @@ function ctlFlagsOf(
   return [`--endpoints=${client.endpoint}`, ...given.map(([flag, value]) => `--${flag}=${value}`)];
 }
 
-function textOf({ save, restore }: Lift): string {
+function formatInstructions({ save, restore }: LiftCommands): string {
   return `1. Make sure that every etcd-syncer of this pair is stopped and nothing else writes to the standby. Save its data:
 
   ${save.join('\n  ')}

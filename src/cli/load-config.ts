@@ -1,7 +1,7 @@
 import { SyncerError } from '../base/errors/errors.ts';
 import { contextOf } from '../config/context.ts';
 import type { Config } from '../config/options.ts';
-import { sideLogger } from './answering.ts';
+import { stderrLogger } from './answering.ts';
 import { configOf } from './command-options.ts';
 import { sourceOf } from './sources.ts';
 
@@ -15,7 +15,7 @@ export async function loadKeyConfig(options: Record<string, unknown>): Promise<C
 
 /** Resolves the values that depend on the source, such as --prefix=auto. May connect to the source. */
 export async function completeConfig(config: Config): Promise<Config> {
-  return (await sourceOf(config).complete?.(contextOf(config, sideLogger(config)))) ?? config;
+  return (await sourceOf(config).complete?.(contextOf(config, stderrLogger(config)))) ?? config;
 }
 
 /**

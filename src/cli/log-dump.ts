@@ -34,9 +34,9 @@ export function logDumpCommand(parent: Command): void {
       const clusterId = await dataDir.clusterId();
       if (clusterId === undefined) throw new SyncerError('DATA_DIR', `${dataDir} contains no log: check --data-dir`);
       await using _ = await lockDirectory(dataDir.path);
-      const held = await SegmentedLog.open({ dir: dataDir.log, clusterId });
-      await dump(held, options.from, options.to, options.json === true);
-      await held.close();
+      const localLog = await SegmentedLog.open({ dir: dataDir.log, clusterId });
+      await dump(localLog, options.from, options.to, options.json === true);
+      await localLog.close();
     });
 }
 

@@ -22,9 +22,9 @@ export function logLevelCommand(parent: Command): void {
       const config = configOf(options);
       const path = '/v1/log-level';
       using running = await findRunning(config);
-      const now = await (level === undefined
+      const response = await (level === undefined
         ? running.call({ path })
         : running.call({ method: 'POST', path, body: { level }, asOperator: true }));
-      process.stdout.write(`${(now as { level: string }).level}\n`);
+      process.stdout.write(`${(response as { level: string }).level}\n`);
     });
 }

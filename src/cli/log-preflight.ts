@@ -24,8 +24,8 @@ export async function logPreflight(
     };
     for await (const { check, state, code, text } of modeOf(config).preflight(options)) {
       if (signal.aborted) return;
-      const isTrouble = state === 'warning' || state === 'error';
-      if (isTrouble) logger.warn({ code, check }, `preflight: ${text}`);
+      const isProblem = state === 'warning' || state === 'error';
+      if (isProblem) logger.warn({ code, check }, `preflight: ${text}`);
       else logger.debug({ check }, `preflight: ${text}`);
     }
   } catch (error) {

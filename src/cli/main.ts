@@ -4,7 +4,7 @@ import { ERROR_CODES } from '../base/errors/error-codes.ts';
 import { toSyncerError } from '../base/errors/errors.ts';
 import { printable } from '../base/util/printable.ts';
 import { VERSION } from '../base/version.ts';
-import { takeWords } from './command-words.ts';
+import { normalizeArgs } from './command-words.ts';
 import { COMMANDS } from './commands.ts';
 
 /*
@@ -16,7 +16,7 @@ import { COMMANDS } from './commands.ts';
  * These flags are handled early, because any first argument that is not a command would load all
  * commands.
  */
-const VERSION_WORDS: readonly string[] = ['-v', '-V', '--version'];
+const VERSION_FLAGS: readonly string[] = ['-v', '-V', '--version'];
 
 const EXIT_USAGE = 2;
 const EXIT_FAILED = 3;
@@ -25,11 +25,11 @@ const EXIT_FAILED = 3;
  * The minimum version in package.json, which only npm enforces. An older Node.js would fail when it
  * imports a command.
  */
-const OLDEST_NODE = { major: 20, minor: 19 } as const;
+const MIN_NODE_VERSION = { major: 20, minor: 19 } as const;
 
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
-if (major < OLDEST_NODE.major || (major === OLDEST_NODE.major && minor < OLDEST_NODE.minor)) {
-  const wanted = `${OLDEST_NODE.major}.${OLDEST_NODE.minor}`;
+if (major < MIN_NODE_VERSION.major || (major === MIN_NODE_VERSION.major && minor < MIN_NODE_VERSION.minor)) {
+  const wanted = `${MIN_NODE_VERSION.major}.${MIN_NODE_VERSION.minor}`;
   process.stderr.write(
     `etcd-syncer needs Node.js ${wanted} or newer, but is running on ${process.versions.node} (${process.execPath})\n`,
   );
@@ -48,14 +48,14 @@ const program = new Command('etcd-syncer')
   .exitOverride()
   .showSuggestionAfterError();
 const [, , first = ''] = process.argv;
-if (VERSION_WORDS.includes(first)) {
+if (VERSION_FLAGS.includes(first)) {
   process.stdout.write(`${VERSION}\n`);
   process.exit();
 }
-const isAlone = first !== 'completion' && Object.hasOwn(COMMANDS, first);
-const asked = isAlone ? COMMANDS[first] : undefined;
+const loadsOneCommand = first !== 'completion' && Object.hasOwn(COMMANDS, first);
+const requested = loadsOneCommand ? COMMANDS[first] : undefined;
 // A sub-command inherits exitOverride() when it is added, so commands are loaded after that call.
-for (const load of asked === undefined ? Object.values(COMMANDS) : [asked]) (await load())(program);
+for (const load of requested === undefined ? Object.values(COMMANDS) : [requested]) (await load())(program);
 
 // A reader that closes the pipe early (`| head`) is not an error, and does not change the exit
 // code.
@@ -68,13 +68,13 @@ process.stdout.on('error', (error: NodeJS.ErrnoException) => {
 process.stderr.on('error', () => undefined);
 
 try {
-  await program.parseAsync(takeWords(program, process.argv.slice(2)), { from: 'user' });
+  await program.parseAsync(normalizeArgs(program, process.argv.slice(2)), { from: 'user' });
 } catch (error) {
-  process.exitCode = report(error);
+  process.exitCode = reportError(error);
 }
 
 /** Prints the error and returns the exit code. */
-function report(error: unknown): number {
+function reportError(error: unknown): number {
   if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : EXIT_USAGE;
   const failure = toSyncerError(error);
   const message = failure.message.split('\n').map(printable).join('\n');

@@ -2,10 +2,10 @@ import type { Finding } from '../base/errors/finding.ts';
 import { loadTlsFiles } from '../base/tls/tls-files.ts';
 import { standbyFilesOf } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
-import { requireClientFiles, requireMirrorOptions, requireReplica } from '../config/required.ts';
+import { requireClientFiles, requireMirrorOptions, requireReplicaOptions } from '../config/required.ts';
 import { MirrorMode } from '../mirror/mirror-mode.ts';
 import { mirrorPreflight } from '../mirror/preflight/preflight.ts';
-import type { LookAtSourceOptions } from '../mirror/source/source.ts';
+import type { SourcePreflightOptions } from '../mirror/source/source.ts';
 import { replicaPreflight } from '../replica/preflight.ts';
 import { ReplicaMode } from '../replica/replica-mode.ts';
 import type { Mode, ModeContext } from '../server/mode.ts';
@@ -21,7 +21,7 @@ export interface ModeDefinition {
    */
   validateFiles(config: Config, environment: NodeJS.ProcessEnv): Promise<void>;
   /** Checks everything that `run` depends on, without changing anything. */
-  preflight(options: LookAtSourceOptions): AsyncGenerator<Finding>;
+  preflight(options: SourcePreflightOptions): AsyncGenerator<Finding>;
   create(context: ModeContext): Mode;
 }
 
@@ -33,7 +33,7 @@ const MODES: Readonly<Record<Config['mode'], ModeDefinition>> = {
     create: context => new MirrorMode(context, sourceOf(context.config)),
   },
   replica: {
-    validateOptions: requireReplica,
+    validateOptions: requireReplicaOptions,
     validateFiles: async config => {
       await loadTlsFiles(standbyFilesOf(config));
     },

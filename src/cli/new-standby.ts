@@ -2,7 +2,7 @@ import type { Logger } from '../base/logger.ts';
 import { printable } from '../base/util/printable.ts';
 import type { Config } from '../config/options.ts';
 import { NewStandby, type NewStandbyReport } from '../mirror/bootstrap/new-standby.ts';
-import { answer, stopOnSignal } from './answering.ts';
+import { printResult, stopOnSignal } from './answering.ts';
 import { restoreCommands, runCommandOf, type StandbyMember } from './next-commands.ts';
 import { ProgressBar } from './progress-bar.ts';
 import { sourceOf } from './sources.ts';
@@ -20,7 +20,7 @@ export interface StandbyFlags {
  * Builds the database file for a new standby, and prints the commands that restore it and start
  * replication.
  */
-export async function newStandby(
+export async function buildNewStandby(
   config: Config,
   flags: Record<string, unknown> & StandbyFlags,
   logger: Logger,
@@ -32,7 +32,7 @@ export async function newStandby(
     logger,
     snapshot,
     clusterId: flags.clusterId,
-    meet: sourceOf(config).identify,
+    identify: sourceOf(config).identify,
     out,
     revision: flags.standbyRevision,
   });
@@ -43,21 +43,21 @@ export async function newStandby(
   const run = runCommandOf(flags);
   const clusterId = report.clusterId.toString(16);
   const result = { file: out, ...report, clusterId, commands: { restore, run } };
-  answer(flags, result, () => textOf(out, report, restore, run));
+  printResult(flags, result, () => formatInstructions(out, report, restore, run));
 }
 
-function textOf(
+function formatInstructions(
   out: string,
   { index, sourceRevision, revision, isAuthOn, held }: NewStandbyReport,
   restore: readonly string[],
   run: string,
 ): string {
-  const about = [
+  const summary = [
     `${out} contains the source's data at revision ${sourceRevision}, entry ${index}.`,
     `The standby starts at revision ${revision}${isAuthOn ? ', with auth enabled' : ''}.`,
     ...held.map(what => `Auth change not applied: ${printable(what)}`),
   ];
-  return `${about.join('\n')}
+  return `${summary.join('\n')}
 
 1. Copy the file to each standby member and restore it (on etcd 3.4, use \`ETCDCTL_API=3 etcdctl\` instead of \`etcdutl\`):
 

@@ -12,12 +12,12 @@ export interface StandbyMember {
 }
 
 /** Printed when the operator has not listed the members. */
-const UNNAMED: readonly StandbyMember[] = [{ name: 'NAME', peerUrls: ['PEER-URL'] }];
+const PLACEHOLDER_MEMBERS: readonly StandbyMember[] = [{ name: 'NAME', peerUrls: ['PEER-URL'] }];
 /**
  * etcd's --initial-cluster-token, which distinguishes clusters that have the same member names and
  * URLs, such as a standby and its predecessor.
  */
-const TOKEN = 'etcd-standby';
+const DEFAULT_CLUSTER_TOKEN = 'etcd-standby';
 
 /**
  * Parses the syntax of etcd's `--initial-cluster`: comma-separated name=URL pairs. A name may
@@ -49,18 +49,18 @@ interface RestoreOptions {
  */
 export function restoreCommands(
   file: string,
-  members: readonly StandbyMember[] = UNNAMED,
-  { token = TOKEN, flags = [] }: RestoreOptions = {},
+  members: readonly StandbyMember[] = PLACEHOLDER_MEMBERS,
+  { token = DEFAULT_CLUSTER_TOKEN, flags = [] }: RestoreOptions = {},
 ): readonly string[] {
   const cluster = members
     .flatMap(({ name, peerUrls }) => peerUrls.map(url => `${name}=${url}`))
     .join();
   return members.map(({ name, peerUrls }) =>
-    commandOf('etcdutl snapshot restore', [
-      quoted(file),
-      `--name=${quoted(name)}`,
-      `--initial-advertise-peer-urls=${quoted(peerUrls.join())}`,
-      `--initial-cluster=${quoted(cluster)}${members === UNNAMED ? ',...' : ''}`,
+    formatCommand('etcdutl snapshot restore', [
+      shellQuote(file),
+      `--name=${shellQuote(name)}`,
+      `--initial-advertise-peer-urls=${shellQuote(peerUrls.join())}`,
+      `--initial-cluster=${shellQuote(cluster)}${members === PLACEHOLDER_MEMBERS ? ',...' : ''}`,
       `--initial-cluster-token=${token}`,
       '--data-dir=/var/lib/etcd',
       ...flags,
@@ -78,19 +78,19 @@ export function runCommandOf(flags: Record<string, unknown>): string {
     if (value === undefined || name === 'join' || !option.commands.includes('run')) return [];
     const text = Array.isArray(value) ? value.join() : String(value);
     const isLogin = name === 'sourceUser' || name === 'destUser';
-    return [`--${option.flag}=${quoted(isLogin ? text.replace(/:.*/s, '') : text)}`];
+    return [`--${option.flag}=${shellQuote(isLogin ? text.replace(/:.*/s, '') : text)}`];
   });
-  const isNamed = flags.destEndpoints !== undefined || flags.config !== undefined;
-  const destination = isNamed ? [] : ['--dest-endpoints=CLIENT-URLS-OF-THE-STANDBY'];
-  return commandOf('etcd-syncer run --join', [...given, ...destination]);
+  const hasDestination = flags.destEndpoints !== undefined || flags.config !== undefined;
+  const destination = hasDestination ? [] : ['--dest-endpoints=CLIENT-URLS-OF-THE-STANDBY'];
+  return formatCommand('etcd-syncer run --join', [...given, ...destination]);
 }
 
-function commandOf(command: string, args: readonly string[]): string {
+function formatCommand(command: string, args: readonly string[]): string {
   return [command, ...args].join(' \\\n    ');
 }
 
 /** Quotes text so that a shell reads it as one word. */
-export function quoted(text: string): string {
+export function shellQuote(text: string): string {
   // Within $'...' the shell turns \xNN back into the byte.
   if (printable(text) !== text) return `$'${printable(text.replaceAll(/['\\]/g, '\\$&'))}'`;
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;

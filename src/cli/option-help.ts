@@ -6,8 +6,8 @@ import type { Command, Option } from '../config/option.ts';
 import { environmentName, OPTIONS } from '../config/options.ts';
 
 /** Commander's heading for options that are not in a group. */
-const OWN_OPTIONS = 'Options:';
-const OTHER_OPTIONS = 'Only with another source or mode:';
+const DEFAULT_HEADING = 'Options:';
+const OTHER_CONFIGURATIONS_HEADING = 'Only with another source or mode:';
 const FOOTER = `
 Options outside the "Options:" list can also be set in the --config file, or by an environment variable such as
 ${environmentName('data-dir')} for --data-dir.`;
@@ -46,18 +46,18 @@ export function configureOptionHelp(commander: Commander, command: Command): voi
     visibleOptions: shown =>
       standard.visibleOptions(shown).filter(option => !(isOther(option) && choice().isExplicit)),
     optionDescription: option => {
-      const where = BY_FLAG.get(option.long)?.appliesTo;
+      const appliesTo = BY_FLAG.get(option.long)?.appliesTo;
       const description = standard.optionDescription(option);
-      if (where === undefined) return description;
-      if (isOther(option)) return where.map(flagsOf).join(', ');
-      return showsAll ? `${description} [${where.join(', ')}]` : description;
+      if (appliesTo === undefined) return description;
+      if (isOther(option)) return appliesTo.map(flagsOf).join(', ');
+      return showsAll ? `${description} [${appliesTo.join(', ')}]` : description;
     },
     groupItems: (all, visible, groupOf) => {
       const groups = standard.groupItems(all, visible, item =>
-        'long' in item && isOther(item) ? OTHER_OPTIONS : groupOf(item),
+        'long' in item && isOther(item) ? OTHER_CONFIGURATIONS_HEADING : groupOf(item),
       );
       const rank = (heading: string): number =>
-        heading === OWN_OPTIONS ? -1 : heading === OTHER_OPTIONS ? 1 : 0;
+        heading === DEFAULT_HEADING ? -1 : heading === OTHER_CONFIGURATIONS_HEADING ? 1 : 0;
       return new Map([...groups].sort(([a], [b]) => rank(a) - rank(b)));
     },
   });

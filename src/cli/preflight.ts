@@ -4,7 +4,7 @@ import { printable } from '../base/util/printable.ts';
 import { refuseUnsafeOptions } from '../config/applicability.ts';
 import type { Config } from '../config/options.ts';
 import { configWarnings } from '../config/warnings.ts';
-import { sideLogger, untilInterrupted } from './answering.ts';
+import { stderrLogger, interruptSignal } from './answering.ts';
 import { addOptions, settingsOf } from './command-options.ts';
 import { completeConfig } from './load-config.ts';
 import { modeOf } from './modes.ts';
@@ -43,10 +43,10 @@ export function preflightCommand(parent: Command): void {
       const mode = modeOf(config);
       mode.validateOptions(config);
       await mode.validateFiles(config, process.env);
-      const tell = options.json === true ? () => undefined : print;
+      const onFinding = options.json === true ? () => undefined : printFinding;
       const warnings = configWarnings(loaded, process.env);
-      for (const finding of warnings) tell(finding);
-      const findings = [...warnings, ...(await collect(config, tell))];
+      for (const finding of warnings) onFinding(finding);
+      const findings = [...warnings, ...(await runChecks(config, onFinding))];
       if (options.json === true) {
         process.stdout.write(`${JSON.stringify({ findings }, null, 2)}\n`);
       }
@@ -54,21 +54,21 @@ export function preflightCommand(parent: Command): void {
     });
 }
 
-async function collect(config: Config, tell: (finding: Finding) => void): Promise<Finding[]> {
-  const logger = sideLogger(config);
-  const signal = untilInterrupted('interrupted before all checks had run');
+async function runChecks(config: Config, onFinding: (finding: Finding) => void): Promise<Finding[]> {
+  const logger = stderrLogger(config);
+  const signal = interruptSignal('interrupted before all checks had run');
   const findings: Finding[] = [];
   const options = { config, environment: process.env, logger, signal, withInbound: true };
   for await (const finding of modeOf(config).preflight(options)) {
     signal.throwIfAborted();
-    tell(finding);
+    onFinding(finding);
     findings.push(finding);
   }
   return findings;
 }
 
-function print({ check, state, code, text }: Finding): void {
-  const named = code === undefined ? text : `${code}: ${text}`;
+function printFinding({ check, state, code, text }: Finding): void {
+  const message = code === undefined ? text : `${code}: ${text}`;
   const label = LABEL[state].padEnd(LABEL_WIDTH);
-  process.stdout.write(`${label}  ${check.padEnd(CHECK_WIDTH)}  ${printable(named)}\n`);
+  process.stdout.write(`${label}  ${check.padEnd(CHECK_WIDTH)}  ${printable(message)}\n`);
 }

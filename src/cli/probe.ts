@@ -12,17 +12,17 @@ import { type ProbeReport, runProbe } from '../mirror/check/probe.ts';
 import { ProbedEtcd, type ProbedSource } from '../mirror/check/probed-source.ts';
 import { openEnsembleAccess } from '../sources/zookeeper/check/ensemble-access.ts';
 import { ProbedEnsemble } from '../sources/zookeeper/check/probed-ensemble.ts';
-import { answer, sideLogger } from './answering.ts';
+import { printResult, stderrLogger } from './answering.ts';
 import { addOptions } from './command-options.ts';
 import { openDestination } from './destination.ts';
 import { loadKeyConfig } from './load-config.ts';
 
-const OWN_PREFIX = '__etcd_syncer_probe__/';
+const PROBE_PREFIX = '__etcd_syncer_probe__/';
 /**
  * Name prefix of the probe's ZooKeeper node. It has no slash, because in ZooKeeper every path
  * segment is a node.
  */
-const OWN_NODE = '__etcd_syncer_probe__-';
+const PROBE_NODE = '__etcd_syncer_probe__-';
 const EXIT_MISSING = 1;
 
 const EXAMPLES = `
@@ -32,7 +32,7 @@ Examples:
   etcd-syncer probe --config=/etc/etcd-syncer/config.yaml --duration=10m --interval=1s
   etcd-syncer probe --source=zookeeper --source-client-endpoints=zk1:2181 --prefix=/dubbo --dest-endpoints=10.1.0.1:2379
 
-Writes small keys under ${OWN_PREFIX} (inside the first --prefix, if there is one) and deletes them
+Writes small keys under ${PROBE_PREFIX} (inside the first --prefix, if there is one) and deletes them
 afterwards. If the probe is killed, they expire with its lease or session. Use the same key filter as \`run\`,
 ideally by passing the same configuration file. Ctrl-C or SIGTERM ends the probe early.
 
@@ -71,14 +71,14 @@ export function probeCommand(parent: Command): void {
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown> & ProbeFlags) => {
       const report = await probe(await loadKeyConfig(options), options);
-      answer(options, jsonOf(report), () => textOf(report));
+      printResult(options, probeJson(report), () => probeText(report));
       if (report.visible < report.sent) process.exitCode = EXIT_MISSING;
     });
 }
 
 async function probe(config: Config, flags: ProbeFlags): Promise<ProbeReport> {
   requireClientPorts(config);
-  const logger = sideLogger(config);
+  const logger = stderrLogger(config);
   const stopped = new AbortController();
   for (const signal of ['SIGTERM', 'SIGINT'] as const) {
     process.on(signal, () => {
@@ -88,15 +88,15 @@ async function probe(config: Config, flags: ProbeFlags): Promise<ProbeReport> {
     });
   }
   using destination = await openDestination(contextOf(config, logger));
-  using source = await openProbed(config, logger);
-  const unlimited = flags.duration === undefined ? 100 : Number.MAX_SAFE_INTEGER;
+  using source = await openProbedSource(config, logger);
+  const defaultCount = flags.duration === undefined ? 100 : Number.MAX_SAFE_INTEGER;
   return await runProbe({
     source: source.probed,
     destination: destination.client,
     destEndpoints: destination.client.endpoints,
     filter: keyFilterOf(config),
     prefix: prefixOf(config, flags),
-    count: flags.count ?? unlimited,
+    count: flags.count ?? defaultCount,
     intervalMs: flags.interval,
     durationMs: flags.duration,
     waitMs: flags.wait,
@@ -105,7 +105,7 @@ async function probe(config: Config, flags: ProbeFlags): Promise<ProbeReport> {
 }
 
 /** Connects to the source, where the probe writes its keys. */
-async function openProbed(
+async function openProbedSource(
   config: Config,
   logger: Logger,
 ): Promise<{ readonly probed: ProbedSource } & Disposable> {
@@ -125,12 +125,12 @@ async function openProbed(
 }
 
 function prefixOf({ source, prefix: [first = ''] }: Config, flags: ProbeFlags): ByteString {
-  const own =
-    source === 'zookeeper' ? `${first.replace(/\/$/, '')}/${OWN_NODE}` : first + OWN_PREFIX;
-  return utf8ToByteString(flags.probePrefix ?? own);
+  const defaultPrefix =
+    source === 'zookeeper' ? `${first.replace(/\/$/, '')}/${PROBE_NODE}` : first + PROBE_PREFIX;
+  return utf8ToByteString(flags.probePrefix ?? defaultPrefix);
 }
 
-function textOf(report: ProbeReport): string {
+function probeText(report: ProbeReport): string {
   const { sent, visible, lag, write, isClean } = report;
   const lines = [
     `sent ${sent}, visible ${visible}, not yet visible ${sent - visible}`,
@@ -141,16 +141,16 @@ function textOf(report: ProbeReport): string {
   return `${lines.join('\n')}\n`;
 }
 
-function percentilesText(found: Percentiles | undefined): string {
-  if (found === undefined) return 'no samples';
+function percentilesText(percentiles: Percentiles | undefined): string {
+  if (percentiles === undefined) return 'no samples';
   const ms = (value: number) => `${value.toFixed(1)} ms`;
-  return `p50 ${ms(found.p50)}, p99 ${ms(found.p99)}, max ${ms(found.max)}`;
+  return `p50 ${ms(percentiles.p50)}, p99 ${ms(percentiles.p99)}, max ${ms(percentiles.max)}`;
 }
 
-function jsonOf(report: ProbeReport) {
+function probeJson(report: ProbeReport) {
   const { sent, visible, lag, write, isClean } = report;
-  const seconds = (found: Percentiles | undefined) =>
-    found && Object.fromEntries(Object.entries(found).map(([name, ms]) => [name, ms / 1_000]));
+  const seconds = (percentiles: Percentiles | undefined) =>
+    percentiles && Object.fromEntries(Object.entries(percentiles).map(([name, ms]) => [name, ms / 1_000]));
   return {
     sent,
     visible,

@@ -30,12 +30,12 @@ export class ProgressBar implements Disposable {
     const progress = this.#progress();
     if (progress === undefined) return;
     this.#isDrawn = true;
-    drawLine(this.#screen, barOf(progress));
+    drawLine(this.#screen, formatBar(progress));
   }
 }
 
 /** "[######----] comparing 12 of 40, ...". */
-function barOf(progress: Progress): string {
+function formatBar(progress: Progress): string {
   const { done, total } = progress;
   const filled = total > 0 ? Math.min(WIDTH, Math.round((WIDTH * done) / total)) : 0;
   return `[${'#'.repeat(filled)}${'-'.repeat(WIDTH - filled)}] ${describeProgress(progress)}`;

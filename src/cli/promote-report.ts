@@ -1,10 +1,10 @@
 import { printable } from '../base/util/printable.ts';
 import { formatEntries } from '../base/util/units.ts';
-import type { PromotionStatus, Remark } from '../server/promotion/types.ts';
+import type { PromotionStatus, PromotionIssue } from '../server/promotion/types.ts';
 
 type Row = readonly [name: string, value: string | undefined];
 
-const ENDED =
+const REPLICATION_ENDED =
   'replication to the destination has ended; to restart it, see "The way back" in docs/cut-over.md';
 
 /**
@@ -12,17 +12,17 @@ const ENDED =
  * `initial` is the status at the time of the request. Repeating a successful command succeeds
  * again, but a dry run reports DEST_PROMOTED, because there is nothing left to promote.
  */
-export function answerOf(
+export function statusToReport(
   status: PromotionStatus,
-  asked: Partial<PromotionStatus>,
+  initial: Partial<PromotionStatus>,
   isDryRun: boolean,
 ): PromotionStatus {
   // If a dry run sees a real promotion complete, that promotion was started by an earlier process.
-  const isOfOther = isDryRun && status.dry_run === false && status.complete !== undefined;
-  if (status.promoted_before !== true && asked.complete === undefined && !isOfOther) return status;
-  const before = { ...status, promoted_before: true };
-  if (!isDryRun) return before;
-  return { ...before, ready: false, hindrances: [{ code: 'DEST_PROMOTED', text: ENDED }] };
+  const isEarlierPromotion = isDryRun && status.dry_run === false && status.complete !== undefined;
+  if (status.promoted_before !== true && initial.complete === undefined && !isEarlierPromotion) return status;
+  const promotedBefore = { ...status, promoted_before: true };
+  if (!isDryRun) return promotedBefore;
+  return { ...promotedBefore, ready: false, hindrances: [{ code: 'DEST_PROMOTED', text: REPLICATION_ENDED }] };
 }
 
 /**
@@ -62,8 +62,8 @@ export function promotionText(status: PromotionStatus, url?: string): string {
   return [
     headline(status, url === undefined),
     ...rows.map(({ name, value }) => `  ${name.padEnd(width)}  ${value}`),
-    ...hindrances.map(remark => `  blocker: ${remarkText(remark)}`),
-    ...warnings.map(remark => `  warning: ${remarkText(remark)}`),
+    ...hindrances.map(issue => `  blocker: ${issueText(issue)}`),
+    ...warnings.map(issue => `  warning: ${issueText(issue)}`),
     // Do not repeat an error that is already listed as a blocker.
     ...(error === undefined || hindrances.some(({ code }) => code === error.code)
       ? []
@@ -76,11 +76,11 @@ export function promotionText(status: PromotionStatus, url?: string): string {
 
 /** Formats the headline and warnings of a promotion that is still settling leases. */
 export function interimText(status: PromotionStatus): string {
-  const notes = status.warnings.map(remark => `  warning: ${remarkText(remark)}`);
-  return [headline(status, false), ...notes].map(printable).join('\n');
+  const warningLines = status.warnings.map(issue => `  warning: ${issueText(issue)}`);
+  return [headline(status, false), ...warningLines].map(printable).join('\n');
 }
 
-function headline(status: PromotionStatus, isAlone: boolean): string {
+function headline(status: PromotionStatus, isOffline: boolean): string {
   const { dry_run, ready, promoted_at, complete, promoted_before, seconds, step, error } = status;
   if (promoted_at !== undefined && complete === undefined) {
     const next = dry_run ? '. To finish, run the same command without --dry-run' : '';
@@ -105,7 +105,7 @@ function headline(status: PromotionStatus, isAlone: boolean): string {
   if (error?.code === 'INTERRUPTED') return 'Interrupted: the destination may or may not have been promoted.';
   if (!ready || error !== undefined) {
     if (dry_run) return 'not ready';
-    return isAlone
+    return isOffline
       ? 'Not promoted. Replication is not running: start the service again.'
       : 'Not promoted; replication continues.';
   }
@@ -127,6 +127,6 @@ function leasesText(counts: NonNullable<PromotionStatus['leases']>): string {
   return `${watched} had a raised TTL: ${alive} refreshed, ${revoked} revoked, ${gone} gone${rest}`;
 }
 
-function remarkText({ code, text }: Remark): string {
+function issueText({ code, text }: PromotionIssue): string {
   return code === undefined ? text : `${code}: ${text}`;
 }

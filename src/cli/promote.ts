@@ -8,27 +8,27 @@ import { fromByteString, utf8ToByteString } from '../base/model/bytes.ts';
 import { contextOf } from '../config/context.ts';
 import { openDestinationClient } from '../config/destination-client.ts';
 import type { Config } from '../config/options.ts';
-import { requireRunnable } from '../config/required.ts';
-import { askEachEndpoint } from '../etcd/client/each-endpoint.ts';
+import { requireMirrorConfig } from '../config/required.ts';
+import { tryEachEndpoint } from '../etcd/client/each-endpoint.ts';
 import { toId } from '../etcd/client/int64.ts';
 import { MirrorMode } from '../mirror/mirror-mode.ts';
 import { openRunning, type RunningSyncer } from '../server/admin-client.ts';
-import { CALL_OFF_PATH, PROMOTE_PATH, promotionBody } from '../server/promotion/routes.ts';
+import { CANCEL_PROMOTION_PATH, PROMOTE_PATH, promotionBody } from '../server/promotion/routes.ts';
 import {
-  ASKED_BUMP_LIMIT_SECONDS,
+  EXPLICIT_BUMP_LIMIT_SECONDS,
   BUMP_LIMIT_SECONDS,
-  bumpLimitOf,
+  defaultBumpLimit,
   LEASE_LIMIT_SECONDS,
   type PromotionRequest,
   type PromotionStatus,
 } from '../server/promotion/types.ts';
 import { Server } from '../server/server.ts';
 import type { Status } from '../server/status/status.ts';
-import { answer, sideLogger, stopOnSignal, untilInterrupted } from './answering.ts';
+import { printResult, stderrLogger, stopOnSignal, interruptSignal } from './answering.ts';
 import { addOptions, parseCount, settingsOf } from './command-options.ts';
 import { loadKeyConfig } from './load-config.ts';
-import { answerOf, promotionText } from './promote-report.ts';
-import { PromotionSteps } from './promotion-steps.ts';
+import { statusToReport, promotionText } from './promote-report.ts';
+import { PromotionPrinter } from './promotion-steps.ts';
 import { sourceOf } from './sources.ts';
 import { fetchStatus } from './status.ts';
 
@@ -37,11 +37,11 @@ const POLL_MS = 200;
  * How long the etcd-syncer that is promoting may stay unresponsive. The promotion continues
  * meanwhile, and may be past the point of no return.
  */
-const PATIENCE_MS = 30_000;
+const RESPONSE_TIMEOUT_MS = 30_000;
 /** Timeout for reading the cluster ID from one destination endpoint. */
-const IDENTIFY_MS = 2_000;
+const IDENTIFY_TIMEOUT_MS = 2_000;
 const EXIT_NOT_READY = 3;
-const LOOK = 'run `etcd-syncer status` to see its state, or repeat this command to follow it';
+const STATUS_HINT = 'run `etcd-syncer status` to see its state, or repeat this command to follow it';
 
 const EXAMPLES = `
 Examples:
@@ -85,7 +85,7 @@ export function promoteCommand(parent: Command): void {
     )
     .option(
       '--bump-limit <seconds>',
-      `maximum time that raising the revision may delay clients, as estimated before replication ends (default: ${BUMP_LIMIT_SECONDS}, or ${ASKED_BUMP_LIMIT_SECONDS} with --bump-revision); 0 = do not raise it`,
+      `maximum time that raising the revision may delay clients, as estimated before replication ends (default: ${BUMP_LIMIT_SECONDS}, or ${EXPLICIT_BUMP_LIMIT_SECONDS} with --bump-revision); 0 = do not raise it`,
       parseCount,
     )
     .option(
@@ -108,10 +108,10 @@ export function promoteCommand(parent: Command): void {
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown> & PromoteFlags) => {
       const config = await loadKeyConfig(options);
-      const logger = sideLogger(config);
+      const logger = stderrLogger(config);
       const { status, url } = await promote(config, options, logger, givenOptions(options));
       const isReady = status.ready && status.error === undefined;
-      answer(options, { url, ...status }, () => promotionText(status, url));
+      printResult(options, { url, ...status }, () => promotionText(status, url));
       if (!isReady) process.exitCode = EXIT_NOT_READY;
     });
 }
@@ -130,18 +130,18 @@ async function promote(
     const status = await fetchStatus(running);
     const isChosenByDataDir =
       given.has('dataDir') && !isListenGiven && config.httpUrl === undefined;
-    if (isChosenByDataDir) await refuseOtherSource(config, running.url, status);
-    await refuseOtherPair(config, running.url, status, logger);
+    if (isChosenByDataDir) await requireSameSource(config, running.url, status);
+    await requireSameDestination(config, running.url, status, logger);
   } catch (error) {
-    if (!isRefused(error)) throw error;
+    if (!isConnectionRefused(error)) throw error;
     logger.info(
       { url: running.url },
       'no etcd-syncer is running at this address; promoting from --data-dir, which waits a few seconds if the source does not respond',
     );
-    const status = await byOurselves(config, request, logger);
-    return { status: answerOf(status, {}, request.dryRun) };
+    const status = await promoteInProcess(config, request, logger);
+    return { status: statusToReport(status, {}, request.dryRun) };
   }
-  return { status: await askRunning(running, request, flags, logger), url: running.url };
+  return { status: await promoteThroughRunning(running, request, flags, logger), url: running.url };
 }
 
 function givenOptions(options: Record<string, unknown>): ReadonlySet<string> {
@@ -153,16 +153,16 @@ function givenOptions(options: Record<string, unknown>): ReadonlySet<string> {
  * Throws CONFIG_INVALID if the process at `url` replicates a different source than --data-dir
  * belongs to. When that directory's process is down, another etcd-syncer may own the default port.
  */
-async function refuseOtherSource(
+async function requireSameSource(
   { dataDir }: Config,
   url: string,
   { source }: Status,
 ): Promise<void> {
   // A user who cannot read the directory is relying on the port and a token, so the check is
   // skipped.
-  const meant = (await dataDir.clusterId().catch(() => undefined))?.toString(16);
-  if (meant === undefined || [meant, '0'].includes(source.cluster_id)) return;
-  const text = `the etcd-syncer at ${url} replicates cluster ${source.cluster_id}, but ${dataDir} belongs to cluster ${meant}: pass the --http-listen of the process that used this directory`;
+  const expectedId = (await dataDir.clusterId().catch(() => undefined))?.toString(16);
+  if (expectedId === undefined || [expectedId, '0'].includes(source.cluster_id)) return;
+  const text = `the etcd-syncer at ${url} replicates cluster ${source.cluster_id}, but ${dataDir} belongs to cluster ${expectedId}: pass the --http-listen of the process that used this directory`;
   throw new SyncerError('CONFIG_INVALID', text);
 }
 
@@ -171,18 +171,18 @@ async function refuseOtherSource(
  * --dest-endpoints, because promoting the wrong cluster cannot be undone. Compares cluster IDs,
  * since one cluster may have several addresses.
  */
-async function refuseOtherPair(
+async function requireSameDestination(
   config: Config,
   url: string,
   { source, destination }: Status,
   logger: Logger,
 ): Promise<void> {
   if (config.destEndpoints.length === 0 || destination.cluster_id === undefined) return;
-  const meant = await destinationId(config, logger);
-  if (meant === undefined || meant === destination.cluster_id) return;
+  const expectedId = await fetchDestinationId(config, logger);
+  if (expectedId === undefined || expectedId === destination.cluster_id) return;
   const { cluster_id, endpoint } = destination;
-  const there = `replicates cluster ${source.cluster_id} to cluster ${cluster_id} (${endpoint})`;
-  const text = `the etcd-syncer at ${url} ${there}, but --dest-endpoints is cluster ${meant}`;
+  const actual = `replicates cluster ${source.cluster_id} to cluster ${cluster_id} (${endpoint})`;
+  const text = `the etcd-syncer at ${url} ${actual}, but --dest-endpoints is cluster ${expectedId}`;
   const action = 'select the right etcd-syncer with --http-url, or pass an empty --dest-endpoints= to skip this check';
   throw new SyncerError('CONFIG_INVALID', `${text}: ${action}`);
 }
@@ -191,15 +191,15 @@ async function refuseOtherPair(
  * Returns the cluster ID of --dest-endpoints in hex, or undefined on any failure, which must not
  * block a promotion.
  */
-async function destinationId(config: Config, logger: Logger): Promise<string | undefined> {
+async function fetchDestinationId(config: Config, logger: Logger): Promise<string | undefined> {
   try {
-    const options = { deadlineMs: IDENTIFY_MS };
+    const options = { deadlineMs: IDENTIFY_TIMEOUT_MS };
     using client = await openDestinationClient(contextOf(config, logger), options);
     // A serializable read works without a quorum, and any user that replicates to this cluster may
     // read this key.
     const key = fromByteString(utf8ToByteString(config.checkpointPrefix));
     const request = { key, serializable: true, count_only: true };
-    const { header } = await askEachEndpoint(config.destEndpoints, () => client.range(request));
+    const { header } = await tryEachEndpoint(config.destEndpoints, () => client.range(request));
     return toId(header?.cluster_id).toString(16);
   } catch (error) {
     const { code, message } = toSyncerError(error);
@@ -213,21 +213,21 @@ async function destinationId(config: Config, logger: Logger): Promise<string | u
  * Asks the running etcd-syncer to promote, and waits for the result. Interrupting the command
  * cancels the promotion, so that it does not continue unnoticed.
  */
-async function askRunning(
+async function promoteThroughRunning(
   running: RunningSyncer,
   request: PromotionRequest,
   flags: PromoteFlags,
   logger: Logger,
 ): Promise<PromotionStatus> {
   const body = promotionBody(request);
-  const stopped = untilInterrupted('the command was interrupted');
+  const stopped = interruptSignal('the command was interrupted');
   try {
     const call = { method: 'POST', path: PROMOTE_PATH, body, asOperator: true } as const;
-    const asked = (await running.call(call)) as Partial<PromotionStatus>;
-    return answerOf(await follow(running, flags, logger, stopped), asked, request.dryRun);
+    const initial = (await running.call(call)) as Partial<PromotionStatus>;
+    return statusToReport(await followPromotion(running, flags, logger, stopped), initial, request.dryRun);
   } catch (error) {
     if (!stopped.aborted) throw error;
-    return await callOff(running, body);
+    return await cancelPromotion(running, body);
   }
 }
 
@@ -235,21 +235,21 @@ async function askRunning(
  * Cancels the promotion and returns its final status. Throws INTERRUPTED if it continues, or if its
  * state is unknown.
  */
-async function callOff(running: RunningSyncer, body: unknown): Promise<PromotionStatus> {
-  const path = CALL_OFF_PATH;
+async function cancelPromotion(running: RunningSyncer, body: unknown): Promise<PromotionStatus> {
+  const path = CANCEL_PROMOTION_PATH;
   let promotion: Partial<PromotionStatus>;
   try {
-    const call = { method: 'POST', path, body, asOperator: true, timeoutMs: PATIENCE_MS } as const;
+    const call = { method: 'POST', path, body, asOperator: true, timeoutMs: RESPONSE_TIMEOUT_MS } as const;
     promotion = (await running.call(call)) as Partial<PromotionStatus>;
   } catch (error) {
-    const text = `could not confirm that the promotion was cancelled (${errorText(error)}): ${LOOK}`;
+    const text = `could not confirm that the promotion was cancelled (${errorText(error)}): ${STATUS_HINT}`;
     throw new SyncerError('INTERRUPTED', text, {}, { cause: error });
   }
   if (!isStatus(promotion)) {
-    throw new SyncerError('INTERRUPTED', `the promotion is no longer in progress: ${LOOK}`);
+    throw new SyncerError('INTERRUPTED', `the promotion is no longer in progress: ${STATUS_HINT}`);
   }
   if (hasEnded(promotion)) return promotion;
-  const text = `too late to cancel: the promotion continues in the background (${promotion.step}); ${LOOK}`;
+  const text = `too late to cancel: the promotion continues in the background (${promotion.step}); ${STATUS_HINT}`;
   throw new SyncerError('INTERRUPTED', text);
 }
 
@@ -257,17 +257,17 @@ async function callOff(running: RunningSyncer, body: unknown): Promise<Promotion
  * Polls the promotion and prints its steps until it ends. Throws INTERRUPTED if etcd-syncer
  * restarts in the meantime.
  */
-async function follow(
+async function followPromotion(
   running: RunningSyncer,
   flags: PromoteFlags,
   logger: Logger,
   stopped: AbortSignal,
 ): Promise<PromotionStatus> {
-  using watch = new PromotionSteps(process.stderr, logger);
+  using printer = new PromotionPrinter(process.stderr, logger);
   let isSeen = false;
   for (;;) {
-    const { promotion } = await patientStatus(running, stopped);
-    watch.show(promotion);
+    const { promotion } = await fetchStatusWithRetry(running, stopped);
+    printer.show(promotion);
     if (promotion === undefined && isSeen) {
       throw new SyncerError('INTERRUPTED', 'etcd-syncer restarted during the promotion: run the same command again');
     }
@@ -282,21 +282,21 @@ async function follow(
 }
 
 /** Fetches the status, retrying for up to RESPONSE_TIMEOUT_MS while etcd-syncer is unreachable. */
-async function patientStatus(running: RunningSyncer, signal: AbortSignal): Promise<Status> {
+async function fetchStatusWithRetry(running: RunningSyncer, signal: AbortSignal): Promise<Status> {
   const startedMs = performance.now();
   for (;;) {
     signal.throwIfAborted();
     try {
       return await fetchStatus(running);
     } catch (error) {
-      const isSilent = toSyncerError(error).code === 'STATUS_UNREACHABLE';
-      if (!isSilent || performance.now() - startedMs > PATIENCE_MS) throw error;
+      const isUnreachable = toSyncerError(error).code === 'STATUS_UNREACHABLE';
+      if (!isUnreachable || performance.now() - startedMs > RESPONSE_TIMEOUT_MS) throw error;
     }
     await sleep(POLL_MS);
   }
 }
 
-async function byOurselves(
+async function promoteInProcess(
   given: Config,
   request: PromotionRequest,
   logger: Logger,
@@ -307,33 +307,33 @@ async function byOurselves(
     const text = `no etcd-syncer is running in ${config.dataDir}, and replica mode needs one to promote: start \`etcd-syncer run\`, even if the source is dead, and repeat this command. If it does not start, see "Without etcd-syncer" in docs/replica-mode.md`;
     throw new SyncerError('CONFIG_INVALID', text);
   }
-  await requireRunnable(config, process.env);
+  await requireMirrorConfig(config, process.env);
   // On a terminal, replication log lines would garble the list of steps.
   if (process.stderr.isTTY === true && config.logLevel === 'info') logger.level = 'error';
   const context = contextOf(config, logger);
-  const replicator = new Server(context, run => new MirrorMode(run, sourceOf(config)));
-  replicator.mode.promoteAtStart(request);
-  stopOnSignal(() => replicator.stop());
-  using watch = new PromotionSteps(process.stderr, logger);
-  let standby: string | undefined;
+  const server = new Server(context, run => new MirrorMode(run, sourceOf(config)));
+  server.mode.promoteAtStart(request);
+  stopOnSignal(() => server.stop());
+  using printer = new PromotionPrinter(process.stderr, logger);
+  let activeHint: string | undefined;
   const timer = setInterval(() => {
-    const { promotion, ha } = replicator.status();
-    watch.show(promotion);
-    if (ha?.role === 'standby') standby = describeWriter(ha);
-    if (standby !== undefined || (promotion !== undefined && hasEnded(promotion)))
-      replicator.stop();
+    const { promotion, ha } = server.status();
+    printer.show(promotion);
+    if (ha?.role === 'standby') activeHint = describeActiveInstance(ha);
+    if (activeHint !== undefined || (promotion !== undefined && hasEnded(promotion)))
+      server.stop();
   }, POLL_MS);
   try {
-    await replicator.run();
+    await server.run();
   } catch (error) {
     // A refused promotion is reported through its status, as it is when a running etcd-syncer
     // promotes.
-    if (replicator.status().promotion?.error === undefined) throw error;
+    if (server.status().promotion?.error === undefined) throw error;
   } finally {
     clearInterval(timer);
   }
-  if (standby !== undefined) throw new SyncerError('PROMOTE_STANDBY', standby);
-  const { promotion } = replicator.status();
+  if (activeHint !== undefined) throw new SyncerError('PROMOTE_STANDBY', activeHint);
+  const { promotion } = server.status();
   if (promotion === undefined || !hasEnded(promotion)) {
     throw new SyncerError('INTERRUPTED', 'interrupted before the promotion had finished: run the same command again');
   }
@@ -348,7 +348,7 @@ function requestOf(flags: PromoteFlags): PromotionRequest {
     acceptLoss: flags.acceptLoss === true,
     check: flags.check === true,
     bumpMargin,
-    bumpLimit: flags.bumpLimit ?? bumpLimitOf(bumpMargin),
+    bumpLimit: flags.bumpLimit ?? defaultBumpLimit(bumpMargin),
     leaseGrace: flags.leaseGrace,
     leaseLimit: flags.leaseLimit,
   };
@@ -363,16 +363,16 @@ function hasEnded({ step, error }: PromotionStatus): boolean {
   return step === 'done' || step === 'refused' || error !== undefined;
 }
 
-function describeWriter({ writer }: NonNullable<Status['ha']>): string {
-  const who = writer === undefined ? 'another instance' : `${writer.name} at ${writer.url}`;
-  return `${who} is active: run this command on its host, or pass its address with --http-url`;
+function describeActiveInstance({ writer }: NonNullable<Status['ha']>): string {
+  const active = writer === undefined ? 'another instance' : `${writer.name} at ${writer.url}`;
+  return `${active} is active: run this command on its host, or pass its address with --http-url`;
 }
 
 /**
  * Returns true if the connection was refused, which shows that no process is listening. A hung or
  * unreachable process does not count.
  */
-function isRefused(error: unknown): boolean {
+function isConnectionRefused(error: unknown): boolean {
   const code: ErrorCode = 'STATUS_UNREACHABLE';
   if (!(error instanceof SyncerError) || error.code !== code) return false;
   const causes = error.cause instanceof AggregateError ? error.cause.errors : [error.cause];

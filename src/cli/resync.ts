@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { requireEndpoints } from '../config/required.ts';
 import { type ResyncReport, resync } from '../mirror/check/resync.ts';
-import { answer, sideLogger } from './answering.ts';
+import { printResult, stderrLogger } from './answering.ts';
 import { addOptions } from './command-options.ts';
 import { loadKeyConfig, requireMirror } from './load-config.ts';
 import { sourceOf } from './sources.ts';
@@ -38,16 +38,16 @@ export function resyncCommand(parent: Command): void {
       const report = await resync({
         config,
         environment: process.env,
-        logger: sideLogger(config),
-        meet: sourceOf(config).identify,
+        logger: stderrLogger(config),
+        identify: sourceOf(config).identify,
         dryRun,
         isForced: options.force === true,
       });
-      answer(options, jsonOf(report, dryRun), () => resyncText(report, dryRun));
+      printResult(options, resyncJson(report, dryRun), () => resyncText(report, dryRun));
     });
 }
 
-function jsonOf(
+function resyncJson(
   { clusterId, sourceRevision, reason, before, next }: ResyncReport,
   dryRun: boolean,
 ) {
@@ -68,17 +68,17 @@ function resyncText(report: ResyncReport, dryRun: boolean): string {
   const at = sourceRevision === undefined ? '' : `, at revision ${sourceRevision}`;
   const lines = [
     `Source:   cluster ${clusterId.toString(16)}${at}`,
-    `Standby:  ${before === undefined ? 'no checkpoint' : standing(before)}`,
+    `Standby:  ${before === undefined ? 'no checkpoint' : describeCheckpoint(before)}`,
     `Found:    ${reason}`,
     '',
   ];
   if (next === undefined) lines.push('Nothing was changed: a resync has already been requested and is still pending.');
   else if (dryRun) lines.push('Nothing was changed. Without --dry-run:');
-  const isFilled = before === undefined && next !== undefined;
+  const isInitialCopy = before === undefined && next !== undefined;
   lines.push(
     'Every etcd-syncer of this pair starts over automatically: within a minute if it is running, otherwise at its next start.',
     'The active instance compares the standby with the current source and rewrites what differs. Matching data is kept.',
-    ...(isFilled
+    ...(isInitialCopy
       ? []
       : ['Until that finishes, the standby holds a mix of old and new data, and cannot be promoted.']),
     'Follow the progress with `etcd-syncer status --watch`. When the phase is `replicating`, run `etcd-syncer check`.',
@@ -86,7 +86,7 @@ function resyncText(report: ResyncReport, dryRun: boolean): string {
   return `${lines.join('\n')}\n`;
 }
 
-function standing({ clusterId, index, revision }: NonNullable<ResyncReport['before']>): string {
+function describeCheckpoint({ clusterId, index, revision }: NonNullable<ResyncReport['before']>): string {
   const of = `of cluster ${clusterId.toString(16)}`;
   return index === 0 ? `waiting to be compared with the data ${of}` : `revision ${revision} ${of}`;
 }

@@ -1,6 +1,6 @@
 import { setFlagsFromString } from 'node:v8';
 import type { Command } from 'commander';
-import { logStrayWords } from '../base/console-capture.ts';
+import { captureRuntimeWarnings } from '../base/console-capture.ts';
 import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import { createLogger } from '../base/logger.ts';
 import type { Configuration } from '../base/model/configuration.ts';
@@ -50,7 +50,7 @@ export function runCommand(parent: Command): void {
       const loaded = settingsOf(options);
       const config = await completeConfig(loaded.config);
       const logger = createLogger({ level: config.logLevel, format: config.logFormat });
-      logStrayWords(logger);
+      captureRuntimeWarnings(logger);
       const context = contextOf(config, logger);
       const mode = modeOf(config);
       const server = new Server(context, mode.create);

@@ -17,7 +17,7 @@ const [HOME, CLEAR_LINE, CLEAR_BELOW] = ['\u001b[H', '\u001b[K', '\u001b[J'];
  * row of a wrapped line could be redrawn.
  */
 export function drawLine(screen: Screen, line: string): void {
-  screen.write(`\r${cut(line, screen)}${CLEAR_LINE}`);
+  screen.write(`\r${truncate(line, screen)}${CLEAR_LINE}`);
 }
 
 /**
@@ -26,7 +26,7 @@ export function drawLine(screen: Screen, line: string): void {
  */
 export function drawPage(screen: Screen, text: string): void {
   const { rows = 0 } = screen;
-  const lines = text.split('\n').map(line => `${cut(line, screen)}${CLEAR_LINE}\n`);
+  const lines = text.split('\n').map(line => `${truncate(line, screen)}${CLEAR_LINE}\n`);
   const shown = rows > 1 ? lines.slice(0, rows - 1) : lines;
   screen.write(`${HOME}${shown.join('')}${CLEAR_BELOW}`);
 }
@@ -35,7 +35,7 @@ export function drawPage(screen: Screen, text: string): void {
  * Truncates a line to leave the last column empty, where a terminal would wrap. A truncated line
  * loses its colours.
  */
-function cut(line: string, { columns = 0 }: Screen): string {
-  const bare = stripVTControlCharacters(line);
-  return columns <= 1 || bare.length < columns ? line : bare.slice(0, columns - 1);
+function truncate(line: string, { columns = 0 }: Screen): string {
+  const plain = stripVTControlCharacters(line);
+  return columns <= 1 || plain.length < columns ? line : plain.slice(0, columns - 1);
 }

@@ -4,10 +4,10 @@ import { type Command, InvalidArgumentError } from 'commander';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import type { DataDir } from '../storage/data-dir/data-dir.ts';
 import { exportSnapshot } from '../storage/snapshot/export.ts';
-import { RECEIVING } from '../storage/snapshot/pending-snapshots.ts';
+import { RECEIVING_PREFIX } from '../storage/snapshot/pending-snapshots.ts';
 import { SnapshotFile } from '../storage/snapshot/snapshot-file.ts';
 import { survey } from '../storage/snapshot/survey.ts';
-import { answer } from './answering.ts';
+import { printResult } from './answering.ts';
 import { acceptOptions, addOptions, configOf } from './command-options.ts';
 import { formatReport, snapshotReport } from './snapshot-report.ts';
 
@@ -44,7 +44,7 @@ function addInspect(snapshot: Command): void {
         counts,
         await survey(file, counts, options.prefixDepth),
       );
-      answer(options, report, () => formatReport(report));
+      printResult(options, report, () => formatReport(report));
     });
 }
 
@@ -62,7 +62,7 @@ function addExport(snapshot: Command): void {
         '  etcdutl snapshot restore backup.db --data-dir=/var/lib/etcd',
     )
     .action(async (options: ExportFlags) => {
-      const source = await sourceOf(options);
+      const source = await fileToExport(options);
       const { bytes, sha256 } = await exportSnapshot(source, options.out);
       process.stdout.write(`${options.out}: ${bytes} bytes, SHA-256 ${sha256}, from ${source}\n`);
     });
@@ -72,7 +72,7 @@ function addExport(snapshot: Command): void {
  * Returns the file to export. --snapshot overrides a data directory from the environment or the
  * configuration file, but conflicts with the --data-dir flag.
  */
-async function sourceOf(flags: ExportFlags): Promise<string> {
+async function fileToExport(flags: ExportFlags): Promise<string> {
   if (flags.snapshot === undefined) return await newestReceived(configOf(flags).dataDir);
   if (flags.dataDir === undefined) return flags.snapshot;
   throw new SyncerError('CONFIG_INVALID', '--snapshot cannot be combined with --data-dir');
@@ -83,7 +83,7 @@ async function newestReceived({ snapshots: dir }: DataDir): Promise<string> {
   let newest: { readonly path: string; readonly time: number } | undefined;
   try {
     for (const name of await readdir(dir)) {
-      if (!name.endsWith('.db') || name.startsWith(RECEIVING)) continue;
+      if (!name.endsWith('.db') || name.startsWith(RECEIVING_PREFIX)) continue;
       const path = join(dir, name);
       const { mtimeMs } = await stat(path);
       if (newest === undefined || mtimeMs > newest.time) newest = { path, time: mtimeMs };

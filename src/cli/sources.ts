@@ -2,7 +2,7 @@ import type { Config } from '../config/options.ts';
 import type { Source } from '../mirror/source/source.ts';
 import { raftSource } from '../sources/raft/source.ts';
 import { wasWatched } from '../sources/watch/open-watch.ts';
-import { lookAtWatchInstead } from '../sources/watch/preflight.ts';
+import { checkWatchAlternative } from '../sources/watch/preflight.ts';
 import { watchSource } from '../sources/watch/source.ts';
 import { zookeeperSource } from '../sources/zookeeper/source.ts';
 
@@ -18,7 +18,7 @@ const raft: Source = {
     // Only the `preflight` command mentions the alternative. By the time of `run`, the choice has
     // been made.
     const hasChoice = withInbound && config.mode === 'mirror' && config.sourceEndpoints.length > 0;
-    if (hasChoice && !signal.aborted) yield await lookAtWatchInstead(options);
+    if (hasChoice && !signal.aborted) yield await checkWatchAlternative(options);
     return identity;
   },
   canResume: async ({ dataDir }) => !(await wasWatched(dataDir)),

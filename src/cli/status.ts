@@ -4,8 +4,8 @@ import { SyncerError } from '../base/errors/errors.ts';
 import { printable, printableData } from '../base/util/printable.ts';
 import type { RunningSyncer } from '../server/admin-client.ts';
 import type { Status } from '../server/status/status.ts';
-import { formatStatus, formatStatusLine, type Paper } from '../server/status/status-text.ts';
-import { answer, findRunning } from './answering.ts';
+import { formatStatus, formatStatusLine, type Terminal } from '../server/status/status-text.ts';
+import { printResult, findRunning } from './answering.ts';
 import { addOptions, configOf } from './command-options.ts';
 import { drawPage } from './screen.ts';
 
@@ -36,7 +36,7 @@ export function statusCommand(parent: Command): void {
       using running = await findRunning(config);
       if (options.watch === true) return await watch(running, options);
       const status = await fetchStatus(running);
-      answer(options, status, () => `${formatStatus(printableData(status), paper())}\n`);
+      printResult(options, status, () => `${formatStatus(printableData(status), stdoutTerminal())}\n`);
     });
 }
 
@@ -53,19 +53,19 @@ async function watch(running: RunningSyncer, flags: StatusFlags): Promise<void> 
   const isDrawn = process.stdout.isTTY === true && flags.json !== true;
   if (isDrawn) process.stdout.write(CLEAR_ALL);
   for (;;) {
-    const text = await next(running, flags, isDrawn);
+    const text = await renderUpdate(running, flags, isDrawn);
     if (isDrawn) drawPage(process.stdout, text);
     else process.stdout.write(`${text}\n`);
     await sleep(flags.interval * 1_000);
   }
 }
 
-async function next(running: RunningSyncer, flags: StatusFlags, isDrawn: boolean): Promise<string> {
+async function renderUpdate(running: RunningSyncer, flags: StatusFlags, isDrawn: boolean): Promise<string> {
   const at = new Date().toISOString();
   try {
     const status = await fetchStatus(running);
     if (flags.json === true) return JSON.stringify(status);
-    if (isDrawn) return `${running.url}  ${at}\n\n${formatStatus(printableData(status), paper())}`;
+    if (isDrawn) return `${running.url}  ${at}\n\n${formatStatus(printableData(status), stdoutTerminal())}`;
     return `${at}  ${printable(formatStatusLine(status))}`;
   } catch (error) {
     if (!(error instanceof SyncerError)) throw error;
@@ -76,7 +76,7 @@ async function next(running: RunningSyncer, flags: StatusFlags, isDrawn: boolean
   }
 }
 
-function paper(): Paper {
+function stdoutTerminal(): Terminal {
   const { isTTY, columns } = process.stdout;
   return isTTY === true ? { columns, isColoured: process.env.NO_COLOR === undefined } : {};
 }

@@ -5,7 +5,7 @@ import { closestNames, normalizeName } from '../base/util/closest.ts';
 import { OPTIONS } from './options.ts';
 
 /** An unparsed value and its origin, for error messages and `etcd-syncer config`. */
-export interface Given {
+export interface RawSetting {
   readonly value: unknown;
   readonly origin: 'flag' | 'variable' | 'file' | 'default';
   /** The flag, the variable, `path:line:column`, or `default`. */
@@ -18,15 +18,15 @@ const NAMES = Object.values(OPTIONS).map(option => option.flag);
  * chats may have a full-width colon, non-ASCII spaces, or no space after the colon. YAML would not
  * see a key there, so these are normalized first.
  */
-const OPTION = new RegExp(`^(${NAMES.join('|')})[^\\S\\n]*[:：][^\\S\\n]*(?=\\S|$)`, 'gmu');
+const OPTION_KEY = new RegExp(`^(${NAMES.join('|')})[^\\S\\n]*[:：][^\\S\\n]*(?=\\S|$)`, 'gmu');
 /** Quotation marks that word processors substitute for " and '. */
-const TYPOGRAPHIC = /^[“”„‟‘’‚‛«»]/u;
+const TYPOGRAPHIC_QUOTE = /^[“”„‟‘’‚‛«»]/u;
 
 /**
  * Reads the options in a YAML file, keyed by flag name. Throws CONFIG_FILE or CONFIG_INVALID with
  * the line at fault.
  */
-export function readConfigFile(path: string): Map<string, Given> {
+export function readConfigFile(path: string): Map<string, RawSetting> {
   let source: string;
   try {
     source = readFileSync(path, 'utf8');
@@ -34,11 +34,11 @@ export function readConfigFile(path: string): Map<string, Given> {
     throw new SyncerError('CONFIG_FILE', `--config: ${errorText(error)}`, {}, { cause: error });
   }
   const lines = new LineCounter();
-  const place = (offset: number): string => {
+  const locationOf = (offset: number): string => {
     const { line, col } = lines.linePos(offset);
     return `${path}:${line}:${col}`;
   };
-  const document = parseDocument(source.replaceAll(/\r\n?/g, '\n').replaceAll(OPTION, '$1: '), {
+  const document = parseDocument(source.replaceAll(/\r\n?/g, '\n').replaceAll(OPTION_KEY, '$1: '), {
     lineCounter: lines,
     // Keep all scalars as strings, including numbers. Only missing values become null.
     schema: 'failsafe',
@@ -46,22 +46,22 @@ export function readConfigFile(path: string): Map<string, Given> {
     // Pretty errors quote the surrounding lines, which may contain a password.
     prettyErrors: false,
   });
-  const [fault] = document.errors;
-  if (fault !== undefined) {
-    throw new SyncerError('CONFIG_FILE', `${place(fault.pos[0])}: ${reasonOf(fault)}`);
+  const [syntaxError] = document.errors;
+  if (syntaxError !== undefined) {
+    throw new SyncerError('CONFIG_FILE', `${locationOf(syntaxError.pos[0])}: ${describeSyntaxError(syntaxError)}`);
   }
   const values = valuesOf(document, path);
   if (typeof values !== 'object' || values === null || Array.isArray(values)) {
     throw new SyncerError('CONFIG_FILE', `${path}: must contain options in the form \`name: value\``);
   }
-  const given = new Map<string, Given>();
+  const given = new Map<string, RawSetting>();
   for (const [name, value] of Object.entries(values)) {
     const node = document.get(name, true) as { range?: [number, number, number] } | undefined;
-    const from = place(node?.range?.[0] ?? 0);
+    const from = locationOf(node?.range?.[0] ?? 0);
     if (!NAMES.includes(name as (typeof NAMES)[number])) {
       throw new SyncerError('CONFIG_INVALID', `${from}: unknown option ${name}${hint(name)}`);
     }
-    if (isQuotedOddly(node)) {
+    if (hasTypographicQuotes(node)) {
       const text = `${from}: ${name} has typographic quotes: use " instead`;
       throw new SyncerError('CONFIG_INVALID', text);
     }
@@ -71,7 +71,7 @@ export function readConfigFile(path: string): Map<string, Given> {
 }
 
 /** Rewords parser errors for readers who are not YAML experts. */
-function reasonOf({ code, message }: Document['errors'][number]): string {
+function describeSyntaxError({ code, message }: Document['errors'][number]): string {
   if (code === 'MULTIPLE_DOCS') return 'a second YAML document starts here: remove the --- line';
   if (code === 'MULTILINE_IMPLICIT_KEY' || code === 'MISSING_CHAR') {
     return `a line here is not \`name: value\` (${message})`;
@@ -89,9 +89,9 @@ function hint(name: string): string {
     : `: did you mean ${similar.join(' or ')}?`;
 }
 
-function isQuotedOddly(node: unknown): boolean {
-  if (isCollection(node)) return node.items.some(isQuotedOddly);
-  return isScalar(node) && node.type === Scalar.PLAIN && TYPOGRAPHIC.test(String(node.value));
+function hasTypographicQuotes(node: unknown): boolean {
+  if (isCollection(node)) return node.items.some(hasTypographicQuotes);
+  return isScalar(node) && node.type === Scalar.PLAIN && TYPOGRAPHIC_QUOTE.test(String(node.value));
 }
 
 /** Throws CONFIG_FILE if an alias (`*name`) has no anchor. */

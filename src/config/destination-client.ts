@@ -1,4 +1,4 @@
-import { type OnTlsTrouble, TlsSource } from '../base/tls/tls.ts';
+import { type TlsErrorHandler, TlsSource } from '../base/tls/tls.ts';
 import type { EtcdClientOptions } from '../etcd/client/connection.ts';
 import { EtcdClient } from '../etcd/client/etcd-client.ts';
 import type { Context } from './context.ts';
@@ -7,18 +7,18 @@ import { loadLogin, tlsFilesOf } from './load.ts';
 /** Creates a client for --dest-endpoints, with the configured credentials and TLS files. */
 export async function openDestinationClient(
   context: Context,
-  { onTlsTrouble, ...limits }: DestinationClientOptions = {},
+  { onTlsError, ...limits }: DestinationClientOptions = {},
 ): Promise<EtcdClient> {
   const { config, environment, logger } = context;
   const login = loadLogin('dest', config, environment);
   return new EtcdClient({
     endpoints: config.destEndpoints,
-    tls: await TlsSource.open(tlsFilesOf('dest', config), logger, onTlsTrouble),
+    tls: await TlsSource.open(tlsFilesOf('dest', config), logger, onTlsError),
     ...limits,
     ...login,
   });
 }
 
-type DestinationClientOptions = Pick<EtcdClientOptions, 'gate' | 'deadlineMs' | 'opensAhead'> & {
-  readonly onTlsTrouble?: OnTlsTrouble;
+type DestinationClientOptions = Pick<EtcdClientOptions, 'gate' | 'deadlineMs' | 'preopensTxnStream'> & {
+  readonly onTlsError?: TlsErrorHandler;
 };

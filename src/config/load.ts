@@ -1,10 +1,10 @@
 import { SyncerError } from '../base/errors/errors.ts';
 import { readSecretFile } from '../base/secret-file.ts';
 import type { TlsFiles } from '../base/tls/tls-files.ts';
-import { type Given, readConfigFile } from './config-file.ts';
+import { type RawSetting, readConfigFile } from './config-file.ts';
 import type { Option } from './option.ts';
-import type { SeatConfig } from './options/learner.ts';
-import type { StandbyConfig } from './options/replica.ts';
+import type { LearnerConfig } from './options/learner.ts';
+import type { ReplicaModeConfig } from './options/replica.ts';
 import { type Config, environmentName, OPTIONS, type OptionName } from './options.ts';
 import { parseBoolean } from './values.ts';
 import { isZooKeeperFlag, normalizeZooKeeperEndpoints } from './zookeeper-endpoints.ts';
@@ -13,7 +13,7 @@ import { isZooKeeperFlag, normalizeZooKeeperEndpoints } from './zookeeper-endpoi
  * Suffixes of the variables that Kubernetes injects for each Service. For a Service named
  * etcd-syncer, they start with ETCD_SYNCER_ too.
  */
-const OF_SERVICES = /_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT(_\d+_[A-Z]+(_(PROTO|PORT|ADDR))?)?)$/;
+const KUBERNETES_SERVICE_SUFFIX = /_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT(_\d+_[A-Z]+(_(PROTO|PORT|ADDR))?)?)$/;
 
 /**
  * Settings that exist only as environment variables. Each overrides the matching `...-file` option
@@ -25,7 +25,7 @@ const PASSWORDS = ['source-password', 'dest-password'] as const;
 export type GivenFlags = Readonly<Partial<Record<OptionName, unknown>>>;
 
 /** One option after loading. */
-export interface Setting extends Omit<Given, 'value'> {
+export interface Setting extends Omit<RawSetting, 'value'> {
   readonly name: OptionName;
   readonly option: Option;
   /** The value before parsing, such as `10m`. */
@@ -54,15 +54,15 @@ export function loadConfig(flags: GivenFlags, environment: NodeJS.ProcessEnv): C
  */
 export function loadSettings(flags: GivenFlags, environment: NodeJS.ProcessEnv): LoadedConfig {
   const { config: path } = OPTIONS;
-  const found = parse(path, find('config', path, flags, environment, new Map()));
-  const file = typeof found === 'string' ? readConfigFile(found) : new Map<string, Given>();
+  const found = parse(path, findRawSetting('config', path, flags, environment, new Map()));
+  const file = typeof found === 'string' ? readConfigFile(found) : new Map<string, RawSetting>();
   for (const name of PASSWORDS) {
-    if (variableOf(environment, environmentName(name)) !== undefined) file.delete(`${name}-file`);
+    if (readVariable(environment, environmentName(name)) !== undefined) file.delete(`${name}-file`);
   }
   const load = <Name extends OptionName>(name: Name) => settingOf(name).value as Config[Name];
   const settingOf = (name: OptionName): Setting => {
     const option = OPTIONS[name];
-    let given = find(name, option, flags, environment, file);
+    let given = findRawSetting(name, option, flags, environment, file);
     if (isZooKeeperFlag(option.flag) && load('source') === 'zookeeper') {
       given = normalizeZooKeeperEndpoints(option.flag, given, {
         prefix: load('prefix'),
@@ -94,7 +94,7 @@ export function unknownVariables(environment: NodeJS.ProcessEnv): readonly strin
   const flags = Object.values(OPTIONS).map(option => option.flag);
   const known = new Set([...flags, ...PASSWORDS].map(environmentName));
   return Object.keys(environment).filter(
-    name => name.startsWith(environmentName('')) && !known.has(name) && !OF_SERVICES.test(name),
+    name => name.startsWith(environmentName('')) && !known.has(name) && !KUBERNETES_SERVICE_SUFFIX.test(name),
   );
 }
 
@@ -104,7 +104,7 @@ export type Side = 'source' | 'dest';
 /** The name of the variable that holds a side's password, if that variable is set. */
 export function passwordVariable(side: Side, environment: NodeJS.ProcessEnv): string | undefined {
   const name = environmentName(`${side}-password`);
-  return variableOf(environment, name) === undefined ? undefined : name;
+  return readVariable(environment, name) === undefined ? undefined : name;
 }
 
 /**
@@ -146,7 +146,7 @@ export function tlsFilesOf<S extends Side>(
 }
 
 /** The certificate files for inbound and outbound peer connections with the source. */
-export function peerFilesOf(config: SeatConfig): TlsFiles {
+export function peerFilesOf(config: LearnerConfig): TlsFiles {
   const { peerTrustedCaFile: ca, peerCertFile: cert, peerKeyFile: key } = config;
   return { ca, cert, key };
 }
@@ -155,7 +155,7 @@ export function peerFilesOf(config: SeatConfig): TlsFiles {
  * The certificate files for peer connections with the standby in replica mode. They default to the
  * source's peer files.
  */
-export function standbyFilesOf(config: SeatConfig & StandbyConfig): TlsFiles {
+export function standbyFilesOf(config: LearnerConfig & ReplicaModeConfig): TlsFiles {
   const {
     standbyPeerTrustedCaFile: ca,
     standbyPeerCertFile: cert,
@@ -173,17 +173,17 @@ export function loadPassword(
   environment: NodeJS.ProcessEnv,
 ): string | undefined {
   return file === undefined
-    ? variableOf(environment, variable)
+    ? readVariable(environment, variable)
     : readSecretFile(file, 'CONFIG_FILE');
 }
 
-function find(
+function findRawSetting(
   name: OptionName,
   option: Option,
   flags: GivenFlags,
   environment: NodeJS.ProcessEnv,
-  file: ReadonlyMap<string, Given>,
-): Given {
+  file: ReadonlyMap<string, RawSetting>,
+): RawSetting {
   const flag = flags[name];
   // A repeated flag means the same as one flag with commas.
   if (flag !== undefined)
@@ -193,26 +193,26 @@ function find(
       from: `--${option.flag}`,
     };
   const variable = environmentName(option.flag);
-  const text = variableOf(environment, variable);
+  const text = readVariable(environment, variable);
   if (text !== undefined) return { value: text, origin: 'variable', from: variable };
   return file.get(option.flag) ?? { value: option.default, origin: 'default', from: 'default' };
 }
 
-function variableOf(environment: NodeJS.ProcessEnv, name: string): string | undefined {
+function readVariable(environment: NodeJS.ProcessEnv, name: string): string | undefined {
   const text = environment[name];
   return text === '' ? undefined : text;
 }
 
-function parse(option: Option, { value, from }: Given): unknown {
-  const shaped = shape(option, value);
-  const result = option.schema.safeParse(shaped);
+function parse(option: Option, { value, from }: RawSetting): unknown {
+  const coerced = coerce(option, value);
+  const result = option.schema.safeParse(coerced);
   if (result.success) return result.data;
   // Never quote a value that may contain a password, as in http://user:password@host. Test the
   // whole value, because a comma in the password splits it into two items.
   const holdsPassword = String(value).includes('@');
   const reason = result.error.issues
     .map(({ message, path: [index] }) => {
-      const wrong = Array.isArray(shaped) ? shaped[Number(index)] : shaped;
+      const wrong = Array.isArray(coerced) ? coerced[Number(index)] : coerced;
       return typeof wrong === 'string' && !holdsPassword ? `${message}, not "${wrong}"` : message;
     })
     .join('; ');
@@ -226,7 +226,7 @@ function parse(option: Option, { value, from }: Given): unknown {
  * Converts comma-separated text to a list, and text to a boolean for on/off flags. Items of a YAML
  * list are not split, so a prefix can contain a comma.
  */
-function shape(option: Option, value: unknown): unknown {
+function coerce(option: Option, value: unknown): unknown {
   if (option.kind === 'flag') return parseBoolean(String(value)) ?? value;
   if (option.kind === 'list') {
     const items = typeof value === 'string' ? value.split(/\s*,\s*/) : value;

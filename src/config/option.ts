@@ -57,10 +57,10 @@ const COMMANDS = [
 export type Command = (typeof COMMANDS)[number];
 
 /** For each part of the program, the commands that need it and therefore take its options. */
-export const NEEDING = {
-  anything: COMMANDS,
+export const COMMANDS_USING = {
+  all: COMMANDS,
   source: ['run', 'bootstrap', 'check', 'probe', 'leave', 'promote'],
-  seat: ['run', 'bootstrap', 'leave', 'promote'],
+  learner: ['run', 'bootstrap', 'leave', 'promote'],
   standby: ['run', 'check', 'probe'],
   peerTls: ['run', 'bootstrap', 'check', 'probe', 'leave', 'promote'],
   replication: ['run', 'bootstrap', 'promote'],

@@ -3,9 +3,9 @@ import { CHECKS_OPTIONS } from './options/checks.ts';
 import { DESTINATION_OPTIONS } from './options/destination.ts';
 import { HA_OPTIONS } from './options/ha.ts';
 import { HTTP_OPTIONS } from './options/http.ts';
-import { SEAT_OPTIONS } from './options/learner.ts';
+import { LEARNER_OPTIONS } from './options/learner.ts';
 import { PROGRAM_OPTIONS } from './options/program.ts';
-import { STANDBY_OPTIONS } from './options/replica.ts';
+import { REPLICA_OPTIONS } from './options/replica.ts';
 import { REPLICATION_OPTIONS } from './options/replication.ts';
 import { SOURCE_OPTIONS } from './options/source.ts';
 
@@ -14,9 +14,9 @@ import { SOURCE_OPTIONS } from './options/source.ts';
 /** The option groups by heading, in the order that the help and docs/options.md use. */
 const GROUPS = {
   Source: SOURCE_OPTIONS,
-  'Learner at the source': SEAT_OPTIONS,
+  'Learner at the source': LEARNER_OPTIONS,
   Destination: DESTINATION_OPTIONS,
-  'Mode, and the standby in replica mode': STANDBY_OPTIONS,
+  'Mode, and the standby in replica mode': REPLICA_OPTIONS,
   'What is replicated, and how': REPLICATION_OPTIONS,
   'Scheduled checks': CHECKS_OPTIONS,
   'High availability': HA_OPTIONS,
@@ -26,9 +26,9 @@ const GROUPS = {
 
 const ROWS = {
   ...SOURCE_OPTIONS,
-  ...SEAT_OPTIONS,
+  ...LEARNER_OPTIONS,
   ...DESTINATION_OPTIONS,
-  ...STANDBY_OPTIONS,
+  ...REPLICA_OPTIONS,
   ...REPLICATION_OPTIONS,
   ...CHECKS_OPTIONS,
   ...HA_OPTIONS,

@@ -1,11 +1,11 @@
 import { LOOPBACK } from '../base/util/loopback.ts';
 import type { HaConfig } from './options/ha.ts';
 import type { HttpConfig } from './options/http.ts';
-import type { SeatConfig } from './options/learner.ts';
+import type { LearnerConfig } from './options/learner.ts';
 import { isWildcard } from './values.ts';
 
 /** The peer URLs that the learner advertises to the source. */
-export function advertiseUrls(config: SeatConfig): readonly string[] {
+export function advertiseUrls(config: LearnerConfig): readonly string[] {
   const { initialAdvertisePeerUrls, listenPeerUrls } = config;
   return initialAdvertisePeerUrls.length > 0 ? initialAdvertisePeerUrls : listenPeerUrls;
 }
@@ -24,13 +24,13 @@ export function replicaUrl({
  * passive instance on another host would connect to itself, and have no data when it has to take
  * over.
  */
-export function isReplicaReached(config: SeatConfig & HaConfig & HttpConfig): boolean {
+export function isInstanceReachable(config: LearnerConfig & HaConfig & HttpConfig): boolean {
   const url = replicaUrl(config);
   // Trust an explicit --replica-url: the operator knows where the other instances run.
   if (config.replicaUrl !== undefined) return !isWildcard(url);
   // Loopback peer URLs mean that the source runs on this host, so the other instances must too.
-  const isAtHome = advertiseUrls(config).every(isLoopback);
-  return !isWildcard(url) && (isAtHome || !isLoopback(url));
+  const isSingleHost = advertiseUrls(config).every(isLoopback);
+  return !isWildcard(url) && (isSingleHost || !isLoopback(url));
 }
 
 function isLoopback(url: string): boolean {

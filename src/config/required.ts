@@ -2,9 +2,9 @@ import { SyncerError } from '../base/errors/errors.ts';
 import { loadTlsFiles } from '../base/tls/tls-files.ts';
 import { keyFilterOf } from './key-filter.ts';
 import { loadLogin, type Side, tlsFilesOf } from './load.ts';
-import type { SeatConfig } from './options/learner.ts';
+import type { LearnerConfig } from './options/learner.ts';
 import type { Config } from './options.ts';
-import { isReplicaReached, replicaUrl } from './own-urls.ts';
+import { isInstanceReachable, replicaUrl } from './own-urls.ts';
 import { txnLimits } from './txn-limits.ts';
 import { isWildcard } from './values.ts';
 
@@ -41,7 +41,7 @@ export function requireClientPorts(
  * anything: a failure after the learner was added would leave it in the source, which often allows
  * only one.
  */
-export async function requireRunnable(
+export async function requireMirrorConfig(
   config: Config,
   environment: NodeJS.ProcessEnv,
 ): Promise<void> {
@@ -52,8 +52,8 @@ export async function requireRunnable(
 /** Validates the options for mirror mode without reading any file. */
 export function requireMirrorOptions(config: Config): void {
   requireEndpoints('dest', config);
-  const flaw = flawOf(config);
-  if (flaw !== undefined) throw new SyncerError('CONFIG_INVALID', flaw);
+  const problem = findMirrorProblem(config);
+  if (problem !== undefined) throw new SyncerError('CONFIG_INVALID', problem);
   const { sharesKeys } = keyFilterOf(config);
   txnLimits(config.maxTxnOps, config.maxRequestBytes, sharesKeys);
 }
@@ -69,46 +69,46 @@ export async function requireClientFiles(
 }
 
 /** Validates the options for replica mode without reading any file. */
-export function requireReplica(config: Config): void {
+export function requireReplicaOptions(config: Config): void {
   const { standbyPeers, standbyListenPeerUrls, source } = config;
   if (source !== 'raft')
     throw new SyncerError('CONFIG_INVALID', '--mode=replica needs --source=raft');
   requireEndpoints('source', config);
-  const flaw =
-    flawOfPeerPort(config) ??
+  const problem =
+    findPeerPortProblem(config) ??
     (standbyPeers.length === 0 ? '--mode=replica needs --standby-peers' : undefined) ??
     (standbyListenPeerUrls.length <= standbyPeers.length
       ? '--standby-listen-peer-urls needs one more URL than --standby-peers'
       : undefined);
-  if (flaw !== undefined) throw new SyncerError('CONFIG_INVALID', flaw);
+  if (problem !== undefined) throw new SyncerError('CONFIG_INVALID', problem);
 }
 
-function flawOfPeerPort(config: Config): string | undefined {
-  return flawOfWildcard(config) ?? flawOfAllowed(config);
+function findPeerPortProblem(config: Config): string | undefined {
+  return findWildcardProblem(config) ?? findAllowedPeersProblem(config);
 }
 
-function flawOfWildcard({ initialAdvertisePeerUrls, listenPeerUrls }: Config): string | undefined {
+function findWildcardProblem({ initialAdvertisePeerUrls, listenPeerUrls }: Config): string | undefined {
   const wildcard = listenPeerUrls.find(isWildcard);
   if (wildcard === undefined || initialAdvertisePeerUrls.length > 0) return undefined;
   return `members cannot connect to ${wildcard}: set --initial-advertise-peer-urls to an address of this host that they can reach`;
 }
 
-function flawOf(config: Config): string | undefined {
+function findMirrorProblem(config: Config): string | undefined {
   const { source, sourceEndpoints } = config;
-  const ofPeerPort = source === 'raft' ? flawOfPeerPort(config) : undefined;
-  if (ofPeerPort !== undefined) return ofPeerPort;
+  const peerPortProblem = source === 'raft' ? findPeerPortProblem(config) : undefined;
+  if (peerPortProblem !== undefined) return peerPortProblem;
   if (source === 'watch' && sourceEndpoints.length === 0) {
     return '--source=watch needs --source-endpoints';
   }
-  const ofEnsemble = source === 'zookeeper' ? flawOfEnsemble(config) : undefined;
-  if (ofEnsemble !== undefined) return ofEnsemble;
+  const ensembleProblem = source === 'zookeeper' ? findEnsembleProblem(config) : undefined;
+  if (ensembleProblem !== undefined) return ensembleProblem;
   if (config.checkInterval > 0 && sourceEndpoints.length === 0) {
     return '--check-interval needs --source-endpoints';
   }
-  return config.ha ? flawOfReplica(config) : undefined;
+  return config.ha ? findHaProblem(config) : undefined;
 }
 
-function flawOfEnsemble(config: Config): string | undefined {
+function findEnsembleProblem(config: Config): string | undefined {
   const { ensemble, sourceClientEndpoints, ha } = config;
   if (ensemble.length + sourceClientEndpoints.length === 0) {
     return '--source=zookeeper needs --source-endpoints (quorum ports), or --source-client-endpoints if only the client ports are reachable';
@@ -119,26 +119,26 @@ function flawOfEnsemble(config: Config): string | undefined {
   return undefined;
 }
 
-function flawOfAllowed(config: SeatConfig): string | undefined {
+function findAllowedPeersProblem(config: LearnerConfig): string | undefined {
   const { peerCertAllowedCn, peerCertAllowedHostname, peerTrustedCaFile } = config;
-  const given = [...peerCertAllowedCn, ...peerCertAllowedHostname].length > 0;
+  const hasAllowList = [...peerCertAllowedCn, ...peerCertAllowedHostname].length > 0;
   if (peerCertAllowedCn.length > 0 && peerCertAllowedHostname.length > 0) {
     return '--peer-cert-allowed-cn and --peer-cert-allowed-hostname cannot be used together';
   }
-  if (given && peerTrustedCaFile === undefined) {
+  if (hasAllowList && peerTrustedCaFile === undefined) {
     return '--peer-cert-allowed-cn and --peer-cert-allowed-hostname need --peer-trusted-ca-file';
   }
   return undefined;
 }
 
-function flawOfReplica(config: Config): string | undefined {
+function findHaProblem(config: Config): string | undefined {
   if (config.source === 'raft' && !(config.join && config.sourceEndpoints.length > 0)) {
     return '--ha needs --join and --source-endpoints';
   }
   if (config.httpTokenFile === undefined && config.httpClientCaFile === undefined) {
     return '--ha needs --http-token-file or --http-client-ca-file, so that the instances can authenticate to each other';
   }
-  if (!isReplicaReached(config)) {
+  if (!isInstanceReachable(config)) {
     return `--ha needs --replica-url, or an address in --http-listen that other hosts can reach: they cannot reach ${replicaUrl(config)}`;
   }
   return undefined;

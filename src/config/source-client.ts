@@ -1,7 +1,7 @@
 import { toSyncerError } from '../base/errors/errors.ts';
-import { type OnTlsTrouble, TlsSource } from '../base/tls/tls.ts';
+import { type TlsErrorHandler, TlsSource } from '../base/tls/tls.ts';
 import type { EtcdClientOptions } from '../etcd/client/connection.ts';
-import { askEachEndpoint } from '../etcd/client/each-endpoint.ts';
+import { tryEachEndpoint } from '../etcd/client/each-endpoint.ts';
 import { EtcdClient } from '../etcd/client/etcd-client.ts';
 import type { Context } from './context.ts';
 import { loadLogin, tlsFilesOf } from './load.ts';
@@ -19,7 +19,7 @@ export async function openSourceClient(
   const login = loadLogin('source', config, environment);
   return new EtcdClient({
     endpoints: options.endpoints ?? config.sourceEndpoints,
-    tls: await TlsSource.open(tlsFilesOf('source', config), logger, options.onTlsTrouble),
+    tls: await TlsSource.open(tlsFilesOf('source', config), logger, options.onTlsError),
     ...login,
     ...(options.deadlineMs === undefined ? {} : { deadlineMs: options.deadlineMs }),
     usesHttp2: options.usesHttp2 === true,
@@ -29,12 +29,12 @@ export async function openSourceClient(
 }
 
 /** True if a member responds at one of --source-endpoints. */
-export async function isEtcdAnswering(options: Context): Promise<boolean> {
-  const { config, logger } = options;
+export async function isEtcdReachable(context: Context): Promise<boolean> {
+  const { config, logger } = context;
   if (config.sourceEndpoints.length === 0) return false;
-  using client = await openSourceClient(options);
+  using client = await openSourceClient(context);
   try {
-    await askEachEndpoint(client.endpoints, () => client.memberList());
+    await tryEachEndpoint(client.endpoints, () => client.memberList());
     return true;
   } catch (error) {
     const { code, message } = toSyncerError(error);
@@ -48,5 +48,5 @@ interface SourceClientOptions extends Pick<EtcdClientOptions, 'usesHttp2' | 'clu
   readonly endpoints?: readonly string[];
   /** The deadline for each call. Defaults to that of EtcdClient. */
   readonly deadlineMs?: number;
-  readonly onTlsTrouble?: OnTlsTrouble | undefined;
+  readonly onTlsError?: TlsErrorHandler | undefined;
 }

@@ -31,9 +31,9 @@ export interface TxnLimits {
 
 /**
  * The part of --max-txn-ops used by the nested transaction that checks who owns a key: see
- * `leasesOfOurs`.
+ * `ownedLeases`.
  */
-const ASKING_OPS = 3;
+const OWNERSHIP_CHECK_OPS = 3;
 
 /**
  * Derives the batch limits from the destination's limits. Throws CONFIG_INVALID if they are too low
@@ -42,14 +42,14 @@ const ASKING_OPS = 3;
  * @param sharesKeys see KeyFilter.sharesKeys
  */
 export function txnLimits(
-  mostTxnOps: number,
+  configuredTxnOps: number,
   maxRequestBytes: number,
   sharesKeys = false,
 ): TxnLimits {
-  const maxTxnOps = sharesKeys ? mostTxnOps - ASKING_OPS : mostTxnOps;
+  const maxTxnOps = sharesKeys ? configuredTxnOps - OWNERSHIP_CHECK_OPS : configuredTxnOps;
   if (maxTxnOps < 2) {
-    const least = 2 + mostTxnOps - maxTxnOps;
-    const text = `--max-txn-ops must be at least ${least}, to fit one operation and the checkpoint`;
+    const minimum = 2 + configuredTxnOps - maxTxnOps;
+    const text = `--max-txn-ops must be at least ${minimum}, to fit one operation and the checkpoint`;
     throw new SyncerError('CONFIG_INVALID', text);
   }
   const maxBytes = maxRequestBytes - ENVELOPE_BYTES;

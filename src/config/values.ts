@@ -145,8 +145,8 @@ export const size = z
   .regex(SIZE, 'must be a size such as 1.5MiB or 8Gi')
   .transform(value => {
     const [, amount = '0', unit = ' ', binary = ''] = SIZE.exec(value) ?? [];
-    const step = binary === '' ? 1000 : 1024;
-    return Math.floor(Number(amount) * step ** POWERS.indexOf(unit.toUpperCase()));
+    const base = binary === '' ? 1000 : 1024;
+    return Math.floor(Number(amount) * base ** POWERS.indexOf(unit.toUpperCase()));
   });
 
 /**

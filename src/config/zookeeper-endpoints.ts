@@ -1,6 +1,6 @@
 import { isIPv6 } from 'node:net';
 import { SyncerError } from '../base/errors/errors.ts';
-import type { Given } from './config-file.ts';
+import type { RawSetting } from './config-file.ts';
 import type { ReplicationConfig } from './options/replication.ts';
 
 /** The two options that name ZooKeeper servers, each with its usual port. */
@@ -32,9 +32,9 @@ export function isZooKeeperFlag(flag: string): flag is ZooKeeperFlag {
  */
 export function normalizeZooKeeperEndpoints(
   flag: ZooKeeperFlag,
-  given: Given,
+  given: RawSetting,
   prefixes: Prefixes,
-): Given {
+): RawSetting {
   const { value, from } = given;
   const items: unknown[] = [value].flat();
   if (!items.every(item => typeof item === 'string')) return given;
@@ -85,11 +85,11 @@ function hostAndPort(
   address: string,
   invalid: (reason: string) => SyncerError,
 ): string {
-  const usual = DEFAULT_PORTS[flag];
+  const defaultPort = DEFAULT_PORTS[flag];
   const plain = ADDRESS.exec(address)?.groups;
   if (plain !== undefined) {
     // `https://host` means port 443 as in any URL: TLS gateways listen there.
-    return `${plain.host}:${plain.port ?? (scheme === 'https://' ? 443 : usual)}`;
+    return `${plain.host}:${plain.port ?? (scheme === 'https://' ? 443 : defaultPort)}`;
   }
   const line = SERVER_LINE.exec(address)?.groups;
   if (line !== undefined) {
@@ -97,18 +97,18 @@ function hostAndPort(
     if (flag === 'source-endpoints') return `${host}:${port}`;
     if (clientPort === undefined) {
       throw invalid(
-        `needs client ports, but "${address}" has only the quorum and election ports. Use --${flag}=${host}:${usual}, or --source-endpoints=${host}:${port}`,
+        `needs client ports, but "${address}" has only the quorum and election ports. Use --${flag}=${host}:${defaultPort}, or --source-endpoints=${host}:${port}`,
       );
     }
     const isOwnHost = clientHost !== undefined && !WILDCARDS.includes(clientHost);
     return `${isOwnHost ? clientHost : host}:${clientPort}`;
   }
   // Without brackets, the last group of an IPv6 address cannot be told from a port.
-  const [, ipv6 = address, port = usual] = /^(.*[^:]):(\d{4,5})$/.exec(address) ?? [];
+  const [, ipv6 = address, port = defaultPort] = /^(.*[^:]):(\d{4,5})$/.exec(address) ?? [];
   if (isIPv6(ipv6)) throw invalid(`needs brackets around an IPv6 address: [${ipv6}]:${port}`);
   if (isIPv6(address))
-    throw invalid(`needs brackets around an IPv6 address: [${address}]:${usual}`);
-  throw invalid(`must be a list such as zk1:${usual},zk2:${usual}, not "${address}"`);
+    throw invalid(`needs brackets around an IPv6 address: [${address}]:${defaultPort}`);
+  throw invalid(`must be a list such as zk1:${defaultPort},zk2:${defaultPort}, not "${address}"`);
 }
 
 /** The prefix options that select the nodes a chrooted client sees, and give them the names that it sees. */

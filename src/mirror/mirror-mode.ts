@@ -11,9 +11,9 @@ import { readDivergence } from '../storage/data-dir/one-history.ts';
 import { repairRoute } from './check/repair-route.ts';
 import type { ScheduledCheck } from './check/scheduled-check.ts';
 import { LeaseHold } from './guards/lease-hold.ts';
-import { lookAtCheckpoint } from './guards/read-checkpoint.ts';
+import { readCheckpointEarly } from './guards/read-checkpoint.ts';
 import { refuseReversed } from './guards/refuse-reversed.ts';
-import { standBackRoute } from './ha/challenge.ts';
+import { stepDownRoute } from './ha/challenge.ts';
 import { Contender } from './ha/contender.ts';
 import type { Pipeline } from './pipeline/pipeline.ts';
 import { Promoter } from './promote/promoter.ts';
@@ -30,7 +30,7 @@ import { exportCounters, pipelineStatus, trafficOf } from './status.ts';
  */
 
 /** Minimum deadline for the requests that maintain the leadership. */
-const LEAST_DEADLINE_MS = 500;
+const MIN_DEADLINE_MS = 500;
 
 /**
  * --mode=mirror. Decides when this process replicates: under --ha only while it is the active
@@ -62,8 +62,8 @@ export class MirrorMode implements Mode {
       pipeline: () => this.#pipeline,
       ha: () => this.#instance?.status,
     });
-    const ofHa = [...this.#driver.routes, standBackRoute(() => this.#stepDown())];
-    this.routes = [repairRoute(() => this.#pipeline), ...(context.config.ha ? ofHa : [])];
+    const haRoutes = [...this.#driver.routes, stepDownRoute(() => this.#stepDown())];
+    this.routes = [repairRoute(() => this.#pipeline), ...(context.config.ha ? haRoutes : [])];
   }
 
   get isReady(): boolean {
@@ -113,9 +113,9 @@ export class MirrorMode implements Mode {
   async run(): Promise<void> {
     const { config, errors, logger, signal } = this.#context;
     const promoter = this.#promoter;
-    if ((await this.#source.canResume?.(config)) === false) await this.#emptyUnfitData();
+    if ((await this.#source.canResume?.(config)) === false) await this.#discardIncompatibleData();
     const sourceFailures = new SourceFailures(this.#context, {
-      isPromotionRequested: () => promoter.awaitsSeat,
+      isPromotionRequested: () => promoter.isAwaitingSource,
       onWaiting: () => {
         this.#phase = 'stopped';
         this.#pipeline = undefined;
@@ -130,7 +130,7 @@ export class MirrorMode implements Mode {
         return;
       } catch (error) {
         const failure = toSyncerError(error);
-        if (!promoter.mayBeginAnew) throw error;
+        if (!promoter.mayDiscardData) throw error;
         if (await sourceFailures.handle(failure)) continue;
         if (failure.code !== 'HISTORY_SUPERSEDED' || signal.aborted) throw error;
         errors.report(failure);
@@ -149,10 +149,10 @@ export class MirrorMode implements Mode {
    * Empties a data directory that was written for another kind of source, or other prefixes. The
    * `promote` command needs the data, so it fails instead.
    */
-  async #emptyUnfitData(): Promise<void> {
+  async #discardIncompatibleData(): Promise<void> {
     const { config, logger } = this.#context;
     const text = `${config.dataDir} was written with another --source or --prefix, and does not match --source=${config.source} with these prefixes`;
-    if (!this.#promoter.mayBeginAnew) {
+    if (!this.#promoter.mayDiscardData) {
       throw new SyncerError('DATA_DIR', `${text}: use the same options as \`run\` did`);
     }
     await emptyDataDir(config.dataDir);
@@ -182,15 +182,15 @@ export class MirrorMode implements Mode {
     const { config, errors, signal } = this.#context;
     const promoter = this.#promoter;
     try {
-      const clusterId = await promoter.limitSeatSearch(signal, until =>
+      const clusterId = await promoter.withConnectTimeout(signal, until =>
         findClusterId(this.#context, this.#source.identify, until),
       );
-      await lookAtCheckpoint(this.#context, clusterId);
+      await readCheckpointEarly(this.#context, clusterId);
       // This check comes first, because the election writes keys to the destination.
-      if (!promoter.awaitsSeat) await refuseReversed(this.#context);
+      if (!promoter.isAwaitingSource) await refuseReversed(this.#context);
       using client = await openDestinationClient(this.#context, {
-        deadlineMs: Math.max(LEAST_DEADLINE_MS, (config.haLeaseTtl * 1_000) / 3),
-        onTlsTrouble: error => errors.note(error),
+        deadlineMs: Math.max(MIN_DEADLINE_MS, (config.haLeaseTtl * 1_000) / 3),
+        onTlsError: error => errors.record(error),
       });
       await this.#campaign({ clusterId, client });
     } catch (error) {
@@ -208,29 +208,29 @@ export class MirrorMode implements Mode {
       ...passive,
       config,
       clusterId,
-      replicaId: await config.dataDir.replicaId(),
+      instanceId: await config.dataDir.instanceId(),
       client,
       logger,
       errors,
       signal,
-      standBy: async () => {
+      openFollower: async () => {
         this.#phase = 'standby';
         // If this instance would refuse to write, report that now rather than at takeover.
         const diverged = await readDivergence(config.dataDir);
         if (diverged !== undefined) errors.report(diverged);
-        return await passive.standBy();
+        return await passive.openFollower();
       },
       finishesPromotion: () => promoter.finishesPromotion,
-      isPromoting: () => promoter.awaitsSeat,
+      isPromoting: () => promoter.isAwaitingSource,
       whileHalted: async ({ state }, until) => {
         const options = { config, environment, logger, clusterId };
         await new LeaseHold(options, state.confirmedReader).keepUntil(until);
       },
     });
     this.#instance = instance;
-    await instance.run(async lead => {
+    await instance.run(async activeTerm => {
       try {
-        await this.#replicate({ ...lead, clusterId, client, instance });
+        await this.#replicate({ ...activeTerm, clusterId, client, instance });
       } finally {
         this.#pipeline = undefined;
         promoter.onDeposed();
@@ -245,6 +245,6 @@ export class MirrorMode implements Mode {
   #stepDown(): boolean {
     if (this.#context.promotions.current?.phase !== undefined) return false;
     const contact = this.#pipeline?.source.contact;
-    return this.#instance?.standBack(contact?.silentMs, contact?.heartbeatMs) === true;
+    return this.#instance?.stepDown(contact?.silentMs, contact?.heartbeatMs) === true;
   }
 }

@@ -1,20 +1,20 @@
-import { isForbiddenAtSource } from '../base/errors/error-codes.ts';
+import { isSourceAccessDenied } from '../base/errors/error-codes.ts';
 import { toSyncerError } from '../base/errors/errors.ts';
 import type { RunContext } from '../config/context.ts';
 import { openDestinationClient } from '../config/destination-client.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
-import { inOneHistory } from '../storage/data-dir/one-history.ts';
+import { followUnlessDiverged } from '../storage/data-dir/one-history.ts';
 import { ScheduledCheck } from './check/scheduled-check.ts';
 import { markDiverged } from './guards/mark-diverged.ts';
-import { lookAtCheckpoint } from './guards/read-checkpoint.ts';
+import { readCheckpointEarly } from './guards/read-checkpoint.ts';
 import { refuseReversed } from './guards/refuse-reversed.ts';
 import { Pipeline } from './pipeline/pipeline.ts';
 import type { Promoter } from './promote/promoter.ts';
-import type { CutOver } from './promote/promotion.ts';
+import type { MirrorPromotion } from './promote/promotion.ts';
 import type { OpenedSource, SourceDriver, SourceSession, Term } from './source/driver.ts';
 import { findClusterId } from './source/find-cluster-id.ts';
 import type { Source } from './source/source.ts';
-import { judgeHistory, refusePromoted } from './writer/validate-checkpoint.ts';
+import { validateHistory, refusePromoted } from './writer/validate-checkpoint.ts';
 
 export interface ReplicationOptions {
   readonly source: Source;
@@ -37,7 +37,7 @@ export class Replication {
   readonly #options: ReplicationOptions;
   readonly #signal: AbortSignal;
   readonly #session: SourceSession;
-  #hasWarnedOfRights = false;
+  #hasWarnedOfPermission = false;
 
   constructor(context: RunContext, options: ReplicationOptions) {
     const { driver, term, stopping } = options;
@@ -70,11 +70,11 @@ export class Replication {
         await this.#session.recover?.(toSyncerError(error));
         throw error;
       }
-      if (promoter.shouldSeekSeatAgain(error)) return true;
+      if (promoter.shouldReconnect(error)) return true;
       // On a first run, the cluster ID may have been stored since the attempt started.
       const clusterId = known ?? (await this.#storedClusterId());
       if (clusterId === undefined) throw promoter.explainEmptyDataDir(error);
-      const promotion = promoter.beginWithoutSeat(error, clusterId);
+      const promotion = promoter.beginOffline(error, clusterId);
       if (promotion !== undefined) return !(await this.#promoteOffline(promotion, clusterId));
       if (await this.#session.recover?.(toSyncerError(error))) return true;
       throw error;
@@ -97,25 +97,25 @@ export class Replication {
   async #follow(clusterId: bigint): Promise<void> {
     const { config } = this.#context;
     const { promoter, term } = this.#options;
-    const checkpoint = await lookAtCheckpoint(this.#context, clusterId);
+    const checkpoint = await readCheckpointEarly(this.#context, clusterId);
     if (checkpoint !== undefined) {
       refusePromoted(checkpoint);
-      judgeHistory(checkpoint, { history: (await config.dataDir.history.read()) ?? 0 });
+      validateHistory(checkpoint, { history: (await config.dataDir.history.read()) ?? 0 });
     }
     const follow = async (): Promise<void> => {
       // A promotion ends this direction anyway. Under --ha, the check ran when the instance
       // started.
-      if (!promoter.awaitsSeat && term === undefined) await this.#refuseReversed();
+      if (!promoter.isAwaitingSource && term === undefined) await this.#refuseReversed();
       await this.#session.follow({
         clusterId,
         checkpoint,
-        isUrgent: promoter.awaitsSeat,
+        isUrgent: promoter.isAwaitingSource,
         awaitSource: this.#awaitSource,
         refuseReversed: this.#refuseReversed,
         replicate: source => this.#replicate(source),
       });
     };
-    await inOneHistory(config.dataDir, follow, reason =>
+    await followUnlessDiverged(config.dataDir, follow, reason =>
       markDiverged(this.#context, { clusterId, reason }),
     );
   }
@@ -125,8 +125,8 @@ export class Replication {
     const { promoter, term } = this.#options;
     using client = await openDestinationClient(this.#context, {
       gate: term?.leadership,
-      opensAhead: true,
-      onTlsTrouble: error => errors.note(error),
+      preopensTxnStream: true,
+      onTlsError: error => errors.record(error),
     });
     await this.#awaitSource(signal => this.#runPipeline(source, client, signal));
     return promoter.isOpen ? 'promoted' : 'stopped';
@@ -172,19 +172,19 @@ export class Replication {
    * Promotes from the data directory alone. Returns false if the promotion was refused, or was a
    * dry run.
    */
-  async #promoteOffline(promotion: CutOver, clusterId: bigint): Promise<boolean> {
+  async #promoteOffline(promotion: MirrorPromotion, clusterId: bigint): Promise<boolean> {
     const { promoter, term } = this.#options;
     const gate = term?.leadership;
     await this.#session.release();
     const client = await openDestinationClient(this.#context, { gate });
     try {
-      const without = {
+      const target = {
         clusterId,
         client,
         fence: gate && (() => gate.fence),
         signal: this.#signal,
       };
-      if (!(await promoter.withoutSource(promotion, without))) return false;
+      if (!(await promoter.runOffline(promotion, target))) return false;
     } finally {
       client.close();
     }
@@ -193,15 +193,15 @@ export class Replication {
   }
 
   readonly #awaitSource = <T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> =>
-    this.#options.promoter.limitSeatSearch(this.#signal, work);
+    this.#options.promoter.withConnectTimeout(this.#signal, work);
 
   readonly #refuseReversed = async (): Promise<void> => {
     const { config, logger } = this.#context;
     const unknown = await refuseReversed(this.#context);
-    if (unknown === undefined || !isForbiddenAtSource(unknown.code)) return;
+    if (unknown === undefined || !isSourceAccessDenied(unknown.code)) return;
     // Only a learner receives keys that its user may not read.
-    if (this.#hasWarnedOfRights || this.#context.config.source !== 'raft') return;
-    this.#hasWarnedOfRights = true;
+    if (this.#hasWarnedOfPermission || this.#context.config.source !== 'raft') return;
+    this.#hasWarnedOfPermission = true;
     const text = `the source user may not read ${JSON.stringify(config.checkpointPrefix)}: replication in the opposite direction can only be detected after catching up`;
     logger.warn({ code: unknown.code }, text);
   };

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { isOfSource } from '../base/errors/error-codes.ts';
+import { isAboutSource } from '../base/errors/error-codes.ts';
 import { errorText, type SyncerError } from '../base/errors/errors.ts';
 import { withTimeout } from '../base/util/pause.ts';
 import type { ModeContext } from '../server/mode.ts';
@@ -43,7 +43,7 @@ export class SourceFailures {
   async handle(failure: SyncerError): Promise<boolean> {
     const { config, errors, logger, signal } = this.#context;
     // After `leave`, replication has ended on purpose.
-    if (signal.aborted || !isOfSource(failure.code) || failure.code === 'SEAT_LEFT') return false;
+    if (signal.aborted || !isAboutSource(failure.code) || failure.code === 'SEAT_LEFT') return false;
     const hold = await this.#readLeases();
     if (hold === undefined) return false;
     if (config.source !== 'zookeeper' || !hold.protectsKeys) {

@@ -1,15 +1,15 @@
 import type { Metrics } from '../base/metrics.ts';
-import { stepsBetween } from '../base/model/position.ts';
+import { countEntriesBetween } from '../base/model/position.ts';
 import type { Traffic } from '../server/status/history.ts';
 import type { ModeStatus } from '../server/status/status-of.ts';
-import { revisionsOf } from './guards/revisions.ts';
+import { revisionVerdictOf } from './guards/revisions.ts';
 import type { Pipeline } from './pipeline/pipeline.ts';
 
 export function pipelineStatus(pipeline: Pipeline): Omit<ModeStatus, 'phase'> {
   const { source, destination, lag, progress, stall, confirmed } = pipeline;
   const { committed } = source;
   const { backlog, isBacklogFull, received, status, sections } = source.stats();
-  const entries = stepsBetween(confirmed, pipeline.sourceCommitted);
+  const entries = countEntriesBetween(confirmed, pipeline.sourceCommitted);
   const { client, leases, writer, auth } = destination;
   const { state } = pipeline.storage;
   return {
@@ -34,7 +34,7 @@ export function pipelineStatus(pipeline: Pipeline): Omit<ModeStatus, 'phase'> {
       cluster_id: client.clusterId?.toString(16),
       endpoint: client.endpoint,
       revision: writer.revision,
-      revision_state: revisionsOf(pipeline)?.state,
+      revision_state: revisionVerdictOf(pipeline)?.state,
       leases: leases.size,
       batches: writer.stats.batches,
       operations: writer.stats.operations,
@@ -62,14 +62,14 @@ export function exportCounters(metrics: Metrics, pipeline: Pipeline): void {
   const { writer, leases } = destination;
   for (const [outcome, count] of outcomes.take())
     metrics.add('etcd_syncer_entries_total', count, { outcome });
-  metrics.total('etcd_syncer_batches_total', writer.stats.batches);
-  metrics.total('etcd_syncer_batch_operations_total', writer.stats.operations);
-  metrics.total('etcd_syncer_batch_bytes_total', writer.stats.bytes);
-  metrics.total('etcd_syncer_guard_failures_total', writer.stats.guardFailures);
-  metrics.total('etcd_syncer_destination_retries_total', writer.stats.retries);
-  metrics.total('etcd_syncer_split_entries_total', writer.stats.splitEntries);
-  metrics.total('etcd_syncer_lease_keepalives_total', leases.stats.keepalives);
-  metrics.total('etcd_syncer_leases_lost_total', leases.stats.lost);
+  metrics.setTotal('etcd_syncer_batches_total', writer.stats.batches);
+  metrics.setTotal('etcd_syncer_batch_operations_total', writer.stats.operations);
+  metrics.setTotal('etcd_syncer_batch_bytes_total', writer.stats.bytes);
+  metrics.setTotal('etcd_syncer_guard_failures_total', writer.stats.guardFailures);
+  metrics.setTotal('etcd_syncer_destination_retries_total', writer.stats.retries);
+  metrics.setTotal('etcd_syncer_split_entries_total', writer.stats.splitEntries);
+  metrics.setTotal('etcd_syncer_lease_keepalives_total', leases.stats.keepalives);
+  metrics.setTotal('etcd_syncer_leases_lost_total', leases.stats.lost);
   metrics.set('etcd_syncer_overlay_bytes', storage.state.overlayBytes);
-  for (const [name, total] of source.stats().totals) metrics.total(name, total);
+  for (const [name, total] of source.stats().totals) metrics.setTotal(name, total);
 }

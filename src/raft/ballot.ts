@@ -41,21 +41,21 @@ export function isUpToDate(
  * True for a vote request from a leadership transfer, which is considered even while the leader is
  * alive.
  */
-export function isTransfer(received: Message): boolean {
+export function isLeadershipTransfer(received: Message): boolean {
   return compareBytes(received.context, CAMPAIGN_TRANSFER) === 0;
 }
 
-export function answerToVote(id: bigint, { from, term }: Message, granted: boolean): Message {
+export function voteResponse(id: bigint, { from, term }: Message, granted: boolean): Message {
   return raftMessage({ type: MessageType.VoteResp, to: from, from: id, term, reject: !granted });
 }
 
 /** A grant carries the candidate's future term, and a rejection the local term. */
-export function answerToPreVote(
+export function preVoteResponse(
   id: bigint,
   { from, term }: Message,
   granted: boolean,
   ownTerm: number,
 ): Message {
-  const answer = { type: MessageType.PreVoteResp, to: from, from: id, reject: !granted };
-  return raftMessage({ ...answer, term: granted ? term : ownTerm });
+  const fields = { type: MessageType.PreVoteResp, to: from, from: id, reject: !granted };
+  return raftMessage({ ...fields, term: granted ? term : ownTerm });
 }

@@ -9,7 +9,7 @@ interface Acknowledgement {
  * Holds responses until the state that they promise is on disk. The start of each fsync ends an
  * epoch, and that epoch's writes are durable once the fsync completes.
  */
-export class DurableAnswers {
+export class PendingResponses {
   #epoch = 1;
   #syncedEpoch = 0;
   #hardStateEpoch = 0;
@@ -17,12 +17,12 @@ export class DurableAnswers {
   #acknowledgements: Acknowledgement[] = [];
 
   /** True if any response is waiting for an fsync. */
-  get waiting(): boolean {
+  get needsSync(): boolean {
     return this.#messages.length > 0 || this.#acknowledgements.length > 0;
   }
 
   /** True if an acknowledgement of entries is waiting for an fsync. */
-  get isAcknowledging(): boolean {
+  get hasPendingAcknowledgement(): boolean {
     return this.#acknowledgements.length > 0;
   }
 
@@ -47,7 +47,7 @@ export class DurableAnswers {
   }
 
   /** Called when a new term starts, since acknowledgements for the old leader are obsolete. */
-  forgetAcknowledgements(): void {
+  dropAcknowledgements(): void {
     this.#acknowledgements = [];
   }
 

@@ -5,25 +5,25 @@ import { EntryType } from '../etcd/wire/types.ts';
  * Exclusive upper bound for terms and indexes. Larger values do not fit in the log's records, and
  * no cluster lives long enough to reach them.
  */
-const POSITION_END = 2 ** 48;
+const POSITION_LIMIT = 2 ** 48;
 
 /**
  * Returns the reason why no real member could have sent this message, or undefined if it is valid.
  * Must run before the message changes any state.
  */
-export function messageFlaw(received: Message): string | undefined {
+export function validateMessage(received: Message): string | undefined {
   const { term, index, commit, entries, snapshot } = received;
   const positions = [term, index, commit, snapshot?.index ?? 0, snapshot?.term ?? 0];
-  const over = positions.find(position => position >= POSITION_END);
-  if (over !== undefined) return `term or index ${over} is out of range`;
-  const odd = entries.find(entry => !ENTRY_TYPES.has(entry.type) || entry.index >= POSITION_END);
-  return odd === undefined ? undefined : `entry ${odd.index} of type ${odd.type} is invalid`;
+  const tooLarge = positions.find(position => position >= POSITION_LIMIT);
+  if (tooLarge !== undefined) return `term or index ${tooLarge} is out of range`;
+  const invalid = entries.find(entry => !ENTRY_TYPES.has(entry.type) || entry.index >= POSITION_LIMIT);
+  return invalid === undefined ? undefined : `entry ${invalid.index} of type ${invalid.type} is invalid`;
 }
 
 const ENTRY_TYPES: ReadonlySet<number> = new Set(Object.values(EntryType));
 
 /** Returns the reason why no leader could have sent this append, or undefined if it is valid. */
-export function appendFlaw({ index, logTerm, term, entries }: Message): string | undefined {
+export function validateAppend({ index, logTerm, term, entries }: Message): string | undefined {
   let last = index;
   let lastTerm = logTerm;
   for (const entry of entries) {
@@ -40,7 +40,7 @@ export function appendFlaw({ index, logTerm, term, entries }: Message): string |
  * True if the configuration includes `id`. A snapshot that does not is from another time or another
  * cluster (raft.go restore).
  */
-export function namesMember(
+export function includesMember(
   { voters, learners, votersOutgoing, learnersNext }: ConfState,
   id: bigint,
 ): boolean {

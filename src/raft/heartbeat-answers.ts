@@ -7,12 +7,12 @@ const QUIET_MS = 300;
  * Maximum time between responses while this node might be a voter. Shorter than etcd's election
  * timeout, within which a leader must hear from its quorum.
  */
-const LONGEST_MS = 800;
+const MAX_INTERVAL_MS = 800;
 /**
  * etcd allows a learner to be promoted once it has this share of the leader's log
  * (readyPercentThreshold).
  */
-const PROMOTABLE = 0.9;
+const PROMOTABLE_RATIO = 0.9;
 
 /**
  * Decides which heartbeats the learner responds to. While a leader is probing a member, every
@@ -25,40 +25,40 @@ const PROMOTABLE = 0.9;
  * A learner's responses serve no other purpose. One that may have been promoted without knowing it
  * yet still responds within the election timeout.
  */
-export class HeartbeatAnswers {
-  #underWayMs = Number.NEGATIVE_INFINITY;
-  #answeredMs = Number.NEGATIVE_INFINITY;
+export class HeartbeatThrottle {
+  #inFlightMs = Number.NEGATIVE_INFINITY;
+  #respondedMs = Number.NEGATIVE_INFINITY;
   #leaderIndex = 0;
 
   /**
    * Records that an append is in flight: part of it has arrived, or a response that triggers one
    * has just been sent.
    */
-  underWay(nowMs: number): void {
-    this.#underWayMs = nowMs;
+  markAppendInFlight(nowMs: number): void {
+    this.#inFlightMs = nowMs;
   }
 
   /**
    * Records that the responses waiting for an fsync have been sent. After an acknowledgement, the
    * leader sends the remaining entries once, without prompting.
    */
-  sent(): void {
-    this.#underWayMs = Number.NEGATIVE_INFINITY;
+  markResponsesSent(): void {
+    this.#inFlightMs = Number.NEGATIVE_INFINITY;
   }
 
   /** Records a lower bound on the leader's last index. */
-  leaderHas(index: number): void {
+  observeLeaderIndex(index: number): void {
     this.#leaderIndex = Math.max(this.#leaderIndex, index);
   }
 
   /** True if a learner whose log ends at `lastIndex` should respond to a heartbeat now. */
   allow(nowMs: number, lastIndex: number): boolean {
-    const isQuiet = nowMs - this.#underWayMs >= QUIET_MS;
-    const mayVote = lastIndex >= PROMOTABLE * this.#leaderIndex;
-    if (!isQuiet && !(mayVote && nowMs - this.#answeredMs >= LONGEST_MS)) return false;
-    this.#answeredMs = nowMs;
+    const isQuiet = nowMs - this.#inFlightMs >= QUIET_MS;
+    const mayBeVoter = lastIndex >= PROMOTABLE_RATIO * this.#leaderIndex;
+    if (!isQuiet && !(mayBeVoter && nowMs - this.#respondedMs >= MAX_INTERVAL_MS)) return false;
+    this.#respondedMs = nowMs;
     // This response makes the leader send the missing entries.
-    if (lastIndex < this.#leaderIndex) this.#underWayMs = nowMs;
+    if (lastIndex < this.#leaderIndex) this.#inFlightMs = nowMs;
     return true;
   }
 }

@@ -12,7 +12,7 @@ const HOLD_MS = 150;
  * A longer limit for when part of the next append has arrived. The rest follows on the same stream,
  * but packet loss can delay it.
  */
-const REST_MS = 1_000;
+const PARTIAL_APPEND_MS = 1_000;
 /**
  * After this many rejections without effect, the lowest append is dropped and the next one is
  * rejected instead. A leader ignores a rejection at an index that it considers acknowledged.
@@ -24,7 +24,7 @@ const MAX_REJECTIONS = 30;
  * leader back into probing and make it resend everything, so they wait for the gap to close. Only
  * if it stays open is the lowest one rejected.
  */
-export class HeldAppends {
+export class ReorderBuffer {
   /** Sorted by previous index, ascending. */
   readonly #held: { readonly message: Message; readonly bytes: number }[] = [];
   #bytes = 0;
@@ -43,8 +43,8 @@ export class HeldAppends {
   /**
    * Records that part of an append has arrived. Extends the deadline only if the gap is closing.
    */
-  arriving(nowMs: number): void {
-    if (this.#isClosing && this.size > 0) this.#deadlineMs = nowMs + REST_MS;
+  markPartialAppend(nowMs: number): void {
+    if (this.#isClosing && this.size > 0) this.#deadlineMs = nowMs + PARTIAL_APPEND_MS;
   }
 
   /**
@@ -58,19 +58,19 @@ export class HeldAppends {
     const next = this.#held[at];
     // A probing leader repeats the append at the same index, longer each time. That must not extend
     // the deadline.
-    const same = next?.message.index === message.index ? next : undefined;
-    this.#isClosing = at === 0 && same === undefined;
-    if (same !== undefined && same.message.entries.length >= message.entries.length) return true;
+    const duplicate = next?.message.index === message.index ? next : undefined;
+    this.#isClosing = at === 0 && duplicate === undefined;
+    if (duplicate !== undefined && duplicate.message.entries.length >= message.entries.length) return true;
     let bytes = 64;
     for (const entry of message.entries) bytes += entry.data.length + 32;
-    const more = bytes - (same?.bytes ?? 0);
-    while (this.#bytes + more > MAX_HELD_BYTES || (same === undefined && this.#isFull)) {
+    const addedBytes = bytes - (duplicate?.bytes ?? 0);
+    while (this.#bytes + addedBytes > MAX_HELD_BYTES || (duplicate === undefined && this.#isFull)) {
       const highest = this.#held.length - 1;
-      if (highest < at || same !== undefined) return false;
+      if (highest < at || duplicate !== undefined) return false;
       this.#bytes -= this.#held.pop()?.bytes ?? 0;
     }
-    this.#held.splice(at, same === undefined ? 0 : 1, { message, bytes });
-    this.#bytes += more;
+    this.#held.splice(at, duplicate === undefined ? 0 : 1, { message, bytes });
+    this.#bytes += addedBytes;
     if (this.#isClosing) this.#deadlineMs = nowMs + HOLD_MS;
     return true;
   }
@@ -90,7 +90,7 @@ export class HeldAppends {
    * Returns the lowest append, for the caller to reject, if the gap before it has been open too
    * long. It stays buffered for up to MAX_REJECTIONS, since the missing entries may still arrive.
    */
-  toReject(nowMs: number): Message | undefined {
+  nextToReject(nowMs: number): Message | undefined {
     if (nowMs < this.#deadlineMs) return undefined;
     this.#deadlineMs = nowMs + HOLD_MS;
     if (this.#rejections >= MAX_REJECTIONS && this.#held.length > 1) this.#removeFirst();
@@ -113,7 +113,7 @@ export class HeldAppends {
    * dropped, because another rejection would set the leader back again (tracker
    * Progress.MaybeDecrTo accepts any index above Match).
    */
-  progressed(nowMs: number): void {
+  markProgress(nowMs: number): void {
     if (this.#rejectedIndex !== undefined && this.#held[0]?.message.index === this.#rejectedIndex) {
       this.#removeFirst();
     }

@@ -1,7 +1,7 @@
 import { isSameEntry, UNKNOWN_TERM } from '../etcd/wire/entry-id.ts';
 import type { Entry, Message } from '../etcd/wire/types.ts';
 
-type Verdict =
+type HistoryCheckResult =
   /** The entries that overlap the local log match it. */
   | { readonly kind: 'same' }
   /**
@@ -20,52 +20,52 @@ type Verdict =
  * A leader must therefore resend the tail of the local log, starting at the last entry that has a
  * unique request ID. A log that contains that entry also contains everything before it.
  */
-export class HistoryProof {
-  readonly #held: readonly Entry[];
-  #upTo: number;
+export class HistoryCheck {
+  readonly #tail: readonly Entry[];
+  #verifiedIndex: number;
 
   /** @param tail the end of the local log, at least one entry */
-  constructor(held: readonly Entry[]) {
-    this.#held = held;
-    this.#upTo = this.#first - 1;
+  constructor(tail: readonly Entry[]) {
+    this.#tail = tail;
+    this.#verifiedIndex = this.#firstIndex - 1;
   }
 
   /**
    * The index up to which the leader's log, if it is that long, is known to match the local log.
    */
-  get upTo(): number {
-    return this.#upTo;
+  get verifiedIndex(): number {
+    return this.#verifiedIndex;
   }
 
   /** True once the whole tail has been compared. */
   get isDone(): boolean {
-    return this.#upTo >= this.#first + this.#held.length - 1;
+    return this.#verifiedIndex >= this.#firstIndex + this.#tail.length - 1;
   }
 
   /**
    * Compares an append with the local log where they overlap. Its previous index must not exceed
    * the last local index.
    */
-  judge({ index: previous, entries }: Pick<Message, 'index' | 'entries'>): Verdict {
-    if (previous > this.#upTo) return { kind: 'earlier' };
-    const end = this.#first + this.#held.length - 1;
+  compare({ index: previous, entries }: Pick<Message, 'index' | 'entries'>): HistoryCheckResult {
+    if (previous > this.#verifiedIndex) return { kind: 'earlier' };
+    const end = this.#firstIndex + this.#tail.length - 1;
     const last = Math.min(previous + entries.length, end);
-    for (let index = this.#upTo + 1; index <= last; index += 1) {
-      const ours = this.#held[index - this.#first] as Entry;
-      const theirs = entries[index - previous - 1] as Entry;
-      if (ours.term !== UNKNOWN_TERM && ours.term !== theirs.term) {
+    for (let index = this.#verifiedIndex + 1; index <= last; index += 1) {
+      const local = this.#tail[index - this.#firstIndex] as Entry;
+      const remote = entries[index - previous - 1] as Entry;
+      if (local.term !== UNKNOWN_TERM && local.term !== remote.term) {
         // The terms differ, so raft's own rules replace the local entry or find that it was
         // committed. Nothing is left to compare.
-        this.#upTo = end;
+        this.#verifiedIndex = end;
         break;
       }
-      if (!isSameEntry(ours, theirs)) return { kind: 'other', index };
-      this.#upTo = index;
+      if (!isSameEntry(local, remote)) return { kind: 'other', index };
+      this.#verifiedIndex = index;
     }
     return { kind: 'same' };
   }
 
-  get #first(): number {
-    return (this.#held[0] as Entry).index;
+  get #firstIndex(): number {
+    return (this.#tail[0] as Entry).index;
   }
 }

@@ -3,12 +3,12 @@ import { message as raftMessage } from '../etcd/wire/raft-message.ts';
 import type { Entry, Message } from '../etcd/wire/types.ts';
 import { MessageType } from '../etcd/wire/types.ts';
 import type { HardState } from '../storage/log/records.ts';
-import { answerToPreVote, answerToVote, canVote, isTransfer, isUpToDate } from './ballot.ts';
-import { DurableAnswers } from './durable-answers.ts';
-import { appendFlaw, messageFlaw, namesMember } from './flaws.ts';
-import { HeartbeatAnswers } from './heartbeat-answers.ts';
-import { HeldAppends } from './held-appends.ts';
-import { HistoryProof } from './history-proof.ts';
+import { preVoteResponse, voteResponse, canVote, isLeadershipTransfer, isUpToDate } from './ballot.ts';
+import { PendingResponses } from './durable-answers.ts';
+import { validateAppend, validateMessage, includesMember } from './flaws.ts';
+import { HeartbeatThrottle } from './heartbeat-answers.ts';
+import { ReorderBuffer } from './held-appends.ts';
+import { HistoryCheck } from './history-proof.ts';
 import { Proposals } from './proposals.ts';
 import { RejectThrottle } from './reject-throttle.ts';
 import type { RaftEvent, Ready } from './types.ts';
@@ -47,9 +47,9 @@ export class Learner {
   readonly proposals: Proposals;
   readonly #id: bigint;
   readonly #electionTimeoutMs: number;
-  readonly #held = new HeldAppends();
-  readonly #throttle = new RejectThrottle();
-  #heartbeats = new HeartbeatAnswers();
+  readonly #reorderBuffer = new ReorderBuffer();
+  readonly #rejectThrottle = new RejectThrottle();
+  #heartbeatThrottle = new HeartbeatThrottle();
   #isPromoted = false;
   #terms: LogTerms;
   #term: number;
@@ -62,9 +62,9 @@ export class Learner {
   /**
    * The history check that the leader must pass before its entries are accepted, if one is pending.
    */
-  #proof: HistoryProof | undefined;
+  #historyCheck: HistoryCheck | undefined;
 
-  readonly #answers = new DurableAnswers();
+  readonly #responses = new PendingResponses();
 
   /** Output accumulated for the next `Ready`. */
   #entries: Entry[] = [];
@@ -110,8 +110,8 @@ export class Learner {
    * @param tail the end of the local log, starting at the last committed entry that has a request
    *   ID; empty if there is none
    */
-  compare(held: readonly Entry[]): void {
-    this.#proof = held.length === 0 ? undefined : new HistoryProof(held);
+  startHistoryCheck(tail: readonly Entry[]): void {
+    this.#historyCheck = tail.length === 0 ? undefined : new HistoryCheck(tail);
   }
 
   /**
@@ -119,24 +119,24 @@ export class Learner {
    */
   step(received: Message, nowMs: number): Ready {
     if (received.to !== this.#id) return this.#ready();
-    const flaw = messageFlaw(received);
-    if (flaw !== undefined) {
-      this.#malformed(received, flaw);
+    const problem = validateMessage(received);
+    if (problem !== undefined) {
+      this.#reportMalformed(received, problem);
     } else if (this.#admitTerm(received, nowMs)) this.#dispatch(received, nowMs);
     return this.#ready();
   }
 
   /** Advances time, and rejects a buffered append if the gap before it has been open too long. */
   tick(nowMs: number): Ready {
-    const stuck = this.#held.toReject(nowMs);
-    if (stuck !== undefined) this.#reject(stuck, nowMs);
+    const overdue = this.#reorderBuffer.nextToReject(nowMs);
+    if (overdue !== undefined) this.#reject(overdue, nowMs);
     return this.#ready();
   }
 
   /** Records that part of an append has arrived and the rest is in flight. */
-  arriving(nowMs: number): void {
-    this.#heartbeats.underWay(nowMs);
-    this.#held.arriving(nowMs);
+  markPartialAppend(nowMs: number): void {
+    this.#heartbeatThrottle.markAppendInFlight(nowMs);
+    this.#reorderBuffer.markPartialAppend(nowMs);
   }
 
   /**
@@ -145,20 +145,20 @@ export class Learner {
    * look like a gap after the old one, and rejecting it would make the leader start over.
    */
   appendsLost(from: bigint): void {
-    if (from === this.#leader) this.#held.clear();
+    if (from === this.#leader) this.#reorderBuffer.clear();
   }
 
   /**
    * Records that this node was promoted to voter. The leader now depends on its responses, so
    * heartbeats are no longer throttled.
    */
-  promoted(): void {
+  markPromoted(): void {
     this.#isPromoted = true;
   }
 
   /** Call just before starting an fsync, and pass the token to `synced` when it completes. */
   syncToken(): number {
-    return this.#answers.syncToken();
+    return this.#responses.syncToken();
   }
 
   /**
@@ -167,12 +167,12 @@ export class Learner {
    * capped at `durableIndex`.
    */
   synced(token: number, durableIndex: number): Message[] {
-    const { messages, acknowledged } = this.#answers.synced(token);
-    if (messages.length > 0) this.#heartbeats.sent();
+    const { messages, acknowledged } = this.#responses.synced(token);
+    if (messages.length > 0) this.#heartbeatThrottle.markResponsesSent();
     if (acknowledged !== undefined && this.#leader !== NO_NODE) {
       const index = Math.min(acknowledged, durableIndex);
-      this.#heartbeats.sent();
-      messages.push(this.#answer(MessageType.AppResp, { index }));
+      this.#heartbeatThrottle.markResponsesSent();
+      messages.push(this.#response(MessageType.AppResp, { index }));
     }
     return messages;
   }
@@ -180,12 +180,12 @@ export class Learner {
   /** Reports that the caller has installed the snapshot. The log is empty after it. */
   snapshotInstalled(terms: LogTerms): Ready {
     this.#installing = false;
-    this.#proof = undefined;
+    this.#historyCheck = undefined;
     this.#terms = terms.clone();
     this.#commit = Math.max(this.#commit, terms.base.index);
-    this.#held.clear();
+    this.#reorderBuffer.clear();
     this.#hardStateChanged = true;
-    this.#answers.acknowledge(terms.base.index);
+    this.#responses.acknowledge(terms.base.index);
     return this.#ready();
   }
 
@@ -205,15 +205,15 @@ export class Learner {
     if (term === 0) return type === MessageType.ReadIndexResp;
     const campaign = type === MessageType.Vote || type === MessageType.PreVote;
     if (term > this.#term) {
-      if (campaign && this.#leaderIsFresh(nowMs) && !isTransfer(received)) return false;
+      if (campaign && this.#hasRecentLeader(nowMs) && !isLeadershipTransfer(received)) return false;
       // A pre-vote refers to a term that has not started yet.
       if (type === MessageType.PreVote || type === MessageType.PreVoteResp) return true;
-      this.#newTerm(term);
+      this.#enterTerm(term);
       return true;
     }
     if (term < this.#term) {
-      if (type === MessageType.PreVote) this.#answerPreVote(received, false);
-      else if (!this.#leaderIsFresh(nowMs)) this.#outdated(received);
+      if (type === MessageType.PreVote) this.#respondToPreVote(received, false);
+      else if (!this.#hasRecentLeader(nowMs)) this.#handleStaleLeader(received);
       return false;
     }
     return true;
@@ -224,27 +224,27 @@ export class Learner {
    * is heard from. It may simply not know yet that it was replaced. But if it responds to a
    * ReadIndex it has a quorum, which means that the source has lost that entry.
    */
-  #outdated({ type, from, term, commit, index, entries }: Message): void {
+  #handleStaleLeader({ type, from, term, commit, index, entries }: Message): void {
     if (term >= (this.#terms.termAt(this.#commit) ?? 0)) return;
     const context = entries[0]?.data;
     if (type === MessageType.Heartbeat) {
-      this.#events.push({ kind: 'behind', shown: commit, commit: this.#commit, outdated: from });
+      this.#events.push({ kind: 'behind', leaderIndex: commit, commit: this.#commit, staleLeader: from });
     } else if (type === MessageType.ReadIndexResp && context !== undefined) {
       // Ignore entries that this leader has written in place of the last committed local entry.
       this.#events.push({ kind: 'read-index', context, index: Math.min(index, this.#commit - 1) });
     }
   }
 
-  #newTerm(term: number): void {
+  #enterTerm(term: number): void {
     this.#term = term;
     this.#vote = NO_NODE;
     this.#leader = NO_NODE;
     this.#lostLogAt = NO_INDEX;
-    this.#held.clear();
-    this.#heartbeats = new HeartbeatAnswers();
-    this.#throttle.reset();
-    this.#answers.forgetAcknowledgements();
-    this.#answers.hardStateChanged();
+    this.#reorderBuffer.clear();
+    this.#heartbeatThrottle = new HeartbeatThrottle();
+    this.#rejectThrottle.reset();
+    this.#responses.dropAcknowledgements();
+    this.#responses.hardStateChanged();
     this.#hardStateChanged = true;
   }
 
@@ -252,26 +252,26 @@ export class Learner {
     switch (received.type) {
       case MessageType.App:
         this.#follow(received, nowMs);
-        this.#append(received, nowMs);
+        this.#handleAppend(received, nowMs);
         return;
       case MessageType.Heartbeat:
         this.#follow(received, nowMs);
-        this.#heartbeat(received, nowMs);
+        this.#handleHeartbeat(received, nowMs);
         return;
       case MessageType.Snap:
         this.#follow(received, nowMs);
-        this.#snapshot(received);
+        this.#handleSnapshot(received);
         return;
       case MessageType.Vote:
-        this.#answerVote(received);
+        this.#handleVote(received);
         return;
       case MessageType.PreVote:
-        this.#answerPreVote(received, this.#grants(received));
+        this.#respondToPreVote(received, this.#shouldGrantVote(received));
         return;
       case MessageType.ReadIndexResp: {
         const context = received.entries[0]?.data;
         if (context !== undefined) {
-          this.#heartbeats.leaderHas(received.index);
+          this.#heartbeatThrottle.observeLeaderIndex(received.index);
           this.#events.push({ kind: 'read-index', context, index: received.index });
         }
         return;
@@ -291,85 +291,85 @@ export class Learner {
     this.#events.push({ kind: 'leader-changed', leader: received.from, term: this.#term });
   }
 
-  #leaderIsFresh(nowMs: number): boolean {
+  #hasRecentLeader(nowMs: number): boolean {
     return this.#leader !== NO_NODE && nowMs - this.#leaderHeardMs < this.#electionTimeoutMs;
   }
 
-  #append(received: Message, nowMs: number): void {
-    const flaw = appendFlaw(received);
-    if (flaw !== undefined) {
-      this.#malformed(received, flaw);
+  #handleAppend(received: Message, nowMs: number): void {
+    const problem = validateAppend(received);
+    if (problem !== undefined) {
+      this.#reportMalformed(received, problem);
       return;
     }
-    this.#heartbeats.leaderHas(received.commit);
+    this.#heartbeatThrottle.observeLeaderIndex(received.commit);
     if (this.#installing) return;
-    if (this.#proof !== undefined && !this.#isProven(this.#proof, received, nowMs)) return;
+    if (this.#historyCheck !== undefined && !this.#checkHistory(this.#historyCheck, received, nowMs)) return;
     if (received.index > this.#terms.lastIndex) {
       // Appends can arrive out of order. Buffer this one until the preceding entries arrive.
-      this.#held.hold(received, nowMs);
-      this.#heartbeats.underWay(nowMs);
+      this.#reorderBuffer.hold(received, nowMs);
+      this.#heartbeatThrottle.markAppendInFlight(nowMs);
       return;
     }
     const before = this.#terms.lastIndex;
     this.#appendOrReject(received, nowMs);
-    if (this.#proof === undefined) this.#appendHeld(this.#terms.lastIndex > before, nowMs);
+    if (this.#historyCheck === undefined) this.#drainReorderBuffer(this.#terms.lastIndex > before, nowMs);
   }
 
   /** Processes the buffered appends whose gap has closed. */
-  #appendHeld(hasMore: boolean, nowMs: number): void {
-    let hasProgress = hasMore;
-    for (let next = this.#held.takeNext(this.#terms.lastIndex); next !== undefined; ) {
+  #drainReorderBuffer(logGrew: boolean, nowMs: number): void {
+    let hasProgress = logGrew;
+    for (let next = this.#reorderBuffer.takeNext(this.#terms.lastIndex); next !== undefined; ) {
       this.#appendOrReject(next, nowMs);
-      next = this.#held.takeNext(this.#terms.lastIndex);
+      next = this.#reorderBuffer.takeNext(this.#terms.lastIndex);
       hasProgress = true;
     }
-    if (hasProgress) this.#held.progressed(nowMs);
+    if (hasProgress) this.#reorderBuffer.markProgress(nowMs);
   }
 
   /**
    * Returns true if the append may be processed: it neither contradicts a committed entry in the
    * tail of the local log nor skips part of that tail.
    */
-  #isProven(proof: HistoryProof, received: Message, nowMs: number): boolean {
+  #checkHistory(check: HistoryCheck, received: Message, nowMs: number): boolean {
     const { index: previous } = received;
     // If even the terms differ, there is nothing to compare. The normal rules reject the append.
-    if (previous <= this.#terms.lastIndex && !this.#isOurs(previous, received.logTerm)) return true;
-    const verdict = proof.judge(received);
-    if (verdict.kind === 'earlier') {
+    if (previous <= this.#terms.lastIndex && !this.#hasEntry(previous, received.logTerm)) return true;
+    const result = check.compare(received);
+    if (result.kind === 'earlier') {
       this.#reject(received, nowMs);
-      this.#held.hold(received, nowMs);
+      this.#reorderBuffer.hold(received, nowMs);
       return false;
     }
-    if (verdict.kind === 'other') {
-      if (verdict.index <= this.#commit) {
-        this.#diverged(verdict.index);
+    if (result.kind === 'other') {
+      if (result.index <= this.#commit) {
+        this.#reportDiverged(result.index);
         return false;
       }
       // The local entry was never committed or applied, so the leader's entry replaces it.
-      this.#terms.truncate(verdict.index - 1);
-      this.#answers.forgetAcknowledgements();
+      this.#terms.truncate(result.index - 1);
+      this.#responses.dropAcknowledgements();
     }
-    if (verdict.kind === 'other' || proof.isDone) this.#proof = undefined;
+    if (result.kind === 'other' || check.isDone) this.#historyCheck = undefined;
     return true;
   }
 
   #appendOrReject(received: Message, nowMs: number): void {
     const { index: prev, entries } = received;
-    if (!this.#isOurs(prev, received.logTerm)) {
-      if (prev <= this.#commit) this.#diverged(prev);
+    if (!this.#hasEntry(prev, received.logTerm)) {
+      if (prev <= this.#commit) this.#reportDiverged(prev);
       else this.#reject(received, nowMs);
       return;
     }
-    const first = entries.findIndex(entry => !this.#isOurs(entry.index, entry.term));
+    const first = entries.findIndex(entry => !this.#hasEntry(entry.index, entry.term));
     const conflict = first < 0 ? undefined : entries[first];
     if (conflict !== undefined) {
       if (conflict.index <= this.#commit) {
-        this.#diverged(conflict.index);
+        this.#reportDiverged(conflict.index);
         return;
       }
       if (conflict.index <= this.#terms.lastIndex) {
         this.#terms.truncate(conflict.index - 1);
-        this.#truncateGathered(conflict.index);
+        this.#truncatePending(conflict.index);
       }
       for (let i = first; i < entries.length; i += 1) {
         const entry = entries[i] as Entry;
@@ -377,7 +377,7 @@ export class Learner {
         this.#entries.push(entry);
       }
     }
-    this.#throttle.reset();
+    this.#rejectThrottle.reset();
     const last = prev + entries.length;
     this.#commitTo(Math.min(received.commit, last));
     // An append below the local commit index is acknowledged with that index, but only as far as
@@ -385,13 +385,13 @@ export class Learner {
     // and panics if more is acknowledged.
     // Until the history check has passed, acknowledge only what the leader has sent, because it
     // cannot back up past an acknowledged index.
-    const isProven = this.#proof === undefined;
-    const shown = isProven ? Math.max(last, Math.min(received.commit, this.#commit)) : last;
-    if (shown < this.#commit) this.#events.push({ kind: 'behind', shown, commit: this.#commit });
-    this.#answers.acknowledge(shown);
+    const isVerified = this.#historyCheck === undefined;
+    const leaderIndex = isVerified ? Math.max(last, Math.min(received.commit, this.#commit)) : last;
+    if (leaderIndex < this.#commit) this.#events.push({ kind: 'behind', leaderIndex, commit: this.#commit });
+    this.#responses.acknowledge(leaderIndex);
   }
 
-  #malformed({ from }: Message, reason: string): void {
+  #reportMalformed({ from }: Message, reason: string): void {
     this.#events.push({ kind: 'malformed', from, reason });
   }
 
@@ -399,7 +399,7 @@ export class Learner {
    * True if the local log has this entry. Everything below the base is committed and therefore
    * matches. So does the base itself when its term is unknown (a 3.4 snapshot has none).
    */
-  #isOurs(index: number, term: number): boolean {
+  #hasEntry(index: number, term: number): boolean {
     const { base } = this.#terms;
     if (index < base.index || (index === base.index && index > 0 && base.term === 0)) return true;
     return this.#terms.termAt(index) === term;
@@ -409,20 +409,20 @@ export class Learner {
    * A later append in the same step may replace entries that have not been returned in a `Ready`
    * yet.
    */
-  #truncateGathered(index: number): void {
+  #truncatePending(index: number): void {
     while ((this.#entries.at(-1)?.index ?? -1) >= index) this.#entries.pop();
   }
 
   #reject(received: Message, nowMs: number): void {
-    if (!this.#throttle.allow(received.index, nowMs)) return;
+    if (!this.#rejectThrottle.allow(received.index, nowMs)) return;
     // The leader responds to a rejection with an append.
-    this.#heartbeats.underWay(nowMs);
-    const highest = Math.min(received.index, this.#proof?.upTo ?? received.index);
+    this.#heartbeatThrottle.markAppendInFlight(nowMs);
+    const highest = Math.min(received.index, this.#historyCheck?.verifiedIndex ?? received.index);
     // The entry that the leader must resend may precede the base of the local log.
-    const isHeld = highest >= this.#terms.base.index;
-    const hint = isHeld ? this.#terms.lastIndexWithTermAtMost(highest, received.logTerm) : highest;
+    const isInLog = highest >= this.#terms.base.index;
+    const hint = isInLog ? this.#terms.lastIndexWithTermAtMost(highest, received.logTerm) : highest;
     this.#sendWhenTermIsDurable(
-      this.#answer(MessageType.AppResp, {
+      this.#response(MessageType.AppResp, {
         index: received.index,
         reject: true,
         rejectHint: hint,
@@ -431,61 +431,61 @@ export class Learner {
     );
   }
 
-  #diverged(index: number): void {
+  #reportDiverged(index: number): void {
     this.#events.push({ kind: 'diverged', index, commit: this.#commit });
   }
 
   /**
    * Reported once per index and term, because the leader repeats its heartbeat ten times a second.
    */
-  #lostLog(acknowledged: number): void {
+  #reportLostLog(acknowledged: number): void {
     if (acknowledged === this.#lostLogAt) return;
     this.#lostLogAt = acknowledged;
     this.#events.push({ kind: 'lost-log', acknowledged, last: this.#terms.lastIndex });
   }
 
-  #heartbeat(received: Message, nowMs: number): void {
+  #handleHeartbeat(received: Message, nowMs: number): void {
     // The leader relies on entries that were acknowledged before a restart, so it passed the
     // history check then.
-    if (this.#proof !== undefined && received.commit > this.#proof.upTo) {
-      this.#proof = undefined;
-      this.#appendHeld(false, nowMs);
+    if (this.#historyCheck !== undefined && received.commit > this.#historyCheck.verifiedIndex) {
+      this.#historyCheck = undefined;
+      this.#drainReorderBuffer(false, nowMs);
     }
     // A heartbeat commits only what was acknowledged to this leader. If the local log has lost the
     // end of that, its remaining entries may be older than the acknowledged ones, and may never
     // have been committed.
-    if (received.commit > this.#terms.lastIndex) this.#lostLog(received.commit);
+    if (received.commit > this.#terms.lastIndex) this.#reportLostLog(received.commit);
     else this.#commitTo(received.commit);
-    if (this.#answers.isAcknowledging) this.#heartbeats.underWay(nowMs);
-    if (!this.#isPromoted && !this.#heartbeats.allow(nowMs, this.#terms.lastIndex)) return;
+    if (this.#responses.hasPendingAcknowledgement) this.#heartbeatThrottle.markAppendInFlight(nowMs);
+    if (!this.#isPromoted && !this.#heartbeatThrottle.allow(nowMs, this.#terms.lastIndex)) return;
     // This response waits for an fsync. Any others queued with it would each trigger a copy of the
     // leader's append.
-    if (!this.#answers.hardStateIsDurable) this.#heartbeats.underWay(nowMs);
+    if (!this.#responses.hardStateIsDurable) this.#heartbeatThrottle.markAppendInFlight(nowMs);
     this.#sendWhenTermIsDurable(
-      this.#answer(MessageType.HeartbeatResp, { context: received.context }),
+      this.#response(MessageType.HeartbeatResp, { context: received.context }),
     );
   }
 
-  #snapshot(received: Message): void {
+  #handleSnapshot(received: Message): void {
     const snapshot = received.snapshot;
     if (snapshot === undefined) {
-      this.#malformed(received, 'MsgSnap without a snapshot');
+      this.#reportMalformed(received, 'MsgSnap without a snapshot');
       return;
     }
-    if (!namesMember(snapshot.confState, this.#id)) {
-      this.#malformed(received, 'the snapshot does not list this learner as a member');
+    if (!includesMember(snapshot.confState, this.#id)) {
+      this.#reportMalformed(received, 'the snapshot does not list this learner as a member');
       return;
     }
     if (snapshot.index <= this.#commit) {
       // Do not acknowledge the local commit index: this leader may have nothing beyond the
       // snapshot.
-      this.#answers.acknowledge(snapshot.index);
+      this.#responses.acknowledge(snapshot.index);
       // If the snapshot is past the verified entries, the leader has discarded the entries that the
       // check needs.
-      if (snapshot.index > (this.#proof?.upTo ?? snapshot.index)) this.#proof = undefined;
-    } else if (this.#terms.termAt(snapshot.index) === snapshot.term && this.#proof === undefined) {
+      if (snapshot.index > (this.#historyCheck?.verifiedIndex ?? snapshot.index)) this.#historyCheck = undefined;
+    } else if (this.#terms.termAt(snapshot.index) === snapshot.term && this.#historyCheck === undefined) {
       this.#commitTo(snapshot.index);
-      this.#answers.acknowledge(this.#commit);
+      this.#responses.acknowledge(this.#commit);
     } else {
       this.#installing = true;
       this.#install = received;
@@ -496,25 +496,25 @@ export class Learner {
    * Handles MsgVote as raft.go Step does. A learner can be asked to vote by a candidate that
    * learned of its promotion first.
    */
-  #answerVote(received: Message): void {
-    const granted = this.#grants(received);
+  #handleVote(received: Message): void {
+    const granted = this.#shouldGrantVote(received);
     if (granted && this.#vote !== received.from) {
       this.#vote = received.from;
       this.#hardStateChanged = true;
-      this.#answers.hardStateChanged();
+      this.#responses.hardStateChanged();
     }
     this.#events.push({ kind: 'vote', candidate: received.from, term: received.term, granted });
-    this.#sendWhenTermIsDurable(answerToVote(this.#id, received, granted));
+    this.#sendWhenTermIsDurable(voteResponse(this.#id, received, granted));
   }
 
-  #grants(candidate: Message): boolean {
+  #shouldGrantVote(candidate: Message): boolean {
     const voter = { vote: this.#vote, leader: this.#leader, term: this.#term };
     return canVote(voter, candidate) && isUpToDate(this.#terms, candidate);
   }
 
   /** A pre-vote changes neither the term nor the vote. */
-  #answerPreVote(received: Message, granted: boolean): void {
-    this.#sendWhenTermIsDurable(answerToPreVote(this.#id, received, granted, this.#term));
+  #respondToPreVote(received: Message, granted: boolean): void {
+    this.#sendWhenTermIsDurable(preVoteResponse(this.#id, received, granted, this.#term));
   }
 
   #commitTo(index: number): void {
@@ -523,14 +523,14 @@ export class Learner {
     this.#hardStateChanged = true;
   }
 
-  #answer(type: number, fields: Partial<Message>): Message {
+  #response(type: number, fields: Partial<Message>): Message {
     return raftMessage({ type, to: this.#leader, from: this.#id, term: this.#term, ...fields });
   }
 
   /** The term and vote must be durable before any other node learns of them. */
-  #sendWhenTermIsDurable(answer: Message): void {
-    if (this.#answers.hardStateIsDurable) this.#immediate.push(answer);
-    else this.#answers.enqueue(answer);
+  #sendWhenTermIsDurable(response: Message): void {
+    if (this.#responses.hardStateIsDurable) this.#immediate.push(response);
+    else this.#responses.enqueue(response);
   }
 
   #ready(): Ready {
@@ -540,7 +540,7 @@ export class Learner {
         : undefined,
       entries: this.#entries,
       immediate: this.#immediate,
-      needsSync: this.#answers.waiting,
+      needsSync: this.#responses.needsSync,
       commit: this.#commit,
       install: this.#install,
       events: this.#events,

@@ -23,7 +23,7 @@ export class Proposals {
    * applied, every write acknowledged to a client before the request has been seen.
    */
   readIndex(context: Uint8Array, leader = this.#leader()): Message | undefined {
-    return this.#send(leader, MessageType.ReadIndex, entry(EntryType.Normal, context));
+    return this.#buildMessage(leader, MessageType.ReadIndex, entry(EntryType.Normal, context));
   }
 
   /**
@@ -37,7 +37,7 @@ export class Proposals {
       nodeId: this.#id,
       context: new Uint8Array(0),
     });
-    return this.#send(this.#leader(), MessageType.Prop, entry(EntryType.ConfChange, data));
+    return this.#buildMessage(this.#leader(), MessageType.Prop, entry(EntryType.ConfChange, data));
   }
 
   /**
@@ -46,10 +46,10 @@ export class Proposals {
    */
   propose(data: Uint8Array): Message | undefined {
     if (data.length === 0) return undefined;
-    return this.#send(this.#leader(), MessageType.Prop, entry(EntryType.Normal, data));
+    return this.#buildMessage(this.#leader(), MessageType.Prop, entry(EntryType.Normal, data));
   }
 
-  #send(leader: bigint, type: number, proposed: Entry): Message | undefined {
+  #buildMessage(leader: bigint, type: number, proposed: Entry): Message | undefined {
     if (leader === NO_NODE) return undefined;
     return raftMessage({ type, to: leader, from: this.#id, entries: [proposed] });
   }

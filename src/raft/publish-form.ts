@@ -14,7 +14,7 @@ interface PublishRefusal {
  * at every restart, since the entry stays in the log. 3.4 has no applier for field 1301, and 3.7 no
  * longer decodes v2 requests.
  */
-const SURVIVED: ReadonlyMap<string, ReadonlySet<PublishForm>> = new Map([
+const SAFE_FORMS: ReadonlyMap<string, ReadonlySet<PublishForm>> = new Map([
   ['3.4', new Set<PublishForm>(['v2'])],
   ['3.5', new Set<PublishForm>(['v2', 'attributes'])],
   ['3.6', new Set<PublishForm>(['v2', 'attributes'])],
@@ -53,17 +53,17 @@ export function publishForm(
     minors.push(minor);
   }
   const oldest = Math.min(...minors);
-  const agreed = minorOf(clusterVersion, CLUSTER_VERSION);
+  const clusterMinor = minorOf(clusterVersion, CLUSTER_VERSION);
   // The cluster version matches the oldest member, except during an upgrade or downgrade.
-  if (agreed !== oldest) {
+  if (clusterMinor !== oldest) {
     const text = clusterVersion === '' ? 'not decided yet' : clusterVersion;
     return { refused: `the cluster version is ${text}, but the oldest member runs 3.${oldest}` };
   }
   if (Math.max(...minors) - oldest > 1) {
     return { refused: 'the members are more than one minor version apart' };
   }
-  const form = PREFERRED.find(wanted =>
-    minors.every(minor => SURVIVED.get(`3.${minor}`)?.has(wanted)),
+  const form = PREFERRED.find(candidate =>
+    minors.every(minor => SAFE_FORMS.get(`3.${minor}`)?.has(candidate)),
   );
   return form ?? { refused: 'no entry format is safe for all members' };
 }
@@ -71,5 +71,5 @@ export function publishForm(
 /** Returns the minor version number, or undefined if it is not a known one. */
 function minorOf(version: string, pattern: RegExp): number | undefined {
   const [, major, minor] = pattern.exec(version) ?? [];
-  return SURVIVED.has(`${major}.${minor}`) ? Number(minor) : undefined;
+  return SAFE_FORMS.has(`${major}.${minor}`) ? Number(minor) : undefined;
 }

@@ -1,5 +1,5 @@
 /** Number of rejections of the same previous index that are sent without delay. */
-const FREE_REJECTIONS = 3;
+const BURST_REJECTIONS = 3;
 const INTERVAL_MS = 1_000;
 
 /**
@@ -19,7 +19,7 @@ export class RejectThrottle {
       this.#index = index;
       this.#count = 0;
     }
-    if (this.#count >= FREE_REJECTIONS && nowMs - this.#lastMs < INTERVAL_MS) return false;
+    if (this.#count >= BURST_REJECTIONS && nowMs - this.#lastMs < INTERVAL_MS) return false;
     this.#count += 1;
     this.#lastMs = nowMs;
     return true;

@@ -45,13 +45,13 @@ export type RaftEvent =
    */
   | {
       readonly kind: 'behind';
-      readonly shown: number;
+      readonly leaderIndex: number;
       readonly commit: number;
       /**
        * The sender's ID, if its term is older than the local term. The learner does not follow it,
        * so it must be queried directly.
        */
-      readonly outdated?: bigint;
+      readonly staleLeader?: bigint;
     }
   | { readonly kind: 'read-index'; readonly context: Uint8Array; readonly index: number }
   | {

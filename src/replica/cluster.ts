@@ -7,7 +7,7 @@ import type { PeerHttp } from '../transport/peer-http.ts';
  * Matches the names of the virtual members of a seeded standby. The name contains the source's
  * cluster ID.
  */
-const OWN_NAME = /^etcd-syncer-of-([0-9a-f]{1,16})-\d+$/;
+const VIRTUAL_NAME = /^etcd-syncer-of-([0-9a-f]{1,16})-\d+$/;
 
 /**
  * The membership of a standby: its real etcd members, and the virtual members that etcd-syncer
@@ -17,7 +17,7 @@ export interface StandbyCluster {
   readonly clusterId: bigint;
   readonly real: readonly Member[];
   /** The first virtual member acts as the leader. */
-  readonly own: readonly [Member, ...Member[]];
+  readonly virtual: readonly [Member, ...Member[]];
 }
 
 /**
@@ -29,24 +29,24 @@ export interface StandbyCluster {
  * @param hasEnded true if a promotion has passed the point of no return, so the standby may have
  *   its own leader already
  */
-export async function meetStandby(
+export async function discoverStandby(
   http: PeerHttp,
   peers: readonly string[],
   source: bigint | undefined,
   hasEnded = false,
 ): Promise<StandbyCluster> {
-  const answers = await Promise.allSettled(peers.map(url => fetchMembers(http, url)));
-  const views = answers.flatMap(answer => (answer.status === 'fulfilled' ? [answer.value] : []));
+  const results = await Promise.allSettled(peers.map(url => fetchMembers(http, url)));
+  const views = results.flatMap(result => (result.status === 'fulfilled' ? [result.value] : []));
   // Use the most common list: a member that was disconnected may have a stale one.
-  const [view] = views.toSorted((a, b) => alike(views, b) - alike(views, a));
+  const [view] = views.toSorted((a, b) => countMatchingViews(views, b) - countMatchingViews(views, a));
   if (view === undefined) {
-    const reasons = answers.map(answer => ('reason' in answer ? errorText(answer.reason) : ''));
+    const reasons = results.map(result => ('reason' in result ? errorText(result.reason) : ''));
     throw new SyncerError('STANDBY_UNREACHABLE', `no standby member is reachable: ${reasons.join('; ')}`);
   }
   if (views.some(({ clusterId }) => clusterId !== view.clusterId)) {
-    throw unfit('--standby-peers lists members of different clusters');
+    throw membershipError('--standby-peers lists members of different clusters');
   }
-  return judgeStandby(view, peers, source, hasEnded);
+  return classifyMembers(view, peers, source, hasEnded);
 }
 
 /**
@@ -55,7 +55,7 @@ export async function meetStandby(
  * Throws STANDBY_MEMBERS if the membership is unusable, STANDBY_OTHER_SOURCE if the standby was
  * seeded from another cluster, and STANDBY_REMOVED if a promotion has removed the virtual members.
  */
-export function judgeStandby(
+export function classifyMembers(
   { clusterId, members }: ClusterView,
   peers: readonly string[],
   source: bigint | undefined,
@@ -63,53 +63,53 @@ export function judgeStandby(
 ): StandbyCluster {
   // Once the standby is seeded, identify the virtual members by name: real members may have been
   // replaced since.
-  const hasNames = members.some(({ name }) => OWN_NAME.test(name));
+  const hasVirtualNames = members.some(({ name }) => VIRTUAL_NAME.test(name));
   const isReal = ({ name, peerUrls }: Member): boolean =>
-    hasNames ? !OWN_NAME.test(name) : peerUrls.some(url => peers.includes(url));
+    hasVirtualNames ? !VIRTUAL_NAME.test(name) : peerUrls.some(url => peers.includes(url));
   const real = members.filter(isReal);
-  const [speaker, ...others] = members.filter(member => !isReal(member));
-  const missing = hasNames
+  const [leader, ...others] = members.filter(member => !isReal(member));
+  const missing = hasVirtualNames
     ? undefined
     : peers.find(url => !real.some(({ peerUrls }) => peerUrls.includes(url)));
-  if (missing !== undefined) throw unfit(`no member has the peer URL ${missing} from --standby-peers`);
-  if (speaker === undefined && hasEnded) {
+  if (missing !== undefined) throw membershipError(`no member has the peer URL ${missing} from --standby-peers`);
+  if (leader === undefined && hasEnded) {
     throw new SyncerError('STANDBY_REMOVED', 'the standby has been promoted and has its own leader');
   }
-  if (speaker === undefined) throw unfit('it has no virtual members for etcd-syncer in its --initial-cluster');
-  const own = [speaker, ...others] as const;
-  const started = own.find(({ clientUrls }) => clientUrls.length > 0);
+  if (leader === undefined) throw membershipError('it has no virtual members for etcd-syncer in its --initial-cluster');
+  const virtual = [leader, ...others] as const;
+  const started = virtual.find(({ clientUrls }) => clientUrls.length > 0);
   if (started !== undefined) {
-    throw unfit(`${started.name} is a real member, but is missing from --standby-peers`);
+    throw membershipError(`${started.name} is a real member, but is missing from --standby-peers`);
   }
-  if (members.some(({ isLearner }) => isLearner)) throw unfit('one of its members is a learner');
-  const [other] = followedSources(own.map(({ name }) => name));
+  if (members.some(({ isLearner }) => isLearner)) throw membershipError('one of its members is a learner');
+  const [other] = followedSources(virtual.map(({ name }) => name));
   if (other !== undefined && source !== undefined && other !== source.toString(16)) {
     const text = `the standby holds the data of cluster ${other}, but the source is cluster ${source.toString(16)}`;
     throw new SyncerError('STANDBY_OTHER_SOURCE', text);
   }
-  return { clusterId, real, own };
+  return { clusterId, real, virtual };
 }
 
 /** Extracts the source cluster IDs, in hex, from the names of a standby's members. */
 export function followedSources(names: readonly string[]): readonly string[] {
-  return names.flatMap(name => OWN_NAME.exec(name)?.[1] ?? []);
+  return names.flatMap(name => VIRTUAL_NAME.exec(name)?.[1] ?? []);
 }
 
 /**
  * Returns true if the standby has installed a snapshot from etcd-syncer, which names the virtual
  * members after the source.
  */
-export function isFilled({ own }: StandbyCluster): boolean {
-  return own.some(({ name }) => OWN_NAME.test(name));
+export function isSeeded({ virtual }: StandbyCluster): boolean {
+  return virtual.some(({ name }) => VIRTUAL_NAME.test(name));
 }
 
 /**
  * Throws STANDBY_MEMBERS unless the virtual members are the majority. Otherwise a real member could
  * be elected.
  */
-export function requireMajority({ real, own }: StandbyCluster): void {
-  if (own.length > real.length) return;
-  throw unfit(`the virtual members must outnumber the real ones, but it has ${own.length} virtual and ${real.length} real`);
+export function requireMajority({ real, virtual }: StandbyCluster): void {
+  if (virtual.length > real.length) return;
+  throw membershipError(`the virtual members must outnumber the real ones, but it has ${virtual.length} virtual and ${real.length} real`);
 }
 
 /**
@@ -117,32 +117,32 @@ export function requireMajority({ real, own }: StandbyCluster): void {
  * IDs. etcd builds request IDs from those bits, so a client whose write is forwarded could receive
  * the response to another client's request.
  */
-export function refuseEqualIds({ real }: StandbyCluster, source: readonly Member[]): void {
+export function requireDistinctIdSuffixes({ real }: StandbyCluster, source: readonly Member[]): void {
   const low = (id: bigint): bigint => BigInt.asUintN(16, id);
   const found = real.find(({ id }) => source.some(other => low(other.id) === low(id)));
   if (found === undefined) return;
   const text = `--forward-writes: the ID of ${found.name} has the same low 16 bits as the ID of a source member; recreate the standby with a different --initial-cluster-token`;
-  throw unfit(text);
+  throw membershipError(text);
 }
 
 /**
  * Returns the member list to store in the standby's snapshots, with the virtual members named after
  * the source.
  */
-export function listOf({ real, own }: StandbyCluster, source: bigint): readonly Member[] {
-  const named = own.map((member, i) => ({
+export function snapshotMembers({ real, virtual }: StandbyCluster, source: bigint): readonly Member[] {
+  const named = virtual.map((member, i) => ({
     ...member,
     name: `etcd-syncer-of-${source.toString(16)}-${i}`,
   }));
   return [...real, ...named];
 }
 
-function alike(views: readonly ClusterView[], { members }: ClusterView): number {
-  return views.filter(other => isSameSet(other.members, members)).length;
+function countMatchingViews(views: readonly ClusterView[], { members }: ClusterView): number {
+  return views.filter(other => hasSameMembers(other.members, members)).length;
 }
 
 /** Returns true if both lists have the same member IDs and peer URLs. */
-export function isSameSet(some: readonly Member[], others: readonly Member[]): boolean {
+export function hasSameMembers(some: readonly Member[], others: readonly Member[]): boolean {
   const text = (members: readonly Member[]): string =>
     members
       .map(({ id, peerUrls }) => `${id} ${peerUrls.toSorted().join(' ')}`)
@@ -151,6 +151,6 @@ export function isSameSet(some: readonly Member[], others: readonly Member[]): b
   return text(some) === text(others);
 }
 
-function unfit(text: string): SyncerError {
+function membershipError(text: string): SyncerError {
   return new SyncerError('STANDBY_MEMBERS', `the standby's membership is not valid for replica mode: ${text}`);
 }

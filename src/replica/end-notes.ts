@@ -7,7 +7,7 @@ import type { DataDir } from '../storage/data-dir/data-dir.ts';
  * replication. Also deletes the leader's record, so that all members are reseeded once an operator
  * removes the marker. Returns the error to exit with. Never rejects.
  */
-export async function noteDiverged(
+export async function markStandbyDiverged(
   { standby, standbyDiverged }: DataDir,
   { message }: SyncerError,
 ): Promise<SyncerError> {
@@ -22,7 +22,7 @@ export async function noteDiverged(
 }
 
 /** Writes a marker file saying that the standby has been promoted. */
-export async function notePromoted({ standbyPromoted }: DataDir): Promise<void> {
+export async function markStandbyPromoted({ standbyPromoted }: DataDir): Promise<void> {
   await standbyPromoted.write(`promoted at ${new Date().toISOString()}`);
 }
 
@@ -30,12 +30,12 @@ export async function notePromoted({ standbyPromoted }: DataDir): Promise<void> 
  * Prevents a start if a marker file exists: throws STANDBY_DIVERGED after a divergence, and
  * STANDBY_REMOVED after a promotion.
  */
-export async function refuseEnded({ standbyDiverged, standbyPromoted }: DataDir): Promise<void> {
-  for (const [slot, code] of [
+export async function requireNoEndMarker({ standbyDiverged, standbyPromoted }: DataDir): Promise<void> {
+  for (const [file, code] of [
     [standbyDiverged, 'STANDBY_DIVERGED'],
     [standbyPromoted, 'STANDBY_REMOVED'],
   ] as const) {
-    const note = await slot.read();
-    if (note !== undefined) throw new SyncerError(code, `${slot.path}: ${note}`);
+    const marker = await file.read();
+    if (marker !== undefined) throw new SyncerError(code, `${file.path}: ${marker}`);
   }
 }

@@ -11,14 +11,14 @@ import { followedSources } from './cluster.ts';
  * that the source has committed, so it also proves that replication is running.
  */
 export async function alignEqualRevisions(options: AlignOptions): Promise<Alignment> {
-  const { destination, clusterId, readable, patience } = options;
-  const { members } = await patience.with('list the members', () => destination.memberList());
+  const { destination, clusterId, readable, retryBudget } = options;
+  const { members } = await retryBudget.run('list the members', () => destination.memberList());
   requireFollowing(
     (members ?? []).map(({ name }) => name ?? ''),
     clusterId,
   );
   const revision = (): Promise<number> =>
-    patience.with('read the standby', () => revisionOf(destination, readable));
+    retryBudget.run('read the standby', () => revisionOf(destination, readable));
   const isCurrent = async (): Promise<boolean> => (await revision()) > 0;
   return {
     ownership: { keys: true, leases: true },

@@ -9,13 +9,13 @@ import { formatId, type PeerHttp, peerUrl } from '../transport/peer-http.ts';
  * background, and have the hash only when they finish.
  */
 const AFTER_COMPACTION_MS = [10_000, 40_000, 160_000];
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 /** Timeout for a hash request, for which a member may have to read all its keys. */
-const HASH_MS = 120_000;
+const HASH_TIMEOUT_MS = 120_000;
 /** How long to wait for the remaining members once a majority has responded, since one may hang. */
 const STRAGGLER_MS = 3_000;
 /** How long to wait for a standby member to reach the revision being compared. */
-const BEHIND_MS = 30_000;
+const CATCH_UP_TIMEOUT_MS = 30_000;
 /**
  * Consecutive failed comparisons before an error is reported. A single failure may just be a member
  * restarting.
@@ -29,7 +29,7 @@ export interface HashedCluster {
   readonly members: () => readonly Member[];
 }
 
-export interface HashWatchOptions {
+export interface HashCheckerOptions {
   readonly source: HashedCluster;
   readonly standby: HashedCluster;
   /** Interval between full comparisons; 0 to compare only after compactions. */
@@ -65,8 +65,8 @@ interface Compaction {
  * peer ports. After a compaction, a member has the hash cached. At any other revision it has to
  * read all its keys.
  */
-export class HashWatch {
-  readonly #options: HashWatchOptions;
+export class HashChecker {
+  readonly #options: HashCheckerOptions;
   /** Compactions to compare, oldest first. */
   #compactions: Compaction[] = [];
   /**
@@ -79,12 +79,12 @@ export class HashWatch {
   #failures = 0;
   #lastSuccess: Date | undefined;
 
-  constructor(options: HashWatchOptions) {
+  constructor(options: HashCheckerOptions) {
     this.#options = options;
   }
 
   /** The number of successful comparisons, and the time of the last one. */
-  get done(): { readonly count: number; readonly at: Date | undefined } {
+  get successes(): { readonly count: number; readonly at: Date | undefined } {
     return { count: this.#compared, at: this.#lastSuccess };
   }
 
@@ -96,24 +96,24 @@ export class HashWatch {
   async highestRevision(): Promise<number> {
     const { standby } = this.#options;
     const members = standby.members();
-    const ask = async (member: Member): Promise<Hash> =>
-      await this.#ask(standby, member, this.#lastCompaction.revision).catch(() =>
-        this.#ask(standby, member, 0),
+    const fetchHash = async (member: Member): Promise<Hash> =>
+      await this.#fetchHash(standby, member, this.#lastCompaction.revision).catch(() =>
+        this.#fetchHash(standby, member, 0),
       );
-    const told: number[] = [];
+    const revisions: number[] = [];
     const reasons: string[] = [];
-    const hasMajority = (): boolean => told.length > members.length / 2;
+    const hasMajority = (): boolean => revisions.length > members.length / 2;
     await new Promise<void>(resolve => {
-      const answers = members.map(async member => {
-        await ask(member).then(
-          ({ current }) => told.push(current),
+      const results = members.map(async member => {
+        await fetchHash(member).then(
+          ({ current }) => revisions.push(current),
           (error: unknown) => reasons.push(errorText(error)),
         );
         if (hasMajority()) setTimeout(resolve, STRAGGLER_MS).unref();
       });
-      void Promise.all(answers).then(() => resolve());
+      void Promise.all(results).then(() => resolve());
     });
-    if (hasMajority()) return Math.max(...told);
+    if (hasMajority()) return Math.max(...revisions);
     const text = `could not read the revision from a majority of the standby's members: ${reasons.join('; ')}`;
     throw new SyncerError('STANDBY_UNREACHABLE', text);
   }
@@ -139,20 +139,20 @@ export class HashWatch {
     const { signal, intervalSeconds } = this.#options;
     while (!signal.aborted) {
       try {
-        await pause(LOOK_MS, signal);
-        await this.#lookAtCompaction();
+        await pause(POLL_MS, signal);
+        await this.#compareDueCompaction();
         const sinceMs = performance.now() - this.#comparedMs;
         if (intervalSeconds > 0 && sinceMs >= intervalSeconds * 1_000) {
           this.#comparedMs = performance.now();
           await this.#compareAll();
         }
       } catch (error) {
-        if (!signal.aborted) this.#failed(errorText(error));
+        if (!signal.aborted) this.#recordFailure(errorText(error));
       }
     }
   }
 
-  #failed(reason: string): void {
+  #recordFailure(reason: string): void {
     const { logger, report } = this.#options;
     this.#failures += 1;
     if (this.#failures % MAX_FAILURES === 0) {
@@ -165,7 +165,7 @@ export class HashWatch {
    * Compares the oldest compaction if it is due. Only the latest compaction is retried when no
    * member has its hash.
    */
-  async #lookAtCompaction(): Promise<void> {
+  async #compareDueCompaction(): Promise<void> {
     const [compaction] = this.#compactions;
     const [waitMs = 0, ...waitsMs] = compaction?.waitsMs ?? [];
     if (compaction === undefined || performance.now() < compaction.atMs + waitMs) return;
@@ -178,49 +178,49 @@ export class HashWatch {
   /** Returns false if no standby member has cached the hash. */
   async #compareCompacted(revision: number): Promise<boolean> {
     const { source, standby } = this.#options;
-    const isLeft = ({ compacted }: Hash): boolean => compacted < revision;
+    const isCached = ({ compacted }: Hash): boolean => compacted < revision;
     const hashes: (readonly [Member, Hash])[] = [];
     for (const member of standby.members()) {
-      const hash = await this.#ask(standby, member, revision).catch(() => undefined);
+      const hash = await this.#fetchHash(standby, member, revision).catch(() => undefined);
       // A member without the cached hash has restarted since, or is still compacting.
-      if (hash !== undefined && isLeft(hash)) hashes.push([member, hash]);
+      if (hash !== undefined && isCached(hash)) hashes.push([member, hash]);
     }
     if (hashes.length === 0) return false;
     // Query the source only for a hash that standby members had cached. The source compacted
     // earlier, so it should have it cached too.
-    const expected = await this.#askAny(source, revision);
-    if (isLeft(expected)) await this.#judge(hashes, expected);
+    const expected = await this.#fetchFromAny(source, revision);
+    if (isCached(expected)) await this.#verifyHashes(hashes, expected);
     return true;
   }
 
   async #compareAll(): Promise<void> {
     const { source, standby, signal } = this.#options;
-    const expected = await this.#askAny(source, 0);
+    const expected = await this.#fetchFromAny(source, 0);
     const hashes: (readonly [Member, Hash])[] = [];
     for (const member of standby.members()) {
-      const untilMs = performance.now() + BEHIND_MS;
+      const untilMs = performance.now() + CATCH_UP_TIMEOUT_MS;
       for (;;) {
         try {
-          hashes.push([member, await this.#ask(standby, member, expected.revision)]);
+          hashes.push([member, await this.#fetchHash(standby, member, expected.revision)]);
           break;
         } catch {
           // The member has not reached the revision yet, or is unreachable.
           if (performance.now() >= untilMs) break;
-          await pause(LOOK_MS, signal);
+          await pause(POLL_MS, signal);
         }
       }
     }
     if (hashes.length === 0) throw new Error('no standby member returned a hash');
-    await this.#judge(hashes, expected);
+    await this.#verifyHashes(hashes, expected);
   }
 
-  async #judge(hashes: readonly (readonly [Member, Hash])[], expected: Hash): Promise<void> {
+  async #verifyHashes(hashes: readonly (readonly [Member, Hash])[], expected: Hash): Promise<void> {
     // Hashes with different compact revisions cover different keys.
     const comparable = hashes.filter(([, { compacted }]) => compacted === expected.compacted);
     for (const [{ id, name }, { hash }] of comparable) {
-      if (hash === expected.hash || (await this.#isDivided(hash, expected))) continue;
-      const who = name === '' ? id.toString(16) : name;
-      const text = `standby member ${who} has hash ${hash} at revision ${expected.revision}, but the source has ${expected.hash}`;
+      if (hash === expected.hash || (await this.#isSourceInconsistent(hash, expected))) continue;
+      const memberName = name === '' ? id.toString(16) : name;
+      const text = `standby member ${memberName} has hash ${hash} at revision ${expected.revision}, but the source has ${expected.hash}`;
       this.#options.onDiverged(new SyncerError('STANDBY_DIVERGED', text));
       return;
     }
@@ -228,36 +228,36 @@ export class HashWatch {
     this.#compared += 1;
     this.#failures = 0;
     this.#lastSuccess = new Date();
-    const facts = { revision: expected.revision, members: comparable.length };
-    this.#options.logger.debug(facts, 'standby and source hashes match');
+    const fields = { revision: expected.revision, members: comparable.length };
+    this.#options.logger.debug(fields, 'standby and source hashes match');
   }
 
   /**
    * Returns true, and reports it, if the source's members disagree with each other and one of them
    * has the standby's hash.
    */
-  async #isDivided(hash: number, { revision, compacted }: Hash): Promise<boolean> {
+  async #isSourceInconsistent(hash: number, { revision, compacted }: Hash): Promise<boolean> {
     const { source, report } = this.#options;
-    const answers = await Promise.allSettled(
-      source.members().map(member => this.#ask(source, member, revision)),
+    const results = await Promise.allSettled(
+      source.members().map(member => this.#fetchHash(source, member, revision)),
     );
-    const isSo = answers.some(
-      answer =>
-        answer.status === 'fulfilled' &&
-        answer.value.hash === hash &&
-        answer.value.compacted === compacted,
+    const hasMatch = results.some(
+      result =>
+        result.status === 'fulfilled' &&
+        result.value.hash === hash &&
+        result.value.compacted === compacted,
     );
     const text = `members of the source have different hashes at revision ${revision}`;
-    if (isSo) report(new SyncerError('STANDBY_SOURCE_DIVIDED', text));
-    return isSo;
+    if (hasMatch) report(new SyncerError('STANDBY_SOURCE_DIVIDED', text));
+    return hasMatch;
   }
 
-  async #askAny(cluster: HashedCluster, revision: number): Promise<Hash> {
-    const asked = cluster.members().filter(({ isLearner }) => !isLearner);
+  async #fetchFromAny(cluster: HashedCluster, revision: number): Promise<Hash> {
+    const voters = cluster.members().filter(({ isLearner }) => !isLearner);
     let failure: unknown = new Error('the cluster has no voting member to query');
-    for (const member of asked) {
+    for (const member of voters) {
       try {
-        return await this.#ask(cluster, member, revision);
+        return await this.#fetchHash(cluster, member, revision);
       } catch (error) {
         failure = error;
       }
@@ -266,18 +266,18 @@ export class HashWatch {
   }
 
   /** @param revision 0 for the member's current revision */
-  async #ask({ clusterId, http }: HashedCluster, member: Member, revision: number): Promise<Hash> {
+  async #fetchHash({ clusterId, http }: HashedCluster, member: Member, revision: number): Promise<Hash> {
     const url = peerUrl(member.peerUrls[0] ?? '', '/members/hashkv');
     const headers = { 'X-Etcd-Cluster-ID': formatId(clusterId) };
-    const question = Buffer.from(JSON.stringify({ revision }));
+    const request = Buffer.from(JSON.stringify({ revision }));
     const { signal } = this.#options;
-    const { status, body } = await http.get(url, headers, question, { limitMs: HASH_MS, signal });
+    const { status, body } = await http.get(url, headers, request, { limitMs: HASH_TIMEOUT_MS, signal });
     const text = body.toString('utf8');
     if (status !== 200) throw new Error(`${url} returned status ${status}: ${text.trim()}`);
     const { hash, compact_revision = 0, header } = JSON.parse(text);
-    const of = revision === 0 ? header?.revision : revision;
-    if (typeof hash !== 'number' || typeof of !== 'number') throw new Error(`${url} returned no hash`);
-    const current = Number(header?.revision ?? of);
-    return { hash, revision: of, current, compacted: Number(compact_revision) };
+    const hashedRevision = revision === 0 ? header?.revision : revision;
+    if (typeof hash !== 'number' || typeof hashedRevision !== 'number') throw new Error(`${url} returned no hash`);
+    const current = Number(header?.revision ?? hashedRevision);
+    return { hash, revision: hashedRevision, current, compacted: Number(compact_revision) };
   }
 }

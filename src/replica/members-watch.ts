@@ -2,9 +2,9 @@ import { errorText } from '../base/errors/errors.ts';
 import type { Logger } from '../base/logger.ts';
 import { fetchMembers } from '../transport/discovery.ts';
 import type { PeerHttp } from '../transport/peer-http.ts';
-import { isSameSet, judgeStandby, type StandbyCluster } from './cluster.ts';
+import { hasSameMembers, classifyMembers, type StandbyCluster } from './cluster.ts';
 
-export interface MembersWatchOptions {
+export interface MembershipPollerOptions {
   readonly http: PeerHttp;
   readonly cluster: StandbyCluster;
   /** --standby-peers */
@@ -19,10 +19,10 @@ export interface MembersWatchOptions {
 }
 
 /** Detects changes to the standby's membership, for example after `etcdctl member add`. */
-export class MembersWatch {
-  readonly #options: MembersWatchOptions;
+export class MembershipPoller {
+  readonly #options: MembershipPollerOptions;
 
-  constructor(options: MembersWatchOptions) {
+  constructor(options: MembershipPollerOptions) {
     this.#options = options;
   }
 
@@ -30,18 +30,18 @@ export class MembersWatch {
    * Returns the new membership once all following members agree on it; undefined if it is unchanged
    * or they still disagree. Never rejects.
    */
-  async look(): Promise<StandbyCluster | undefined> {
+  async poll(): Promise<StandbyCluster | undefined> {
     const { http, cluster, peers, source, isFollowing, logger } = this.#options;
-    const asked = cluster.real.filter(({ id }) => isFollowing(id));
+    const following = cluster.real.filter(({ id }) => isFollowing(id));
     try {
       const views = await Promise.all(
-        asked.map(({ peerUrls: [url = ''] }) => fetchMembers(http, url)),
+        following.map(({ peerUrls: [url = ''] }) => fetchMembers(http, url)),
       );
       const [view] = views;
-      const known = [...cluster.real, ...cluster.own];
-      if (view === undefined || isSameSet(view.members, known)) return undefined;
-      if (!views.every(({ members }) => isSameSet(members, view.members))) return undefined;
-      return judgeStandby(view, peers, source);
+      const known = [...cluster.real, ...cluster.virtual];
+      if (view === undefined || hasSameMembers(view.members, known)) return undefined;
+      if (!views.every(({ members }) => hasSameMembers(members, view.members))) return undefined;
+      return classifyMembers(view, peers, source);
     } catch (error) {
       logger.debug({ reason: errorText(error) }, "could not read the standby's member list");
       return undefined;

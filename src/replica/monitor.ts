@@ -11,15 +11,15 @@ import type { SourceLink } from '../sources/raft/source-link.ts';
 import type { SegmentedLog } from '../storage/log/segmented-log.ts';
 import type { Seeder } from './seeding/seeder.ts';
 import type { SnapshotSender } from './seeding/snapshot-sender.ts';
-import { type Figures, SourceFigures } from './source-figures.ts';
+import { type KeyspaceStats, KeyspacePoller } from './source-figures.ts';
 import type { StandbyNode } from './standby-node.ts';
 
-const READ_INDEX_MS = 5_000;
+const READ_INDEX_TIMEOUT_MS = 5_000;
 /**
  * Minimum gap between dropped appends for LOG_FULL to be reported again, so that a log hovering at
  * its limit is reported only once.
  */
-const LOG_FULL_AGAIN_MS = 60_000;
+const LOG_FULL_QUIET_MS = 60_000;
 
 interface MonitoredParts {
   /** A client for the source. */
@@ -41,7 +41,7 @@ export class ReplicaMonitor {
   readonly #context: RunContext;
   readonly #parts: MonitoredParts;
   readonly #stalls: StallMonitor;
-  readonly #figures: SourceFigures;
+  readonly #keyspace: KeyspacePoller;
   #confirmed = 0;
   #confirmedEntries = 0;
   #confirmedAt: Date | undefined;
@@ -54,11 +54,11 @@ export class ReplicaMonitor {
     this.#parts = parts;
     this.#stalls = new StallMonitor(() => this.#stallSample(), errors, logger);
     const readable = utf8ToByteString(config.checkpointPrefix);
-    this.#figures = new SourceFigures({
+    this.#keyspace = new KeyspacePoller({
       revision: async () => toNumber((await readHeader(client, readable)).revision),
       leaseCount: async () => (await client.leases()).leases?.length ?? 0,
       readIndex: async () =>
-        node.leader.hasEnded ? undefined : await link.readIndex(READ_INDEX_MS, signal),
+        node.leader.hasEnded ? undefined : await link.readIndex(READ_INDEX_TIMEOUT_MS, signal),
       hasEnded: () => node.leader.hasEnded,
       confirmed: () => node.leader.confirmed,
       logger,
@@ -70,15 +70,15 @@ export class ReplicaMonitor {
     const { signal } = this.#parts;
     if (signal.aborted) return;
     this.#stalls.start(signal);
-    void this.#figures.run(signal);
+    void this.#keyspace.run(signal);
   }
 
   get stall(): Stall | undefined {
     return this.#parts.node.leader.hasEnded ? undefined : this.#stalls.stall;
   }
 
-  get figures(): Figures {
-    return this.#figures.atStandby;
+  get keyspace(): KeyspaceStats {
+    return this.#keyspace.atStandby;
   }
 
   get traffic(): Traffic {
@@ -118,7 +118,7 @@ export class ReplicaMonitor {
   appendDropped(): void {
     const { config, errors } = this.#context;
     const nowMs = performance.now();
-    if (nowMs - this.#droppedMs >= LOG_FULL_AGAIN_MS) {
+    if (nowMs - this.#droppedMs >= LOG_FULL_QUIET_MS) {
       const text = `the local log has reached its limit of ${config.logMaxSize} bytes (--log-max-size)`;
       errors.report(new SyncerError('LOG_FULL', text));
     }
@@ -138,12 +138,12 @@ export class ReplicaMonitor {
 
   #stallSample(): StallSample {
     const { link, node } = this.#parts;
-    const { confirmed, hasEnded, needsFloor } = node.leader;
+    const { confirmed, hasEnded, needsSourceCommit } = node.leader;
     const isBehind = !hasEnded && this.sourceCommitted > confirmed;
     // The leader cannot campaign until it has the source's commit index, so that wait is attributed
     // to the source.
-    const isAtStandby = !needsFloor && (link.node.commit > confirmed || this.isBlocked);
-    const side = isAtStandby ? 'destination' : 'source';
+    const isWaitingForStandby = !needsSourceCommit && (link.node.commit > confirmed || this.isBlocked);
+    const side = isWaitingForStandby ? 'destination' : 'source';
     const snapshot = this.#snapshotProgress();
     return { waitingFor: isBehind ? side : undefined, confirmed, work: 0, snapshot };
   }

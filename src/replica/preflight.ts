@@ -1,33 +1,33 @@
-import { type Finding, look, ok, unknown, warning } from '../base/errors/finding.ts';
+import { type Finding, collectFindings, ok, unknown, warning } from '../base/errors/finding.ts';
 import type { Member } from '../base/model/changes.ts';
 import { TlsSource } from '../base/tls/tls.ts';
 import { formatBytes } from '../base/util/units.ts';
 import { standbyFilesOf } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
-import { lookAtServerEnds } from '../mirror/preflight/certificate-expiry.ts';
-import { lookAtMembers } from '../mirror/preflight/members.ts';
+import { checkServerCertificates } from '../mirror/preflight/certificate-expiry.ts';
+import { checkMembers } from '../mirror/preflight/members.ts';
 import { hostPreflight } from '../mirror/preflight/preflight.ts';
-import type { LookAtSourceOptions } from '../mirror/source/source.ts';
+import type { SourcePreflightOptions } from '../mirror/source/source.ts';
 import { assumedQuota } from '../mirror/source/transfer-limit.ts';
 import type { SourceIdentity } from '../mirror/writer/refuse-source.ts';
 import { serversOfStandby } from '../server/status/certificate-watch.ts';
-import { lookAtInbound } from '../sources/raft/preflight/inbound.ts';
-import { askSource } from '../sources/raft/preflight/source.ts';
+import { checkInbound } from '../sources/raft/preflight/inbound.ts';
+import { describeSource } from '../sources/raft/preflight/source.ts';
 import { raftSource } from '../sources/raft/source.ts';
 import { openSource, type SourceAccess } from '../sources/raft/source-access.ts';
 import { PeerHttp } from '../transport/peer-http.ts';
 import { VersionCache } from '../transport/version-cache.ts';
 import {
-  isFilled,
-  meetStandby,
-  refuseEqualIds,
+  isSeeded,
+  discoverStandby,
+  requireDistinctIdSuffixes,
   requireMajority,
   type StandbyCluster,
 } from './cluster.ts';
 import { readRecordHead } from './record-file.ts';
-import { mayDiffer, refuseVersions } from './versions.ts';
+import { mayDiffer, requireCompatibleVersions } from './versions.ts';
 
-export async function* replicaPreflight(options: LookAtSourceOptions): AsyncGenerator<Finding> {
+export async function* replicaPreflight(options: SourcePreflightOptions): AsyncGenerator<Finding> {
   yield* hostPreflight(options);
   const identity = yield* raftSource.preflight(options);
   // Skip the standby checks when a start resumes a promotion, since some virtual members may have
@@ -39,7 +39,7 @@ export async function* replicaPreflight(options: LookAtSourceOptions): AsyncGene
 }
 
 async function* checkStandby(
-  options: LookAtSourceOptions,
+  options: SourcePreflightOptions,
   identity: SourceIdentity | undefined,
 ): AsyncGenerator<Finding> {
   const { config, logger, signal, withInbound } = options;
@@ -53,31 +53,31 @@ async function* checkStandby(
   signal.addEventListener('abort', close);
   try {
     const { standbyPeers: urls } = config;
-    yield* await look('standby members', () => lookAtMembers('standby', urls, tls, signal));
-    yield* await look('standby certificates', () =>
-      lookAtServerEnds('standby', serversOfStandby(config)),
+    yield* await collectFindings('standby members', () => checkMembers('standby', urls, tls, signal));
+    yield* await collectFindings('standby certificates', () =>
+      checkServerCertificates('standby', serversOfStandby(config)),
     );
     let cluster: StandbyCluster | undefined;
-    yield* await look('standby', async () => {
-      cluster = await meetStandby(http, urls, identity?.clusterId);
+    yield* await collectFindings('standby', async () => {
+      cluster = await discoverStandby(http, urls, identity?.clusterId);
       requireMajority(cluster);
       return describe(cluster);
     });
     if (cluster === undefined || signal.aborted) return;
-    const met = cluster;
-    yield* await look('standby releases', async () => {
-      const { members } = await askSource(config, source);
+    const standby = cluster;
+    yield* await collectFindings('standby releases', async () => {
+      const { members } = await describeSource(config, source);
       const voters = members.filter(({ isLearner }) => !isLearner);
       signal.throwIfAborted();
-      const releases = await lookAtReleases(config, source, http, met, voters);
+      const releases = await checkVersions(config, source, http, standby, voters);
       signal.throwIfAborted();
-      return [releases, await lookAtQuota(source, met, voters)];
+      return [releases, await checkQuota(source, standby, voters)];
     });
     if (withInbound) {
-      const dialed = met.own.flatMap(({ peerUrls }) => peerUrls).join(', ');
+      const dialed = standby.virtual.flatMap(({ peerUrls }) => peerUrls).join(', ');
       const about = { check: 'standby reaches us', code: 'STANDBY_NOT_DIALED' } as const;
-      yield* await look(about.check, () =>
-        lookAtInbound(config.standbyListenPeerUrls, dialed, true, signal, about),
+      yield* await collectFindings(about.check, () =>
+        checkInbound(config.standbyListenPeerUrls, dialed, true, signal, about),
       );
     }
   } finally {
@@ -87,9 +87,9 @@ async function* checkStandby(
 }
 
 function describe(cluster: StandbyCluster): Finding {
-  const { real, own } = cluster;
-  const members = `${real.length} real and ${own.length} virtual members`;
-  const contents = isFilled(cluster) ? 'already seeded from this source' : 'new, and will be seeded from the source';
+  const { real, virtual } = cluster;
+  const members = `${real.length} real and ${virtual.length} virtual members`;
+  const contents = isSeeded(cluster) ? 'already seeded from this source' : 'new, and will be seeded from the source';
   return ok('standby', `${members}; ${contents}`);
 }
 
@@ -97,7 +97,7 @@ function describe(cluster: StandbyCluster): Finding {
  * Compares the etcd versions of both clusters. Throws STANDBY_VERSION if they are incompatible, and
  * STANDBY_MEMBERS if member IDs collide under --forward-writes.
  */
-async function lookAtReleases(
+async function checkVersions(
   config: Config,
   source: SourceAccess,
   http: PeerHttp,
@@ -105,15 +105,15 @@ async function lookAtReleases(
   members: readonly Member[],
 ): Promise<Finding> {
   const check = 'standby releases';
-  if (config.forwardWrites) refuseEqualIds(cluster, members);
-  const [theirs, ours] = [
+  if (config.forwardWrites) requireDistinctIdSuffixes(cluster, members);
+  const [sourceVersions, standbyVersions] = [
     await versionsOf(source.http, members),
     await versionsOf(http, cluster.real),
   ];
-  if (theirs.length === 0 || ours.length === 0) return unknown(check, 'could not read the etcd versions of both clusters');
-  refuseVersions(theirs, ours);
-  const text = `the source runs ${theirs.join(', ')} and the standby runs ${ours.join(', ')}`;
-  if (mayDiffer(theirs, ours)) return warning(check, 'STANDBY_RELEASE_DIFFERS', text);
+  if (sourceVersions.length === 0 || standbyVersions.length === 0) return unknown(check, 'could not read the etcd versions of both clusters');
+  requireCompatibleVersions(sourceVersions, standbyVersions);
+  const text = `the source runs ${sourceVersions.join(', ')} and the standby runs ${standbyVersions.join(', ')}`;
+  if (mayDiffer(sourceVersions, standbyVersions)) return warning(check, 'STANDBY_RELEASE_DIFFERS', text);
   return ok(check, text);
 }
 
@@ -128,22 +128,22 @@ async function versionsOf(http: PeerHttp, members: readonly Member[]): Promise<r
  * Compares the standby's quota with the source's. A member that exceeds its quota keeps
  * replicating, but rejects writes after a promotion.
  */
-async function lookAtQuota(
+async function checkQuota(
   { sizes }: SourceAccess,
   { real }: StandbyCluster,
   members: readonly Member[],
 ): Promise<Finding> {
   const check = 'standby quota';
-  const [theirs, ours] = [await sizes.read(members), await sizes.read(real)];
-  const [first] = ours;
-  if (theirs.length === 0 || first === undefined) {
+  const [sourceSizes, standbySizes] = [await sizes.read(members), await sizes.read(real)];
+  const [first] = standbySizes;
+  if (sourceSizes.length === 0 || first === undefined) {
     return unknown(
       check,
       'standby members report their quota only once they have a leader; give them the same --quota-backend-bytes as the source',
     );
   }
-  const needed = Math.max(...theirs.map(assumedQuota));
-  const least = Math.min(...ours.map(assumedQuota));
-  const text = `${formatBytes(least)} at the standby, ${formatBytes(needed)} at the source`;
-  return least < needed ? warning(check, 'STANDBY_SPACE', text) : ok(check, text);
+  const needed = Math.max(...sourceSizes.map(assumedQuota));
+  const smallest = Math.min(...standbySizes.map(assumedQuota));
+  const text = `${formatBytes(smallest)} at the standby, ${formatBytes(needed)} at the source`;
+  return smallest < needed ? warning(check, 'STANDBY_SPACE', text) : ok(check, text);
 }

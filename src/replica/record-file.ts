@@ -1,9 +1,9 @@
 import { z } from 'zod';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
-import { readIfThere, replaceFile } from '../base/util/files.ts';
+import { readIfExists, replaceFile } from '../base/util/files.ts';
 import { HEX_ID, NATURAL, validItems } from '../base/util/stored-json.ts';
 import { decodePayload } from '../etcd/wire/internal-raft-request.ts';
-import { RULES } from './core/rewrite.ts';
+import { REWRITE_RULES_VERSION } from './core/rewrite.ts';
 import type { LeaderRecord } from './core/types.ts';
 
 const FORMAT = 1;
@@ -26,13 +26,13 @@ const RECORD = z.object({
 const MEMBER_IDS = validItems(HEX_ID).catch([]);
 
 /** Identifies the clusters that a record belongs to. */
-export interface RecordOf {
+export interface RecordScope {
   readonly source: bigint;
   readonly standby: bigint;
   /**
    * The member ID of the learner through which the standby received its entries. Stored as `seat`.
    */
-  readonly seat: bigint;
+  readonly learner: bigint;
   /** The IDs of the source's members, for use when the source is unreachable. */
   readonly members: readonly bigint[];
 }
@@ -40,7 +40,7 @@ export interface RecordOf {
 /** The part of the record that is needed before either cluster is contacted. */
 export interface RecordHead {
   /** The learner's member ID; undefined in a record written by an older release. */
-  readonly seat: bigint | undefined;
+  readonly learner: bigint | undefined;
   readonly members: readonly bigint[];
   /** True if a promotion has passed the point of no return. */
   readonly hasEnded: boolean;
@@ -53,12 +53,12 @@ export interface RecordHead {
 export async function readRecordHead(path: string): Promise<RecordHead | undefined> {
   const { rules, seat, members, record } = (await readJson(path)) ?? {};
   if (!isRecord(record)) return undefined;
-  if (record.ended !== undefined && rules !== RULES) {
+  if (record.ended !== undefined && rules !== REWRITE_RULES_VERSION) {
     const text = `${path}: a different release of etcd-syncer started to promote the standby; run that release to finish the promotion`;
     throw new SyncerError('DATA_DIR', text);
   }
   return {
-    seat: HEX_ID.safeParse(seat).data,
+    learner: HEX_ID.safeParse(seat).data,
     members: MEMBER_IDS.parse(members),
     hasEnded: record.ended !== undefined,
   };
@@ -70,21 +70,21 @@ export async function readRecordHead(path: string): Promise<RecordHead | undefin
  */
 export async function readRecord(
   path: string,
-  of: Pick<RecordOf, 'source' | 'standby'>,
+  scope: Pick<RecordScope, 'source' | 'standby'>,
 ): Promise<LeaderRecord | undefined> {
   const { format, rules, source, standby, record } = (await readJson(path)) ?? {};
-  const isOfThese = source === of.source.toString(16) && standby === of.standby.toString(16);
-  const isKnown = format === FORMAT && rules === RULES && isOfThese;
-  return isKnown && isRecord(record) ? record : undefined;
+  const isSameClusters = source === scope.source.toString(16) && standby === scope.standby.toString(16);
+  const isUsable = format === FORMAT && rules === REWRITE_RULES_VERSION && isSameClusters;
+  return isUsable && isRecord(record) ? record : undefined;
 }
 
 /** Returns undefined if the file is missing or corrupt. */
 async function readJson(path: string): Promise<Record<string, unknown> | undefined> {
   let text: string | undefined;
   try {
-    text = await readIfThere(path);
+    text = await readIfExists(path);
   } catch (error) {
-    throw unusable(path, error);
+    throw dataDirError(path, error);
   }
   if (text === undefined) return undefined;
   try {
@@ -97,24 +97,24 @@ async function readJson(path: string): Promise<Record<string, unknown> | undefin
 }
 
 /** Writes the record durably. Throws DATA_DIR on failure. */
-export async function writeRecord(path: string, of: RecordOf, record: LeaderRecord): Promise<void> {
+export async function writeRecord(path: string, scope: RecordScope, record: LeaderRecord): Promise<void> {
   const text = JSON.stringify(
     {
       format: FORMAT,
-      rules: RULES,
-      source: of.source.toString(16),
-      standby: of.standby.toString(16),
-      seat: of.seat.toString(16),
-      members: of.members.map(id => id.toString(16)),
+      rules: REWRITE_RULES_VERSION,
+      source: scope.source.toString(16),
+      standby: scope.standby.toString(16),
+      seat: scope.learner.toString(16),
+      members: scope.members.map(id => id.toString(16)),
       record,
     },
     (key, value) =>
-      key === 'own' ? value.map((data: Uint8Array) => keptOf(data).toString('base64')) : value,
+      key === 'own' ? value.map((data: Uint8Array) => redactLogin(data).toString('base64')) : value,
   );
   try {
     await replaceFile(path, `${text}\n`);
   } catch (error) {
-    throw unusable(path, error);
+    throw dataDirError(path, error);
   }
 }
 
@@ -123,7 +123,7 @@ export async function writeRecord(path: string, of: RecordOf, record: LeaderReco
  * is stored as an empty entry. A member that receives the empty entry does not know the token, and
  * makes the client log in again.
  */
-function keptOf(data: Uint8Array): Buffer {
+function redactLogin(data: Uint8Array): Buffer {
   const bytes = Buffer.from(data.buffer, data.byteOffset, data.byteLength);
   if (!bytes.includes(LOGIN_TAG)) return bytes;
   const payload = decodePayload(data, { v2Requests: true });
@@ -135,6 +135,6 @@ function isRecord(value: unknown): value is LeaderRecord {
   return RECORD.safeParse(value).success;
 }
 
-function unusable(path: string, error: unknown): SyncerError {
+function dataDirError(path: string, error: unknown): SyncerError {
   return new SyncerError('DATA_DIR', `${path}: ${errorText(error)}`, {}, { cause: error });
 }

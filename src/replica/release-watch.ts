@@ -1,16 +1,16 @@
 import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import type { Member } from '../base/model/changes.ts';
-import { versionsOf } from '../sources/raft/member-answers.ts';
+import { parseVersionResponse } from '../sources/raft/member-answers.ts';
 import type { StandbyLink } from './peer/standby-link.ts';
 import {
   allCheckNested,
   mayDiffer,
   newClusterVersion,
-  oldestLine,
-  refuseVersions,
+  oldestMinorVersion,
+  requireCompatibleVersions,
 } from './versions.ts';
 
-interface ReleaseWatchOptions {
+interface VersionCheckerOptions {
   /** Returns the etcd versions of the source's members; empty while they are unknown. */
   readonly source: () => readonly string[];
   readonly standby: StandbyLink['versions'];
@@ -19,7 +19,7 @@ interface ReleaseWatchOptions {
   /**
    * Called when the standby's cluster version can be raised, and on every check until it has been.
    */
-  readonly raiseTo: (version: string) => void;
+  readonly raiseClusterVersion: (version: string) => void;
   /** Reports a non-fatal error to the operator. */
   readonly report: (error: SyncerError) => void;
   /** Called with STANDBY_VERSION when the standby cannot apply the source's log. */
@@ -30,48 +30,48 @@ interface ReleaseWatchOptions {
  * Checks that source and standby run compatible etcd versions, and raises the standby's cluster
  * version after an upgrade.
  */
-export class ReleaseWatch {
-  readonly #options: ReleaseWatchOptions;
+export class VersionChecker {
+  readonly #options: VersionCheckerOptions;
   #mayDiffer = false;
 
-  constructor(options: ReleaseWatchOptions) {
+  constructor(options: VersionCheckerOptions) {
     this.#options = options;
   }
 
   /** The highest cluster version that all standby members support, as major.minor.0. */
   get clusterVersion(): string {
-    return `${oldestLine(this.#running)}.0`;
+    return `${oldestMinorVersion(this.#standbyVersions)}.0`;
   }
 
   /** True if all standby members check permissions in nested transactions. */
   get standbyChecksNested(): boolean {
-    return allCheckNested(this.#running, this.#options.members.length);
+    return allCheckNested(this.#standbyVersions, this.#options.members.length);
   }
 
   /** Checks the versions that both clusters last reported. Call it every few seconds. */
-  compare(): void {
-    const { source, standby, members, raiseTo, report, onFailed } = this.#options;
-    const [theirs, running] = [source(), this.#running];
+  check(): void {
+    const { source, standby, members, raiseClusterVersion, report, onFailed } = this.#options;
+    const [sourceVersions, standbyVersions] = [source(), this.#standbyVersions];
     try {
-      refuseVersions(theirs, running);
+      requireCompatibleVersions(sourceVersions, standbyVersions);
     } catch (error) {
       onFailed(toSyncerError(error));
       return;
     }
-    const wasTold = this.#mayDiffer;
-    this.#mayDiffer = mayDiffer(theirs, running);
-    if (this.#mayDiffer && !wasTold) {
-      const text = `the source runs ${theirs.join(', ')} and the standby runs ${running.join(', ')}`;
+    const wasReported = this.#mayDiffer;
+    this.#mayDiffer = mayDiffer(sourceVersions, standbyVersions);
+    if (this.#mayDiffer && !wasReported) {
+      const text = `the source runs ${sourceVersions.join(', ')} and the standby runs ${standbyVersions.join(', ')}`;
       report(new SyncerError('STANDBY_RELEASE_DIFFERS', text));
     }
-    if (running.length < members.length || standby.body === undefined) return;
-    const current = versionsOf(standby.body).cluster;
-    const next = current ? newClusterVersion(current, running) : undefined;
-    if (next !== undefined) raiseTo(next);
+    if (standbyVersions.length < members.length || standby.body === undefined) return;
+    const current = parseVersionResponse(standby.body).cluster;
+    const next = current ? newClusterVersion(current, standbyVersions) : undefined;
+    if (next !== undefined) raiseClusterVersion(next);
   }
 
   /** The etcd versions of the standby members that have reported one. */
-  get #running(): readonly string[] {
+  get #standbyVersions(): readonly string[] {
     const { standby, members } = this.#options;
     return members.map(({ id }) => standby.versionOf(id)).filter(version => version !== undefined);
   }

@@ -10,24 +10,24 @@ import type { PromotionRequest } from '../server/promotion/types.ts';
 import { NO_TRAFFIC, type Traffic } from '../server/status/history.ts';
 import type { Phase } from '../server/status/phase.ts';
 import type { ModeStatus } from '../server/status/status-of.ts';
-import { takeSeat } from '../sources/raft/acquire-learner.ts';
+import { acquireLearner } from '../sources/raft/acquire-learner.ts';
 import { openLearnerStorage } from '../sources/raft/driver.ts';
-import { expectFormerSeat } from '../sources/raft/former-learner.ts';
-import type { Seat } from '../sources/raft/learner-member.ts';
-import { leaveSeat } from '../sources/raft/remove-learner.ts';
-import { meetSource, openSource } from '../sources/raft/source-access.ts';
+import { verifyFormerLearner } from '../sources/raft/former-learner.ts';
+import type { LearnerMembership } from '../sources/raft/learner-member.ts';
+import { removeStoredLearner } from '../sources/raft/remove-learner.ts';
+import { identifyRaftSource, openSource } from '../sources/raft/source-access.ts';
 import type { Identity } from '../storage/data-dir/identity.ts';
-import { inOneHistory } from '../storage/data-dir/one-history.ts';
-import { closeStorage, closing } from '../storage/data-dir/storage.ts';
+import { followUnlessDiverged } from '../storage/data-dir/one-history.ts';
+import { closeStorage, runThenClose } from '../storage/data-dir/storage.ts';
 import { ALL_PEERS } from '../transport/allowed-peers.ts';
 import { PeerHttp } from '../transport/peer-http.ts';
 import { PeerServer } from '../transport/server.ts';
-import { meetStandby, type StandbyCluster } from './cluster.ts';
-import { notePromoted, refuseEnded } from './end-notes.ts';
+import { discoverStandby, type StandbyCluster } from './cluster.ts';
+import { markStandbyPromoted, requireNoEndMarker } from './end-notes.ts';
 import { Promoter } from './promote/promoter.ts';
-import type { LedStandby } from './promote/promotion.ts';
+import type { Promotable } from './promote/promotion.ts';
 import { type RecordHead, readRecordHead } from './record-file.ts';
-import { FedStandby, type FedStandbyOptions } from './session.ts';
+import { ReplicaSession, type ReplicaSessionOptions } from './session.ts';
 import { exportCounters, replicaStatus } from './status.ts';
 
 const MAX_DELAY_MS = 2_000;
@@ -35,15 +35,15 @@ const MAX_DELAY_MS = 2_000;
  * How long to wait for the source before starting an offline session. Its members may just be
  * electing a leader.
  */
-const SILENT_MS = 3_000;
+const OFFLINE_AFTER_MS = 3_000;
 /**
  * Promotions are admitted after this long even if the session has not connected. Connecting waits
  * up to 5 s for an unresponsive member in each cluster.
  */
-const CONNECT_MS = 15_000;
+const CONNECT_TIMEOUT_MS = 15_000;
 
-type Parts = Pick<FedStandbyOptions, 'source' | 'standbyTls' | 'storage' | 'cluster'>;
-type FedParts = Parts & Pick<FedStandbyOptions, 'seat' | 'isAlone' | 'signal'>;
+type Parts = Pick<ReplicaSessionOptions, 'source' | 'standbyTls' | 'storage' | 'cluster'>;
+type SessionParts = Parts & Pick<ReplicaSessionOptions, 'learner' | 'isOffline' | 'signal'>;
 
 /*
  * In replica mode, etcd-syncer is the raft leader of a dedicated standby and replicates the
@@ -59,11 +59,11 @@ export class ReplicaMode implements Mode {
   readonly routes = [];
   readonly #context: ModeContext;
   readonly #promoter: Promoter;
-  readonly #note = (error: SyncerError): void => void this.#context.errors.note(error);
+  readonly #noteError = (error: SyncerError): void => void this.#context.errors.record(error);
   #phase: Phase = 'starting';
-  #fed: FedStandby | undefined;
+  #session: ReplicaSession | undefined;
   /** undefined while no session is connected. */
-  #promotable: LedStandby | undefined;
+  #promotable: Promotable | undefined;
 
   constructor(context: ModeContext) {
     this.#context = context;
@@ -74,19 +74,19 @@ export class ReplicaMode implements Mode {
   get isReady(): boolean {
     const { phase, destination } = this.status();
     const isReplicating = (this.#context.promotions.current?.phase ?? phase) === 'replicating';
-    return isReplicating && destination?.blocked === false && this.#fed?.isSourceLost === false;
+    return isReplicating && destination?.blocked === false && this.#session?.isSourceLost === false;
   }
 
   get traffic(): Traffic {
-    return this.#fed?.monitor.traffic ?? NO_TRAFFIC;
+    return this.#session?.monitor.traffic ?? NO_TRAFFIC;
   }
 
   status(): ModeStatus {
-    return this.#fed === undefined ? { phase: this.#phase } : replicaStatus(this.#fed);
+    return this.#session === undefined ? { phase: this.#phase } : replicaStatus(this.#session);
   }
 
   collectMetrics(): void {
-    if (this.#fed !== undefined) exportCounters(this.#context.metrics, this.#fed);
+    if (this.#session !== undefined) exportCounters(this.#context.metrics, this.#session);
   }
 
   startPromotion(request: PromotionRequest): void {
@@ -99,40 +99,40 @@ export class ReplicaMode implements Mode {
     if (config.afterPromote && (await dataDir.standbyPromoted.read()) !== undefined) {
       // Stay idle instead of exiting, or a supervisor would keep restarting the process.
       this.#phase = 'promoted';
-      this.#promoter.onPromotedEarlier();
+      this.#promoter.onAlreadyPromoted();
       logger.warn(
         'the standby has already been promoted, so there is nothing to replicate; idling until stopped',
       );
       await untilAborted(signal);
       return;
     }
-    await refuseEnded(dataDir);
+    await requireNoEndMarker(dataDir);
     // If the source's history diverges, the standby needs no marker: nothing more is sent to it.
-    await inOneHistory(
+    await followUnlessDiverged(
       dataDir,
-      () => this.#follow(),
+      () => this.#replicate(),
       async () => undefined,
     );
   }
 
-  async #follow(): Promise<void> {
+  async #replicate(): Promise<void> {
     const { signal } = this.#context;
     const logger = this.#context.logger;
     this.#phase = 'seating';
-    using source = await openSource(this.#context, this.#note);
+    using source = await openSource(this.#context, this.#noteError);
     const standbyTls = await TlsSource.open(
       standbyFilesOf(this.#context.config),
       logger,
-      this.#note,
+      this.#noteError,
     );
     try {
-      const clusterId = await findClusterId(this.#context, meetSource, signal);
+      const clusterId = await findClusterId(this.#context, identifyRaftSource, signal);
       const { dataDir } = this.#context.config;
       const head = await readRecordHead(dataDir.standby);
-      const cluster = await this.#meetStandby(standbyTls, clusterId, head?.hasEnded === true);
+      const cluster = await this.#discoverStandby(standbyTls, clusterId, head?.hasEnded === true);
       const storage = await openLearnerStorage(this.#context, clusterId);
-      await closing(
-        () => this.#onSeat({ source, standbyTls, storage, cluster }, head),
+      await runThenClose(
+        () => this.#joinAndRun({ source, standbyTls, storage, cluster }, head),
         () => closeStorage(storage),
         logger,
       );
@@ -141,31 +141,31 @@ export class ReplicaMode implements Mode {
     }
   }
 
-  async #onSeat(parts: Parts, head: RecordHead | undefined): Promise<void> {
+  async #joinAndRun(parts: Parts, head: RecordHead | undefined): Promise<void> {
     const { signal } = this.#context;
     const { sourcePeers } = this.#context.config;
     const { http } = parts.source;
     const identity = await this.#context.config.dataDir.identity.read();
-    const known = identity && head && formerSeat(identity, head.members);
+    const known = identity && head && previousLearner(identity, head.members);
     if (known !== undefined && head?.hasEnded === true) {
       // The rest of the promotion does not need the source, which may be dead.
-      await this.#feed({ ...parts, seat: known, isAlone: true, signal });
+      await this.#runSessions({ ...parts, learner: known, isOffline: true, signal });
       return;
     }
-    const seat = await this.#takeSeat(parts, known);
-    if (seat === undefined) return;
-    const former = head?.seat ?? identity?.memberId;
-    if (former !== undefined) {
+    const learner = await this.#joinSource(parts, known);
+    if (learner === undefined) return;
+    const formerId = head?.learner ?? identity?.memberId;
+    if (formerId !== undefined) {
       // Standby indexes are derived from source indexes, so the source must still have the same
       // history.
-      await retry(() => expectFormerSeat({ http, sourcePeers, seat, former, signal }), {
+      await retry(() => verifyFormerLearner({ http, sourcePeers, membership: learner, formerId, signal }), {
         logger: this.#context.logger,
         signal,
         what: 'check whether the source knows the previous learner',
-        onRetry: this.#note,
+        onRetry: this.#noteError,
       });
     }
-    await this.#feed({ ...parts, seat, isAlone: false, signal });
+    await this.#runSessions({ ...parts, learner, isOffline: false, signal });
   }
 
   /**
@@ -176,47 +176,47 @@ export class ReplicaMode implements Mode {
    * @param known the previous learner; undefined if there was none, or there is no record of the
    *   standby
    */
-  async #takeSeat(parts: Parts, known: Seat | undefined): Promise<Seat | undefined> {
-    const seeking = new AbortController();
-    const resting = new AbortController();
+  async #joinSource(parts: Parts, known: LearnerMembership | undefined): Promise<LearnerMembership | undefined> {
+    const joining = new AbortController();
+    const offlineAbort = new AbortController();
     const startedMs = performance.now();
-    const isPromoted = (): boolean => this.#fed?.hasEnded === true;
-    let alone: Promise<void> | undefined;
-    const stopAlone = async (): Promise<void> => {
+    const isPromoted = (): boolean => this.#session?.hasEnded === true;
+    let offlineSession: Promise<void> | undefined;
+    const stopOffline = async (): Promise<void> => {
       await this.#context.promotions.idle();
       if (isPromoted()) return;
-      resting.abort();
-      await alone;
-      this.#fed = undefined;
+      offlineAbort.abort();
+      await offlineSession;
+      this.#session = undefined;
     };
     const onRetry = (error: SyncerError): void => {
-      this.#note(error);
-      if (isPromoted()) seeking.abort();
-      const isLate = performance.now() - startedMs >= SILENT_MS;
-      if (alone !== undefined || known === undefined || !isLate) return;
-      const signal = AbortSignal.any([this.#context.signal, resting.signal]);
-      const life = this.#feed({ ...parts, seat: known, isAlone: true, signal });
-      alone = life.catch((failure: unknown) => seeking.abort(failure));
+      this.#noteError(error);
+      if (isPromoted()) joining.abort();
+      const isLate = performance.now() - startedMs >= OFFLINE_AFTER_MS;
+      if (offlineSession !== undefined || known === undefined || !isLate) return;
+      const signal = AbortSignal.any([this.#context.signal, offlineAbort.signal]);
+      const running = this.#runSessions({ ...parts, learner: known, isOffline: true, signal });
+      offlineSession = running.catch((failure: unknown) => joining.abort(failure));
     };
     // A cluster usually allows only one learner, so join only if the learner can be used.
     const ready = async (): Promise<void> => {
-      await stopAlone();
+      await stopOffline();
       if (isPromoted()) throw new SyncerError('STANDBY_REMOVED', 'the standby has been promoted');
-      await this.#tryToListen(parts.standbyTls);
+      await this.#checkListenUrls(parts.standbyTls);
     };
     try {
-      const signal = AbortSignal.any([this.#context.signal, seeking.signal]);
-      const asked = { signal, onRetry, ready };
-      const seat = await takeSeat(this.#context, parts.source, asked);
-      await stopAlone();
-      if (!isPromoted()) return seat;
+      const signal = AbortSignal.any([this.#context.signal, joining.signal]);
+      const joinOptions = { signal, onRetry, checkReady };
+      const learner = await acquireLearner(this.#context, parts.source, joinOptions);
+      await stopOffline();
+      if (!isPromoted()) return learner;
     } catch (error) {
       if (!isPromoted()) {
-        await stopAlone();
+        await stopOffline();
         throw error;
       }
     }
-    await alone;
+    await offlineSession;
     return undefined;
   }
 
@@ -224,28 +224,28 @@ export class ReplicaMode implements Mode {
    * Runs a session until the signal is aborted or an error occurs, and starts a new one whenever
    * the standby's membership changes.
    */
-  async #feed(parts: FedParts): Promise<void> {
+  async #runSessions(parts: SessionParts): Promise<void> {
     const { signal } = parts;
     let next: StandbyCluster | undefined = parts.cluster;
     while (next !== undefined && !signal.aborted) {
-      const fed: FedStandby = await FedStandby.open(this.#context, { ...parts, cluster: next });
-      this.#fed = fed;
+      const session: ReplicaSession = await ReplicaSession.open(this.#context, { ...parts, cluster: next });
+      this.#session = session;
       // A promotion that started before the session connected would mistake a live source for a
       // dead one.
       const admit = (): void => {
         if (signal.aborted || this.#promotable !== undefined) return;
-        this.#promotable = fed.promotable;
-        this.#promoter.onSession(fed.promotable);
+        this.#promotable = session.promotable;
+        this.#promoter.onSession(session.promotable);
       };
-      const timer = setTimeout(admit, fed.hasEnded ? 0 : CONNECT_MS);
+      const timer = setTimeout(admit, session.hasEnded ? 0 : CONNECT_TIMEOUT_MS);
       try {
-        await fed.run(admit);
+        await session.run(admit);
       } finally {
         clearTimeout(timer);
         this.#promotable = undefined;
         await this.#context.promotions.idle();
       }
-      next = fed.successor;
+      next = session.nextCluster;
       const names = next?.real.map(({ peerUrls }) => peerUrls.join());
       if (names !== undefined)
         this.#context.logger.info({ names }, "the standby's membership has changed; starting a new session");
@@ -253,14 +253,14 @@ export class ReplicaMode implements Mode {
   }
 
   /** Checks that the virtual members' ports can be bound. Throws LISTEN_FAILED or TLS_FILES. */
-  async #tryToListen(tls: TlsSource): Promise<void> {
+  async #checkListenUrls(tls: TlsSource): Promise<void> {
     const server = new PeerServer(
       {
         tls,
         logger: this.#context.logger,
         connections: new Connections(1),
         allowed: ALL_PEERS,
-        onStranger: () => undefined,
+        onUntrustedPeer: () => undefined,
       },
       request => request.socket.destroy(),
     );
@@ -269,7 +269,7 @@ export class ReplicaMode implements Mode {
   }
 
   /** Calls `discoverStandby`, retrying for as long as the standby is unreachable. */
-  async #meetStandby(
+  async #discoverStandby(
     tls: TlsSource,
     clusterId: bigint,
     hasEnded: boolean,
@@ -277,18 +277,18 @@ export class ReplicaMode implements Mode {
     const http = new PeerHttp(tls);
     const { standbyPeers, dataDir } = this.#context.config;
     try {
-      return await retry(() => meetStandby(http, standbyPeers, clusterId, hasEnded), {
+      return await retry(() => discoverStandby(http, standbyPeers, clusterId, hasEnded), {
         logger: this.#context.logger,
         signal: this.#context.signal,
         what: "read the standby's member list",
         maxDelayMs: MAX_DELAY_MS,
-        onRetry: this.#note,
+        onRetry: this.#noteError,
       });
     } catch (error) {
       if (hasEnded && toSyncerError(error).code === 'STANDBY_REMOVED') {
         // A promotion was interrupted just before its last steps. Finish them.
-        await leaveSeat(this.#context).catch(() => undefined);
-        await notePromoted(dataDir);
+        await removeStoredLearner(this.#context).catch(() => undefined);
+        await markStandbyPromoted(dataDir);
       }
       throw error;
     } finally {
@@ -298,7 +298,7 @@ export class ReplicaMode implements Mode {
 }
 
 /** Rebuilds the seat as it was at the last contact with the source. */
-function formerSeat({ clusterId, memberId, peerUrls }: Identity, members: readonly bigint[]): Seat {
+function previousLearner({ clusterId, memberId, peerUrls }: Identity, members: readonly bigint[]): LearnerMembership {
   const others = members.map(id => ({
     id,
     name: '',

@@ -6,7 +6,7 @@ import { type Entry, EntryType } from '../etcd/wire/types.ts';
 import type { SegmentedLog } from '../storage/log/segmented-log.ts';
 import type { Run } from './core/log-map.ts';
 import { publishedBy } from './core/proposal.ts';
-import { type GuardTarget, rewritten } from './core/rewrite.ts';
+import { type GuardTarget, rewriteEntry } from './core/rewrite.ts';
 
 /** Maximum bytes per append, the same as for an etcd leader. */
 const BATCH_BYTES = 1024 * 1024;
@@ -38,7 +38,7 @@ export class RunReader {
   async read(run: Run): Promise<readonly Uint8Array[] | undefined> {
     if (run.kind === 'own') {
       if (run.type !== EntryType.Normal) return run.data;
-      return run.data.map(data => (this.#isOfMember(data) ? data : EMPTY_BYTES));
+      return run.data.map(data => (this.#isSafeToSend(data) ? data : EMPTY_BYTES));
     }
     const { log } = this.#options;
     if (run.from <= log.base.index) return undefined;
@@ -53,8 +53,8 @@ export class RunReader {
     const target = this.#options.guardsOf();
     return entries.map(entry => {
       try {
-        this.#lookForCompaction(entry);
-        return rewritten(entry, target);
+        this.#detectCompaction(entry);
+        return rewriteEntry(entry, target);
       } catch (error) {
         if (!(error instanceof WireError)) throw error;
         const text = `source entry ${entry.index}: ${error.message}`;
@@ -68,13 +68,13 @@ export class RunReader {
    * removed. A member seeded after the removal does not know that member and would panic. For all
    * other members the entry no longer matters.
    */
-  #isOfMember(data: Uint8Array): boolean {
-    const named = publishedBy(data);
-    return named === undefined || this.#options.memberIds.includes(named);
+  #isSafeToSend(data: Uint8Array): boolean {
+    const member = publishedBy(data);
+    return member === undefined || this.#options.memberIds.includes(member);
   }
 
   /** InternalRaftRequest: 7 compaction { 1 revision }. etcd encodes the request field first. */
-  #lookForCompaction({ index, data }: Entry): void {
+  #detectCompaction({ index, data }: Entry): void {
     if (data[0] !== COMPACTION_TAG) return;
     const request = decodeCompaction(new Reader(data, 1).nested());
     if (request.kind === 'compaction') this.#options.onCompaction(index, Number(request.revision));

@@ -4,19 +4,19 @@ import { retry } from '../base/util/retry.ts';
 import type { RunContext } from '../config/context.ts';
 import { CatchUp } from '../server/status/catch-up.ts';
 import { LagClock } from '../server/status/lag.ts';
-import type { Seat } from '../sources/raft/learner-member.ts';
+import type { LearnerMembership } from '../sources/raft/learner-member.ts';
 import { isRequestOf, requestId } from '../sources/raft/request-id.ts';
 import type { SourceAccess } from '../sources/raft/source-access.ts';
 import { SourceLink } from '../sources/raft/source-link.ts';
 import type { Storage } from '../storage/data-dir/storage.ts';
 import type { SegmentedLog } from '../storage/log/segmented-log.ts';
 import { PeerHttp, peerHeaders, peerUrl } from '../transport/peer-http.ts';
-import { listOf, refuseEqualIds, requireMajority, type StandbyCluster } from './cluster.ts';
+import { snapshotMembers, requireDistinctIdSuffixes, requireMajority, type StandbyCluster } from './cluster.ts';
 import { withReadsGuarded } from './core/rewrite.ts';
 import type { LeaderRecord } from './core/types.ts';
-import { noteDiverged } from './end-notes.ts';
-import { HashWatch } from './hash-watch.ts';
-import { MembersWatch } from './members-watch.ts';
+import { markStandbyDiverged } from './end-notes.ts';
+import { HashChecker } from './hash-watch.ts';
+import { MembershipPoller } from './members-watch.ts';
 import { ReplicaMonitor } from './monitor.ts';
 import type { LeaseResponse } from './peer/routes.ts';
 import { StandbyLink } from './peer/standby-link.ts';
@@ -24,20 +24,20 @@ import { DirectWrites } from './promote/direct-writes.ts';
 import { PromotableStandby } from './promote/promotable-standby.ts';
 import { WatchReset } from './promote/watch-reset.ts';
 import { readRecord, writeRecord } from './record-file.ts';
-import { ReleaseWatch } from './release-watch.ts';
+import { VersionChecker } from './release-watch.ts';
 import { Seeder } from './seeding/seeder.ts';
 import { SnapshotSender } from './seeding/snapshot-sender.ts';
 import { StandbyNode } from './standby-node.ts';
 import { allCheckNested, clusterVersionRequest } from './versions.ts';
 
 /** Interval between version checks. Members of either cluster may be upgraded at any time. */
-const VERSIONS_MS = 5_000;
+const VERSION_CHECK_MS = 5_000;
 /**
  * Intervals between polls of the standby's member list: normally, and during a membership change.
  */
-const MEMBERS_MS = 10_000;
-const CHANGED_MS = 500;
-const SCAN_MS = 1_000;
+const MEMBERSHIP_POLL_MS = 10_000;
+const FAST_MEMBERSHIP_POLL_MS = 500;
+const WRITE_SCAN_MS = 1_000;
 /**
  * The source counts as lost after this many of its election timeouts without a message. An election
  * takes one or two.
@@ -49,15 +49,15 @@ const LOST_ELECTION_TIMEOUTS = 5;
  */
 const TIME_TO_LIVE_PATH = '/leases/internal';
 
-export interface FedStandbyOptions {
+export interface ReplicaSessionOptions {
   readonly source: SourceAccess;
   /** The TLS identity for the standby, which usually has a different CA than the source. */
   readonly standbyTls: TlsSource;
   readonly storage: Storage;
-  readonly seat: Seat;
+  readonly learner: LearnerMembership;
   readonly cluster: StandbyCluster;
   /** True to run without a connection to the source, from the local log alone. */
-  readonly isAlone: boolean;
+  readonly isOffline: boolean;
   /** Aborted to stop the session. */
   readonly signal: AbortSignal;
 }
@@ -66,17 +66,17 @@ export interface FedStandbyOptions {
  * Replicates the source to one fixed membership of the standby. Wires together the learner at the
  * source, the virtual members at the standby, and the leader between them.
  */
-export class FedStandby {
+export class ReplicaSession {
   readonly link: SourceLink;
   readonly standby: StandbyLink;
   readonly node: StandbyNode;
-  readonly hashes: HashWatch;
+  readonly hashes: HashChecker;
   readonly sender: SnapshotSender;
   readonly directWrites: DirectWrites;
   readonly promotable: PromotableStandby;
   readonly monitor: ReplicaMonitor;
   readonly #context: RunContext;
-  readonly #options: FedStandbyOptions;
+  readonly #options: ReplicaSessionOptions;
   readonly #lag = new LagClock();
   readonly #catchUp: CatchUp;
   readonly #end = new AbortController();
@@ -84,21 +84,21 @@ export class FedStandby {
   readonly #removed = new AbortController();
   /** The HTTP client for the standby's peer ports. */
   readonly #http: PeerHttp;
-  readonly #members: MembersWatch;
-  readonly #releases: ReleaseWatch;
-  #lookedMs = performance.now();
-  #isLooking = false;
-  #successor: StandbyCluster | undefined;
+  readonly #membership: MembershipPoller;
+  readonly #versions: VersionChecker;
+  #polledMs = performance.now();
+  #isPolling = false;
+  #nextCluster: StandbyCluster | undefined;
   /** The error that ended the session; undefined after a normal stop. */
   #failure: SyncerError | undefined;
 
   private constructor(
     context: RunContext,
-    options: FedStandbyOptions,
+    options: ReplicaSessionOptions,
     record: LeaderRecord | undefined,
   ) {
     const { config, logger, errors } = context;
-    const { source, storage, seat, cluster, signal } = options;
+    const { source, storage, learner, cluster, signal } = options;
     const { client } = source;
     if (client === undefined) throw new SyncerError('INTERNAL', 'no client is configured for the source');
     this.#context = context;
@@ -107,7 +107,7 @@ export class FedStandby {
     const fail = (error: SyncerError): void => this.#fail(error);
     this.#catchUp = new CatchUp(logger, () => undefined);
     this.link = new SourceLink(context, {
-      seat,
+      membership: learner,
       source,
       storage,
       signal: until,
@@ -115,13 +115,13 @@ export class FedStandby {
       isCaughtUp: () => true,
       onCommitted: commit => {
         this.#lag.committed(commit, performance.now());
-        this.#pass();
+        this.#advanceCommit();
       },
-      onDurable: () => this.#pass(),
+      onDurable: () => this.#advanceCommit(),
       onLeaderCommit: () => {
         const { index, isMissing } = this.link.leaderCommit;
         this.#lag.committed(index, performance.now());
-        this.#catchUp.told(index, isMissing);
+        this.#catchUp.sourceCommitted(index, isMissing);
         this.directWrites.startAfter(index);
       },
       checkpoint: () => undefined,
@@ -143,19 +143,19 @@ export class FedStandby {
         hostnames: config.peerCertAllowedHostname,
       },
       logger,
-      askLeases: (path, question) => this.#askLeases(path, question),
+      forwardLeaseRequest: (path, requestBody) => this.#forwardLeaseRequest(path, requestBody),
       events: {
         onMessage: message => this.node.received(message),
         onConnected: member => this.node.connected(member),
         onDisconnected: member => this.node.disconnected(member),
-        onRemoved: () => this.#wasRemoved(),
+        onRemoved: () => this.#onRemoved(),
         onNotDialed: () => errors.report(notDialed(cluster)),
-        onStranger: error => void errors.note(error),
+        onStranger: error => void errors.record(error),
       },
     });
-    this.hashes = new HashWatch({
+    this.hashes = new HashChecker({
       source: {
-        clusterId: seat.clusterId,
+        clusterId: learner.clusterId,
         http: source.http,
         members: () => this.link.dialedMembers,
       },
@@ -164,41 +164,41 @@ export class FedStandby {
       logger,
       report: error => errors.report(error),
       onDiverged: error => {
-        if (!this.hasEnded) void noteDiverged(config.dataDir, error).then(fail);
+        if (!this.hasEnded) void markStandbyDiverged(config.dataDir, error).then(fail);
       },
       signal: until,
     });
-    this.#members = new MembersWatch({
+    this.#membership = new MembershipPoller({
       http,
       cluster,
       peers: config.standbyPeers,
-      source: seat.clusterId,
+      source: learner.clusterId,
       isFollowing: member => this.node.leader.isFollowing(member),
       logger,
     });
-    const [{ id, peerUrls }, ...others] = cluster.own;
-    this.#releases = new ReleaseWatch({
+    const [{ id, peerUrls }, ...others] = cluster.virtual;
+    this.#versions = new VersionChecker({
       source: () => this.link.versions,
       standby: this.standby.versions,
       members: cluster.real,
-      raiseTo: version => this.node.add(clusterVersionRequest(version, requestId(id))),
+      raiseClusterVersion: version => this.node.add(clusterVersionRequest(version, requestId(id))),
       report: error => errors.report(error),
       onFailed: fail,
     });
     const identity = { clusterId: cluster.clusterId, memberId: id, peerUrls };
-    const of = { source: seat.clusterId, standby: cluster.clusterId, seat: seat.memberId };
+    const scope = { source: learner.clusterId, standby: cluster.clusterId, learner: learner.memberId };
     const { dir } = storage.snapshots;
     const headers = (): Record<string, string> => peerHeaders(identity, this.#version);
-    const sending = { dir, http, from: id, headers, signal: until };
-    const sender = new SnapshotSender(sending, 'for-standby');
-    const clusterVersion = (): string => this.#releases.clusterVersion;
+    const senderOptions = { dir, http, from: id, headers, signal: until };
+    const sender = new SnapshotSender(senderOptions, 'for-standby');
+    const clusterVersion = (): string => this.#versions.clusterVersion;
     this.sender = sender;
     const seeder = new Seeder({
       client,
       sizes: source.sizes,
       snapshots: storage.snapshots,
       sender,
-      members: listOf(cluster, seat.clusterId),
+      members: snapshotMembers(cluster, learner.clusterId),
       clusterVersion,
       logger,
       signal: until,
@@ -209,7 +209,7 @@ export class FedStandby {
       clientPorts,
       file,
       dir,
-      sender: new SnapshotSender(sending, 'watch-reset'),
+      sender: new SnapshotSender(senderOptions, 'watch-reset'),
       clusterVersion,
     });
     this.node = new StandbyNode({
@@ -219,7 +219,7 @@ export class FedStandby {
       record,
       write: next => {
         const members = this.link.members.map(member => member.id);
-        return writeRecord(config.dataDir.standby, { ...of, members }, next);
+        return writeRecord(config.dataDir.standby, { ...scope, members }, next);
       },
       forward: config.forwardWrites ? data => this.#propose(data) : undefined,
       requestId: () => requestId(id),
@@ -227,17 +227,17 @@ export class FedStandby {
       log: storage.log,
       maxLogBytes: config.logMaxSize,
       source: this.link,
-      paths: this.standby.links,
+      transports: this.standby.links,
       seeder,
       watchReset,
       guardsOf: () => ({
-        checksNested: this.#releases.standbyChecksNested,
+        checksNested: this.#versions.standbyChecksNested,
         isAwaited: request => this.#forwarders.some(member => isRequestOf(request, member)),
       }),
       isSourceLost: () => this.isSourceLost,
       highestRevision: () => this.hashes.highestRevision(),
       logger,
-      note: error => void errors.note(error),
+      note: error => void errors.record(error),
       report: error => errors.report(error),
       onFailed: fail,
       signal: until,
@@ -253,10 +253,10 @@ export class FedStandby {
     });
     this.promotable = new PromotableStandby(context, {
       source,
-      seat,
+      learner,
       cluster,
       log: storage.log,
-      isAlone: options.isAlone,
+      isOffline: options.isOffline,
       link: this.link,
       node: this.node,
       hashes: this.hashes,
@@ -273,27 +273,27 @@ export class FedStandby {
    * Loads the leader's record and creates a session. Throws STANDBY_MEMBERS if the standby's
    * membership is unusable.
    */
-  static async open(context: RunContext, options: FedStandbyOptions): Promise<FedStandby> {
+  static async open(context: RunContext, options: ReplicaSessionOptions): Promise<ReplicaSession> {
     const { config } = context;
-    const { seat, cluster } = options;
-    const of = { source: seat.clusterId, standby: cluster.clusterId };
-    const record = await readRecord(config.dataDir.standby, of);
+    const { learner, cluster } = options;
+    const scope = { source: learner.clusterId, standby: cluster.clusterId };
+    const record = await readRecord(config.dataDir.standby, scope);
     // During a promotion, some virtual members may have been removed already.
     if (record?.ended === undefined) requireMajority(cluster);
-    if (config.forwardWrites) refuseEqualIds(cluster, seat.others);
-    return new FedStandby(context, options, record);
+    if (config.forwardWrites) requireDistinctIdSuffixes(cluster, learner.others);
+    return new ReplicaSession(context, options, record);
   }
 
   /**
    * The standby's new membership, if a change ended this session. The caller starts a new session
    * with it.
    */
-  get successor(): StandbyCluster | undefined {
-    return this.#successor;
+  get nextCluster(): StandbyCluster | undefined {
+    return this.#nextCluster;
   }
 
-  get seat(): Seat {
-    return this.#options.seat;
+  get learner(): LearnerMembership {
+    return this.#options.learner;
   }
 
   get cluster(): StandbyCluster {
@@ -341,33 +341,33 @@ export class FedStandby {
    */
   async run(onConnected: () => void): Promise<void> {
     const { logger } = this.#context;
-    const { signal, isAlone } = this.#options;
-    let comparing: Promise<void> | undefined;
-    const watching = setInterval(() => this.#releases.compare(), VERSIONS_MS);
-    const looking = setInterval(() => void this.#lookAtMembers(), CHANGED_MS);
-    const scanning = setInterval(() => void this.#scanForWrites(), SCAN_MS);
+    const { signal, isOffline } = this.#options;
+    let hashChecks: Promise<void> | undefined;
+    const versionTimer = setInterval(() => this.#versions.check(), VERSION_CHECK_MS);
+    const membershipTimer = setInterval(() => void this.#pollMembership(), FAST_MEMBERSHIP_POLL_MS);
+    const scanTimer = setInterval(() => void this.#scanForWrites(), WRITE_SCAN_MS);
     try {
       const what = "read the standby's etcd version";
       await retry(() => this.standby.start(), { logger, signal, what });
-      if (!isAlone) {
+      if (!isOffline) {
         await this.link.start(signal);
         this.monitor.start();
       }
-      this.#releases.compare();
-      this.#pass();
+      this.#versions.check();
+      this.#advanceCommit();
       if (!signal.aborted && this.#failure === undefined) this.node.start();
-      comparing = this.hashes.run();
+      hashChecks = this.hashes.run();
       onConnected();
       await this.#ended;
     } finally {
-      clearInterval(watching);
-      clearInterval(looking);
-      clearInterval(scanning);
+      clearInterval(versionTimer);
+      clearInterval(membershipTimer);
+      clearInterval(scanTimer);
       this.#end.abort();
       this.node.stop();
-      await comparing;
+      await hashChecks;
       await this.standby.stop();
-      if (!isAlone) await this.link.stop();
+      if (!isOffline) await this.link.stop();
       this.#http.close();
     }
     if (this.#failure !== undefined) throw this.#failure;
@@ -390,19 +390,19 @@ export class FedStandby {
    * had more than that, they would not vote for etcd-syncer after a crash, and a promotion could
    * not skip revisions.
    */
-  #pass(): void {
+  #advanceCommit(): void {
     this.node.committed(Math.min(this.link.node.commit, this.log.durableIndex));
   }
 
-  async #lookAtMembers(): Promise<void> {
-    const sinceMs = performance.now() - this.#lookedMs;
-    if (this.#isLooking || this.hasEnded || (sinceMs < MEMBERS_MS && !this.node.isChanging)) return;
-    this.#isLooking = true;
-    const found = await this.#members.look();
-    this.#isLooking = false;
-    this.#lookedMs = performance.now();
-    if (found === undefined || this.hasEnded || this.#end.signal.aborted) return;
-    this.#successor = found;
+  async #pollMembership(): Promise<void> {
+    const sinceMs = performance.now() - this.#polledMs;
+    if (this.#isPolling || this.hasEnded || (sinceMs < MEMBERSHIP_POLL_MS && !this.node.isChangingMembers)) return;
+    this.#isPolling = true;
+    const changed = await this.#membership.poll();
+    this.#isPolling = false;
+    this.#polledMs = performance.now();
+    if (changed === undefined || this.hasEnded || this.#end.signal.aborted) return;
+    this.#nextCluster = changed;
     this.#end.abort();
   }
 
@@ -415,14 +415,14 @@ export class FedStandby {
     }
   }
 
-  #wasRemoved(): void {
+  #onRemoved(): void {
     if (this.hasEnded) this.#removed.abort();
     else this.#fail(new SyncerError('STANDBY_REMOVED', "the standby has removed etcd-syncer's virtual members"));
   }
 
   #propose(data: Uint8Array): boolean {
-    const { node, learner, isLeaderHeard } = this.link;
-    if (!isLeaderHeard || learner.leader === 0n) return false;
+    const { node, learner, hasLeaderContact } = this.link;
+    if (!hasLeaderContact || learner.leader === 0n) return false;
     // No source member has a client waiting for this request, so they would drop its reads. Guard
     // them first.
     const voters = this.link.members.filter(({ isLearner }) => !isLearner).length;
@@ -435,13 +435,13 @@ export class FedStandby {
   }
 
   /** Forwards a lease request to the source's leader, which manages the leases of both clusters. */
-  async #askLeases(path: string, question: Uint8Array): Promise<LeaseResponse> {
+  async #forwardLeaseRequest(path: string, requestBody: Uint8Array): Promise<LeaseResponse> {
     const { learner, dialedMembers } = this.link;
     const leader = dialedMembers.find(({ id }) => id === learner.leader);
-    const mayAsk = (this.forwardsWrites || path === TIME_TO_LIVE_PATH) && !this.hasEnded;
-    if (leader === undefined || !mayAsk) return undefined;
+    const mayForward = (this.forwardsWrites || path === TIME_TO_LIVE_PATH) && !this.hasEnded;
+    if (leader === undefined || !mayForward) return undefined;
     const url = peerUrl(leader.peerUrls[0] ?? '', path);
-    const { status, body } = await this.#options.source.http.post(url, {}, question);
+    const { status, body } = await this.#options.source.http.post(url, {}, requestBody);
     if (status === 200) return body;
     // Check the body, because a proxy or another server may also respond with 404.
     return status === 404 && body.includes('lease not found') ? 'not found' : undefined;
@@ -456,8 +456,8 @@ export class FedStandby {
   }
 }
 
-function notDialed({ own }: StandbyCluster): SyncerError {
-  const urls = own.flatMap(({ peerUrls }) => peerUrls).join(', ');
+function notDialed({ virtual }: StandbyCluster): SyncerError {
+  const urls = virtual.flatMap(({ peerUrls }) => peerUrls).join(', ');
   const text = `no standby member has connected to ${urls}, the peer URLs of the virtual members`;
   return new SyncerError('STANDBY_NOT_DIALED', text);
 }

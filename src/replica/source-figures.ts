@@ -8,7 +8,7 @@ const RETRY_MS = 30_000;
 /** Counting leases makes the source list all their IDs, so it is done less often. */
 const POLLS_PER_LEASE_COUNT = 5;
 
-export interface SourceFiguresOptions {
+export interface KeyspacePollerOptions {
   readonly revision: () => Promise<number>;
   readonly leaseCount: () => Promise<number>;
   /** Returns the source's commit index; undefined on timeout. */
@@ -21,7 +21,7 @@ export interface SourceFiguresOptions {
 }
 
 /** A value is undefined if the source has not responded, or denies the request to this user. */
-export interface Figures {
+export interface KeyspaceStats {
   readonly revision: number | undefined;
   readonly leases: number | undefined;
 }
@@ -32,20 +32,20 @@ export interface Figures {
  * sample applies to the standby once the standby has confirmed the commit index that was read with
  * it.
  */
-export class SourceFigures {
-  readonly #options: SourceFiguresOptions;
+export class KeyspacePoller {
+  readonly #options: KeyspacePollerOptions;
   #polls = 0;
-  #isRefused = false;
+  #isUnauthorized = false;
   #leases: number | undefined;
-  #pending: (Figures & { readonly index: number }) | undefined;
-  #confirmed: Figures = { revision: undefined, leases: undefined };
+  #pending: (KeyspaceStats & { readonly index: number }) | undefined;
+  #confirmed: KeyspaceStats = { revision: undefined, leases: undefined };
 
-  constructor(options: SourceFiguresOptions) {
+  constructor(options: KeyspacePollerOptions) {
     this.#options = options;
   }
 
   /** The latest sample that the standby has reached. */
-  get atStandby(): Figures {
+  get atStandby(): KeyspaceStats {
     this.#advance();
     return this.#confirmed;
   }
@@ -54,7 +54,7 @@ export class SourceFigures {
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted && this.#options.hasEnded?.() !== true) {
       await this.poll();
-      await pause(this.#isRefused ? RETRY_MS : POLL_MS, signal).catch(() => undefined);
+      await pause(this.#isUnauthorized ? RETRY_MS : POLL_MS, signal).catch(() => undefined);
     }
   }
 
@@ -65,7 +65,7 @@ export class SourceFigures {
   async poll(): Promise<void> {
     this.#advance();
     if (this.#pending !== undefined) return;
-    this.#isRefused = false;
+    this.#isUnauthorized = false;
     const revision = await this.#read('revision', this.#options.revision);
     if (this.#polls % POLLS_PER_LEASE_COUNT === 0) {
       this.#leases = await this.#read('leases', this.#options.leaseCount);
@@ -82,13 +82,13 @@ export class SourceFigures {
     this.#pending = undefined;
   }
 
-  async #read(figure: string, ask: () => Promise<number>): Promise<number | undefined> {
+  async #read(figure: string, query: () => Promise<number>): Promise<number | undefined> {
     try {
-      return await ask();
+      return await query();
     } catch (error) {
-      this.#isRefused ||= toSyncerError(error).code === 'SOURCE_UNAUTHORISED';
-      const facts = { figure, reason: errorText(error) };
-      this.#options.logger.debug(facts, 'could not read a status value from the source');
+      this.#isUnauthorized ||= toSyncerError(error).code === 'SOURCE_UNAUTHORISED';
+      const fields = { figure, reason: errorText(error) };
+      this.#options.logger.debug(fields, 'could not read a status value from the source');
       return undefined;
     }
   }

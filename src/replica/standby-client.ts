@@ -6,8 +6,8 @@ import { standbyFilesOf } from '../config/load.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { readHeader } from '../etcd/client/header.ts';
 import { PeerHttp } from '../transport/peer-http.ts';
-import { meetStandby } from './cluster.ts';
-import { atAnyPort, ClientPorts } from './promote/client-ports.ts';
+import { discoverStandby } from './cluster.ts';
+import { tryEachPort, ClientPorts } from './promote/client-ports.ts';
 
 export interface DestinationAccess extends Disposable {
   readonly client: EtcdClient;
@@ -34,11 +34,11 @@ export async function openStandbyClient(context: Context): Promise<DestinationAc
     peerTls.close();
   };
   try {
-    const { real: members } = await meetStandby(http, config.standbyPeers, undefined, true);
+    const { real: members } = await discoverStandby(http, config.standbyPeers, undefined, true);
     const ports = new ClientPorts(context, { members, http, peerTls });
     opened.push(ports);
     const readable = utf8ToByteString(config.checkpointPrefix);
-    const client = await atAnyPort((await ports.find()).flat(), async (trial, port) => {
+    const client = await tryEachPort((await ports.find()).flat(), async (trial, port) => {
       await readHeader(trial, readable);
       return port.connect();
     });

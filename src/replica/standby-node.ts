@@ -2,17 +2,17 @@ import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import { Condition } from '../base/util/condition.ts';
 import { type Entry, EntryType, type Message } from '../etcd/wire/types.ts';
 import { Leader } from './core/leader.ts';
-import { HandOver } from './core/leadership-transfer.ts';
-import { flawOfChange, refusalOfChange } from './core/member-change.ts';
-import { judgeProposal, publishedBy } from './core/proposal.ts';
-import { Refusals } from './core/refusals.ts';
+import { LeadershipTransfer } from './core/leadership-transfer.ts';
+import { validateMemberChange, encodeChangeRejection } from './core/member-change.ts';
+import { classifyProposal, publishedBy } from './core/proposal.ts';
+import { WriteRejections } from './core/refusals.ts';
 import type { LeaderEvent, LeaderReady, LeaderRecord } from './core/types.ts';
 import { LeaderSteps } from './promote/leader-steps.ts';
 import { RunReader, type RunReaderOptions } from './run-reader.ts';
-import { DatabaseSupply, type DatabaseSupplyOptions, READ_MS } from './seeding/snapshot-supply.ts';
+import { SnapshotSupply, type SnapshotSupplyOptions, READ_INDEX_TIMEOUT_MS } from './seeding/snapshot-supply.ts';
 
 const TICK_MS = 50;
-const TIDY_MS = 5_000;
+const CLEANUP_MS = 5_000;
 /**
  * Maximum ReadIndex requests in flight to the source. Further reads wait and share the next
  * request.
@@ -22,25 +22,25 @@ const MAX_READS_IN_FLIGHT = 8;
  * How long a forwarded write waits for the source to elect a leader. This is etcd's request
  * timeout, after which no client is waiting.
  */
-const LEADERLESS_MS = 7_000;
+const LEADERLESS_TIMEOUT_MS = 7_000;
 const MAX_LEADERLESS_BYTES = 16 * 1024 * 1024;
 /** How long the members may take to apply a membership change. */
-const CHANGE_MS = 10_000;
+const MEMBER_CHANGE_MS = 10_000;
 /**
  * Fractions of --log-max-size. Above the first, entries that all members have are trimmed. Above
  * the second, so are those that only a majority has.
  */
-const TIDY_SHARE = 0.5;
-const FULL_SHARE = 0.8;
+const TRIM_RATIO = 0.5;
+const FORCED_TRIM_RATIO = 0.8;
 
 /** The connection to a real member. `MemberLink` implements it. */
-export interface MemberPath {
+export interface MemberTransport {
   send(message: Message): void;
   append(head: Message, term: number, entries: readonly Uint8Array[], type?: number): void;
 }
 
 export interface StandbyNodeOptions
-  extends DatabaseSupplyOptions,
+  extends SnapshotSupplyOptions,
     Pick<RunReaderOptions, 'onCompaction' | 'guardsOf'> {
   /** The virtual member that acts as the leader. */
   readonly id: bigint;
@@ -48,7 +48,7 @@ export interface StandbyNodeOptions
   readonly others: readonly bigint[];
   readonly record: LeaderRecord | undefined;
   readonly write: (record: LeaderRecord) => Promise<void>;
-  readonly paths: ReadonlyMap<bigint, MemberPath>;
+  readonly transports: ReadonlyMap<bigint, MemberTransport>;
   /**
    * Proposes a client's write to the source, or returns false if the source has no leader.
    * undefined if writes are rejected.
@@ -79,26 +79,26 @@ export class StandbyNode {
   readonly promotion: LeaderSteps;
   readonly #options: StandbyNodeOptions;
   readonly #runs: RunReader;
-  readonly #databases: DatabaseSupply;
-  readonly #pumping = new Set<bigint>();
-  readonly #refusals = new Refusals();
+  readonly #snapshots: SnapshotSupply;
+  readonly #sendingTo = new Set<bigint>();
+  readonly #rejections = new WriteRejections();
   /**
    * Requests that publish a member's attributes, held until the log has started. A member would
    * retry only after 7 s.
    */
-  readonly #names = new Map<bigint, Uint8Array>();
-  #questions: { readonly member: bigint; readonly context: Uint8Array }[] = [];
+  readonly #pendingPublishes = new Map<bigint, Uint8Array>();
+  #pendingReads: { readonly member: bigint; readonly context: Uint8Array }[] = [];
   #readsInFlight = 0;
   /** Forwarded writes that are waiting for the source to elect a leader. */
   #leaderless: { readonly entry: Entry; readonly sinceMs: number }[] = [];
   #leaderlessBytes = 0;
-  #isLearningFloor = false;
+  #isFetchingSourceCommit = false;
   #timer: NodeJS.Timeout | undefined;
-  #tidying: NodeJS.Timeout | undefined;
+  #cleanupTimer: NodeJS.Timeout | undefined;
   #hasFailed = false;
   #sentBytes = 0;
   /** Members that have been reported as over their quota. */
-  readonly #full = new Set<bigint>();
+  readonly #overQuota = new Set<bigint>();
   /** When the last membership change was proposed. */
   #changedMs = Number.NEGATIVE_INFINITY;
   /**
@@ -106,53 +106,53 @@ export class StandbyNode {
    * held.
    */
   #held: Entry[] | undefined;
-  #handOver: HandOver | undefined;
+  #leadershipTransfer: LeadershipTransfer | undefined;
 
   constructor(options: StandbyNodeOptions) {
     const { id, others, members, record, log, guardsOf, onCompaction } = options;
     this.#options = options;
     const ids = members.map(member => member.id);
-    this.leader = new Leader({ id, members: ids, record, chance: Math.random });
+    this.leader = new Leader({ id, members: ids, record, random: Math.random });
     const memberIds = [id, ...others, ...ids];
     this.#runs = new RunReader({ log, memberIds, guardsOf, onCompaction });
-    this.#databases = new DatabaseSupply(options, this.leader, {
+    this.#snapshots = new SnapshotSupply(options, this.leader, {
       stepped: this.stepped,
-      take: ready => this.#take(ready),
-      isChanging: () => this.isChanging,
+      handleReady: ready => this.#handleReady(ready),
+      isChangingMembers: () => this.isChangingMembers,
       fail: error => this.#fail(error),
     });
     this.promotion = new LeaderSteps(options, this.leader, {
       stepped: this.stepped,
-      snapshots: this.#databases,
-      take: ready => this.#take(ready),
+      snapshots: this.#snapshots,
+      handleReady: ready => this.#handleReady(ready),
       holdWrites: () => this.holdWrites(),
-      isHandingOver: () => this.#handOver !== undefined,
-      beginHandOver: successor => this.#beginHandOver(successor),
+      isTransferringLeadership: () => this.#leadershipTransfer !== undefined,
+      startLeadershipTransfer: successor => this.#startLeadershipTransfer(successor),
     });
   }
 
   start(): void {
     this.#timer = setInterval(() => this.#tick(), TICK_MS);
-    this.#tidying = setInterval(() => void this.#tidy(), TIDY_MS);
+    this.#cleanupTimer = setInterval(() => void this.#cleanUp(), CLEANUP_MS);
   }
 
   stop(): void {
     clearInterval(this.#timer);
-    clearInterval(this.#tidying);
+    clearInterval(this.#cleanupTimer);
   }
 
   /** Call this when source entries up to `index` are committed and stored locally. */
   committed(index: number): void {
-    this.#take(this.leader.committed(index));
+    this.#handleReady(this.leader.committed(index));
   }
 
   received(message: Message): void {
-    if (this.#handOver === undefined) this.#take(this.leader.step(message));
-    else this.#send(this.#handOver.step(message, performance.now()));
+    if (this.#leadershipTransfer === undefined) this.#handleReady(this.leader.step(message));
+    else this.#send(this.#leadershipTransfer.step(message, performance.now()));
   }
 
   connected(id: bigint): void {
-    this.#take(this.leader.connected(id));
+    this.#handleReady(this.leader.connected(id));
   }
 
   disconnected(id: bigint): void {
@@ -165,19 +165,19 @@ export class StandbyNode {
   }
 
   /** True while a membership change may be in progress. */
-  get isChanging(): boolean {
-    return performance.now() - this.#changedMs < CHANGE_MS;
+  get isChangingMembers(): boolean {
+    return performance.now() - this.#changedMs < MEMBER_CHANGE_MS;
   }
 
   /**
    * True while the source is lost and the members are deliberately left without a leader, like the
    * source's own followers. A promotion ends this with its first entries.
    */
-  get isCutOff(): boolean {
-    const { hasEnded, owed, isEven } = this.leader;
+  get isWithholdingHeartbeats(): boolean {
+    const { hasEnded, revisionsToSkip, areAllCaughtUp } = this.leader;
     // While a promotion waits for a lagging member, the others must not campaign: without pre-vote,
     // that would depose the leader.
-    const needsLeader = hasEnded && (owed === 0 || !isEven);
+    const needsLeader = hasEnded && (revisionsToSkip === 0 || !areAllCaughtUp);
     return !needsLeader && this.#options.isSourceLost();
   }
 
@@ -185,7 +185,7 @@ export class StandbyNode {
    * Injects an entry into the standby's log. Does nothing unless etcd-syncer is actively leading.
    */
   add(data: Uint8Array): void {
-    if (!this.isCutOff) this.#take(this.leader.add([data]));
+    if (!this.isWithholdingHeartbeats) this.#handleReady(this.leader.add([data]));
   }
 
   /** Starts holding client writes instead of forwarding or rejecting them. */
@@ -197,71 +197,71 @@ export class StandbyNode {
   releaseWrites(): void {
     const held = this.#held ?? [];
     this.#held = undefined;
-    for (const entry of held) this.#write(entry);
+    for (const entry of held) this.#handleWrite(entry);
   }
 
   /**
    * Starts the leadership transfer. From now on a real member leads, or is about to, and the last
    * virtual member only votes until it is removed.
    */
-  #beginHandOver(successor: bigint | undefined): void {
-    if (this.#handOver !== undefined) return;
+  #startLeadershipTransfer(successor: bigint | undefined): void {
+    if (this.#leadershipTransfer !== undefined) return;
     const { id, others, requestId, logger } = this.#options;
     const { isLeading, lastPosition: end } = this.leader;
     // The term of a failed campaign may be higher than the real leader's term, whose messages would
     // then be ignored.
     const term = isLeading ? this.leader.term : 0;
-    this.#handOver = new HandOver({ id, others, end, term, successor, requestId });
+    this.#leadershipTransfer = new LeadershipTransfer({ id, others, end, term, successor, requestId });
     const held = this.#held ?? [];
     this.#held = undefined;
-    this.#handOver.hold(held);
+    this.#leadershipTransfer.hold(held);
     logger.info({ successor: successor?.toString(16) }, 'transferring leadership to a standby member');
     this.#tick();
   }
 
   #tick(): void {
     const nowMs = performance.now();
-    if (this.#handOver !== undefined) {
-      this.#send(this.#handOver.tick(nowMs));
+    if (this.#leadershipTransfer !== undefined) {
+      this.#send(this.#leadershipTransfer.tick(nowMs));
       this.stepped.notify();
       return;
     }
-    this.#take(this.leader.tick(nowMs, this.isCutOff));
+    this.#handleReady(this.leader.tick(nowMs, this.isWithholdingHeartbeats));
     this.#retryLeaderless(nowMs);
-    const own = [...this.#refusals.take(nowMs)];
-    if (this.leader.takesEntries) {
-      own.push(...this.#names.values());
-      this.#names.clear();
+    const own = [...this.#rejections.take(nowMs)];
+    if (this.leader.acceptsEntries) {
+      own.push(...this.#pendingPublishes.values());
+      this.#pendingPublishes.clear();
     }
-    if (own.length > 0) this.#take(this.leader.add(own));
+    if (own.length > 0) this.#handleReady(this.leader.add(own));
   }
 
   #retryLeaderless(nowMs: number): void {
     this.#leaderlessBytes = 0;
     for (const { entry, sinceMs } of this.#leaderless.splice(0)) {
-      if (nowMs - sinceMs < LEADERLESS_MS) this.#write(entry, sinceMs);
+      if (nowMs - sinceMs < LEADERLESS_TIMEOUT_MS) this.#handleWrite(entry, sinceMs);
     }
   }
 
   #send(messages: readonly Message[]): void {
-    for (const message of messages) this.#options.paths.get(message.to)?.send(message);
+    for (const message of messages) this.#options.transports.get(message.to)?.send(message);
   }
 
-  #take({ record, messages, events }: LeaderReady): void {
+  #handleReady({ record, messages, events }: LeaderReady): void {
     if (this.#hasFailed || this.#options.signal.aborted) return;
-    if (record !== undefined) void this.#record(record);
+    if (record !== undefined) void this.#persist(record);
     this.#send(messages);
-    for (const event of events) this.#handle(event);
+    for (const event of events) this.#handleEvent(event);
     this.stepped.notify();
-    if (this.leader.needsFloor) void this.#learnFloor();
+    if (this.leader.needsSourceCommit) void this.#fetchSourceCommit();
     if (!this.leader.isLeading) return;
     for (const { id, state } of this.leader.members) {
-      if (state === 'following') void this.#pump(id);
+      if (state === 'following') void this.#sendEntries(id);
     }
-    this.#databases.look();
+    this.#snapshots.poll();
   }
 
-  async #record(record: LeaderRecord): Promise<void> {
+  async #persist(record: LeaderRecord): Promise<void> {
     try {
       // Sync the log first: once replication has ended, the source will not send these entries
       // again.
@@ -271,10 +271,10 @@ export class StandbyNode {
       this.#fail(error);
       return;
     }
-    this.#take(this.leader.recorded());
+    this.#handleReady(this.leader.recorded());
   }
 
-  #handle(event: LeaderEvent): void {
+  #handleEvent(event: LeaderEvent): void {
     const { logger, report } = this.#options;
     if (event.kind === 'leading') logger.info({ term: event.term }, 'elected leader of the standby');
     else if (event.kind === 'stepped-down') {
@@ -283,49 +283,49 @@ export class StandbyNode {
         'a standby member has a higher term; stepping down and campaigning again',
       );
     } else if (event.kind === 'led-elsewhere') {
-      if (this.leader.hasEnded) this.#beginHandOver(undefined);
+      if (this.leader.hasEnded) this.#startLeadershipTransfer(undefined);
       else report(new SyncerError('STANDBY_LED', "the standby's members are following another leader"));
     } else if (event.kind === 'unknown-history') {
-      const who = event.member === undefined ? 'a majority of its members' : event.member.toString(16);
-      const text = `the standby has entries that are unknown to this data directory (on ${who}), so all members will be reseeded`;
+      const holder = event.member === undefined ? 'a majority of its members' : event.member.toString(16);
+      const text = `the standby has entries that are unknown to this data directory (on ${holder}), so all members will be reseeded`;
       report(new SyncerError('STANDBY_BEGINS_ANEW', text));
     } else if (event.kind === 'read-index') {
-      this.#questions.push(event);
+      this.#pendingReads.push(event);
       void this.#answerReads();
-    } else if (event.kind === 'given-away') this.#beginHandOver(undefined);
-    else this.#proposed(event.member, event.entries);
+    } else if (event.kind === 'given-away') this.#startLeadershipTransfer(undefined);
+    else this.#handleProposals(event.member, event.entries);
   }
 
-  #proposed(from: bigint, entries: readonly Entry[]): void {
+  #handleProposals(from: bigint, entries: readonly Entry[]): void {
     // Drop the proposals: every injected entry would reset the members' election timers.
-    if (this.isCutOff && !this.leader.hasEnded) return;
+    if (this.isWithholdingHeartbeats && !this.leader.hasEnded) return;
     const own: Uint8Array[] = [];
     for (const entry of entries) {
       if (entry.type === EntryType.ConfChange) {
         this.#changeMembers(Uint8Array.from(entry.data));
         continue;
       }
-      const kind = judgeProposal(entry, from);
+      const kind = classifyProposal(entry, from);
       // Copy the data, which is a view into the stream's read buffer.
       const data = Uint8Array.from(entry.data);
-      const isEarly = kind === 'own' && !this.leader.takesEntries;
-      if (isEarly && publishedBy(data) !== undefined) this.#names.set(from, data);
+      const isEarly = kind === 'own' && !this.leader.acceptsEntries;
+      if (isEarly && publishedBy(data) !== undefined) this.#pendingPublishes.set(from, data);
       else if (kind === 'own') own.push(data);
-      else if (kind === 'write') this.#write({ ...entry, data });
-      else if (kind === 'no-space') this.#lacksSpace(from);
-      else if (kind === 'alarm') this.#refusals.add(data);
+      else if (kind === 'write') this.#handleWrite({ ...entry, data });
+      else if (kind === 'no-space') this.#reportOverQuota(from);
+      else if (kind === 'alarm') this.#rejections.add(data);
       else this.#options.logger.debug({ member: from.toString(16) }, 'dropped an invalid proposal from a standby member');
     }
-    if (own.length > 0) this.#take(this.leader.add(own));
+    if (own.length > 0) this.#handleReady(this.leader.add(own));
   }
 
   /**
    * Reports, once, that a member is over its quota. It keeps applying source entries, and proposes
    * the alarm again with each.
    */
-  #lacksSpace(member: bigint): void {
-    if (this.#full.has(member)) return;
-    this.#full.add(member);
+  #reportOverQuota(member: bigint): void {
+    if (this.#overQuota.has(member)) return;
+    this.#overQuota.add(member);
     const text = `standby member ${member.toString(16)} has exceeded its --quota-backend-bytes`;
     this.#options.report(new SyncerError('STANDBY_SPACE', text));
   }
@@ -338,36 +338,36 @@ export class StandbyNode {
    */
   #changeMembers(data: Uint8Array): void {
     const { others, id, members, report, logger } = this.#options;
-    const flaw = flawOfChange(data, {
+    const violation = validateMemberChange(data, {
       real: members.map(member => member.id),
-      own: [id, ...others],
+      virtual: [id, ...others],
     });
-    const isFree = this.#isSettled && !this.isChanging && !this.leader.hasEnded;
-    const busy = isFree ? undefined : 'another membership change or a snapshot transfer is in progress; try again later';
-    const reason = flaw ?? busy;
+    const canChange = this.#isSettled && !this.isChangingMembers && !this.leader.hasEnded;
+    const busy = canChange ? undefined : 'another membership change or a snapshot transfer is in progress; try again later';
+    const reason = violation ?? busy;
     if (reason !== undefined) {
       report(new SyncerError('STANDBY_CHANGE_REFUSED', `membership change rejected: ${reason}`));
-      const refusal = this.leader.hasEnded ? undefined : refusalOfChange(data, id);
-      if (refusal !== undefined) this.#take(this.leader.add([refusal], EntryType.ConfChange));
+      const rejection = this.leader.hasEnded ? undefined : encodeChangeRejection(data, id);
+      if (rejection !== undefined) this.#handleReady(this.leader.add([rejection], EntryType.ConfChange));
       return;
     }
     logger.info('proposing a membership change requested at the standby');
     this.#changedMs = performance.now();
-    this.#take(this.leader.add([data], EntryType.ConfChange));
+    this.#handleReady(this.leader.add([data], EntryType.ConfChange));
   }
 
   /**
    * Handles a write from a client of the standby. The client's member responds when it applies the
    * entry with the request's ID.
    */
-  #write(entry: Entry, sinceMs = performance.now()): void {
+  #handleWrite(entry: Entry, sinceMs = performance.now()): void {
     // A write must not get a revision that the source has already issued.
-    const { owed, isResetDue } = this.leader;
-    if ((owed > 0 || isResetDue) && this.#handOver === undefined) this.holdWrites();
+    const { revisionsToSkip, isResetDue } = this.leader;
+    if ((revisionsToSkip > 0 || isResetDue) && this.#leadershipTransfer === undefined) this.holdWrites();
     if (this.#held !== undefined) this.#held.push(entry);
-    else if (this.#handOver !== undefined) this.#handOver.hold([entry]);
-    else if (this.leader.hasEnded) this.#take(this.leader.add([entry.data]));
-    else if (this.#options.forward === undefined) this.#refusals.add(entry.data);
+    else if (this.#leadershipTransfer !== undefined) this.#leadershipTransfer.hold([entry]);
+    else if (this.leader.hasEnded) this.#handleReady(this.leader.add([entry.data]));
+    else if (this.#options.forward === undefined) this.#rejections.add(entry.data);
     else if (!this.#options.forward(entry.data) && this.#leaderlessBytes < MAX_LEADERLESS_BYTES) {
       this.#leaderless.push({ entry, sinceMs });
       this.#leaderlessBytes += entry.data.length;
@@ -383,51 +383,51 @@ export class StandbyNode {
     if (this.#readsInFlight >= MAX_READS_IN_FLIGHT) return;
     this.#readsInFlight += 1;
     const { source, signal } = this.#options;
-    while (this.#questions.length > 0 && !signal.aborted) {
-      const asked = this.#questions;
-      this.#questions = [];
-      const index = await source.readIndex(READ_MS, signal);
+    while (this.#pendingReads.length > 0 && !signal.aborted) {
+      const reads = this.#pendingReads;
+      this.#pendingReads = [];
+      const index = await source.readIndex(READ_INDEX_TIMEOUT_MS, signal);
       if (index === undefined) continue;
-      for (const { member, context } of asked) {
-        this.#take(this.leader.answerRead(member, context, index));
+      for (const { member, context } of reads) {
+        this.#handleReady(this.leader.answerRead(member, context, index));
       }
     }
     this.#readsInFlight -= 1;
   }
 
-  async #learnFloor(): Promise<void> {
-    if (this.#isLearningFloor) return;
-    this.#isLearningFloor = true;
+  async #fetchSourceCommit(): Promise<void> {
+    if (this.#isFetchingSourceCommit) return;
+    this.#isFetchingSourceCommit = true;
     const { source, signal } = this.#options;
-    while (this.leader.needsFloor && !signal.aborted) {
-      const index = await source.readIndex(READ_MS, signal);
-      if (index !== undefined) this.leader.floor(index);
+    while (this.leader.needsSourceCommit && !signal.aborted) {
+      const index = await source.readIndex(READ_INDEX_TIMEOUT_MS, signal);
+      if (index !== undefined) this.leader.setSourceCommit(index);
     }
-    this.#isLearningFloor = false;
+    this.#isFetchingSourceCommit = false;
   }
 
-  async #pump(id: bigint): Promise<void> {
-    if (this.#pumping.has(id)) return;
-    this.#pumping.add(id);
+  async #sendEntries(id: bigint): Promise<void> {
+    if (this.#sendingTo.has(id)) return;
+    this.#sendingTo.add(id);
     try {
       for (let batch = this.leader.next(id); batch !== undefined; batch = this.leader.next(id)) {
         const data = await this.#runs.read(batch.run);
         if (data === undefined) {
-          this.leader.lost(id);
+          this.leader.markBehind(id);
           break;
         }
         const bytes = data.reduce((sum, { length }) => sum + length, 0);
-        const head = this.leader.sending(id, batch, data.length, bytes);
+        const head = this.leader.prepareAppend(id, batch, data.length, bytes);
         const { run } = batch;
         const type = run.kind === 'own' ? run.type : undefined;
         if (head === undefined) continue;
-        this.#options.paths.get(id)?.append(head, run.term, data, type);
+        this.#options.transports.get(id)?.append(head, run.term, data, type);
         this.#sentBytes += bytes;
       }
     } catch (error) {
       this.#fail(error);
     } finally {
-      this.#pumping.delete(id);
+      this.#sendingTo.delete(id);
     }
   }
 
@@ -435,26 +435,26 @@ export class StandbyNode {
   get #isSettled(): boolean {
     const { members } = this.leader;
     return (
-      !this.#databases.isBusy &&
+      !this.#snapshots.isBusy &&
       members.every(({ state }) => state === 'following' || state === 'away')
     );
   }
 
   /** Frees what no connected member needs: snapshots, and log entries once the log is half full. */
-  async #tidy(): Promise<void> {
+  async #cleanUp(): Promise<void> {
     const { seeder, log, maxLogBytes } = this.#options;
     // Keep everything once replication has ended: a member that lacks entries can no longer be sent
     // a snapshot of the source.
     if (!this.leader.isLeading || this.leader.hasEnded) return;
     try {
       if (this.#isSettled && seeder.newest !== undefined) await seeder.clear();
-      const share = log.sizeBytes / maxLogBytes;
-      if (share > FULL_SHARE) {
+      const usage = log.sizeBytes / maxLogBytes;
+      if (usage > FORCED_TRIM_RATIO) {
         // A full log would stall all members. Trim past a member that hangs or is slow to install
         // its snapshot, and reseed it later.
-        await log.trim(this.leader.dispensable);
-      } else if (share > TIDY_SHARE && this.#isSettled) {
-        await log.trim(this.leader.neededFrom - 1);
+        await log.trim(this.leader.trimmableIndex);
+      } else if (usage > TRIM_RATIO && this.#isSettled) {
+        await log.trim(this.leader.firstNeededIndex - 1);
       }
     } catch (error) {
       this.#fail(error);

@@ -2,51 +2,51 @@ import type { Metrics } from '../base/metrics.ts';
 import { EMPTY_STATUS, type ModeStatus } from '../server/status/status-of.ts';
 import { learnerStats } from '../sources/raft/learner-stats.ts';
 import type { Transfer } from './seeding/snapshot-sender.ts';
-import type { FedStandby } from './session.ts';
+import type { ReplicaSession } from './session.ts';
 
-export function replicaStatus(fed: FedStandby): ModeStatus {
-  const { link, node, monitor } = fed;
+export function replicaStatus(session: ReplicaSession): ModeStatus {
+  const { link, node, monitor } = session;
   const { leader } = node;
   const { commit: committed, received } = link.node;
   const { confirmed } = leader;
-  const { count, at } = fed.hashes.done;
-  const directWrite = fed.directWrites.last;
+  const { count, at } = session.hashes.successes;
+  const directWrite = session.directWrites.last;
   const { stall } = monitor;
-  const { revision = 0, leases } = monitor.figures;
-  const isReplicating = leader.isLeading && confirmed > 0 && fed.isCaughtUp;
+  const { revision = 0, leases } = monitor.keyspace;
+  const isReplicating = leader.isLeading && confirmed > 0 && session.isCaughtUp;
   const entries = Math.max(0, monitor.sourceCommitted - confirmed);
   return {
     phase: isReplicating ? 'replicating' : 'catching-up',
     ...(stall && { phase: 'stalled', stall }),
-    source: learnerStats(link, fed.seat).status,
+    source: learnerStats(link, session.learner).status,
     positions: {
       ...EMPTY_STATUS.positions,
       received,
       committed,
-      durable: fed.log.durableIndex,
+      durable: session.log.durableIndex,
       resolved: committed,
       confirmed,
       source_revision: revision,
     },
     lag: {
       entries,
-      bytes: committed > confirmed ? fed.log.bytesAfter(confirmed) : 0,
-      seconds: fed.lagSeconds,
+      bytes: committed > confirmed ? session.log.bytesAfter(confirmed) : 0,
+      seconds: session.lagSeconds,
     },
     destination: {
       ...EMPTY_STATUS.destination,
-      cluster_id: fed.cluster.clusterId.toString(16),
-      endpoint: fed.cluster.real[0]?.peerUrls[0] ?? '',
+      cluster_id: session.cluster.clusterId.toString(16),
+      endpoint: session.cluster.real[0]?.peerUrls[0] ?? '',
       revision,
       leases: leases ?? 0,
       blocked: monitor.isBlocked,
     },
-    log_bytes: fed.log.sizeBytes,
+    log_bytes: session.log.sizeBytes,
     log_full: monitor.isLogFull && entries > 0,
     replica: {
       term: leader.term,
       leading: leader.isLeading,
-      index: leader.end,
+      index: leader.lastIndex,
       committed: leader.commit,
       compared: count,
       ...(at === undefined ? {} : { compared_at: at.toISOString() }),
@@ -56,23 +56,23 @@ export function replicaStatus(fed: FedStandby): ModeStatus {
         id: id.toString(16),
         state,
         index: match,
-        ...progressOf(fed.sender.transferTo(id)),
+        ...transferStatus(session.sender.transferTo(id)),
       })),
     },
   };
 }
 
 /** Updates the metrics that are not derived from the status. */
-export function exportCounters(metrics: Metrics, { link, seat, monitor }: FedStandby): void {
-  for (const [name, total] of learnerStats(link, seat).totals) metrics.total(name, total);
+export function exportCounters(metrics: Metrics, { link, learner, monitor }: ReplicaSession): void {
+  for (const [name, total] of learnerStats(link, learner).totals) metrics.setTotal(name, total);
   const { traffic, confirmedAt } = monitor;
-  metrics.total('etcd_syncer_replica_entries_total', traffic.entries);
-  metrics.total('etcd_syncer_replica_sent_bytes_total', traffic.bytes);
+  metrics.setTotal('etcd_syncer_replica_entries_total', traffic.entries);
+  metrics.setTotal('etcd_syncer_replica_sent_bytes_total', traffic.bytes);
   if (confirmedAt === undefined) return;
   metrics.set('etcd_syncer_last_confirmed_timestamp_seconds', confirmedAt.getTime() / 1_000);
 }
 
-function progressOf(transfer: Transfer | undefined): object {
+function transferStatus(transfer: Transfer | undefined): object {
   if (transfer === undefined) return {};
   const { sentBytes, totalBytes, secondsLeft } = transfer;
   return {

@@ -1,7 +1,7 @@
 import { semanticsOf } from '../apply/semantics.ts';
 import type { Semantics } from '../apply/types.ts';
 import { SyncerError } from '../base/errors/errors.ts';
-import { numbersOf } from '../base/model/versions.ts';
+import { versionNumbers } from '../base/model/versions.ts';
 import { Writer } from '../etcd/wire/cursor.ts';
 
 /** The range of etcd 3.x minor versions that replica mode has been tested with. */
@@ -12,7 +12,7 @@ const LAST_MINOR = 7;
  * Semantics that may differ between source and standby, because the standby's members do not decide
  * them or they affect no key.
  */
-const NO_MATTER: ReadonlySet<string> = new Set<keyof Semantics>([
+const IRRELEVANT_SEMANTICS: ReadonlySet<string> = new Set<keyof Semantics>([
   'stripTopLevelRanges',
   'updateNodeKeepsLearner',
   'maxLearners',
@@ -21,7 +21,7 @@ const NO_MATTER: ReadonlySet<string> = new Set<keyof Semantics>([
 ]);
 
 /** Returns the oldest minor version among `versions`, as major.minor. */
-export function oldestLine(versions: readonly string[]): string {
+export function oldestMinorVersion(versions: readonly string[]): string {
   return `3.${Math.min(LAST_MINOR, ...versions.map(minorOf))}`;
 }
 
@@ -32,15 +32,15 @@ export function oldestLine(versions: readonly string[]): string {
  *
  * @param source the versions of the source's members; empty while they are unknown
  */
-export function refuseVersions(source: readonly string[], standby: readonly string[]): void {
-  const [theirs, ours] = [source, standby].map(versions => versions.map(minorOf)) as [
+export function requireCompatibleVersions(source: readonly string[], standby: readonly string[]): void {
+  const [sourceMinors, standbyMinors] = [source, standby].map(versions => versions.map(minorOf)) as [
     number[],
     number[],
   ];
-  const isKnown = [...theirs, ...ours].every(minor => minor >= FIRST_MINOR && minor <= LAST_MINOR);
-  const isNotOlder = Math.min(...ours) >= Math.max(...theirs);
-  const isNear = Math.max(...ours) <= Math.min(...theirs) + 1;
-  if (isKnown && isNotOlder && isNear) return;
+  const isSupported = [...sourceMinors, ...standbyMinors].every(minor => minor >= FIRST_MINOR && minor <= LAST_MINOR);
+  const isNotOlder = Math.min(...standbyMinors) >= Math.max(...sourceMinors);
+  const isWithinOneMinor = Math.max(...standbyMinors) <= Math.min(...sourceMinors) + 1;
+  if (isSupported && isNotOlder && isWithinOneMinor) return;
   const text = `the source runs ${source.join(', ')} and the standby runs ${standby.join(', ')}`;
   throw new SyncerError('STANDBY_VERSION', text);
 }
@@ -50,10 +50,10 @@ export function refuseVersions(source: readonly string[], standby: readonly stri
  * enabled or the source is out of space.
  */
 export function mayDiffer(source: readonly string[], standby: readonly string[]): boolean {
-  const ways = [...source, ...standby].map(version =>
-    JSON.stringify(Object.entries(semanticsOf(version)).filter(([name]) => !NO_MATTER.has(name))),
+  const behaviours = [...source, ...standby].map(version =>
+    JSON.stringify(Object.entries(semanticsOf(version)).filter(([name]) => !IRRELEVANT_SEMANTICS.has(name))),
   );
-  return new Set(ways).size > 1;
+  return new Set(behaviours).size > 1;
 }
 
 /**
@@ -71,8 +71,8 @@ export function allCheckNested(versions: readonly string[], count: number): bool
  * @param current the cluster version as the members report it, major.minor.patch
  */
 export function newClusterVersion(current: string, standby: readonly string[]): string | undefined {
-  const least = Math.min(...standby.map(minorOf));
-  return Number.isFinite(least) && least > minorOf(current) ? `3.${least}.0` : undefined;
+  const oldest = Math.min(...standby.map(minorOf));
+  return Number.isFinite(oldest) && oldest > minorOf(current) ? `3.${oldest}.0` : undefined;
 }
 
 /** InternalRaftRequest: 100 header { 1 ID }, 1300 cluster_version_set { 1 ver }. */
@@ -88,6 +88,6 @@ export function clusterVersionRequest(version: string, id: bigint): Uint8Array {
  * check accepts.
  */
 function minorOf(version: string): number {
-  const [major, minor = 0] = numbersOf(version);
+  const [major, minor = 0] = versionNumbers(version);
   return major === 3 ? minor : 0;
 }

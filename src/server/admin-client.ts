@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import { errorText, SyncerError, systemCode, toSyncerError } from '../base/errors/errors.ts';
-import { type Call, call, openStream } from '../base/http/client.ts';
+import { type CallOptions, call, openStream } from '../base/http/client.ts';
 import type { Logger } from '../base/logger.ts';
 import { TlsSource } from '../base/tls/tls.ts';
 import { LOOPBACK } from '../base/util/loopback.ts';
@@ -33,7 +33,7 @@ export function httpOptionsOf(config: HttpConfig): HttpOptions {
   };
 }
 
-type Question = Omit<Call, 'token' | 'tls' | 'socketPath'> & {
+type AdminRequest = Omit<CallOptions, 'token' | 'tls' | 'socketPath'> & {
   /** Sends the admin token, if one is configured. Other requests never carry it. */
   readonly asOperator?: boolean;
 };
@@ -42,12 +42,12 @@ type Question = Omit<Call, 'token' | 'tls' | 'socketPath'> & {
 export interface RunningSyncer extends Disposable {
   /** http(s)://host:port, or unix:PATH once the admin socket has responded. */
   readonly url: string;
-  call(question: Question): Promise<unknown>;
-  stream(question: Question): Promise<IncomingMessage>;
+  call(request: AdminRequest): Promise<unknown>;
+  stream(request: AdminRequest): Promise<IncomingMessage>;
 }
 
 /** `call` or `openStream`. */
-type Send<T> = (url: string, call: Call) => Promise<T>;
+type Send<T> = (url: string, call: CallOptions) => Promise<T>;
 
 /**
  * Returns a client for the process that the options select: --http-url if it is set, otherwise the
@@ -66,15 +66,15 @@ export async function openRemote(
 ): Promise<RunningSyncer> {
   const { httpServerCaFile: ca, httpClientCertFile: cert, httpClientKeyFile: key } = config;
   const tls = await TlsSource.open({ ca, cert, key }, logger);
-  const complete = ({ asOperator, ...question }: Question): Call => ({
-    ...question,
+  const withCredentials = ({ asOperator, ...request }: AdminRequest): CallOptions => ({
+    ...request,
     tls,
     token: asOperator === true ? tokenFor(config, url) : undefined,
   });
   return {
     url,
-    call: async question => await call(url, complete(question)),
-    stream: async question => await openStream(url, complete(question)),
+    call: async request => await call(url, withCredentials(request)),
+    stream: async request => await openStream(url, withCredentials(request)),
     [Symbol.dispose]: () => tls.close(),
   };
 }
@@ -122,15 +122,15 @@ class LocalSyncer implements RunningSyncer {
     return this.#usesSocket ? socketUrl(config.dataDir) : urlOf(config, config.httpListen);
   }
 
-  async call(question: Question): Promise<unknown> {
+  async call(request: AdminRequest): Promise<unknown> {
     const remote = await this.#fallback();
-    return await (remote?.call(question) ?? sendToSocket(this.#config.dataDir, call, question));
+    return await (remote?.call(request) ?? sendToSocket(this.#config.dataDir, call, request));
   }
 
-  async stream(question: Question): Promise<IncomingMessage> {
+  async stream(request: AdminRequest): Promise<IncomingMessage> {
     const remote = await this.#fallback();
-    return await (remote?.stream(question) ??
-      sendToSocket(this.#config.dataDir, openStream, question));
+    return await (remote?.stream(request) ??
+      sendToSocket(this.#config.dataDir, openStream, request));
   }
 
   [Symbol.dispose](): void {
@@ -176,8 +176,8 @@ function isIntended({ dataDir, httpListen, isListenGiven }: AdminConfig, listen:
 /** Returns the --http-listen of the process that serves the admin socket; undefined = the socket is unavailable. */
 async function httpListenOf(dataDir: DataDir): Promise<string | undefined> {
   try {
-    const answer = await sendToSocket(dataDir, call, { path: HTTP_LISTEN_PATH });
-    return (answer as { listen: string }).listen;
+    const response = await sendToSocket(dataDir, call, { path: HTTP_LISTEN_PATH });
+    return (response as { listen: string }).listen;
   } catch (error) {
     const { cause } = toSyncerError(error);
     if (SOCKET_UNAVAILABLE.has(systemCode(cause) ?? '')) return undefined;
@@ -185,13 +185,13 @@ async function httpListenOf(dataDir: DataDir): Promise<string | undefined> {
   }
 }
 
-async function sendToSocket<T>(dataDir: DataDir, send: Send<T>, question: Question): Promise<T> {
+async function sendToSocket<T>(dataDir: DataDir, send: Send<T>, request: AdminRequest): Promise<T> {
   const url = socketUrl(dataDir);
   const socket = await socketPath(dataDir.path, ADMIN_SOCKET).catch((cause: unknown) => {
     throw new SyncerError('STATUS_UNREACHABLE', `${url}: ${errorText(cause)}`, {}, { cause });
   });
   try {
-    return await send(url, { ...question, socketPath: socket.path });
+    return await send(url, { ...request, socketPath: socket.path });
   } finally {
     await socket.free();
   }

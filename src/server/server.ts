@@ -15,8 +15,8 @@ import { CertificateWatch } from './status/certificate-watch.ts';
 import { exportMetrics } from './status/export-metrics.ts';
 import { Recorder } from './status/recorder.ts';
 import type { Status } from './status/status.ts';
-import { statusOf, withConfiguration } from './status/status-of.ts';
-import { VerdictWatch } from './status/verdict.ts';
+import { buildStatus, withConfiguration } from './status/status-of.ts';
+import { VerdictTracker } from './status/verdict.ts';
 
 /*
  * The process shell: everything about a running etcd-syncer that does not depend on its mode. Read this file, then mode.ts.
@@ -29,7 +29,7 @@ export class Server<M extends Mode = Mode> {
   readonly #http: HttpServer;
   readonly #recorder: Recorder;
   readonly #certificates: CertificateWatch;
-  readonly #verdicts = new VerdictWatch();
+  readonly #verdicts = new VerdictTracker();
   readonly #abort = new AbortController();
   readonly #startedMs = performance.now();
   #hasStopped = false;
@@ -48,7 +48,7 @@ export class Server<M extends Mode = Mode> {
     this.#recorder = new Recorder(status, () => this.mode.traffic, logger);
     const members = (): readonly string[] => status().source.peers.map(({ url }) => url);
     this.#certificates = new CertificateWatch({ config, members, metrics, logger });
-    this.#http = new HttpServer(httpOptionsOf(config), logger, error => errors.note(error));
+    this.#http = new HttpServer(httpOptionsOf(config), logger, error => errors.record(error));
     this.#http.add(
       ...promotionRoutes(promotions),
       this.#recorder.route,
@@ -72,14 +72,14 @@ export class Server<M extends Mode = Mode> {
       this.#certificates.start();
       const lock = await config.dataDir.lock();
       try {
-        await using _ = await this.#http.listenLocally(config.dataDir);
+        await using _ = await this.#http.listenOnAdminSocket(config.dataDir);
         await this.mode.run();
       } finally {
         await lock.release();
       }
     } catch (error) {
       if (signal.aborted && error === signal.reason) return;
-      throw errors.note(toSyncerError(error));
+      throw errors.record(toSyncerError(error));
     } finally {
       this.#hasStopped = true;
       this.#recorder.stop();
@@ -96,11 +96,11 @@ export class Server<M extends Mode = Mode> {
 
   status(): Status {
     const { config, errors, promotions } = this.#context;
-    const ofMode = this.mode.status();
-    const phase = promotions.current?.phase ?? (this.#hasStopped ? 'stopped' : ofMode.phase);
+    const modeStatus = this.mode.status();
+    const phase = promotions.current?.phase ?? (this.#hasStopped ? 'stopped' : modeStatus.phase);
     const uptimeSeconds = Math.floor((performance.now() - this.#startedMs) / 1_000);
     const promotion = promotions.current?.status;
-    const common = statusOf(phase, uptimeSeconds, errors.recent, ofMode, this.#recorder.throughput);
+    const common = buildStatus(phase, uptimeSeconds, errors.recent, modeStatus, this.#recorder.throughput);
     const status = { ...withConfiguration(common, config), ...(promotion && { promotion }) };
     return { verdict: this.#verdicts.verdictOf(status, Date.now()), ...status };
   }

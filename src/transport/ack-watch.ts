@@ -22,7 +22,7 @@ const PAUSE_MS = 1_000;
  * This is needed because, from etcd 3.5 on, a member does not notice when the stream that it reads
  * responses from is dead (its dial function overrides the read timeout).
  */
-export class AckWatch {
+export class AckLossDetector {
   #term = 0;
   #acknowledged = 0;
   #committed = 0;
@@ -36,16 +36,16 @@ export class AckWatch {
   #rejected: { readonly index: number; sinceMs: number } | undefined;
 
   /** Records that part of an append or snapshot has arrived. */
-  arriving(nowMs: number): void {
+  markDataArriving(nowMs: number): void {
     this.#arrivingMs = nowMs;
   }
 
   /** Records an outgoing message. Returns true if rejections are being lost. */
   sent(message: Message, nowMs: number): boolean {
     if (message.type !== MessageType.AppResp) return false;
-    this.#admit(message.term);
+    this.#observeTerm(message.term);
     if (message.term !== this.#term) return false;
-    if (message.reject) return this.#rejection(message.index, nowMs);
+    if (message.reject) return this.#checkRejection(message.index, nowMs);
     this.#acknowledged = Math.max(this.#acknowledged, message.index);
     this.#rejected = undefined;
     return false;
@@ -53,15 +53,15 @@ export class AckWatch {
 
   /** Records a message from the member. Returns true if acknowledgements are being lost. */
   received(message: Message, nowMs: number): boolean {
-    if (message.type === MessageType.ReadIndexResp) this.#questionArrived(nowMs);
+    if (message.type === MessageType.ReadIndexResp) this.#onReadIndexResponse(nowMs);
     if (message.type === MessageType.App) {
-      this.#admit(message.term);
+      this.#observeTerm(message.term);
       this.#committed = Math.max(this.#committed, message.commit);
       if (message.index < (this.#rejected?.index ?? 0)) this.#rejected = undefined;
       return false;
     }
     if (message.type !== MessageType.Heartbeat || message.term !== this.#term) return false;
-    return this.#heartbeat(message.commit, nowMs);
+    return this.#checkHeartbeat(message.commit, nowMs);
   }
 
   /**
@@ -69,9 +69,9 @@ export class AckWatch {
    * leader also fails to back up while it is sending a snapshot, or (from 3.6 on) when the local
    * log has lost acknowledged entries.
    */
-  #rejection(index: number, nowMs: number): boolean {
-    const isTold = this.#rejected?.sinceMs === Number.POSITIVE_INFINITY;
-    if (this.#rejected === undefined || (this.#rejected.index !== index && !isTold)) {
+  #checkRejection(index: number, nowMs: number): boolean {
+    const isReported = this.#rejected?.sinceMs === Number.POSITIVE_INFINITY;
+    if (this.#rejected === undefined || (this.#rejected.index !== index && !isReported)) {
       this.#rejected = { index, sinceMs: nowMs };
     }
     if (!this.#isLost(this.#rejected.sinceMs, nowMs)) return false;
@@ -79,15 +79,15 @@ export class AckWatch {
     return true;
   }
 
-  #heartbeat(commit: number, nowMs: number): boolean {
+  #checkHeartbeat(commit: number, nowMs: number): boolean {
     const isBehind = commit < Math.min(this.#acknowledged, this.#committed);
-    const hasMoved = commit > this.#heartbeatCommit;
+    const hasAdvanced = commit > this.#heartbeatCommit;
     this.#heartbeatCommit = commit;
     if (!isBehind) {
       this.#behindSinceMs = undefined;
       return false;
     }
-    if (this.#behindSinceMs === undefined || hasMoved) {
+    if (this.#behindSinceMs === undefined || hasAdvanced) {
       this.#behindSinceMs = nowMs;
       return false;
     }
@@ -105,7 +105,7 @@ export class AckWatch {
    * Restarts the timers. The leader received a ReadIndex request, and responses travel the same
    * path.
    */
-  #questionArrived(nowMs: number): void {
+  #onReadIndexResponse(nowMs: number): void {
     if (this.#behindSinceMs !== undefined) this.#behindSinceMs = nowMs;
     const { sinceMs } = this.#rejected ?? {};
     if (this.#rejected !== undefined && sinceMs !== Number.POSITIVE_INFINITY)
@@ -113,7 +113,7 @@ export class AckWatch {
   }
 
   /** Resets the state in a new term, because a new leader starts with nothing acknowledged. */
-  #admit(term: number): void {
+  #observeTerm(term: number): void {
     if (term <= this.#term) return;
     this.#term = term;
     this.#acknowledged = 0;

@@ -1,6 +1,6 @@
 import type { X509Certificate } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
-import { isNamedFor } from '../base/tls/tls-names.ts';
+import { isValidForHost } from '../base/tls/tls-names.ts';
 
 /**
  * The certificate names that the peer port accepts, as with etcd's flags of the same names. If both
@@ -24,7 +24,7 @@ export function hasPeerCertificate({ socket }: IncomingMessage): boolean {
  * True if the certificate matches the allowed names, by etcd's rules
  * (client/pkg/transport/listener.go, baseConfig).
  */
-export function isAllowed(
+export function isAllowedPeer(
   { commonNames, hostnames }: AllowedPeers,
   certificate: X509Certificate | undefined,
 ): boolean {
@@ -32,7 +32,7 @@ export function isAllowed(
   if (certificate === undefined) return false;
   return (
     commonNames.includes(commonNameOf(certificate)) ||
-    hostnames.some(hostname => isNamedFor(certificate.subjectAltName, hostname))
+    hostnames.some(hostname => isValidForHost(certificate.subjectAltName, hostname))
   );
 }
 

@@ -10,11 +10,11 @@ import type { PeerMember } from './types.ts';
  */
 export function dialedMembers<M extends PeerMember & { readonly isLearner: boolean }>(
   members: readonly M[],
-  given: readonly string[],
+  configuredUrls: readonly string[],
 ): readonly M[] {
   const voters = members.filter(({ isLearner }) => !isLearner);
-  const [only] = voters;
-  if (only === undefined || voters.length > 1 || given.length === 0) return members;
-  const peerUrls = [...new Set([...given, ...only.peerUrls])];
-  return members.map(member => (member === only ? { ...member, peerUrls } : member));
+  const [voter] = voters;
+  if (voter === undefined || voters.length > 1 || configuredUrls.length === 0) return members;
+  const peerUrls = [...new Set([...configuredUrls, ...voter.peerUrls])];
+  return members.map(member => (member === voter ? { ...member, peerUrls } : member));
 }

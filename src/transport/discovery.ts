@@ -2,7 +2,7 @@ import { ERROR_CODES } from '../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import type { Member } from '../base/model/changes.ts';
 import type { PeerHttp } from './peer-http.ts';
-import { formatId, peerUrl, refusalCode } from './peer-http.ts';
+import { formatId, peerUrl, peerErrorCode } from './peer-http.ts';
 
 /** One peer's view of the cluster. */
 export interface ClusterView {
@@ -17,9 +17,9 @@ export interface ClusterView {
 export async function fetchMembers(http: PeerHttp, url: string): Promise<ClusterView> {
   const { status, clusterId, body } = await http.get(peerUrl(url, '/members'));
   if (status !== 200 || clusterId === undefined || !/^[0-9a-f]{1,16}$/.test(clusterId)) {
-    const said = body.toString('utf8').trim().slice(0, 200);
-    const text = `${url}/members returned status ${status}: ${said}`;
-    throw new SyncerError(refusalCode(status, said), text, { url });
+    const responseText = body.toString('utf8').trim().slice(0, 200);
+    const text = `${url}/members returned status ${status}: ${responseText}`;
+    throw new SyncerError(peerErrorCode(status, responseText), text, { url });
   }
   const members = parseMembers(body.toString('utf8'), url);
   return { clusterId: BigInt(`0x${clusterId}`), members };
@@ -45,9 +45,9 @@ export async function discover(http: PeerHttp, urls: readonly string[]): Promise
   // If all peers fail with the same connection error, report that error's code.
   const codes = new Set(errors.map(({ code }) => code));
   const [common = 'SOURCE_UNREACHABLE'] = codes;
-  const isCertificates = codes.size === 1 && ERROR_CODES[common].about === 'connection';
+  const isConnectionError = codes.size === 1 && ERROR_CODES[common].about === 'connection';
   throw new SyncerError(
-    isCertificates ? common : 'SOURCE_UNREACHABLE',
+    isConnectionError ? common : 'SOURCE_UNREACHABLE',
     `could not reach any peer of the source: ${errors.map(({ message }) => message).join('; ')}`,
   );
 }

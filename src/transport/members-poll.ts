@@ -42,13 +42,13 @@ export class MembersPoll {
   async poll(): Promise<void> {
     const { peers, findPeers, onMembers } = this.#options;
     const members =
-      (await this.#askAt(peers().flatMap(peer => peer.peerUrls))) ??
-      (await this.#askAt(await findPeers().catch(() => [])));
+      (await this.#fetchFromAny(peers().flatMap(peer => peer.peerUrls))) ??
+      (await this.#fetchFromAny(await findPeers().catch(() => [])));
     // The poller may have been stopped while the request was in flight.
     if (members !== undefined && !this.#abort.signal.aborted) onMembers(members);
   }
 
-  async #askAt(urls: readonly string[]): Promise<readonly Member[] | undefined> {
+  async #fetchFromAny(urls: readonly string[]): Promise<readonly Member[] | undefined> {
     for (const url of urls) {
       const view = await fetchMembers(this.#options.http, url).catch(() => undefined);
       // The address may now belong to another cluster.

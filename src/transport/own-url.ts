@@ -10,11 +10,11 @@ import { formatId, type PeerHttp, peerUrl } from './peer-http.ts';
 import { PeerServer } from './server.ts';
 
 /** A request to a URL that only the members can reach may hang instead of failing. */
-const ANSWER_MS = 1_000;
+const PROBE_TIMEOUT_MS = 1_000;
 /** Members that knew an earlier learner at this URL dial it ten times a second. */
 const MAX_CONNECTIONS = 64;
 
-interface OwnUrlOptions {
+interface VerifyPeerUrlsOptions {
   readonly listenUrls: readonly string[];
   /** The URLs that the members will dial. */
   readonly advertiseUrls: readonly string[];
@@ -32,41 +32,41 @@ interface OwnUrlOptions {
  * Throws LISTEN_FAILED or TLS_FILES if the port cannot be opened, TLS_EXPIRED for a certificate
  * that no member would accept, and CONFIG_INVALID if a URL leads to an etcd member.
  */
-export async function proveOwnUrls(options: OwnUrlOptions): Promise<void> {
+export async function verifyPeerUrls(options: VerifyPeerUrlsOptions): Promise<void> {
   const { listenUrls, advertiseUrls, tls } = options;
-  const asked = new Set<string>();
+  const receivedPaths = new Set<string>();
   const connections = new Connections(MAX_CONNECTIONS);
   // Rejected connections do not matter before the learner has joined, so log nothing.
   const logger = createLogger({ level: 'silent', format: 'json' });
-  const onStranger = (): void => undefined;
+  const onUntrustedPeer = (): void => undefined;
   await using server = new PeerServer(
-    { tls, logger, connections, allowed: ALL_PEERS, onStranger },
+    { tls, logger, connections, allowed: ALL_PEERS, onUntrustedPeer },
     (request, response) => {
-      asked.add(request.url ?? '');
+      receivedPaths.add(request.url ?? '');
       // To a member, the peer still appears to be down.
-      if (request.url?.startsWith(QUESTION) === true) response.writeHead(204).end();
+      if (request.url?.startsWith(PROBE_PATH) === true) response.writeHead(204).end();
       else request.socket.destroy();
     },
   );
   await server.listen(listenUrls);
-  for (const url of advertiseUrls) await prove(url, asked, options);
+  for (const url of advertiseUrls) await probeUrl(url, receivedPaths, options);
 }
 
-const QUESTION = '/raft/probing?etcd-syncer=';
+const PROBE_PATH = '/raft/probing?etcd-syncer=';
 
-async function prove(
+async function probeUrl(
   url: string,
-  asked: ReadonlySet<string>,
-  { http, logger, signal }: OwnUrlOptions,
+  receivedPaths: ReadonlySet<string>,
+  { http, logger, signal }: VerifyPeerUrlsOptions,
 ): Promise<void> {
-  const question = `${QUESTION}${randomBytes(16).toString('hex')}`;
+  const probePath = `${PROBE_PATH}${randomBytes(16).toString('hex')}`;
   const failure = await Promise.race([
-    http.get(peerUrl(url, question)).then(() => undefined, toSyncerError),
-    pause(ANSWER_MS, signal).then(() => new SyncerError('PEER_UNREACHABLE', 'the request timed out')),
+    http.get(peerUrl(url, probePath)).then(() => undefined, toSyncerError),
+    pause(PROBE_TIMEOUT_MS, signal).then(() => new SyncerError('PEER_UNREACHABLE', 'the request timed out')),
   ]);
-  if (asked.has(question)) return;
+  if (receivedPaths.has(probePath)) return;
   if (failure?.code === 'TLS_EXPIRED') throw failure;
-  if (failure === undefined) await refuseMember(http, url);
+  if (failure === undefined) await failIfEtcdMember(http, url);
   logger.warn(
     { code: 'PEER_NOT_DIALED', url, reason: failure?.message ?? 'another server responds at this URL' },
     'the advertised peer URL does not reach etcd-syncer from this host: this is expected only if the URL is reachable from the members alone',
@@ -77,7 +77,7 @@ async function prove(
  * Throws CONFIG_INVALID if the URL leads to an etcd member. Any other server may be a proxy that
  * forwards only some paths.
  */
-async function refuseMember(http: PeerHttp, url: string): Promise<void> {
+async function failIfEtcdMember(http: PeerHttp, url: string): Promise<void> {
   const view = await fetchMembers(http, url).catch(() => undefined);
   if (view === undefined) return;
   const text = `${url} leads to a member of cluster ${formatId(view.clusterId)}, not to etcd-syncer: set --initial-advertise-peer-urls to an address of this host`;

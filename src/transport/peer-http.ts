@@ -17,9 +17,9 @@ const DIAL_TIMEOUT_MS = 5_000;
 const IDLE_MS = 3_000;
 /** Idle timeout for an upload. A member responds only after it has processed the whole body. */
 const UPLOAD_IDLE_MS = 60_000;
-const MAX_ANSWER_BYTES = 4 * 1024 * 1024;
+const MAX_RESPONSE_BYTES = 4 * 1024 * 1024;
 
-interface PeerAnswer {
+interface PeerResponse {
   readonly status: number;
   readonly clusterId: string | undefined;
   readonly body: Buffer;
@@ -63,16 +63,16 @@ export class PeerHttp {
     url: string,
     headers: Record<string, string> = {},
     body?: Uint8Array,
-    patience?: Patience,
-  ): Promise<PeerAnswer> {
+    timeout?: RequestTimeout,
+  ): Promise<PeerResponse> {
     // Node.js does not set Content-Length for a GET.
     const length = body === undefined ? {} : { 'Content-Length': String(body.length) };
-    return this.#whole('GET', url, { ...headers, ...length }, body, patience);
+    return this.#fetch('GET', url, { ...headers, ...length }, body, timeout);
   }
 
   /** POSTs a bare raft message. */
-  post(url: string, headers: Record<string, string>, body: Uint8Array): Promise<PeerAnswer> {
-    return this.#whole('POST', url, { ...headers, 'Content-Type': 'application/protobuf' }, body);
+  post(url: string, headers: Record<string, string>, body: Uint8Array): Promise<PeerResponse> {
+    return this.#fetch('POST', url, { ...headers, 'Content-Type': 'application/protobuf' }, body);
   }
 
   /** POSTs a large body, `bytes` long, on a dedicated connection. */
@@ -82,22 +82,22 @@ export class PeerHttp {
     body: AsyncIterable<Uint8Array>,
     bytes: number,
     signal: AbortSignal,
-  ): Promise<PeerAnswer> {
-    const sent = { ...headers, 'Content-Length': String(bytes) };
-    const request = this.#request('POST', url, sent, { pooled: false, signal });
+  ): Promise<PeerResponse> {
+    const allHeaders = { ...headers, 'Content-Length': String(bytes) };
+    const request = this.#request('POST', url, allHeaders, { pooled: false, signal });
     request.setTimeout(UPLOAD_IDLE_MS, () => request.destroy(new Error('the upload stalled')));
     try {
-      const answered = new Promise<IncomingMessage>((resolve, reject) => {
+      const responded = new Promise<IncomingMessage>((resolve, reject) => {
         request.once('response', resolve).once('error', reject);
       });
       // The member may reject the upload and close the connection before the body is complete.
       const sending = pipeline(body, request).catch(() => undefined);
-      const answer = await collect(await answered);
+      const result = await readResponse(await responded);
       await sending;
-      return answer;
+      return result;
     } catch (error) {
       signal.throwIfAborted();
-      throw await this.#explained(url, error);
+      throw await this.#explainError(url, error);
     }
   }
 
@@ -112,42 +112,42 @@ export class PeerHttp {
   ): Promise<IncomingMessage> {
     return new Promise((resolve, reject) => {
       const request = this.#request('GET', url, headers, { pooled: false, signal });
-      const timer = deadline(request);
+      const timer = startDeadline(request);
       request.once('response', response => {
         clearTimeout(timer);
         resolve(response);
       });
       request.on('error', error => {
         clearTimeout(timer);
-        this.#explained(url, error).then(reject, reject);
+        this.#explainError(url, error).then(reject, reject);
       });
       request.end();
     });
   }
 
-  async #whole(
+  async #fetch(
     method: string,
     url: string,
     headers: Record<string, string>,
     body?: Uint8Array,
-    patience?: Patience,
-  ): Promise<PeerAnswer> {
+    timeout?: RequestTimeout,
+  ): Promise<PeerResponse> {
     try {
-      return await this.#attempt(method, url, headers, body, patience);
+      return await this.#attempt(method, url, headers, body, timeout);
     } catch (error) {
       // Retry once if the member closed the idle connection during the send. A duplicate message is
       // harmless.
-      if (!(error instanceof StaleConnection)) throw await this.#explained(url, error);
+      if (!(error instanceof StaleConnectionError)) throw await this.#explainError(url, error);
     }
     try {
-      return await this.#attempt(method, url, headers, body, patience);
+      return await this.#attempt(method, url, headers, body, timeout);
     } catch (error) {
-      throw await this.#explained(url, error);
+      throw await this.#explainError(url, error);
     }
   }
 
   /** Converts a failure to a SyncerError, with a TLS diagnosis if there is one. */
-  async #explained(url: string, error: unknown): Promise<SyncerError> {
+  async #explainError(url: string, error: unknown): Promise<SyncerError> {
     const found = await this.#tls.explain(new URL(url).origin, error);
     return found ?? unreachable(url, error);
   }
@@ -157,20 +157,20 @@ export class PeerHttp {
     url: string,
     headers: Record<string, string>,
     body?: Uint8Array,
-    patience?: Patience,
-  ): Promise<PeerAnswer> {
+    timeout?: RequestTimeout,
+  ): Promise<PeerResponse> {
     return new Promise((resolve, reject) => {
-      const request = this.#request(method, url, headers, { pooled: true, ...patience });
-      const timer = deadline(request, patience?.limitMs);
-      let hasAnswer = false;
+      const request = this.#request(method, url, headers, { pooled: true, ...timeout });
+      const timer = startDeadline(request, timeout?.limitMs);
+      let hasResponse = false;
       request.on('error', error => {
         clearTimeout(timer);
-        const isStale = !hasAnswer && request.reusedSocket && systemCode(error) === 'ECONNRESET';
-        reject(isStale ? new StaleConnection('the connection was closed') : error);
+        const isStale = !hasResponse && request.reusedSocket && systemCode(error) === 'ECONNRESET';
+        reject(isStale ? new StaleConnectionError('the connection was closed') : error);
       });
       request.once('response', response => {
-        hasAnswer = true;
-        collect(response)
+        hasResponse = true;
+        readResponse(response)
           .then(resolve, reject)
           .finally(() => clearTimeout(timer));
       });
@@ -202,15 +202,15 @@ export class PeerHttp {
 }
 
 /** A custom timeout for a request, and a signal that cancels it earlier. */
-interface Patience {
+interface RequestTimeout {
   readonly limitMs: number;
   readonly signal: AbortSignal;
 }
 
 /** The peer closed a keep-alive connection before it accepted the request. */
-class StaleConnection extends Error {}
+class StaleConnectionError extends Error {}
 
-function deadline(request: ClientRequest, limitMs = DIAL_TIMEOUT_MS): NodeJS.Timeout {
+function startDeadline(request: ClientRequest, limitMs = DIAL_TIMEOUT_MS): NodeJS.Timeout {
   return setTimeout(() => request.destroy(new Error('the request timed out')), limitMs);
 }
 
@@ -219,14 +219,14 @@ function deadline(request: ClientRequest, limitMs = DIAL_TIMEOUT_MS): NodeJS.Tim
  * status 500, truncates the body and closes the connection. A truncated body is therefore tolerated
  * with an error status, but not on success.
  */
-async function collect(response: IncomingMessage): Promise<PeerAnswer> {
+async function readResponse(response: IncomingMessage): Promise<PeerResponse> {
   const status = response.statusCode ?? 0;
   const chunks: Buffer[] = [];
   let bytes = 0;
   try {
     for await (const chunk of response) {
       bytes += (chunk as Buffer).length;
-      if (bytes > MAX_ANSWER_BYTES) throw new Error('the response is too long');
+      if (bytes > MAX_RESPONSE_BYTES) throw new Error('the response is too long');
       chunks.push(chunk as Buffer);
     }
   } catch (error) {
@@ -256,7 +256,7 @@ export function peerUrl(base: string, path: string): string {
 }
 
 /** Maps a member's error response to an error code (etcd rafthttp/http.go). */
-export function refusalCode(status: number, body: string): ErrorCode {
+export function peerErrorCode(status: number, body: string): ErrorCode {
   if (status === 410) return 'PEER_REMOVED';
   // Go's net/http sends this to a client that uses plain HTTP on a TLS port.
   if (status === 400 && body.includes('HTTP request to an HTTPS server')) return 'TLS_MISMATCH';

@@ -2,8 +2,8 @@ import type { ServerResponse } from 'node:http';
 import { errorText } from '../base/errors/errors.ts';
 import { encodeMessage } from '../etcd/wire/raft-message.ts';
 import type { Message } from '../etcd/wire/types.ts';
-import { AckWatch } from './ack-watch.ts';
-import { formatId, peerHeaders, peerUrl, refusalCode } from './peer-http.ts';
+import { AckLossDetector } from './ack-watch.ts';
+import { formatId, peerHeaders, peerUrl, peerErrorCode } from './peer-http.ts';
 import { ServedStream } from './served-stream.ts';
 import type { StreamReaderOptions } from './stream-reader.ts';
 import { StreamReader } from './stream-reader.ts';
@@ -30,16 +30,16 @@ export class Peer {
   readonly #readers: Record<StreamKind, StreamReader>;
   readonly #served: Partial<Record<StreamKind, ServedStream>> = {};
   readonly #queue: Message[] = [];
-  readonly #acks = new AckWatch();
+  readonly #acks = new AckLossDetector();
   #posting = false;
   #stopped = false;
   #urlIndex = 0;
-  #refusal: string | undefined;
+  #lastRejection: string | undefined;
 
   constructor(options: PeerOptions) {
     this.#options = options;
     this.member = options.member;
-    this.#readers = { msgapp: this.#reader('msgapp'), message: this.#reader('message') };
+    this.#readers = { msgapp: this.#createReader('msgapp'), message: this.#createReader('message') };
   }
 
   start(): void {
@@ -53,7 +53,7 @@ export class Peer {
     this.#queue.length = 0;
     this.#readers.msgapp.stop();
     this.#readers.message.stop();
-    this.#dropServed();
+    this.#closeServedStreams();
   }
 
   /** Adopts a stream that the member dialed, replacing any older one of the same kind. */
@@ -74,8 +74,8 @@ export class Peer {
     if (this.#stopped) return;
     stats.sentMessages += 1;
     const nowMs = performance.now();
-    if (isReceivingSnapshot()) this.#acks.arriving(nowMs);
-    if (this.#acks.sent(message, nowMs)) this.#answersLost();
+    if (isReceivingSnapshot()) this.#acks.markDataArriving(nowMs);
+    if (this.#acks.sent(message, nowMs)) this.#onResponsesLost();
     if (this.#served.message?.send(message) === true) return;
     if (this.#queue.length >= MAX_QUEUED) {
       this.#queue.shift();
@@ -87,7 +87,7 @@ export class Peer {
 
   /** Handles a message from this member, received by stream or POST. */
   receive(message: Message): void {
-    if (this.#acks.received(message, performance.now())) this.#answersLost();
+    if (this.#acks.received(message, performance.now())) this.#onResponsesLost();
     this.#options.onMessage(message);
   }
 
@@ -131,8 +131,8 @@ export class Peer {
         headers,
         encodeMessage(message),
       );
-      if (status === 204) this.#refusal = undefined;
-      else this.#postRefused(status, body.toString('utf8'));
+      if (status === 204) this.#lastRejection = undefined;
+      else this.#onPostRejected(status, body.toString('utf8'));
     } catch (error) {
       stats.droppedMessages += 1;
       this.#urlIndex += 1;
@@ -141,48 +141,48 @@ export class Peer {
   }
 
   /** Logs only the first of consecutive identical rejections. */
-  #postRefused(status: number, body: string): void {
+  #onPostRejected(status: number, body: string): void {
     const { stats, logger } = this.#options;
     stats.droppedMessages += 1;
     this.#urlIndex += 1;
     const reason = `status ${status}: ${body.trim().slice(0, 200)}`;
-    if (this.#stopped || reason === this.#refusal) return;
-    this.#refusal = reason;
+    if (this.#stopped || reason === this.#lastRejection) return;
+    this.#lastRejection = reason;
     logger.warn(
-      { code: refusalCode(status, body), peer: formatId(this.member.id), reason },
+      { code: peerErrorCode(status, body), peer: formatId(this.member.id), reason },
       'a member rejected a message',
     );
   }
 
-  #reader(kind: StreamKind): StreamReader {
-    const { member, logger, onArriving, onRemoved, onStreamLost } = this.#options;
+  #createReader(kind: StreamKind): StreamReader {
+    const { member, logger, onPartialAppend, onRemoved, onStreamLost } = this.#options;
     return new StreamReader({
       ...this.#options,
       kind,
       onMessage: message => this.receive(message),
-      onArriving: () => {
-        this.#acks.arriving(performance.now());
-        onArriving();
+      onPartialAppend: () => {
+        this.#acks.markDataArriving(performance.now());
+        onPartialAppend();
       },
       onRemoved: () => onRemoved(member.id),
       // From 3.5 on, a member does not notice that the stream it dialed is dead, so anything
       // written to it is lost.
-      onTimeout: () => this.#dropServed(),
+      onTimeout: () => this.#closeServedStreams(),
       onOpened: () => logger.debug({ peer: formatId(member.id), stream: kind }, 'stream connected'),
       onLost: lifetimeMs => onStreamLost(kind, lifetimeMs),
     });
   }
 
-  #answersLost(): void {
+  #onResponsesLost(): void {
     if (this.#served.message === undefined) return;
     this.#options.logger.warn(
       { peer: formatId(this.member.id) },
       'responses are not reaching the member: closing its streams and falling back to POST',
     );
-    this.#dropServed();
+    this.#closeServedStreams();
   }
 
-  #dropServed(): void {
+  #closeServedStreams(): void {
     this.#served.msgapp?.destroy();
     this.#served.message?.destroy();
   }

@@ -6,7 +6,7 @@ import type { Logger } from '../base/logger.ts';
 import { WireError } from '../etcd/wire/cursor.ts';
 import type { Message } from '../etcd/wire/types.ts';
 import { hasPeerCertificate } from './allowed-peers.ts';
-import type { HeardTerms } from './heard-terms.ts';
+import type { TermVerifier } from './heard-terms.ts';
 import { MessageReceiver } from './message-receiver.ts';
 import { formatId } from './peer-http.ts';
 import { SNAPSHOT_PATH } from './server.ts';
@@ -30,16 +30,16 @@ interface RoutesOptions {
   readonly limits: TransportLimits;
   readonly logger: Logger;
   readonly snapshotDir: string;
-  readonly terms: HeardTerms;
+  readonly terms: TermVerifier;
   readonly isPeer: (id: bigint) => boolean;
   /** Marks the start of a member's request. Call the returned function when it ends. */
-  readonly serveMember: (socket: Socket) => () => void;
+  readonly protectSocket: (socket: Socket) => () => void;
   readonly onStream: (id: bigint, kind: StreamKind, response: ServerResponse) => void;
   readonly onMessage: (message: Message) => void;
   readonly onSnapshot: (message: Message, file: string) => Promise<void>;
   readonly onSnapshotRefused: TransportEvents['onSnapshotRefused'];
-  readonly onSnapshotComing: TransportEvents['onSnapshotComing'];
-  readonly onSnapshotTaken: TransportEvents['onSnapshotTaken'];
+  readonly onSnapshotStarted: TransportEvents['onSnapshotStarted'];
+  readonly onSnapshotAccepted: TransportEvents['onSnapshotAccepted'];
 }
 
 /**
@@ -60,8 +60,8 @@ export class Routes {
       receiver: { ...limits, dir: options.snapshotDir, isPeer: options.isPeer },
       refusalMs: limits.snapshotRefusalMs,
       onRefused: options.onSnapshotRefused,
-      onComing: options.onSnapshotComing,
-      onTaken: options.onSnapshotTaken,
+      onStarted: options.onSnapshotStarted,
+      onAccepted: options.onSnapshotAccepted,
       refuse: (response, status, reason) => this.#refuse(response, status, reason),
     });
   }
@@ -80,22 +80,22 @@ export class Routes {
     response.on('error', error => logger.debug({ reason: errorText(error) }, 'response interrupted'));
     const path = pathOf(request);
     const stream = STREAM_PATH.exec(path);
-    if (stream !== null) this.#stream(request, response, stream[1] as StreamKind, stream[2] ?? '');
-    else if (path === '/raft') this.#message(request, response);
-    else if (path === SNAPSHOT_PATH) this.#snapshot(request, response);
+    if (stream !== null) this.#handleStream(request, response, stream[1] as StreamKind, stream[2] ?? '');
+    else if (path === '/raft') this.#handleMessage(request, response);
+    else if (path === SNAPSHOT_PATH) this.#handleSnapshot(request, response);
     else if (request.method !== 'GET') this.#refuse(response, 405, 'Method Not Allowed');
-    else this.#get(path, response);
+    else this.#handleGet(path, response);
   }
 
-  #get(path: string, response: ServerResponse): void {
+  #handleGet(path: string, response: ServerResponse): void {
     const { versions } = this.#options;
     if (path === '/raft/probing') {
-      json(response, JSON.stringify({ OK: true, Now: new Date().toISOString() }));
+      sendJson(response, JSON.stringify({ OK: true, Now: new Date().toISOString() }));
     } else if (path === '/version') {
       const { body } = versions;
       if (body === undefined)
         this.#refuse(response, 503, 'version of the cluster is not known yet');
-      else json(response, body);
+      else sendJson(response, body);
     } else if (path === '/members' || path === '/downgrade/enabled') {
       // On a 503 the caller tries the next member. A cached response could be stale, and a newly
       // added member trusts the first list that it gets and exits if it is not on it.
@@ -109,7 +109,7 @@ export class Routes {
    * Makes the same checks, in the same order, as streamHandler.ServeHTTP (etcd rafthttp/http.go),
    * except for the 410.
    */
-  #stream(request: IncomingMessage, response: ServerResponse, kind: StreamKind, hex: string): void {
+  #handleStream(request: IncomingMessage, response: ServerResponse, kind: StreamKind, hex: string): void {
     const { identity, isPeer, onStream, versions } = this.#options;
     const id = BigInt(`0x${hex}`);
     const version = versions.serverVersion;
@@ -131,10 +131,10 @@ export class Routes {
     }
   }
 
-  #message(request: IncomingMessage, response: ServerResponse): void {
-    if (!this.#isPostOfCluster(request, response)) return;
+  #handleMessage(request: IncomingMessage, response: ServerResponse): void {
+    if (!this.#validatePost(request, response)) return;
     if (this.#isFromPeer(request)) this.#protect(request, response);
-    this.#takeMessage(request, response).catch((error: unknown) => {
+    this.#receiveMessage(request, response).catch((error: unknown) => {
       if (error instanceof WireError) this.#refuse(response, 400, error.message);
       else this.#refuse(response, 503, errorText(error));
     });
@@ -145,14 +145,14 @@ export class Routes {
    * are dropped. That is safe: raft tolerates loss, and members POST only while the dialed streams
    * are down.
    */
-  async #takeMessage(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #receiveMessage(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { stats, isPeer, versions, onMessage, logger } = this.#options;
     if (!hasPeerCertificate(request)) {
       await this.#dropMessage(request, response);
       return;
     }
     const { message, bytes } = await this.#messages.receive(request);
-    this.#received(bytes, response);
+    this.#acknowledge(bytes, response);
     if (!isPeer(message.from)) {
       stats.refusedRequests += 1;
       return;
@@ -168,20 +168,20 @@ export class Routes {
   async #dropMessage(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { stats, isPeer, terms } = this.#options;
     const { message, bytes } = await this.#messages.receiveHead(request);
-    this.#received(bytes, response);
+    this.#acknowledge(bytes, response);
     stats.refusedRequests += 1;
-    if (isPeer(message.from)) terms.claimed(message, request.socket.remoteAddress ?? '');
+    if (isPeer(message.from)) terms.recordUntrusted(message, request.socket.remoteAddress ?? '');
   }
 
-  #received(bytes: number, response: ServerResponse): void {
+  #acknowledge(bytes: number, response: ServerResponse): void {
     const { stats } = this.#options;
     stats.receivedBytes += bytes;
     stats.receivedMessages += 1;
     response.writeHead(204).end();
   }
 
-  #snapshot(request: IncomingMessage, response: ServerResponse): void {
-    if (!this.#isPostOfCluster(request, response)) return;
+  #handleSnapshot(request: IncomingMessage, response: ServerResponse): void {
+    if (!this.#validatePost(request, response)) return;
     if (!this.#isFromPeer(request)) {
       this.#refuse(response, 404, 'error sender not found');
       return;
@@ -190,7 +190,7 @@ export class Routes {
     this.#snapshots.handle(request, response);
   }
 
-  #isPostOfCluster(request: IncomingMessage, response: ServerResponse): boolean {
+  #validatePost(request: IncomingMessage, response: ServerResponse): boolean {
     if (request.method !== 'POST') this.#refuse(response, 405, 'Method Not Allowed');
     else if (!this.#isSameCluster(request)) this.#refuse(response, 412, 'cluster ID mismatch');
     else return true;
@@ -209,7 +209,7 @@ export class Routes {
 
   /** Protects this connection from being evicted for others until the response is finished. */
   #protect(request: IncomingMessage, response: ServerResponse): void {
-    response.once('close', this.#options.serveMember(request.socket));
+    response.once('close', this.#options.protectSocket(request.socket));
   }
 
   #refuse(response: ServerResponse, status: number, reason: string): void {
@@ -223,6 +223,6 @@ export class Routes {
   }
 }
 
-function json(response: ServerResponse, body: string): void {
+function sendJson(response: ServerResponse, body: string): void {
   response.writeHead(200, { 'Content-Type': 'application/json' }).end(body);
 }

@@ -3,14 +3,14 @@ import { createServer as createSecureServer } from 'node:https';
 import type { TLSSocket } from 'node:tls';
 import type { ErrorCode } from '../base/errors/error-codes.ts';
 import { errorText, SyncerError, systemCode } from '../base/errors/errors.ts';
-import { Refusals } from '../base/errors/refusals.ts';
+import { WarningThrottle } from '../base/errors/refusals.ts';
 import type { Connections } from '../base/http/connections.ts';
 import { SERVER_OPTIONS } from '../base/http/limits.ts';
 import { type RequestHandler, serveRequests } from '../base/http/requests.ts';
 import type { Logger } from '../base/logger.ts';
 import type { TlsSource } from '../base/tls/tls.ts';
 import { alertOf, isAlert } from '../base/tls/tls-probe.ts';
-import { type AllowedPeers, commonNameOf, isAllowed } from './allowed-peers.ts';
+import { type AllowedPeers, commonNameOf, isAllowedPeer } from './allowed-peers.ts';
 import type { TransportEvents } from './types.ts';
 
 export const SNAPSHOT_PATH = '/raft/snapshot';
@@ -20,7 +20,7 @@ interface PeerServerOptions {
   readonly logger: Logger;
   readonly connections: Connections;
   readonly allowed: AllowedPeers;
-  readonly onStranger: TransportEvents['onStranger'];
+  readonly onUntrustedPeer: TransportEvents['onUntrustedPeer'];
 }
 
 /** Listens on the peer URLs (HTTP/1.1, with or without TLS) and passes requests to the handler. */
@@ -30,16 +30,16 @@ export class PeerServer {
   readonly #logger: Logger;
   readonly #connections: Connections;
   readonly #allowed: AllowedPeers;
-  readonly #onStranger: TransportEvents['onStranger'];
+  readonly #onUntrustedPeer: TransportEvents['onUntrustedPeer'];
   readonly #handler: RequestHandler;
-  readonly #refusals = new Refusals();
+  readonly #refusals = new WarningThrottle();
 
   constructor(options: PeerServerOptions, handler: RequestHandler) {
     this.#tls = options.tls;
     this.#logger = options.logger;
     this.#connections = options.connections;
     this.#allowed = options.allowed;
-    this.#onStranger = options.onStranger;
+    this.#onUntrustedPeer = options.onUntrustedPeer;
     this.#handler = handler;
   }
 
@@ -70,7 +70,7 @@ export class PeerServer {
 
   async #listen(url: URL): Promise<void> {
     const server =
-      url.protocol === 'https:' ? this.#secureServer(url) : createServer(SERVER_OPTIONS);
+      url.protocol === 'https:' ? this.#createTlsServer(url) : createServer(SERVER_OPTIONS);
     this.#connections.track(server);
     serveRequests(server, (request, response) => this.#handle(request, response), SNAPSHOT_PATH);
     server.on('clientError', (error, socket) => {
@@ -101,44 +101,44 @@ export class PeerServer {
   }
 
   /** Deduplicated, because a member with an untrusted certificate dials ten times a second. */
-  #refused(reason: string, address: string | undefined): void {
-    this.#strange('TLS_PEER_REFUSED', 'refused a TLS connection on the peer port', reason, address);
+  #reportRefused(reason: string, address: string | undefined): void {
+    this.#reportUntrusted('TLS_PEER_REFUSED', 'refused a TLS connection on the peer port', reason, address);
   }
 
-  #strange(code: ErrorCode, text: string, reason: string, address: string | undefined): void {
-    const facts = { code, reason, address };
-    if (!this.#refusals.isNews(`${address} ${reason}`)) {
-      this.#logger.debug(facts, text);
+  #reportUntrusted(code: ErrorCode, text: string, reason: string, address: string | undefined): void {
+    const details = { code, reason, address };
+    if (!this.#refusals.shouldWarn(`${address} ${reason}`)) {
+      this.#logger.debug(details, text);
       return;
     }
-    this.#logger.warn(facts, text);
+    this.#logger.warn(details, text);
     // Keep the address out of the message, or a scan from many addresses would evict all other
     // recent errors.
-    this.#onStranger(new SyncerError(code, `${text}: ${reason}`, { address }));
+    this.#onUntrustedPeer(new SyncerError(code, `${text}: ${reason}`, { address }));
   }
 
-  #notSecured(error: Error, socket: TLSSocket): void {
+  #onTlsError(error: Error, socket: TLSSocket): void {
     const { authorizationError, remoteAddress } = socket;
     // For a certificate from another CA, `error` only says that the connection ended.
-    if (authorizationError) this.#refused(String(authorizationError), remoteAddress);
+    if (authorizationError) this.#reportRefused(String(authorizationError), remoteAddress);
     else if (isAlert(error)) {
       const text = `a client of the peer port rejected etcd-syncer's certificate (${alertOf(errorText(error))})`;
-      this.#strange('TLS_REFUSED', text, this.#tls.shown, remoteAddress);
+      this.#reportUntrusted('TLS_REFUSED', text, this.#tls.certificateDescription, remoteAddress);
     }
     // Do not report resets, which come from probes that only check whether the port is open.
-    else if (systemCode(error) !== 'ECONNRESET') this.#refused(errorText(error), remoteAddress);
+    else if (systemCode(error) !== 'ECONNRESET') this.#reportRefused(errorText(error), remoteAddress);
     socket.destroy();
   }
 
-  #secured(socket: TLSSocket): void {
+  #checkCertificate(socket: TLSSocket): void {
     const certificate = socket.getPeerX509Certificate();
-    if (isAllowed(this.#allowed, certificate)) return;
+    if (isAllowedPeer(this.#allowed, certificate)) return;
     const name = certificate === undefined ? '' : commonNameOf(certificate);
-    this.#refused(`the certificate of ${name} does not match the allowed names`, socket.remoteAddress);
+    this.#reportRefused(`the certificate of ${name} does not match the allowed names`, socket.remoteAddress);
     socket.destroy();
   }
 
-  #secureServer(url: URL): Server {
+  #createTlsServer(url: URL): Server {
     const { material } = this.#tls;
     if (material.cert === undefined || material.key === undefined) {
       throw new SyncerError('TLS_FILES', `${url.href} requires a certificate and key`);
@@ -150,10 +150,10 @@ export class PeerServer {
       requestCert: isMutual,
       rejectUnauthorized: isMutual,
     });
-    server.on('secureConnection', socket => this.#secured(socket));
-    server.on('tlsClientError', (error, socket) => this.#notSecured(error, socket));
+    server.on('secureConnection', socket => this.#checkCertificate(socket));
+    server.on('tlsClientError', (error, socket) => this.#onTlsError(error, socket));
     this.#tls.onChange(() => {
-      this.#refusals.forget();
+      this.#refusals.reset();
       server.setSecureContext(this.#tls.material);
     });
     return server;

@@ -2,11 +2,11 @@ import { type FileHandle, mkdir, open, rm } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import { join } from 'node:path';
 import { errorText } from '../base/errors/errors.ts';
-import { lackOfRoom } from '../base/util/files.ts';
+import { diskSpaceShortage } from '../base/util/files.ts';
 import { WireError } from '../etcd/wire/cursor.ts';
-import { SnapshotFront } from '../etcd/wire/snapshot-front.ts';
+import { SnapshotMessageParser } from '../etcd/wire/snapshot-front.ts';
 import { type Message, MessageType } from '../etcd/wire/types.ts';
-import { RECEIVING } from '../storage/snapshot/pending-snapshots.ts';
+import { RECEIVING_PREFIX } from '../storage/snapshot/pending-snapshots.ts';
 
 /**
  * A sender that is silent for this long is disconnected. Time spent writing to the local disk does
@@ -17,17 +17,17 @@ const IDLE_MS = 30_000;
  * Timeout for one disk write. A slow disk is tolerated, but a hung one must release the sender:
  * until the transfer ends, the source cannot reuse freed pages, so its database grows.
  */
-const TAKE_MS = 2 * 60_000;
+const WRITE_TIMEOUT_MS = 2 * 60_000;
 /**
  * Timeout for the checks before responding, which read the whole file again. The leader does not
  * compact its log in the meantime.
  */
-const CHECK_MS = 30 * 60_000;
+const CHECK_TIMEOUT_MS = 30 * 60_000;
 /**
  * Free disk space is checked again after this many bytes, since the log and the state grow on the
  * same disk.
  */
-const STRETCH_BYTES = 64 * 1024 * 1024;
+const SPACE_CHECK_BYTES = 64 * 1024 * 1024;
 
 const BBOLT_MAGIC = 0xed0cdaed;
 const META_MAGIC_AT = 16;
@@ -52,7 +52,7 @@ export interface ReceivedSnapshot {
 }
 
 /** A snapshot could not be stored for a local reason, such as a failed or full disk. */
-export class NotTaken extends Error {
+export class SnapshotWriteError extends Error {
   constructor(cause: unknown) {
     super(errorText(cause), { cause });
   }
@@ -79,18 +79,18 @@ export async function receiveSnapshot(
   socket.setTimeout(IDLE_MS);
   try {
     for await (const chunk of request) {
-      socket.setTimeout(TAKE_MS);
-      await body.take(chunk as Buffer).catch((error: unknown) => {
-        throw error instanceof WireError ? error : new NotTaken(error);
+      socket.setTimeout(WRITE_TIMEOUT_MS);
+      await body.feed(chunk as Buffer).catch((error: unknown) => {
+        throw error instanceof WireError ? error : new SnapshotWriteError(error);
       });
       socket.setTimeout(IDLE_MS);
     }
-    socket.setTimeout(CHECK_MS);
+    socket.setTimeout(CHECK_TIMEOUT_MS);
     if (!request.complete) throw new Error('the request body was interrupted');
     return await body.finish();
   } catch (error) {
     // Node.js stops reading but leaves the connection open, so the sender would wait forever.
-    if (error instanceof NotTaken) socket.destroy();
+    if (error instanceof SnapshotWriteError) socket.destroy();
     await body.remove();
     throw error;
   } finally {
@@ -102,35 +102,35 @@ export async function receiveSnapshot(
 class SnapshotBody {
   readonly #options: SnapshotReceiverOptions;
   readonly #path: string;
-  readonly #front: SnapshotFront;
+  readonly #parser: SnapshotMessageParser;
   #message: Message | undefined;
   #file: FileHandle | undefined;
   #bytes = 0;
   /** The file size up to which free disk space has been checked. */
-  #roomBytes = 0;
+  #spaceCheckedBytes = 0;
 
   constructor(options: SnapshotReceiverOptions) {
     this.#options = options;
     const { maxMessageBytes: maxKeptBytes, maxSnapshotBytes: maxBytes } = options;
-    this.#front = new SnapshotFront({ maxKeptBytes, maxBytes });
-    this.#path = join(options.dir, `${RECEIVING}${Date.now()}.db`);
+    this.#parser = new SnapshotMessageParser({ maxKeptBytes, maxBytes });
+    this.#path = join(options.dir, `${RECEIVING_PREFIX}${Date.now()}.db`);
   }
 
-  async take(chunk: Uint8Array): Promise<void> {
+  async feed(chunk: Uint8Array): Promise<void> {
     if (this.#message !== undefined) {
       await this.#write(chunk);
       return;
     }
-    const message = this.#front.take(chunk);
+    const message = this.#parser.feed(chunk);
     if (message === undefined) return;
-    this.#message = this.#checked(message);
-    const rest = this.#front.rest();
+    this.#message = this.#validateMessage(message);
+    const rest = this.#parser.rest();
     if (rest !== undefined) await this.#write(rest);
   }
 
   async finish(): Promise<ReceivedSnapshot> {
     if (this.#message === undefined) throw new WireError('not a snapshot message', 0);
-    const file = await this.#opened();
+    const file = await this.#openFile();
     await checkDatabase(file, this.#bytes);
     await file.sync();
     return { message: this.#message, file: this.#path, bytes: this.#bytes };
@@ -146,7 +146,7 @@ class SnapshotBody {
   }
 
   /** Accepts only a member's MsgSnap, so that nothing is written to disk for an unknown sender. */
-  #checked(message: Message): Message {
+  #validateMessage(message: Message): Message {
     if (message.type !== MessageType.Snap || message.snapshot === undefined) {
       throw new WireError('not a snapshot message', 0);
     }
@@ -159,18 +159,18 @@ class SnapshotBody {
     if (this.#bytes > this.#options.maxSnapshotBytes) {
       throw new Error(`the snapshot exceeds the limit of ${this.#options.maxSnapshotBytes} bytes`);
     }
-    const file = await this.#opened();
-    if (this.#bytes > this.#roomBytes) await this.#requireRoom();
+    const file = await this.#openFile();
+    if (this.#bytes > this.#spaceCheckedBytes) await this.#checkDiskSpace();
     await file.writeFile(chunk);
   }
 
-  async #requireRoom(): Promise<void> {
-    const lack = await lackOfRoom(this.#options.dir, STRETCH_BYTES);
-    if (lack !== undefined) throw new Error(`not enough disk space for the snapshot: ${lack}`);
-    this.#roomBytes = this.#bytes + STRETCH_BYTES;
+  async #checkDiskSpace(): Promise<void> {
+    const shortage = await diskSpaceShortage(this.#options.dir, SPACE_CHECK_BYTES);
+    if (shortage !== undefined) throw new Error(`not enough disk space for the snapshot: ${shortage}`);
+    this.#spaceCheckedBytes = this.#bytes + SPACE_CHECK_BYTES;
   }
 
-  async #opened(): Promise<FileHandle> {
+  async #openFile(): Promise<FileHandle> {
     if (this.#file === undefined) {
       await mkdir(this.#options.dir, { recursive: true, mode: 0o700 });
       // Opened for reading too, for the check. Only the owner has access.

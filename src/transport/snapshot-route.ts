@@ -5,9 +5,9 @@ import { errorText } from '../base/errors/errors.ts';
 import type { Logger } from '../base/logger.ts';
 import { WireError } from '../etcd/wire/cursor.ts';
 import type { Message } from '../etcd/wire/types.ts';
-import type { HeardTerms } from './heard-terms.ts';
+import type { TermVerifier } from './heard-terms.ts';
 import {
-  NotTaken,
+  SnapshotWriteError,
   type ReceivedSnapshot,
   receiveSnapshot,
   type SnapshotReceiverOptions,
@@ -24,14 +24,14 @@ const BUSY_MS = 5_000;
 
 export interface SnapshotRouteOptions {
   readonly receiver: SnapshotReceiverOptions;
-  readonly terms: HeardTerms;
+  readonly terms: TermVerifier;
   readonly stats: TransportStats;
   readonly logger: Logger;
   /** How long snapshots are refused after the first failure. */
   readonly refusalMs: number;
   readonly onSnapshot: (message: Message, file: string) => Promise<void>;
-  readonly onComing?: TransportEvents['onSnapshotComing'];
-  readonly onTaken?: TransportEvents['onSnapshotTaken'];
+  readonly onStarted?: TransportEvents['onSnapshotStarted'];
+  readonly onAccepted?: TransportEvents['onSnapshotAccepted'];
   /** Called before the refusal is sent. */
   readonly onRefused: TransportEvents['onSnapshotRefused'];
   readonly refuse: (response: ServerResponse, status: number, reason: string) => void;
@@ -76,14 +76,14 @@ export class SnapshotRoute {
     if (waitMs > 0) this.#options.onRefused(undefined, waitMs);
     // A second sender is most likely a leader that has just been deposed.
     const work =
-      this.isBusy || waitMs > 0 ? this.#refuseLater(response) : this.#take(request, response);
+      this.isBusy || waitMs > 0 ? this.#refuseLater(response) : this.#receive(request, response);
     work.catch((error: unknown) => {
       logger.error({ code: 'INTERNAL', error }, 'a request on the peer port failed');
       socket.destroy();
     });
   }
 
-  async #take(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #receive(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { logger, stats, receiver, onSnapshot, refuse } = this.#options;
     const { socket } = request;
     const startMs = performance.now();
@@ -92,20 +92,20 @@ export class SnapshotRoute {
     this.#sender = socket;
     this.#transfer = transfer;
     try {
-      this.#options.onComing?.(transfer);
+      this.#options.onStarted?.(transfer);
       received = await receiveSnapshot(request, receiver).finally(() => transfer.end());
       stats.receivedBytes += received.bytes;
       stats.receivedMessages += 1;
       const { index, term } = received.message.snapshot ?? {};
       logger.info({ index, term, bytes: received.bytes }, 'received a snapshot');
-      await this.#requireShownTerm(received);
+      await this.#requireConfirmedTerm(received);
       await onSnapshot(received.message, received.file);
     } catch (error) {
       this.#sender = undefined;
       const tookMs = performance.now() - startMs;
-      const reason = error instanceof NotTaken ? error.cause : transfer.reason;
+      const reason = error instanceof SnapshotWriteError ? error.cause : transfer.reason;
       if (reason !== undefined) {
-        this.#refused(reason, Math.max(tookMs, transfer.restMs));
+        this.#startBackoff(reason, Math.max(tookMs, transfer.backoffMs));
         return;
       }
       if (socket.destroyed) {
@@ -113,13 +113,13 @@ export class SnapshotRoute {
         return;
       }
       // A malformed body could be from any client, so it must not start a backoff.
-      if (!(error instanceof WireError)) this.#refused(error, tookMs);
+      if (!(error instanceof WireError)) this.#startBackoff(error, tookMs);
       refuse(response, 500, errorText(error));
       return;
     }
     this.#sender = undefined;
     this.#refusals = 0;
-    await this.#options.onTaken?.();
+    await this.#options.onAccepted?.();
     response.writeHead(204).end();
   }
 
@@ -129,10 +129,10 @@ export class SnapshotRoute {
    * @param minWaitMs lower bound on the wait: the transfer's duration, or the backoff passed to
    *   `SnapshotTransfer.abort`
    */
-  #refused(error: unknown, leastMs = 0): void {
+  #startBackoff(error: unknown, minWaitMs = 0): void {
     const { refusalMs, onRefused } = this.#options;
     const doublings = Math.min(this.#refusals, MAX_REFUSAL_DOUBLINGS);
-    const waitMs = Math.min(Math.max(refusalMs, leastMs) * 2 ** doublings, MAX_REFUSAL_MS);
+    const waitMs = Math.min(Math.max(refusalMs, minWaitMs) * 2 ** doublings, MAX_REFUSAL_MS);
     this.#refusals += 1;
     this.#refusedUntilMs = performance.now() + waitMs;
     onRefused(error, waitMs);
@@ -142,9 +142,9 @@ export class SnapshotRoute {
    * Waits for a member to confirm the snapshot's term, since a snapshot may arrive before the first
    * heartbeat on a new stream.
    */
-  async #requireShownTerm({ message, file }: ReceivedSnapshot): Promise<void> {
+  async #requireConfirmedTerm({ message, file }: ReceivedSnapshot): Promise<void> {
     const term = Math.max(message.term, message.snapshot?.term ?? 0);
-    if (await this.#options.terms.isShown(term)) return;
+    if (await this.#options.terms.waitForTerm(term)) return;
     await rm(file, { force: true });
     throw new WireError(`no member has confirmed the snapshot's term ${term}`, 0);
   }
@@ -160,7 +160,7 @@ export class SnapshotRoute {
     });
     // The local disk is most likely hung, and without a backoff the leader would keep resending.
     if (!response.destroyed && this.#sender?.destroyed === true) {
-      this.#refused(new Error('the previous snapshot is still being written or checked'));
+      this.#startBackoff(new Error('the previous snapshot is still being written or checked'));
     }
     this.#options.refuse(response, 503, 'no snapshot is taken just now');
   }
@@ -174,7 +174,7 @@ class Transfer implements SnapshotTransfer {
   readonly #end = new AbortController();
   /** The reason that the owner gave for aborting. */
   reason: Error | undefined;
-  restMs = 0;
+  backoffMs = 0;
 
   constructor({ headers, socket }: IncomingMessage) {
     this.from = BigInt(`0x${String(headers['x-server-from'])}`);
@@ -188,10 +188,10 @@ class Transfer implements SnapshotTransfer {
 
   receivedBytes = (): number => this.#socket.bytesRead - this.#startBytes;
 
-  breakOff(reason: Error, restMs = 0): void {
+  abort(reason: Error, backoffMs = 0): void {
     if (this.ended.aborted) return;
     this.reason = reason;
-    this.restMs = restMs;
+    this.backoffMs = backoffMs;
     this.#socket.destroy();
   }
 

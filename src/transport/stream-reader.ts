@@ -7,7 +7,7 @@ import { repeat } from '../base/util/pause.ts';
 import { MessageParser } from '../etcd/wire/message-stream.ts';
 import { MsgAppParser, type StreamSink } from '../etcd/wire/msgapp-stream.ts';
 import type { Message } from '../etcd/wire/types.ts';
-import { formatId, type PeerHttp, peerHeaders, peerUrl, refusalCode } from './peer-http.ts';
+import { formatId, type PeerHttp, peerHeaders, peerUrl, peerErrorCode } from './peer-http.ts';
 import type { PeerMember, StreamKind, TransportIdentity, TransportStats } from './types.ts';
 
 /** The same redial interval as rafthttp. */
@@ -20,8 +20,8 @@ const READ_TIMEOUT_MS = 5_000;
  */
 const SLOW_READ_BYTES = 64 * 1_024;
 const SLOW_READ_MS = 10;
-const MAX_REFUSAL_BYTES = 1_024;
-const REFUSAL_TIMEOUT_MS = 2_000;
+const MAX_ERROR_BODY_BYTES = 1_024;
+const ERROR_BODY_TIMEOUT_MS = 2_000;
 /**
  * Number of distinct failures remembered, so that each is logged only once while the stream is
  * down.
@@ -42,7 +42,7 @@ export interface StreamReaderOptions {
   readonly onVersion: (version: unknown) => void;
   readonly onMessage: (message: Message) => void;
   /** Called when part of an append has arrived. */
-  readonly onArriving: () => void;
+  readonly onPartialAppend: () => void;
   readonly onRemoved: () => void;
   /**
    * Called when the stream times out. The stream that the member dialed is then presumed dead too.
@@ -84,14 +84,14 @@ export class StreamReader {
 
   async run(): Promise<void> {
     const { signal } = this.#abort;
-    await repeat(() => this.#once(signal), REDIAL_MS, signal);
+    await repeat(() => this.#dial(signal), REDIAL_MS, signal);
   }
 
   stop(): void {
     this.#abort.abort();
   }
 
-  async #once(signal: AbortSignal): Promise<void> {
+  async #dial(signal: AbortSignal): Promise<void> {
     const { http, identity, kind, member, version, stats } = this.#options;
     const base = member.peerUrls[this.#urlIndex % member.peerUrls.length] ?? '';
     const url = peerUrl(base, `/raft/stream/${kind}/${formatId(identity.memberId)}`);
@@ -100,16 +100,16 @@ export class StreamReader {
     try {
       const response = await http.stream(url, headers, signal);
       if (response.statusCode === 200) await this.#read(response);
-      else this.#refused(response.statusCode ?? 0, await shortBody(response));
+      else this.#onRefused(response.statusCode ?? 0, await readErrorBody(response));
     } catch (cause) {
       const { code, message } = toSyncerError(cause);
-      this.#failed(code, message);
+      this.#reportFailure(code, message);
       this.#urlIndex += 1;
     }
   }
 
   async #read(response: IncomingMessage): Promise<void> {
-    const { kind, isCongested, onArriving, onOpened, onVersion, onLost, onTimeout, stats } =
+    const { kind, isCongested, onPartialAppend, onOpened, onVersion, onLost, onTimeout, stats } =
       this.#options;
     const openedMs = performance.now();
     this.#isOpen = true;
@@ -117,7 +117,7 @@ export class StreamReader {
     this.#reported.clear();
     onOpened();
     onVersion(response.headers['x-server-version']);
-    const parser = this.#parser();
+    const parser = this.#createParser();
     let unpausedBytes = 0;
     response.socket.setKeepAlive(true, READ_TIMEOUT_MS);
     // Wipe the socket's chunk, which up to 3.4 may hold a password. Node.js has already copied it
@@ -135,7 +135,7 @@ export class StreamReader {
         stats.receivedBytes += chunk.length;
         try {
           parser.feed(chunk);
-          if (parser instanceof MsgAppParser && parser.isWithinMessage) onArriving();
+          if (parser instanceof MsgAppParser && parser.isWithinMessage) onPartialAppend();
         } catch (error) {
           response.destroy(error as Error);
         }
@@ -147,9 +147,9 @@ export class StreamReader {
         }
       });
       await finished(response);
-      this.#failed('PEER_UNREACHABLE', 'closed by the member');
+      this.#reportFailure('PEER_UNREACHABLE', 'closed by the member');
     } catch (error) {
-      this.#failed('PEER_UNREACHABLE', errorText(error));
+      this.#reportFailure('PEER_UNREACHABLE', errorText(error));
     } finally {
       response.destroy();
       this.#isOpen = false;
@@ -158,7 +158,7 @@ export class StreamReader {
     }
   }
 
-  #parser(): MessageParser | MsgAppParser {
+  #createParser(): MessageParser | MsgAppParser {
     const { kind, member, identity, onMessage, stats } = this.#options;
     const sink: StreamSink = {
       message: message => {
@@ -172,11 +172,11 @@ export class StreamReader {
       : new MessageParser(sink);
   }
 
-  #refused(status: number, body: string): void {
-    const code = refusalCode(status, body);
+  #onRefused(status: number, body: string): void {
+    const code = peerErrorCode(status, body);
     // Try the member's next URL, since this address may belong to another server.
     this.#urlIndex += 1;
-    this.#failed(code, `status ${status}: ${body.trim()}`);
+    this.#reportFailure(code, `status ${status}: ${body.trim()}`);
     if (code !== 'PEER_REMOVED') return;
     // Removal is permanent: an ID is never reused.
     this.stop();
@@ -187,7 +187,7 @@ export class StreamReader {
    * Logs each distinct failure once while the stream is down. A dead member would otherwise flood
    * the log.
    */
-  #failed(code: ErrorCode, reason: string): void {
+  #reportFailure(code: ErrorCode, reason: string): void {
     const { logger, kind, member } = this.#options;
     if (this.#abort.signal.aborted) return;
     this.#lastError = reason;
@@ -201,16 +201,16 @@ export class StreamReader {
 }
 
 /** Reads the start of an error response's body, or as much of it as arrives in time. */
-async function shortBody(response: IncomingMessage): Promise<string> {
+async function readErrorBody(response: IncomingMessage): Promise<string> {
   const timer = setTimeout(
     () => response.destroy(new Error('timed out reading the error response')),
-    REFUSAL_TIMEOUT_MS,
+    ERROR_BODY_TIMEOUT_MS,
   );
   let text = '';
   try {
     for await (const chunk of response) {
       text += (chunk as Buffer).toString('utf8');
-      if (text.length > MAX_REFUSAL_BYTES) break;
+      if (text.length > MAX_ERROR_BODY_BYTES) break;
     }
   } catch (error) {
     return text === '' ? errorText(error) : text;
@@ -218,5 +218,5 @@ async function shortBody(response: IncomingMessage): Promise<string> {
     clearTimeout(timer);
     response.destroy();
   }
-  return text.slice(0, MAX_REFUSAL_BYTES);
+  return text.slice(0, MAX_ERROR_BODY_BYTES);
 }

@@ -5,13 +5,13 @@ import type { TlsSource } from '../base/tls/tls.ts';
 import { retry } from '../base/util/retry.ts';
 import type { Message } from '../etcd/wire/types.ts';
 import { ALL_PEERS, type AllowedPeers } from './allowed-peers.ts';
-import { HeardTerms } from './heard-terms.ts';
+import { TermVerifier } from './heard-terms.ts';
 import { MembersPoll } from './members-poll.ts';
 import { Peer } from './peer.ts';
 import type { PeerHttp } from './peer-http.ts';
 import { Routes } from './routes.ts';
 import { PeerServer } from './server.ts';
-import { StolenIdWatch } from './stolen-id.ts';
+import { DuplicateIdDetector } from './stolen-id.ts';
 import {
   DEFAULT_LIMITS,
   type PeerMember,
@@ -29,7 +29,7 @@ import { VersionCache } from './version-cache.ts';
  */
 
 /** How long members have to dial the peer port before `onNotDialed` fires. */
-const DIALED_MS = 5_000;
+const NOT_DIALED_TIMEOUT_MS = 5_000;
 
 interface TransportOptions {
   readonly identity: TransportIdentity;
@@ -72,8 +72,8 @@ export class Transport {
   readonly #members: MembersPoll;
   readonly #routes: Routes;
   readonly #server: PeerServer;
-  readonly #terms: HeardTerms;
-  readonly #stolenId = new StolenIdWatch();
+  readonly #terms: TermVerifier;
+  readonly #duplicateId = new DuplicateIdDetector();
   #running = false;
   #isDialed = false;
   #dialTimer: NodeJS.Timeout | undefined;
@@ -91,8 +91,8 @@ export class Transport {
       findPeers: options.findPeers ?? (async () => []),
       onMembers: listed => events.onMembers(listed),
     });
-    const onStranger = (error: SyncerError): void => events.onStranger(error);
-    this.#terms = new HeardTerms(logger, onStranger);
+    const onUntrustedPeer = (error: SyncerError): void => events.onUntrustedPeer(error);
+    this.#terms = new TermVerifier(logger, onUntrustedPeer);
     const connections = new Connections(this.#limits.maxConnections);
     this.#routes = new Routes({
       identity,
@@ -103,7 +103,7 @@ export class Transport {
       snapshotDir,
       terms: this.#terms,
       isPeer: id => this.#peers.has(id),
-      serveMember: socket => connections.protect(socket),
+      protectSocket: socket => connections.protect(socket),
       onStream: (id, kind, response) => {
         this.#isDialed = true;
         this.#peers.get(id)?.attach(kind, response);
@@ -111,12 +111,12 @@ export class Transport {
       onMessage: message => this.#peers.get(message.from)?.receive(message),
       onSnapshot: (message, file) => events.onSnapshot(message, file),
       onSnapshotRefused: (error, waitMs) => events.onSnapshotRefused(error, waitMs),
-      onSnapshotComing: transfer => events.onSnapshotComing?.(transfer),
-      onSnapshotTaken: async () => await events.onSnapshotTaken?.(),
+      onSnapshotStarted: transfer => events.onSnapshotStarted?.(transfer),
+      onSnapshotAccepted: async () => await events.onSnapshotAccepted?.(),
     });
     const allowed = options.allowedPeers ?? ALL_PEERS;
     this.#server = new PeerServer(
-      { tls, logger, connections, allowed, onStranger },
+      { tls, logger, connections, allowed, onUntrustedPeer },
       (request, response) => this.#routes.handle(request, response),
     );
   }
@@ -149,7 +149,7 @@ export class Transport {
    */
   async start(members: readonly PeerMember[], signal: AbortSignal): Promise<void> {
     const { logger, listenUrls } = this.#options;
-    for (const member of members) this.#add(member);
+    for (const member of members) this.#addPeer(member);
     await retry(
       async () => {
         if (await this.#versions.poll()) return;
@@ -170,7 +170,7 @@ export class Transport {
     this.#running = true;
     this.#dialTimer = setTimeout(() => {
       if (!this.#isDialed) this.#options.events.onNotDialed();
-    }, DIALED_MS);
+    }, NOT_DIALED_TIMEOUT_MS);
     // Both run until stopped and handle their own errors.
     void this.#versions.run();
     void this.#members.run();
@@ -188,7 +188,7 @@ export class Transport {
       peer.stop();
       this.#peers.delete(id);
     }
-    for (const member of members) if (!this.#peers.has(member.id)) this.#add(member);
+    for (const member of members) if (!this.#peers.has(member.id)) this.#addPeer(member);
   }
 
   /** Sets the leader, whose /version response is served as this node's own. */
@@ -221,7 +221,7 @@ export class Transport {
     this.#options.http.close();
   }
 
-  #add(member: PeerMember): void {
+  #addPeer(member: PeerMember): void {
     const { identity, http, logger, events, isCongested = () => false } = this.#options;
     if (member.id === identity.memberId) return;
     const peer = new Peer({
@@ -234,15 +234,15 @@ export class Transport {
       isCongested,
       onVersion: version => this.#versions.learnVersion(member.id, version),
       onMessage: message => {
-        this.#terms.heard(message);
+        this.#terms.recordTrusted(message);
         events.onMessage(message);
       },
-      onArriving: () => events.onArriving(),
+      onPartialAppend: () => events.onPartialAppend(),
       isReceivingSnapshot: () => this.isReceivingSnapshot,
       onRemoved: by => events.onRemoved(by),
       onStreamLost: (kind, lifetimeMs) => {
         if (kind === 'msgapp') events.onAppendsLost(member.id);
-        if (this.#stolenId.streamLost(lifetimeMs, performance.now())) events.onStolen();
+        if (this.#duplicateId.streamLost(lifetimeMs, performance.now())) events.onDuplicateId();
       },
     });
     this.#peers.set(member.id, peer);

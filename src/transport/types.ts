@@ -26,7 +26,7 @@ export interface SnapshotTransfer {
    *
    * @param backoffMs minimum time before another snapshot is accepted
    */
-  breakOff(reason: Error, restMs?: number): void;
+  abort(reason: Error, backoffMs?: number): void;
 }
 
 /** Callbacks from the transport to its owner. Handlers must not throw and must not block. */
@@ -34,7 +34,7 @@ export interface TransportEvents {
   /** A raft message from a member of the source, received by stream or POST. */
   onMessage(message: Message): void;
   /** Part of an append has arrived. Called for each chunk except the last. */
-  onArriving(): void;
+  onPartialAppend(): void;
   /** A member's msgapp stream broke, so the appends in flight on it are lost. */
   onAppendsLost(from: bigint): void;
   /**
@@ -43,12 +43,12 @@ export interface TransportEvents {
    */
   onSnapshot(message: Message, file: string): Promise<void>;
   /** A member has started sending a snapshot. */
-  onSnapshotComing?(transfer: SnapshotTransfer): void;
+  onSnapshotStarted?(transfer: SnapshotTransfer): void;
   /**
    * The snapshot was accepted. The response to the leader is held until this resolves, and the
    * leader does not compact its log in the meantime.
    */
-  onSnapshotTaken?(): Promise<void>;
+  onSnapshotAccepted?(): Promise<void>;
   /**
    * A member's snapshot was refused, and no other will be accepted for `waitMs`. The member resends
    * the whole database as soon as a heartbeat is answered.
@@ -59,12 +59,12 @@ export interface TransportEvents {
   /** A member reported that this ID was removed from the cluster (410 when dialing a stream). */
   onRemoved(by: bigint): void;
   /** Another process appears to be using this member ID: the streams keep being replaced. */
-  onStolen(): void;
+  onDuplicateId(): void;
   /**
    * A client of the peer port was rejected because it is not a member, or cannot prove that it is.
    * The error has already been logged, and repeats are rate-limited.
    */
-  onStranger(error: SyncerError): void;
+  onUntrustedPeer(error: SyncerError): void;
   /**
    * No member has opened a stream, although members retry ten times a second. The advertised peer
    * URL does not reach this process.

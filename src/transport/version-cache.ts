@@ -75,7 +75,7 @@ export class VersionCache {
 
   /** Queries all members once. Returns true if any member's version is known. */
   async poll(): Promise<boolean> {
-    await Promise.all(this.#peers().map(peer => this.#ask(peer)));
+    await Promise.all(this.#peers().map(peer => this.#fetchVersion(peer)));
     // Get the peers again: a member that joined in the meantime may already have reported its
     // version.
     const peers = this.#peers();
@@ -101,9 +101,9 @@ export class VersionCache {
    * A member that does not respond keeps its last known version, which it will most likely come
    * back with.
    */
-  async #ask(peer: PeerMember): Promise<void> {
+  async #fetchVersion(peer: PeerMember): Promise<void> {
     for (const url of peer.peerUrls) {
-      const body = await this.#bodyOf(peerUrl(url, '/version'));
+      const body = await this.#fetchBody(peerUrl(url, '/version'));
       const server = serverVersion(body);
       if (server === undefined) continue;
       this.#bodies.set(peer.id, body);
@@ -113,7 +113,7 @@ export class VersionCache {
   }
 
   /** Returns the response body, or '' if the request fails. */
-  async #bodyOf(url: string): Promise<string> {
+  async #fetchBody(url: string): Promise<string> {
     try {
       const { status, body } = await this.#http.get(url);
       if (status === 200) return body.toString('utf8');

@@ -40,9 +40,9 @@ function apply(data: Uint8Array, version: string, state = new MemoryState(), typ
   return applyEntry(entry, state, sourceProfile([version], 3, 2));
 }
 
-function codeOf(act: () => unknown): string {
+function errorOf(run: () => unknown): string {
   try {
-    act();
+    run();
   } catch (error) {
     if (error instanceof SyncerError) return `${error.code} ${error.message}`;
     throw error;
@@ -97,7 +97,7 @@ describe('applyEntry on encoded entries', () => {
 
   test('reports why a request is malformed, rather than the failure to decode it as v2', () => {
     const data = requestBytes(4, put => put.raw(Uint8Array.of(0x0a, 0x05)));
-    const reason = (version: string): string => codeOf(() => apply(data, version));
+    const reason = (version: string): string => errorOf(() => apply(data, version));
     expect(reason('3.7.1')).toMatch(/^SOURCE_ENTRY_UNKNOWN/);
     expect(reason('3.5.30')).toBe(reason('3.7.1'));
   });
@@ -107,7 +107,7 @@ describe('applyEntry on encoded entries', () => {
     expect(describeApplied(apply(data, '3.5.30'))).toBe(
       'applied; members [] removed [] version=3.5.0',
     );
-    expect(codeOf(() => apply(data, '3.7.1'))).toMatch(/^SOURCE_ENTRY_UNKNOWN entry 42 /);
+    expect(errorOf(() => apply(data, '3.7.1'))).toMatch(/^SOURCE_ENTRY_UNKNOWN entry 42 /);
   });
 
   test('decodes v2 requests while any member may run 3.6 or earlier', () => {
@@ -125,12 +125,12 @@ describe('applyEntry on encoded entries', () => {
   test('stops at entries that would crash every member', () => {
     const put = requestBytes(4, writer => writer.textField(1, 'k'));
     const none = message(writer => writer.bytesField(100, new Uint8Array()));
-    expect(codeOf(() => apply(put, '3.7.1', new MemoryState(), EntryType.ConfChangeV2))).toMatch(
+    expect(errorOf(() => apply(put, '3.7.1', new MemoryState(), EntryType.ConfChangeV2))).toMatch(
       /^SOURCE_ENTRY_UNKNOWN .*entry type 2/,
     );
-    expect(codeOf(() => apply(none, '3.7.1'))).toMatch(/^SOURCE_ENTRY_UNKNOWN /);
+    expect(errorOf(() => apply(none, '3.7.1'))).toMatch(/^SOURCE_ENTRY_UNKNOWN /);
     expect(
-      codeOf(() => apply(Uint8Array.of(0xff), '3.7.1', new MemoryState(), EntryType.ConfChange)),
+      errorOf(() => apply(Uint8Array.of(0xff), '3.7.1', new MemoryState(), EntryType.ConfChange)),
     ).toMatch(/^SOURCE_ENTRY_UNKNOWN /);
   });
 
@@ -156,7 +156,7 @@ describe('applyEntry on encoded entries', () => {
       );
     });
     const pill = requestBytes(6, txn => txn.bytesField(2, deleteAll).bytesField(2, putIgnoring));
-    expect(codeOf(() => apply(pill, '3.5.30', state))).toMatch(/^POISON_TXN entry 42: /);
+    expect(errorOf(() => apply(pill, '3.5.30', state))).toMatch(/^POISON_TXN entry 42: /);
   });
 });
 
@@ -206,7 +206,7 @@ test('a plain put reads its key once and does not copy its value, even with seve
 });
 
 test('a delete that frees space during an alarm scans its keys once', () => {
-  class Scanned extends MemoryState {
+  class ScanCountingState extends MemoryState {
     scans = 0;
 
     override liveKeys(...range: Parameters<StateReader['liveKeys']>): readonly ByteString[] {
@@ -214,7 +214,7 @@ test('a delete that frees space during an alarm scans its keys once', () => {
       return super.liveKeys(...range);
     }
   }
-  const state = new Scanned();
+  const state = new ScanCountingState();
   const alarms = [{ memberId: 1n, type: 1 }];
   state.advance([{ kind: 'alarms', alarms: { alarms, runtimeApplier: 'capped' } }]);
   const request = { kind: 'delete-range', key: K, rangeEnd: FROM_KEY, prevKv: false } as const;
@@ -224,7 +224,7 @@ test('a delete that frees space during an alarm scans its keys once', () => {
 });
 
 test('descriptions contain no value, password or hash', () => {
-  const hidden = ['s3cret-value', 's3cret-password', 'czNjcmV0LWhhc2g='];
+  const secrets = ['s3cret-value', 's3cret-password', 'czNjcmV0LWhhc2g='];
   const value = Buffer.from('s3cret-value');
   const state = new MemoryState();
   const put = { kind: 'put', key: K, value, lease: 0n } as const;
@@ -249,7 +249,7 @@ test('descriptions contain no value, password or hash', () => {
   );
   expect(lines).toHaveLength(4);
   for (const line of lines) {
-    for (const secret of [...hidden, 's3cret-hash', '115']) expect(line).not.toContain(secret);
+    for (const secret of [...secrets, 's3cret-hash', '115']) expect(line).not.toContain(secret);
   }
 });
 
@@ -322,12 +322,12 @@ test('sameChanges compares values as bytes, without enumerating their properties
     record: { createRevision: 2, modRevision: 3, version: 2, lease: 0n, value: Buffer.from(value) },
     previousLease: 0n,
   });
-  const named = vi.spyOn(Object, 'keys');
+  const keysSpy = vi.spyOn(Object, 'keys');
   try {
     expect(sameChanges([put('same')], [put('same')])).toBe(true);
     expect(sameChanges([put('same')], [put('some')])).toBe(false);
-    expect(named.mock.calls.filter(([object]) => object instanceof Uint8Array)).toEqual([]);
+    expect(keysSpy.mock.calls.filter(([object]) => object instanceof Uint8Array)).toEqual([]);
   } finally {
-    named.mockRestore();
+    keysSpy.mockRestore();
   }
 });

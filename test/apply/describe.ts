@@ -37,11 +37,11 @@ export function describeChange(change: Change): string {
   switch (change.kind) {
     case 'put': {
       const { createRevision, modRevision, version, lease, value } = change.record;
-      const bound = lease === 0n ? '' : ` lease=${hex(lease)}`;
-      return `put ${quote(change.key)} create=${createRevision} mod=${modRevision} version=${version}${bound} (${value.length} bytes)${unbound(change)}`;
+      const leaseText = lease === 0n ? '' : ` lease=${hex(lease)}`;
+      return `put ${quote(change.key)} create=${createRevision} mod=${modRevision} version=${version}${leaseText} (${value.length} bytes)${describePreviousLease(change)}`;
     }
     case 'delete':
-      return `delete ${quote(change.key)}${unbound(change)}`;
+      return `delete ${quote(change.key)}${describePreviousLease(change)}`;
     case 'delete-keys': {
       const { keys } = change;
       return `delete ${keys.length} keys from ${quote(keys[0] ?? '')} to ${quote(keys.at(-1) ?? '')}`;
@@ -76,7 +76,7 @@ export function describeChange(change: Change): string {
   }
 }
 
-function unbound({ previousLease }: { readonly previousLease: bigint }): string {
+function describePreviousLease({ previousLease }: { readonly previousLease: bigint }): string {
   return previousLease === 0n ? '' : ` was bound to ${hex(previousLease)}`;
 }
 

@@ -14,7 +14,7 @@ const RECORDED: readonly Recorded[] = JSON.parse(
   readFileSync(join(import.meta.dirname, '../../testdata/apply/go-sort.golden.json'), 'utf8'),
 );
 
-function sortedPlaces(keys: readonly number[]): number[] {
+function sortedIndexes(keys: readonly number[]): number[] {
   const items = keys.map((key, place) => ({ key, place }));
   goSort(items, (a, b) => a.key < b.key);
   return items.map(({ place }) => place);
@@ -24,16 +24,16 @@ describe('goSort', () => {
   test.each(RECORDED.map((recorded, i) => [i, recorded.keys.length, recorded] as const))(
     'sorts recorded input %i of %i elements into the same order as Go',
     (_, __, { keys, order }) => {
-      expect(sortedPlaces(keys)).toEqual(order);
+      expect(sortedIndexes(keys)).toEqual(order);
     },
   );
 
   test('returns a sorted permutation of its input', () => {
     fc.assert(
       fc.property(fc.array(fc.integer({ min: 0, max: 40 }), { maxLength: 300 }), keys => {
-        const places = sortedPlaces(keys);
-        expect([...places].sort((a, b) => a - b)).toEqual(keys.map((_, i) => i));
-        expect(places.map(i => keys[i])).toEqual([...keys].sort((a, b) => a - b));
+        const indexes = sortedIndexes(keys);
+        expect([...indexes].sort((a, b) => a - b)).toEqual(keys.map((_, i) => i));
+        expect(indexes.map(i => keys[i])).toEqual([...keys].sort((a, b) => a - b));
       }),
     );
   });
@@ -42,7 +42,7 @@ describe('goSort', () => {
     fc.assert(
       fc.property(fc.array(fc.integer({ min: 0, max: 3 }), { maxLength: 12 }), keys => {
         const stable = keys.map((key, place) => ({ key, place })).sort((a, b) => a.key - b.key);
-        expect(sortedPlaces(keys)).toEqual(stable.map(({ place }) => place));
+        expect(sortedIndexes(keys)).toEqual(stable.map(({ place }) => place));
       }),
     );
   });

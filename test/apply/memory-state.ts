@@ -80,7 +80,7 @@ export class MemoryState implements StateReader {
 
   #advance(change: Change): void {
     for (const { lease, key, attached } of attachmentChanges(change)) {
-      this.#bind(lease, key, attached);
+      this.#setAttached(lease, key, attached);
     }
     switch (change.kind) {
       case 'put':
@@ -125,7 +125,7 @@ export class MemoryState implements StateReader {
     }
   }
 
-  #bind(lease: bigint, key: ByteString, attached: boolean): void {
+  #setAttached(lease: bigint, key: ByteString, attached: boolean): void {
     const keys = this.#attachments.get(lease) ?? new Set();
     if (attached) keys.add(key);
     else keys.delete(key);

@@ -42,8 +42,8 @@ describe('IntervalTree', () => {
       const tree = new IntervalTree(byEnd);
       for (const [begin, end] of intervals) tree.insert({ begin, end } as Interval);
       for (const [begin, end, intersects, contains] of queries) {
-        const wanted = { begin, end } as Interval;
-        expect([begin, end, tree.intersects(wanted), tree.contains(wanted)]).toEqual([
+        const requested = { begin, end } as Interval;
+        expect([begin, end, tree.intersects(requested), tree.contains(requested)]).toEqual([
           begin,
           end,
           intersects,
@@ -114,7 +114,7 @@ test('a range is allowed if and only if every key in it is granted', () => {
       range,
       fc.constantFrom('read', 'write'),
       fc.boolean(),
-      (granted, wanted, access, sortedByEnd) => {
+      (granted, requested, access, sortedByEnd) => {
         const auth = authWith(granted);
         const kinds = access === 'read' ? [0, 2] : [1, 2];
         const reachable = new Set(
@@ -123,11 +123,11 @@ test('a range is allowed if and only if every key in it is granted', () => {
             .filter(({ permType }) => kinds.includes(permType))
             .flatMap(samplesIn),
         );
-        const expected = samplesIn(wanted).every(sample => reachable.has(sample));
+        const expected = samplesIn(requested).every(sample => reachable.has(sample));
         const caller = { username: 'u' as ByteString, authRevision: 1 };
         let allowed = true;
         try {
-          checkAccess(auth, caller, wanted.key, wanted.rangeEnd, access, {
+          checkAccess(auth, caller, requested.key, requested.rangeEnd, access, {
             permissionsSortedByEnd: sortedByEnd,
           });
         } catch (error) {

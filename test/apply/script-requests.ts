@@ -21,7 +21,7 @@ const ALARMS: Readonly<Record<string, number>> = { none: 0, nospace: 1, corrupt:
 const ACTIONS: Readonly<Record<string, number>> = { get: 0, activate: 1, deactivate: 2 };
 
 /** A parsed script line: positional words, and options written as `name` or `name=value`. */
-export interface Words {
+export interface ParsedLine {
   readonly words: readonly ByteString[];
   readonly options: ReadonlyMap<string, string>;
 }
@@ -32,7 +32,7 @@ const OPTION =
 /**
  * Splits a line into words and options. `\xNN` stands for that byte, and `""` for an empty word.
  */
-export function wordsOf(line: string): Words {
+export function parseLine(line: string): ParsedLine {
   const words: ByteString[] = [];
   const options = new Map<string, string>();
   for (const word of line.trim().split(/\s+/)) {
@@ -54,8 +54,8 @@ export function bytes(word: string): ByteString {
  * Parses a command and the lines below it into a request. Returns undefined if the command is not a
  * request.
  */
-export function requestOf(lines: readonly string[]): Request | undefined {
-  const { words, options } = wordsOf(lines[0] ?? '');
+export function parseRequest(lines: readonly string[]): Request | undefined {
+  const { words, options } = parseLine(lines[0] ?? '');
   const [kind = '', ...args] = words;
   const word = (i: number): ByteString => args[i] ?? ('' as ByteString);
   const text = (name: string): ByteString => bytes(options.get(name) ?? '""');
@@ -63,9 +63,9 @@ export function requestOf(lines: readonly string[]): Request | undefined {
     case 'put':
     case 'delete-range':
     case 'range':
-      return opOf(lines[0] ?? '') as Request;
+      return parseOp(lines[0] ?? '') as Request;
     case 'txn':
-      return txnOf(lines.slice(1));
+      return parseTxn(lines.slice(1));
     case 'compaction':
       return { kind: 'compaction', revision: BigInt(word(0)), physical: false };
     case 'lease-grant':
@@ -153,7 +153,7 @@ export function requestOf(lines: readonly string[]): Request | undefined {
  * Parses lines of the form `if TARGET KEY [END] RESULT OPERAND`, `then OP` and `else OP`. The lines
  * of a nested txn are indented further.
  */
-export function txnOf(lines: readonly string[]): TxnRequest {
+export function parseTxn(lines: readonly string[]): TxnRequest {
   const compare: Compare[] = [];
   const success: RequestOp[] = [];
   const failure: RequestOp[] = [];
@@ -163,9 +163,9 @@ export function txnOf(lines: readonly string[]): TxnRequest {
     let next = i + 1;
     while (next < lines.length && indent(lines[next] ?? '') > depth) next += 1;
     const [, branch = '', rest = ''] = /^\s*(\w+)\s*(.*)$/.exec(line) ?? [];
-    if (branch === 'if') compare.push(compareOf(rest));
+    if (branch === 'if') compare.push(parseCompare(rest));
     else {
-      const op = rest === 'txn' ? txnOf(lines.slice(i + 1, next)) : opOf(rest);
+      const op = rest === 'txn' ? parseTxn(lines.slice(i + 1, next)) : parseOp(rest);
       if (branch === 'then') success.push(op);
       else if (branch === 'else') failure.push(op);
       else throw new Error(`expected if, then or else: ${line}`);
@@ -179,8 +179,8 @@ function indent(line: string): number {
   return line.length - line.trimStart().length;
 }
 
-function compareOf(line: string): Compare {
-  const { words } = wordsOf(line);
+function parseCompare(line: string): Compare {
+  const { words } = parseLine(line);
   const at = words.findIndex(word => word in RESULTS);
   const [target = '', key = '', rangeEnd = ''] = words.slice(0, at);
   const operand = words[at + 1] ?? ('' as ByteString);
@@ -195,8 +195,8 @@ function compareOf(line: string): Compare {
   };
 }
 
-function opOf(line: string): RequestOp {
-  const { words, options } = wordsOf(line);
+function parseOp(line: string): RequestOp {
+  const { words, options } = parseLine(line);
   const [kind = '', key = '' as ByteString, second = '' as ByteString] = words;
   switch (kind as string) {
     case 'put':

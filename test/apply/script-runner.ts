@@ -8,7 +8,7 @@ import { ConfChangeType, encodeConfChange } from '../../src/etcd/wire/conf-chang
 import { EntryType, type Request, type RequestHeader } from '../../src/etcd/wire/types.ts';
 import { describeApplied, describePermission } from './describe.ts';
 import { MemoryState } from './memory-state.ts';
-import { requestOf, type Words, wordsOf } from './script-requests.ts';
+import { parseRequest, type ParsedLine, parseLine } from './script-requests.ts';
 
 /** Simulates a source: applies the commands of a script to one in-memory state. */
 export class ScriptRunner {
@@ -17,10 +17,10 @@ export class ScriptRunner {
   #index = 0;
 
   run(command: readonly string[]): string {
-    const given = wordsOf(command[0] ?? '');
-    switch (given.words[0] as string) {
+    const parsed = parseLine(command[0] ?? '');
+    switch (parsed.words[0] as string) {
       case 'source':
-        return this.#source(given);
+        return this.#source(parsed);
       case 'state':
         return this.#describeState();
       case 'keys':
@@ -28,19 +28,19 @@ export class ScriptRunner {
       case 'auth':
         return this.#describeAuth();
       case 'orphan':
-        return this.#orphan(given);
+        return this.#orphan(parsed);
       case 'conf-change':
-        return this.#apply(() => this.#confChange(given));
+        return this.#apply(() => this.#confChange(parsed));
       case 'v2':
-        return this.#apply(() => this.#v2(given));
+        return this.#apply(() => this.#v2(parsed));
       case 'empty':
         return this.#apply(() => applyPayload({ kind: 'empty' }, this.#state, this.#profile));
       default:
-        return this.#request(command, given);
+        return this.#request(command, parsed);
     }
   }
 
-  #source({ words, options }: Words): string {
+  #source({ words, options }: ParsedLine): string {
     this.#state = new MemoryState();
     this.#profile = sourceProfile(
       words.slice(1),
@@ -52,7 +52,7 @@ export class ScriptRunner {
   }
 
   /** Adds a record whose lease never existed. Snapshots can contain such records. */
-  #orphan({ words }: Words): string {
+  #orphan({ words }: ParsedLine): string {
     const [, key = '' as ByteString, lease = '0'] = words;
     const revision = this.#state.revision + 1;
     const record = {
@@ -69,10 +69,10 @@ export class ScriptRunner {
     return 'ok';
   }
 
-  #request(command: readonly string[], given: Words): string {
-    const request: Request | undefined = requestOf(command);
+  #request(command: readonly string[], parsed: ParsedLine): string {
+    const request: Request | undefined = parseRequest(command);
     if (request === undefined) throw new Error(`unknown command: ${command[0]}`);
-    const header = this.#header(given.options.get('as'));
+    const header = this.#header(parsed.options.get('as'));
     return this.#apply(() =>
       applyPayload({ kind: 'v3', header, request }, this.#state, this.#profile),
     );
@@ -85,7 +85,7 @@ export class ScriptRunner {
     return { id: 1n, username: username as ByteString, authRevision };
   }
 
-  #confChange({ words, options }: Words): Applied {
+  #confChange({ words, options }: ParsedLine): Applied {
     const [, verb = '', id = '0'] = words as readonly string[];
     const types: Readonly<Record<string, number>> = {
       add: ConfChangeType.AddNode,
@@ -117,7 +117,7 @@ export class ScriptRunner {
     return applyEntry(entry, this.#state, this.#profile);
   }
 
-  #v2({ words }: Words): Applied {
+  #v2({ words }: ParsedLine): Applied {
     const [, method = '', path = '', ...value] = words as readonly string[];
     return applyPayload(
       { kind: 'v2', method, path, value: value.join(' ') },
@@ -126,9 +126,9 @@ export class ScriptRunner {
     );
   }
 
-  #apply(act: () => Applied): string {
+  #apply(evaluate: () => Applied): string {
     try {
-      const applied = act();
+      const applied = evaluate();
       this.#state.advance(applied.changes);
       return describeApplied(applied).replaceAll('; ', '\n');
     } catch (error) {
@@ -147,8 +147,8 @@ export class ScriptRunner {
   #describeKeys(): string {
     const keys = [...this.#state.scanKeys('' as ByteString, undefined)].map(([key, record]) => {
       const { createRevision, modRevision, version, lease, value } = record;
-      const bound = lease === 0n ? '' : ` lease=${lease}`;
-      return `${key}=${Buffer.from(value).toString('latin1')} ${createRevision}/${modRevision}/${version}${bound}`;
+      const leaseText = lease === 0n ? '' : ` lease=${lease}`;
+      return `${key}=${Buffer.from(value).toString('latin1')} ${createRevision}/${modRevision}/${version}${leaseText}`;
     });
     const leases = this.#state.leases().map(([id, { ttl, remainingTtl }]) => {
       const attached = [...this.#state.scanAttachments(id)].join(' ');
@@ -161,10 +161,10 @@ export class ScriptRunner {
     const { enabled, revision, users, roles } = this.#state.auth;
     return [
       `${enabled ? 'on' : 'off'} revision ${revision}`,
-      ...[...users.values()].map(({ name, password, roles: held, noPassword }) => {
+      ...[...users.values()].map(({ name, password, roles: roleNames, noPassword }) => {
         const stored =
           password === 'unknown' ? 'unknown' : Buffer.from(password).toString('latin1');
-        return `user ${name} password=${stored} no-password=${noPassword} [${held.join(' ')}]`;
+        return `user ${name} password=${stored} no-password=${noPassword} [${roleNames.join(' ')}]`;
       }),
       ...[...roles.values()].map(
         ({ name, permissions }) =>

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { releasesOfLines, semanticsOf, sourceProfile } from '../../src/apply/semantics.ts';
+import { representativeReleases, semanticsOf, sourceProfile } from '../../src/apply/semantics.ts';
 import type { Semantics } from '../../src/apply/types.ts';
 
 /**
@@ -56,12 +56,12 @@ describe('semanticsOf', () => {
 
 test.each(['3.4', '3.5', '3.6', '3.7'])(
   'the representative releases cover the semantics of every patch of %s',
-  line => {
-    const releases = releasesOfLines([`${line}.0`]).map(semanticsOf);
+  minorVersion => {
+    const releases = representativeReleases([`${minorVersion}.0`]).map(semanticsOf);
     for (let patch = 0; patch < 60; patch += 1) {
-      expect(releases).toContainEqual(semanticsOf(`${line}.${patch}`));
+      expect(releases).toContainEqual(semanticsOf(`${minorVersion}.${patch}`));
     }
-    expect(releasesOfLines(['', '3.0.0', '3.8.1'])).toEqual([]);
+    expect(representativeReleases(['', '3.0.0', '3.8.1'])).toEqual([]);
   },
 );
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { evaluateReadings } from '../../src/apply/readings.ts';
 import { sourceProfile } from '../../src/apply/semantics.ts';
-import { agreesBefore, keysToAsk, readingOf } from '../../src/apply/settle.ts';
+import { matchesPriorState, keysToCompare, findMatchingReading } from '../../src/apply/settle.ts';
 import type { Semantics } from '../../src/apply/types.ts';
 import { type ByteString, utf8ToByteString } from '../../src/base/model/bytes.ts';
 import type { Applied, Change, KeyRecord } from '../../src/base/model/changes.ts';
@@ -16,10 +16,10 @@ const record = (modRevision: number, value: string, version = 1): KeyRecord => (
   lease: 0n,
   value: Buffer.from(value),
 });
-const put = (key: ByteString, made: KeyRecord): Change => ({
+const put = (key: ByteString, keyRecord: KeyRecord): Change => ({
   kind: 'put',
   key,
-  record: made,
+  record: keyRecord,
   previousLease: 0n,
 });
 
@@ -50,31 +50,31 @@ function ambiguous(proposer: readonly Change[] = []): Applied {
 
 describe('resolving an ambiguous entry from a reference member', () => {
   test('compares the keys that any reading writes', () => {
-    expect(keysToAsk(ambiguous())).toEqual([K, L]);
-    expect(keysToAsk({ outcome: { kind: 'none' }, changes: [] })).toEqual([]);
+    expect(keysToCompare(ambiguous())).toEqual([K, L]);
+    expect(keysToCompare({ outcome: { kind: 'none' }, changes: [] })).toEqual([]);
   });
 
   test('chooses the reading that writes if the member has exactly its records', () => {
-    const seen = new Map([
+    const observed = new Map([
       [K, record(6, 'new')],
       [L, undefined],
     ]);
-    expect(readingOf(ambiguous(), seen, stateBefore())?.reading).toBe('follower');
+    expect(findMatchingReading(ambiguous(), observed, stateBefore())?.reading).toBe('follower');
   });
 
   test('chooses the reading that writes nothing if the revision does not exist or belongs to a later entry', () => {
-    expect(readingOf(ambiguous(), 'future', stateBefore())?.reading).toBe('proposer');
+    expect(findMatchingReading(ambiguous(), 'future', stateBefore())?.reading).toBe('proposer');
     const later = new Map([
       [K, record(6, 'of a later entry')],
       [L, record(5, 'old')],
     ]);
-    expect(readingOf(ambiguous(), later, stateBefore())?.reading).toBe('proposer');
+    expect(findMatchingReading(ambiguous(), later, stateBefore())?.reading).toBe('proposer');
     // A later entry made the same put, but deleted nothing.
     const same = new Map([
       [K, record(6, 'new')],
       [L, record(5, 'old')],
     ]);
-    expect(readingOf(ambiguous(), same, stateBefore())?.reading).toBe('proposer');
+    expect(findMatchingReading(ambiguous(), same, stateBefore())?.reading).toBe('proposer');
   });
 
   test('finds a reading when several readings have the same changes', () => {
@@ -87,24 +87,24 @@ describe('resolving an ambiguous entry from a reference member', () => {
     expect(applied.outcome).toMatchObject({
       readings: ['3.5.30 as the proposer', '3.5.16 as the proposer'],
     });
-    const found = readingOf(applied, 'future', stateBefore());
+    const found = findMatchingReading(applied, 'future', stateBefore());
     expect(found?.reading).toBe('3.5.30 as the proposer');
   });
 
   test('chooses no reading if two match', () => {
     const lease: Change = { kind: 'lease-revoke', id: 7n };
     const both = ambiguous([...ambiguous().changes, lease]);
-    const seen = new Map([
+    const observed = new Map([
       [K, record(6, 'new')],
       [L, undefined],
     ]);
-    expect(readingOf(both, seen, stateBefore())).toBeUndefined();
+    expect(findMatchingReading(both, observed, stateBefore())).toBeUndefined();
   });
 
   test('detects a member whose keys already differed before the entry', () => {
-    expect(agreesBefore(new Map([[L, record(5, 'old')]]), stateBefore())).toBe(true);
-    expect(agreesBefore(new Map([[L, record(4, 'old')]]), stateBefore())).toBe(false);
-    expect(agreesBefore(new Map([[K, record(4, 'x')]]), stateBefore())).toBe(false);
-    expect(agreesBefore('future', stateBefore())).toBe(false);
+    expect(matchesPriorState(new Map([[L, record(5, 'old')]]), stateBefore())).toBe(true);
+    expect(matchesPriorState(new Map([[L, record(4, 'old')]]), stateBefore())).toBe(false);
+    expect(matchesPriorState(new Map([[K, record(4, 'x')]]), stateBefore())).toBe(false);
+    expect(matchesPriorState('future', stateBefore())).toBe(false);
   });
 });

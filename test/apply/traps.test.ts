@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { ScriptRunner } from './script-runner.ts';
 
 /** Runs commands separated by blank lines, and returns the output of the last one. */
-function last(script: string): string {
+function lastOutput(script: string): string {
   const runner = new ScriptRunner();
   let output = '';
   for (const block of script.trim().split(/\n\s*\n/)) {
@@ -485,7 +485,7 @@ const TRAPS: readonly (readonly [name: string, script: string, expected: string 
 
 describe('traps', () => {
   test.each(TRAPS)('%s', (_, script, expected) => {
-    if (typeof expected === 'string') expect(last(script)).toBe(expected);
-    else expect(last(script)).toMatch(expected);
+    if (typeof expected === 'string') expect(lastOutput(script)).toBe(expected);
+    else expect(lastOutput(script)).toMatch(expected);
   });
 });

@@ -17,7 +17,7 @@ export type ModelResult = Model | 'refused' | 'poison';
  * description of each step.
  */
 export function runTxn(before: Model, txn: TxnRequest): ModelResult {
-  const operations = chosen(before, txn);
+  const operations = selectOperations(before, txn);
   for (const op of operations) {
     if (op.kind === 'put') {
       if ((op.ignoreLease || op.ignoreValue) && !before.rows.has(op.key)) return 'refused';
@@ -49,9 +49,9 @@ export function runTxn(before: Model, txn: TxnRequest): ModelResult {
   return { ...before, rows, revision: before.revision + (touched ? 1 : 0) };
 }
 
-function chosen(before: Model, txn: TxnRequest): RequestOp[] {
-  const branch = txn.compare.every(compare => holds(before, compare)) ? txn.success : txn.failure;
-  return branch.flatMap(op => (op.kind === 'txn' ? chosen(before, op) : [op]));
+function selectOperations(before: Model, txn: TxnRequest): RequestOp[] {
+  const branch = txn.compare.every(compare => evaluateCompare(before, compare)) ? txn.success : txn.failure;
+  return branch.flatMap(op => (op.kind === 'txn' ? selectOperations(before, op) : [op]));
 }
 
 function covers(start: string, end: string, key: string): boolean {
@@ -59,36 +59,36 @@ function covers(start: string, end: string, key: string): boolean {
   return key >= start && (end === '\0' || key < end);
 }
 
-function holds({ rows }: Model, compare: Compare): boolean {
+function evaluateCompare({ rows }: Model, compare: Compare): boolean {
   const found = [...rows].filter(([key]) => covers(compare.key, compare.rangeEnd, key));
-  if (found.length === 0) return compare.target !== 'value' && satisfied(compare, undefined);
-  return found.every(([, record]) => satisfied(compare, record));
+  if (found.length === 0) return compare.target !== 'value' && matchesRecord(compare, undefined);
+  return found.every(([, record]) => matchesRecord(compare, record));
 }
 
-function satisfied(compare: Compare, record: KeyRecord | undefined): boolean {
+function matchesRecord(compare: Compare, record: KeyRecord | undefined): boolean {
   const numbers = {
     version: record?.version ?? 0,
     create: record?.createRevision ?? 0,
     mod: record?.modRevision ?? 0,
     lease: Number(record?.lease ?? 0n),
   };
-  let [actual, wanted]: [string | number, string | number] = [0, 0];
+  let [actual, operand]: [string | number, string | number] = [0, 0];
   if (compare.target === 'value') {
     actual = Buffer.from(record?.value ?? []).toString('latin1');
-    wanted = Buffer.from(compare.value).toString('latin1');
+    operand = Buffer.from(compare.value).toString('latin1');
   } else if (compare.target !== 'unknown') {
     actual = numbers[compare.target];
-    wanted = Number(compare.number);
+    operand = Number(compare.number);
   }
   switch (compare.result) {
     case 'equal':
-      return actual === wanted;
+      return actual === operand;
     case 'not-equal':
-      return actual !== wanted;
+      return actual !== operand;
     case 'greater':
-      return actual > wanted;
+      return actual > operand;
     case 'less':
-      return actual < wanted;
+      return actual < operand;
     case 'unknown':
       return true;
   }

@@ -94,7 +94,7 @@ function apply(state: MemoryState, request: TxnRequest): 'moved' | 'refused' | '
 }
 
 test('any sequence of transactions leads to the same state as a naive model', () => {
-  const seen = { moved: 0, refused: 0, poison: 0 };
+  const outcomeCounts = { moved: 0, refused: 0, poison: 0 };
   fc.assert(
     fc.property(fc.array(txn, { minLength: 1, maxLength: 6 }), requests => {
       let model: Model = { rows: new Map(), revision: 1, leases: LEASES };
@@ -102,7 +102,7 @@ test('any sequence of transactions leads to the same state as a naive model', ()
       for (const request of requests) {
         const expected: ModelResult = runTxn(model, request);
         const outcome = apply(state, request);
-        seen[outcome] += 1;
+        outcomeCounts[outcome] += 1;
         if (typeof expected === 'string') {
           expect(outcome).toBe(expected);
           // The source would crash-loop here, so no further entries follow.
@@ -116,5 +116,5 @@ test('any sequence of transactions leads to the same state as a naive model', ()
     }),
     { numRuns: 3000 },
   );
-  expect(Math.min(seen.moved, seen.refused, seen.poison)).toBeGreaterThan(0);
+  expect(Math.min(outcomeCounts.moved, outcomeCounts.refused, outcomeCounts.poison)).toBeGreaterThan(0);
 });

@@ -3,17 +3,17 @@ import { Condition } from '../../src/base/util/condition.ts';
 
 test('each waiter resumes when its own condition becomes true', async () => {
   const condition = new Condition();
-  const ended: number[] = [];
+  const resumed: number[] = [];
   let value = 0;
-  const waits = [2, 1].map(n => condition.until(() => value >= n).then(() => ended.push(n)));
+  const waits = [2, 1].map(n => condition.until(() => value >= n).then(() => resumed.push(n)));
   value = 1;
   condition.notify();
   await waits[1];
-  expect(ended).toEqual([1]);
+  expect(resumed).toEqual([1]);
   value = 2;
   condition.notify();
   await waits[0];
-  expect(ended).toEqual([1, 2]);
+  expect(resumed).toEqual([1, 2]);
 });
 
 test('a wait that times out or is aborted is not checked again', async () => {

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { ERROR_CODES, isOfSource } from '../../src/base/errors/error-codes.ts';
+import { ERROR_CODES, isAboutSource } from '../../src/base/errors/error-codes.ts';
 import type { Configuration } from '../../src/base/model/configuration.ts';
 import { isFatal } from '../../src/sources/raft/ha/feed-client.ts';
 
@@ -22,17 +22,17 @@ test('no source file classifies error codes by their spelling', () => {
 test('codes are classified as source errors whatever their prefix', () => {
   // After a promotion, whatever the source does to the learner must not stop the process.
   for (const code of ['SOURCE_UNREACHABLE', 'SEAT_REMOVED', 'PEER_REMOVED', 'LOG_LOST'] as const)
-    expect([code, isOfSource(code)]).toEqual([code, true]);
+    expect([code, isAboutSource(code)]).toEqual([code, true]);
   for (const code of ['LOG_DAMAGED', 'DEST_FENCED', 'TLS_EXPIRED'] as const)
-    expect([code, isOfSource(code)]).toEqual([code, false]);
+    expect([code, isAboutSource(code)]).toEqual([code, false]);
 });
 
 test('a passive instance exits if its own log or state fails, or if an entry cannot be applied', () => {
   const fatal = ['LOG_WRITE', 'STATE_DAMAGED', 'DATA_DIR', 'POISON_TXN', 'INTERNAL'] as const;
   for (const code of fatal) expect([code, isFatal(code)]).toEqual([code, true]);
   // The active instance may report these about itself, and another instance may soon take over.
-  const passing = ['SOURCE_UNREACHABLE', 'SOURCE_UNHEARD', 'LOG_FULL', 'LOG_LOST'] as const;
-  for (const code of passing) expect([code, isFatal(code)]).toEqual([code, false]);
+  const transient = ['SOURCE_UNREACHABLE', 'SOURCE_UNHEARD', 'LOG_FULL', 'LOG_LOST'] as const;
+  for (const code of transient) expect([code, isFatal(code)]).toEqual([code, false]);
 });
 
 test('only an invalid command line or config file counts as a usage error', () => {

@@ -8,7 +8,7 @@ import type { RequestHandler } from '../../src/base/http/requests.ts';
 import { createLogger } from '../../src/base/logger.ts';
 import { TlsSource } from '../../src/base/tls/tls.ts';
 import { coalesce } from '../../src/base/util/coalesce.ts';
-import { OwnRoutes } from '../../src/replica/peer/routes.ts';
+import { VirtualMemberRoutes } from '../../src/replica/peer/routes.ts';
 import { HttpServer } from '../../src/server/http/server.ts';
 import { ALL_PEERS } from '../../src/transport/allowed-peers.ts';
 import { PeerServer } from '../../src/transport/server.ts';
@@ -29,7 +29,7 @@ async function httpPort(handle: RequestHandler): Promise<number> {
 async function peerPort(handle: RequestHandler): Promise<number> {
   const tls = await TlsSource.open({}, logger);
   const connections = new Connections();
-  const options = { tls, logger, connections, allowed: ALL_PEERS, onStranger: () => undefined };
+  const options = { tls, logger, connections, allowed: ALL_PEERS, onUntrustedPeer: () => undefined };
   const server = new PeerServer(options, handle);
   const port = await freePort();
   await server.listen([`http://127.0.0.1:${port}`]);
@@ -40,12 +40,12 @@ async function peerPort(handle: RequestHandler): Promise<number> {
 /** Starts a standby port, and records the paths that it relays to the source. */
 async function standbyPort(): Promise<{ port: number; relayed: string[] }> {
   const relayed: string[] = [];
-  const routes = new OwnRoutes({
+  const routes = new VirtualMemberRoutes({
     clusterId: 1n,
-    own: new Set(),
+    virtual: new Set(),
     isMember: () => false,
     version: () => undefined,
-    askLeases: async path => {
+    forwardLeaseRequest: async path => {
       relayed.push(path);
       return new Uint8Array();
     },
@@ -127,7 +127,7 @@ test('every port closes idle connections and stalled bodies, but not a slow resp
     response.end('late');
   });
   const standby = (await standbyPort()).port;
-  const patient = received(send(http, post('/x', 'Connection: close\r\nContent-Length: 1', 'a')));
+  const slowResponse = received(send(http, post('/x', 'Connection: close\r\nContent-Length: 1', 'a')));
   const stalled = [
     send(http, ''),
     send(standby, ''),
@@ -137,7 +137,7 @@ test('every port closes idle connections and stalled bodies, but not a slow resp
   ];
   for (const text of await Promise.all(stalled.map(received))) expect(text).not.toMatch(/ 20\d /);
   slow.emit('ready');
-  expect(await patient).toMatch(/200 OK.*late/s);
+  expect(await slowResponse).toMatch(/200 OK.*late/s);
 });
 
 test('a standby port relays the two lease paths to the source, and no other', async () => {

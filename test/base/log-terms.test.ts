@@ -6,15 +6,15 @@ import { LogTerms } from '../../src/base/model/log-terms.ts';
 vi.setConfig({ testTimeout: 60_000 });
 
 /** A model of `LogTerms` as a plain list. The first element is the base. */
-type Plain = { index: number; term: number }[];
+type PlainLog = { index: number; term: number }[];
 
 /** A port of findConflictByTerm from raft's log.go, which walks back one entry at a time. */
-function findConflictByTerm(log: Plain, from: number, term: number): number {
+function findConflictByTerm(log: PlainLog, from: number, term: number): number {
   const first = log[0]?.index ?? 0;
   for (let index = from; index > first; index -= 1) {
-    const ours = log.find(position => position.index === index);
-    if (ours === undefined) throw new Error('index is past the end of the log');
-    if (ours.term <= term) return index;
+    const entry = log.find(position => position.index === index);
+    if (entry === undefined) throw new Error('index is past the end of the log');
+    if (entry.term <= term) return index;
   }
   return first;
 }
@@ -23,11 +23,11 @@ const base = fc.record({ index: fc.nat(5), term: fc.nat(2) });
 /** The term increment for each entry. */
 const growth = fc.array(fc.constantFrom(0, 0, 0, 1, 2), { maxLength: 12 });
 
-function both(start: { index: number; term: number }, steps: readonly number[]) {
+function buildLogs(start: { index: number; term: number }, increments: readonly number[]) {
   const terms = new LogTerms(start);
-  const plain: Plain = [start];
-  for (const step of steps) {
-    const term = terms.lastTerm + step;
+  const plain: PlainLog = [start];
+  for (const increment of increments) {
+    const term = terms.lastTerm + increment;
     terms.push(term);
     plain.push({ index: terms.lastIndex, term });
   }
@@ -35,7 +35,7 @@ function both(start: { index: number; term: number }, steps: readonly number[]) 
 }
 
 /** Returns everything observable about `terms`, including the term one index past each end. */
-function asPlain(terms: LogTerms): (number | undefined)[] {
+function observe(terms: LogTerms): (number | undefined)[] {
   const { base, lastIndex, lastTerm } = terms;
   const all: (number | undefined)[] = [base.index, base.term, lastIndex, lastTerm];
   for (let index = base.index - 1; index <= lastIndex + 1; index += 1)
@@ -43,7 +43,7 @@ function asPlain(terms: LogTerms): (number | undefined)[] {
   return all;
 }
 
-function expected(plain: Plain): (number | undefined)[] {
+function expected(plain: PlainLog): (number | undefined)[] {
   const [first, last] = [plain[0], plain.at(-1)];
   const terms = plain.map(({ term }) => term);
   return [first?.index, first?.term, last?.index, last?.term, undefined, ...terms, undefined];
@@ -52,8 +52,8 @@ function expected(plain: Plain): (number | undefined)[] {
 describe('LogTerms', () => {
   test("gives the same rejection hint as raft, if the leader's log contains the base", () => {
     fc.assert(
-      fc.property(base, growth, fc.nat(20), fc.nat(20), (start, steps, ahead, above) => {
-        const { terms, plain } = both(start, steps);
+      fc.property(base, growth, fc.nat(20), fc.nat(20), (start, increments, ahead, above) => {
+        const { terms, plain } = buildLogs(start, increments);
         const [index, term] = [start.index + ahead, start.term + above];
         const hint = findConflictByTerm(plain, Math.min(index, terms.lastIndex), term);
         expect(terms.lastIndexWithTermAtMost(index, term)).toBe(hint);
@@ -70,7 +70,7 @@ describe('LogTerms', () => {
     fc.assert(
       fc.property(base, fc.array(change, { maxLength: 30 }), (start, changes) => {
         const terms = new LogTerms(start);
-        let plain: Plain = [start];
+        let plain: PlainLog = [start];
         for (const { kind, by } of changes) {
           const at = (plain[0]?.index ?? 0) + by;
           if (kind === 'push') {
@@ -83,8 +83,8 @@ describe('LogTerms', () => {
             terms.trim(at);
             plain = plain.filter(({ index }) => index >= at);
           }
-          expect(asPlain(terms)).toEqual(expected(plain));
-          expect(asPlain(terms.clone())).toEqual(expected(plain));
+          expect(observe(terms)).toEqual(expected(plain));
+          expect(observe(terms.clone())).toEqual(expected(plain));
         }
       }),
       { numRuns: 300 },

@@ -32,8 +32,8 @@ test('is not blocked by a stalled reader, and delivers the buffered lines when i
   `;
   const child = spawn(process.execPath, [...EVALUATE, script], { stdio: 'pipe' });
   const exit = once(child, 'close');
-  const [said] = await once(child.stderr, 'data');
-  expect(String(said)).toBe('went on');
+  const [output] = await once(child.stderr, 'data');
+  expect(String(output)).toBe('went on');
   let text = '';
   child.stdout.on('data', chunk => {
     text += chunk;
@@ -50,8 +50,8 @@ test('logs warnings from Node.js and gRPC as ordinary log lines', () => {
   const script = `
     import { log } from '@grpc/grpc-js/build/src/logging.js';
     import { createLogger } from ${JSON.stringify(LOGGER)};
-    import { logStrayWords } from ${JSON.stringify(LOGGER.replace('logger.ts', 'console-capture.ts'))};
-    logStrayWords(createLogger({ level: 'info', format: 'json' }));
+    import { captureRuntimeWarnings } from ${JSON.stringify(LOGGER.replace('logger.ts', 'console-capture.ts'))};
+    captureRuntimeWarnings(createLogger({ level: 'info', format: 'json' }));
     process.emitWarning('too many listeners');
     log(2, 'too many pings');
   `;
@@ -60,9 +60,9 @@ test('logs warnings from Node.js and gRPC as ordinary log lines', () => {
     cwd: fileURLToPath(new URL('../..', import.meta.url)),
   });
   expect(stderr).toBe('');
-  const said = stdout
+  const output = stdout
     .trimEnd()
     .split('\n')
     .map(line => JSON.parse(line).msg);
-  expect(said.sort()).toEqual(['too many listeners', 'too many pings']);
+  expect(output.sort()).toEqual(['too many listeners', 'too many pings']);
 });

@@ -7,10 +7,10 @@ import { withTimeout } from '../../src/base/util/pause.ts';
 
 test('a timeout still fires after a garbage collection', async () => {
   setFlagsFromString('--expose-gc');
-  const late = withTimeout(new AbortController().signal, 200);
-  const aborted = once(late, 'abort');
+  const timeout = withTimeout(new AbortController().signal, 200);
+  const aborted = once(timeout, 'abort');
   await nextTurn();
   runInNewContext('gc')();
   await aborted;
-  expect(late.aborted).toBe(true);
+  expect(timeout.aborted).toBe(true);
 });

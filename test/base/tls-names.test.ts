@@ -5,14 +5,14 @@ import type { AddressInfo } from 'node:net';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { createLogger } from '../../src/base/logger.ts';
 import { TlsSource } from '../../src/base/tls/tls.ts';
-import { checkServerIdentity, isNamedFor } from '../../src/base/tls/tls-names.ts';
+import { checkServerIdentity, isValidForHost } from '../../src/base/tls/tls-names.ts';
 import { EtcdClient } from '../../src/etcd/client/etcd-client.ts';
 import { PeerHttp } from '../../src/transport/peer-http.ts';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
 
 const authority = await Authority.create('names');
 
-async function namesOf(...hosts: readonly string[]): Promise<string | undefined> {
+async function altNamesFor(...hosts: readonly string[]): Promise<string | undefined> {
   const { cert } = await authority.issue({ name: 'common.example', hosts });
   return new X509Certificate(cert).subjectAltName;
 }
@@ -49,13 +49,13 @@ describe("host name matching follows Go's rules", () => {
     // A name that contains the separator must not be read as two entries.
     ['a, DNS:etcd-0.etcd', 'etcd-0.etcd', false],
   ])('%s, dialed as %s: %s', async (name, host, expected) => {
-    expect(isNamedFor(await namesOf('other.example', name), host)).toBe(expected);
+    expect(isValidForHost(await altNamesFor('other.example', name), host)).toBe(expected);
   });
 
   test('the common name is not used as a host name', async () => {
     const { cert } = await authority.issue({ name: 'common.example', hosts: [] });
     const { subjectAltName } = new X509Certificate(cert);
-    expect(isNamedFor(subjectAltName, 'common.example')).toBe(false);
+    expect(isValidForHost(subjectAltName, 'common.example')).toBe(false);
     expect(checkServerIdentity('common.example', {})).toMatchObject({
       code: 'ERR_TLS_CERT_ALTNAME_INVALID',
     });

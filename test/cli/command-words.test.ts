@@ -1,7 +1,7 @@
 import { Command } from 'commander';
 import { expect, test } from 'vitest';
 import { addOptions } from '../../src/cli/command-options.ts';
-import { takeWords } from '../../src/cli/command-words.ts';
+import { normalizeArgs } from '../../src/cli/command-words.ts';
 import { type GivenFlags, loadConfig } from '../../src/config/load.ts';
 
 /**
@@ -10,18 +10,18 @@ import { type GivenFlags, loadConfig } from '../../src/config/load.ts';
 function parsed(words: readonly string[]): Record<string, unknown> {
   const program = new Command().exitOverride().configureOutput({ writeErr: () => undefined });
   let result = {};
-  const keep = (...given: readonly unknown[]): void => {
-    result = (given.at(-1) as Command).opts();
+  const captureOptions = (...args: readonly unknown[]): void => {
+    result = (args.at(-1) as Command).opts();
   };
-  addOptions(program.command('run'), 'run').action(keep);
+  addOptions(program.command('run'), 'run').action(captureOptions);
   program
     .command('outer')
     .command('inner')
     .argument('[name]')
     .option('--all')
     .option('--no-auth')
-    .action(keep);
-  program.parse(takeWords(program, words), { from: 'user' });
+    .action(captureOptions);
+  program.parse(normalizeArgs(program, words), { from: 'user' });
   return result;
 }
 

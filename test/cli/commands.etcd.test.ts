@@ -7,13 +7,13 @@ import { Program } from '../kit/program.ts';
 
 const TOKEN = 'correct-horse-battery-staple';
 
-interface Ended {
+interface CommandResult {
   readonly code: number | null;
   readonly stdout: string;
   readonly stderr: string;
 }
 
-async function ended(...args: string[]): Promise<Ended> {
+async function runToExit(...args: string[]): Promise<CommandResult> {
   await using program = new Program(args);
   const code = await program.exited();
   return { code, stdout: program.stdout, stderr: program.stderr };
@@ -21,9 +21,9 @@ async function ended(...args: string[]): Promise<Ended> {
 
 test('status and log-level work over HTTPS with a token or a client certificate', async () => {
   using folder = new CertificateFolder();
-  const [own, clients] = [await Authority.create('own'), await Authority.create('clients')];
-  const ca = folder.write('ca.crt', own.pem);
-  const server = await folder.issue(own, 'server', { name: 'server' });
+  const [serverAuthority, clients] = [await Authority.create('own'), await Authority.create('clients')];
+  const ca = folder.write('ca.crt', serverAuthority.pem);
+  const server = await folder.issue(serverAuthority, 'server', { name: 'server' });
   const operator = await folder.issue(clients, 'operator', { name: 'operator' });
   const clientCa = folder.write('client-ca.crt', clients.pem);
   const token = folder.write('token', `${TOKEN}\n`);
@@ -45,30 +45,30 @@ test('status and log-level work over HTTPS with a token or a client certificate'
     `--http-client-ca-file=${clientCa}`,
   ]);
   const url = `--http-url=https://127.0.0.1:${port}`;
-  const ask = (...args: string[]) => ended(...args, url, `--http-server-ca-file=${ca}`);
+  const runOverHttps = (...args: string[]) => runToExit(...args, url, `--http-server-ca-file=${ca}`);
   await expect
-    .poll(async () => (await ask('log-level')).stdout, { timeout: 60_000 })
+    .poll(async () => (await runOverHttps('log-level')).stdout, { timeout: 60_000 })
     .toBe('info\n');
 
   const asOperator = [`--http-token-file=${token}`];
-  expect(await ask('log-level', 'debug', ...asOperator)).toMatchObject({ stdout: 'debug\n' });
-  expect((await ask('log-level')).stdout).toBe('debug\n');
-  const refused = await ask('log-level', 'info', `--http-token-file=${wrong}`);
+  expect(await runOverHttps('log-level', 'debug', ...asOperator)).toMatchObject({ stdout: 'debug\n' });
+  expect((await runOverHttps('log-level')).stdout).toBe('debug\n');
+  const refused = await runOverHttps('log-level', 'info', `--http-token-file=${wrong}`);
   expect(refused.code).toBe(3);
   expect(refused.stderr).toMatch(/^HTTP_UNAUTHORISED: .*\nSee: etcd-syncer explain HTTP_UNAUTH/);
-  const without = await ask('log-level', 'info');
+  const without = await runOverHttps('log-level', 'info');
   expect(without.stderr).toMatch(/^HTTP_UNAUTHORISED: .*--http-token-file/);
-  expect((await ask('log-level', 'loud')).code).toBe(2);
+  expect((await runOverHttps('log-level', 'loud')).code).toBe(2);
   const certificate = [
     `--http-client-cert-file=${operator.cert}`,
     `--http-client-key-file=${operator.key}`,
   ];
-  expect((await ask('log-level', 'warn', ...certificate)).stdout).toBe('warn\n');
-  expect((await ended('log-level', 'error', `--data-dir=${dataDir}`)).stdout).toBe('error\n');
-  const untrusted = await ended('status', url, `--http-server-ca-file=${clientCa}`);
+  expect((await runOverHttps('log-level', 'warn', ...certificate)).stdout).toBe('warn\n');
+  expect((await runToExit('log-level', 'error', `--data-dir=${dataDir}`)).stdout).toBe('error\n');
+  const untrusted = await runToExit('status', url, `--http-server-ca-file=${clientCa}`);
   expect(untrusted.stderr).toMatch(/^TLS_UNTRUSTED/);
 
-  const status = JSON.parse((await ask('status', '--json')).stdout) as Record<string, unknown>;
+  const status = JSON.parse((await runOverHttps('status', '--json')).stdout) as Record<string, unknown>;
   expect(status).toMatchObject({ lag: { entries: 0, bytes: 0, seconds: 0 } });
   await using watching = new Program([
     'status',
@@ -91,7 +91,7 @@ test('status and log-level work over HTTPS with a token or a client certificate'
 });
 
 test.each(['toString', 'replicate'])('reports %s as an unknown command', async name => {
-  const { code, stderr } = await ended(name);
+  const { code, stderr } = await runToExit(name);
   expect(stderr).toContain(`unknown command '${name}'`);
   expect(code).toBe(2);
 });
@@ -112,7 +112,7 @@ test.each<[number, string, ...string[]]>([
 ])(
   'a mistyped argument gives an error instead of empty output: exit code %i, %s',
   async (code, text, ...args) => {
-    const answer = await ended(...args);
+    const answer = await runToExit(...args);
     expect(answer.stderr).toContain(text);
     expect(answer.code).toBe(code);
   },
@@ -135,7 +135,7 @@ test.each(['run', 'preflight'])(
     await expect
       .poll(() => program.stdout + program.stderr, { timeout: 60_000 })
       .toMatch(/OPTION_IGNORED.*--join has no effect/);
-    expect(await ended(...args, '--forward-writes')).toMatchObject({
+    expect(await runToExit(...args, '--forward-writes')).toMatchObject({
       code: 2,
       stderr: expect.stringContaining('--forward-writes cannot be used'),
     });

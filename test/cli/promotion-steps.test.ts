@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Logger } from '../../src/base/logger.ts';
-import { PromotionSteps } from '../../src/cli/promotion-steps.ts';
+import { PromotionPrinter } from '../../src/cli/promotion-steps.ts';
 import type { PromotionStatus } from '../../src/server/promotion/types.ts';
 
 const STEPS: readonly Partial<PromotionStatus>[] = [
@@ -15,7 +15,7 @@ const STEPS: readonly Partial<PromotionStatus>[] = [
 ];
 
 /** Returns the screen output and the log lines when each step takes one second. */
-function shown(isTTY: boolean): { readonly text: string; readonly lines: readonly string[] } {
+function render(isTTY: boolean): { readonly text: string; readonly lines: readonly string[] } {
   const screen = {
     isTTY,
     text: '',
@@ -25,13 +25,13 @@ function shown(isTTY: boolean): { readonly text: string; readonly lines: readonl
   };
   const lines: string[] = [];
   const info = ({ step }: { step: string }): number => lines.push(step);
-  const steps = new PromotionSteps(screen, { info } as unknown as Logger);
+  const steps = new PromotionPrinter(screen, { info } as unknown as Logger);
   for (const [i, status] of STEPS.entries()) steps.show(status as PromotionStatus, i * 1_000);
   return { text: screen.text.replaceAll('\u001b[K', ''), lines };
 }
 
 test('a terminal shows each finished step and when clients can switch', () => {
-  const { text, lines } = shown(true);
+  const { text, lines } = render(true);
   // Only the text after the last carriage return of a line stays visible.
   expect(text.split('\n').map(line => line.split('\r').at(-1))).toEqual([
     '✓ asking the source, 1.0 s',
@@ -46,7 +46,7 @@ test('a terminal shows each finished step and when clients can switch', () => {
 });
 
 test('steps are logged when the output is not a terminal', () => {
-  const { text, lines } = shown(false);
+  const { text, lines } = render(false);
   expect(text).toBe('Clients may come now.\n');
   expect(lines).toEqual(STEPS.map(({ step }) => step));
 });

@@ -6,14 +6,14 @@ import { expect, onTestFinished, test } from 'vitest';
 import { replyJson } from '../../src/base/http/reply.ts';
 import { createLogger } from '../../src/base/logger.ts';
 import { printable } from '../../src/base/util/printable.ts';
-import { quoted } from '../../src/cli/next-commands.ts';
+import { shellQuote } from '../../src/cli/next-commands.ts';
 import { promotionText } from '../../src/cli/promote-report.ts';
 import { HeldAuthFiles } from '../../src/mirror/writer/auth/held-auth.ts';
 import { WaitingPromotion } from '../../src/replica/promote/waiting-promotion.ts';
 import { HttpServer } from '../../src/server/http/server.ts';
-import { FINISH } from '../../src/server/promotion/queue.ts';
+import { FINISH_REQUEST } from '../../src/server/promotion/queue.ts';
 import type { PromotionStatus } from '../../src/server/promotion/types.ts';
-import { statusOf } from '../../src/server/status/status-of.ts';
+import { buildStatus } from '../../src/server/status/status-of.ts';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { Program } from '../kit/program.ts';
 
@@ -33,22 +33,22 @@ test('the console log and the promotion report escape names', () => {
   createLogger({ level: 'info', format: 'console', destination }).info({ user: NAME }, NAME);
   expect(lines).toEqual([expect.stringContaining(`${ESCAPED} user=${ESCAPED}\n`)]);
 
-  const promotion = new WaitingPromotion(FINISH);
-  promotion.callOff();
+  const promotion = new WaitingPromotion(FINISH_REQUEST);
+  promotion.cancel();
   const status = { ...(promotion.status as PromotionStatus), warnings: [{ text: NAME }] };
   expect(promotionText(status)).toContain(`note: ${ESCAPED}\n`);
 });
 
 test('a printed shell command has no control characters, and the shell restores them', () => {
   const name = `${NAME}'\\x41 $HOME`;
-  expect(printable(quoted(name))).toBe(quoted(name));
-  expect(execFileSync('bash', ['-c', `printf %s ${quoted(name)}`]).toString()).toBe(name);
+  expect(printable(shellQuote(name))).toBe(shellQuote(name));
+  expect(execFileSync('bash', ['-c', `printf %s ${shellQuote(name)}`]).toString()).toBe(name);
 });
 
 test('status escapes names', async () => {
   const logger = createLogger({ level: 'silent', format: 'json' });
   const server = new HttpServer({ listen: '127.0.0.1:0', tls: {}, tokenFile: undefined }, logger);
-  const status = { ...statusOf('replicating', 1, [], undefined), auth_held: [HELD] };
+  const status = { ...buildStatus('replicating', 1, [], undefined), auth_held: [HELD] };
   server.add({
     method: 'GET',
     path: '/status',

@@ -6,7 +6,7 @@ import { refuseUnsafeOptions } from '../../src/config/applicability.ts';
 import { type GivenFlags, loadConfig, loadSettings } from '../../src/config/load.ts';
 import { OPTIONS } from '../../src/config/options.ts';
 import { reportSettings } from '../../src/config/report.ts';
-import { requireMirrorOptions, requireReplica } from '../../src/config/required.ts';
+import { requireMirrorOptions, requireReplicaOptions } from '../../src/config/required.ts';
 import { configWarnings } from '../../src/config/warnings.ts';
 
 const MIRROR = { sourceEndpoints: 'a:2379', destEndpoints: 'b:2379' };
@@ -26,7 +26,7 @@ const BASE: Readonly<Record<Configuration, GivenFlags>> = {
 function warningsOf(configuration: Configuration, flags: GivenFlags, environment = {}): string[] {
   const loaded = loadSettings({ ...BASE[configuration], ...flags }, environment);
   refuseUnsafeOptions(loaded);
-  (configuration === 'replica' ? requireReplica : requireMirrorOptions)(loaded.config);
+  (configuration === 'replica' ? requireReplicaOptions : requireMirrorOptions)(loaded.config);
   return configWarnings(loaded, environment).map(({ text }) => text);
 }
 

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { keyFilterOf } from '../../src/config/key-filter.ts';
 import { type GivenFlags, loadConfig, loadLogin, loadPassword } from '../../src/config/load.ts';
 import { advertiseUrls } from '../../src/config/own-urls.ts';
-import { requireReplica, requireRunnable } from '../../src/config/required.ts';
+import { requireReplicaOptions, requireMirrorConfig } from '../../src/config/required.ts';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 
 function withFile(text: string, use: (path: string) => void): void {
@@ -79,8 +79,8 @@ test('accepts an https URL without a port, and rejects a log size of 0 and confl
 });
 
 test('quotes an invalid value in the error, unless it may contain a password', () => {
-  const once = /: listen-peer-urls must be http\(s\):\/\/host:port, not "b:2"$/;
-  expect(() => loadConfig({ listenPeerUrls: ['http://a:1,b:2'] }, {})).toThrow(once);
+  const quotedOnce = /: listen-peer-urls must be http\(s\):\/\/host:port, not "b:2"$/;
+  expect(() => loadConfig({ listenPeerUrls: ['http://a:1,b:2'] }, {})).toThrow(quotedOnce);
   const flags = { sourcePeers: ['http://root:sec,ret@a:2380'] };
   expect(() => loadConfig(flags, {})).toThrow(/http\(s\):\/\/host:port$/);
 });
@@ -110,10 +110,10 @@ test.each([
 });
 
 const RUNNABLE: GivenFlags = { destEndpoints: ['b:2379'], sourceEndpoints: ['a:2379'] };
-const REPLICA: GivenFlags = { ...RUNNABLE, ha: 'true', join: 'true', httpTokenFile: 'token' };
+const HA_INSTANCE: GivenFlags = { ...RUNNABLE, ha: 'true', join: 'true', httpTokenFile: 'token' };
 
-async function requireGiven(flags: GivenFlags): Promise<void> {
-  await requireRunnable(loadConfig(flags, {}), {});
+async function validateFlags(flags: GivenFlags): Promise<void> {
+  await requireMirrorConfig(loadConfig(flags, {}), {});
 }
 
 test('refuses to advertise a wildcard address, at which members would dial themselves', async () => {
@@ -123,14 +123,14 @@ test('refuses to advertise a wildcard address, at which members would dial thems
   };
   for (const url of ['http://0.0.0.0:2390', 'https://[::]:2390', 'http://[0:0::0]:2390']) {
     const listening = { ...RUNNABLE, listenPeerUrls: [url] };
-    await expect(requireGiven(listening)).rejects.toMatchObject(refusal);
+    await expect(validateFlags(listening)).rejects.toMatchObject(refusal);
     const replica = { mode: 'replica', sourceEndpoints: 'a:1', listenPeerUrls: [url] };
-    expect(() => requireReplica(loadConfig(replica, {}))).toThrow('--initial-advertise-peer-urls');
-    const asGiven = { ...RUNNABLE, initialAdvertisePeerUrls: [url] };
-    await expect(requireGiven(asGiven)).rejects.toMatchObject(refusal);
+    expect(() => requireReplicaOptions(loadConfig(replica, {}))).toThrow('--initial-advertise-peer-urls');
+    const advertising = { ...RUNNABLE, initialAdvertisePeerUrls: [url] };
+    await expect(validateFlags(advertising)).rejects.toMatchObject(refusal);
     const initialAdvertisePeerUrls = ['http://10.0.0.9:2390'];
     const flags = { ...listening, initialAdvertisePeerUrls };
-    await requireGiven(flags);
+    await validateFlags(flags);
     expect(advertiseUrls(loadConfig(flags, {}))).toEqual(initialAdvertisePeerUrls);
   }
 });
@@ -145,14 +145,14 @@ test.each<[GivenFlags, string]>([
   [{ ...RUNNABLE, destUser: 'root' }, '--dest-password-file'],
   [{ ...RUNNABLE, destCert: 'our.crt' }, 'our.crt is given alone'],
   [{ ...RUNNABLE, sourceEndpoints: [], checkInterval: '6h' }, '--check-interval'],
-  [{ ...REPLICA, join: 'false' }, '--join'],
-  [{ ...REPLICA, sourceEndpoints: [] }, '--source-endpoints'],
-  [{ ...REPLICA, httpTokenFile: undefined }, '--http-token-file'],
-  [{ ...REPLICA, httpListen: '0.0.0.0:9380' }, '--replica-url'],
-])('rejects incomplete or conflicting options before starting: %j', async (flags, named) => {
-  await requireGiven(RUNNABLE);
-  await requireGiven(REPLICA);
-  await expect(requireGiven(flags)).rejects.toThrow(named);
+  [{ ...HA_INSTANCE, join: 'false' }, '--join'],
+  [{ ...HA_INSTANCE, sourceEndpoints: [] }, '--source-endpoints'],
+  [{ ...HA_INSTANCE, httpTokenFile: undefined }, '--http-token-file'],
+  [{ ...HA_INSTANCE, httpListen: '0.0.0.0:9380' }, '--replica-url'],
+])('rejects incomplete or conflicting options before starting: %j', async (flags, expectedText) => {
+  await validateFlags(RUNNABLE);
+  await validateFlags(HA_INSTANCE);
+  await expect(validateFlags(flags)).rejects.toThrow(expectedText);
 });
 
 test('durations are exact to the millisecond', () => {

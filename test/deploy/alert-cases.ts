@@ -17,7 +17,7 @@ export function series(metric: string, labels = ''): string {
 }
 
 /** Start times of a process that restarts every `minutes`. */
-function startsEach(minutes: number): string {
+function restartsEvery(minutes: number): string {
   return Array.from({ length: 180 }, (_, minute) => minute - (minute % minutes)).join(' ');
 }
 
@@ -105,7 +105,7 @@ export const ALERT_CASES: readonly AlertCase[] = [
   {
     alert: 'EtcdSyncerRestarting',
     // Every five minutes, like a pod in CrashLoopBackOff.
-    change: { [series('process_start_time_seconds')]: startsEach(5) },
+    change: { [series('process_start_time_seconds')]: restartsEvery(5) },
   },
   {
     alert: 'EtcdSyncerNoSourceStream',

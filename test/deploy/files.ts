@@ -36,7 +36,7 @@ export function readDashboard(): { readonly panels: readonly Panel[] } {
 }
 
 /** Substitutes Grafana's variables in a query. */
-export function fillIn(expr: string): string {
+export function expandVariables(expr: string): string {
   return expr
     .replaceAll('$__rate_interval', '30s')
     .replaceAll('$instance', '.*')

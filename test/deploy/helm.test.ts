@@ -84,15 +84,15 @@ describe.runIf(HELM !== undefined)('the rendered chart', () => {
         containers: [Container];
         volumes: Volume[];
       };
-      const made = (kind: string): string[] =>
+      const namesOfKind = (kind: string): string[] =>
         all.filter(each => each.kind === kind).map(each => each.metadata.name);
       const issued = all.flatMap(({ kind, spec }) =>
         kind === 'Certificate' ? [spec.secretName as string] : [],
       );
       const mounted = volumes.flatMap(({ secret }) => secret?.secretName ?? []);
-      expect(mounted.toSorted()).toEqual([...made('Secret'), ...issued, ...secrets].toSorted());
+      expect(mounted.toSorted()).toEqual([...namesOfKind('Secret'), ...issued, ...secrets].toSorted());
       for (const { configMap } of volumes) {
-        if (configMap !== undefined) expect(made('ConfigMap')).toContain(configMap.name);
+        if (configMap !== undefined) expect(namesOfKind('ConfigMap')).toContain(configMap.name);
       }
       const [{ volumeMounts }] = containers;
       expect(volumeMounts.map(({ name }) => name).toSorted()).toEqual(

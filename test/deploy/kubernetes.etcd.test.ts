@@ -18,7 +18,7 @@ const KUBECTL = findProgram('KUBECTL_BIN', ['kubectl']);
  * Custom resources that operators install. Their test definitions accept any field, so only the
  * kind is validated.
  */
-const OPERATORS = [
+const CUSTOM_RESOURCES = [
   ['monitoring.coreos.com', 'ServiceMonitor'],
   ['monitoring.coreos.com', 'PrometheusRule'],
   ['cert-manager.io', 'Certificate'],
@@ -55,7 +55,7 @@ if (SERVER !== undefined && HELM !== undefined && KUBECTL !== undefined) {
       writeFileSync(join(dir, name), JSON.stringify(contents));
       return join(dir, name);
     };
-    const items = OPERATORS.map(([group, kind]) => definition(group, kind));
+    const items = CUSTOM_RESOURCES.map(([group, kind]) => definition(group, kind));
     const list = file('kinds.json', { apiVersion: 'v1', kind: 'List', items });
     await api.kubectl(['apply', `--filename=${list}`]);
     await until(

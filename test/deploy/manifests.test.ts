@@ -191,10 +191,10 @@ describe('kubernetes', () => {
       ];
       for (const path of named)
         expect(existsSync(join(ROOT, 'deploy/kubernetes', name, path))).toBe(true);
-      const there = DEPLOY_FILES.filter(path => path.startsWith(`deploy/kubernetes/${name}/`)).map(
+      const present = DEPLOY_FILES.filter(path => path.startsWith(`deploy/kubernetes/${name}/`)).map(
         path => basename(path),
       );
-      expect(there.filter(path => path !== 'kustomization.yaml' && !named.includes(path))).toEqual(
+      expect(present.filter(path => path !== 'kustomization.yaml' && !named.includes(path))).toEqual(
         [],
       );
     }

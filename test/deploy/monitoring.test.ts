@@ -20,7 +20,7 @@ const dashboard = readDashboard();
 const runbook = readText('docs/runbooks.md');
 
 /** Metrics that Prometheus or prom-client provides. */
-const FOREIGN = new Set([
+const EXTERNAL_METRICS = new Set([
   'up',
   'process_start_time_seconds',
   'process_cpu_seconds_total',
@@ -46,7 +46,7 @@ function describeMetric(name: string): { readonly labels: readonly string[] } | 
 }
 
 function expectKnown({ metric, matchers }: Selector): void {
-  if (FOREIGN.has(metric)) return;
+  if (EXTERNAL_METRICS.has(metric)) return;
   const described = describeMetric(metric);
   expect(described, `${metric} is in src/base/metric-names.ts`).toBeDefined();
   for (const { label, op, value } of matchers) {
@@ -59,7 +59,7 @@ function expectKnown({ metric, matchers }: Selector): void {
   }
 }
 
-function expectSound(source: string): void {
+function expectValidQuery(source: string): void {
   const { selectors, labels } = parsePromql(source);
   expect(selectors.length).toBeGreaterThan(0);
   for (const selector of selectors) expectKnown(selector);
@@ -71,7 +71,7 @@ describe('alert rules', () => {
   test.each(rules.map(rule => [rule.alert, rule] as const))(
     '%s uses only existing metrics',
     (_, rule) => {
-      expectSound(rule.expr);
+      expectValidQuery(rule.expr);
       expect(['critical', 'warning', 'info']).toContain(rule.labels.severity);
       // Metrics of other jobs must not fire the alert.
       for (const { metric, matchers } of parsePromql(rule.expr).selectors) {
@@ -111,7 +111,7 @@ describe('dashboard', () => {
     targets.map(target => [`${title}: ${target.legendFormat}`, target.expr] as const),
   );
 
-  test.each(targets)('%s', (_, expr) => expectSound(expr));
+  test.each(targets)('%s', (_, expr) => expectValidQuery(expr));
 
   test('panels do not overlap', () => {
     const taken = new Set<string>();

@@ -8,7 +8,7 @@ import { ROOT } from './files.ts';
 
 const UNIT = 'etcd-syncer.service';
 /** Highest acceptable exposure score from `systemd-analyze security`, on a scale of 0 to 100. */
-const MOST_EXPOSED = 15;
+const MAX_EXPOSURE = 15;
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -68,10 +68,10 @@ describe.runIf(KUSTOMIZE !== undefined)('the manifests rendered by kustomize', (
 
   test('the StatefulSet mounts the generated ConfigMap by its hashed name', () => {
     const all = render('base');
-    const made = all.find(({ kind }) => kind === 'ConfigMap')?.metadata.name;
-    expect(made).toMatch(/^etcd-syncer-\w+$/);
+    const generated = all.find(({ kind }) => kind === 'ConfigMap')?.metadata.name;
+    expect(generated).toMatch(/^etcd-syncer-\w+$/);
     const volumes = all.find(({ kind }) => kind === 'StatefulSet')?.spec.template.spec.volumes;
-    expect(volumes?.flatMap(({ configMap }) => configMap?.name ?? [])).toEqual([made]);
+    expect(volumes?.flatMap(({ configMap }) => configMap?.name ?? [])).toEqual([generated]);
   });
 
   test('the ServiceMonitor selects the service and its port', () => {
@@ -108,7 +108,7 @@ function unitCopy(): string {
 }
 
 /** Warnings about this unit. Warnings about the host's other units are ignored. */
-function complaints(path: string): string[] {
+function unitWarnings(path: string): string[] {
   const { stdout, stderr } = spawnSync('systemd-analyze', ['verify', path], { encoding: 'utf8' });
   return `${stdout}${stderr}`.split('\n').filter(line => line.includes(UNIT));
 }
@@ -123,17 +123,17 @@ function unitPath(): string {
 
 describe.runIf(hasAnalyze)('the unit under systemd-analyze', () => {
   test('every setting is accepted, including those of the drop-ins', () => {
-    expect(complaints(unitCopy())).toEqual([]);
+    expect(unitWarnings(unitCopy())).toEqual([]);
   });
 
   test('an unknown setting is reported', () => {
     const path = unitCopy();
     appendFileSync(join(`${path}.d`, 'operators.conf'), 'ProtectClok=yes\n');
-    expect(complaints(path).join('\n')).toContain("Unknown key 'ProtectClok'");
+    expect(unitWarnings(path).join('\n')).toContain("Unknown key 'ProtectClok'");
   });
 
   test('the exposure score is within the limit', () => {
-    const args = ['security', '--offline=true', `--threshold=${MOST_EXPOSED}`, '--no-pager'];
+    const args = ['security', '--offline=true', `--threshold=${MAX_EXPOSURE}`, '--no-pager'];
     const { status, stdout } = spawnSync('systemd-analyze', [...args, unitPath()], {
       encoding: 'utf8',
     });

@@ -11,28 +11,28 @@ import { longTest } from '../kit/long.ts';
 import { Pair } from '../kit/pair.ts';
 import { freePort } from '../kit/ports.ts';
 import { until } from '../kit/until.ts';
-import { ALERTS, fillIn, ROOT, readDashboard } from './files.ts';
+import { ALERTS, expandVariables, ROOT, readDashboard } from './files.ts';
 
 const PROMETHEUS = 'prometheus';
-const isThere = spawnSync(PROMETHEUS, ['--version']).status === 0;
+const isInstalled = spawnSync(PROMETHEUS, ['--version']).status === 0;
 const release = (await availableReleases()).at(-1);
 if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
 const programs = release;
 
 const expressions = readDashboard().panels.flatMap(({ title, targets }) =>
-  targets.map(({ expr }) => ({ title, expr: fillIn(expr) })),
+  targets.map(({ expr }) => ({ title, expr: expandVariables(expr) })),
 );
 /**
  * Panels that stay empty here, because the test has no snapshot in progress, errors, other
  * instances or TLS.
  */
-const QUIET = ['Bootstrap', 'Errors by code', 'Replicas', 'First certificate ends in'];
+const EMPTY_PANELS = ['Bootstrap', 'Errors by code', 'Replicas', 'First certificate ends in'];
 /** Metrics that the pair of this test does not export. */
-const OF_OTHERS = Object.entries(METRICS).flatMap(([name, { appliesTo }]) =>
+const UNEXPORTED_METRICS = Object.entries(METRICS).flatMap(([name, { appliesTo }]) =>
   appliesTo.includes('raft') ? [] : [name],
 );
 /** Queries that return data only when the process is down or the source is silent. */
-const DEAD = /^(up|etcd_syncer_source_silent_seconds)\{.*\} (== 0|> 60)/;
+const OUTAGE_QUERY = /^(up|etcd_syncer_source_silent_seconds)\{.*\} (== 0|> 60)/;
 
 /** A Prometheus server that scrapes one address and evaluates the alerts every second. */
 class Prometheus implements AsyncDisposable {
@@ -79,14 +79,14 @@ class Prometheus implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    const gone = once(this.#child, 'exit');
+    const exited = once(this.#child, 'exit');
     this.#child.kill('SIGKILL');
-    await gone;
+    await exited;
     rmSync(this.#dir, { recursive: true, force: true });
   }
 }
 
-if (isThere) {
+if (isInstalled) {
   longTest(
     'a real Prometheus returns data for every dashboard query and fires no alert',
     async () => {
@@ -104,8 +104,8 @@ if (isThere) {
       });
       try {
         for (const { title, expr } of expressions) {
-          const isOfOthers = OF_OTHERS.some(name => expr.includes(name));
-          if (QUIET.includes(title) || DEAD.test(expr) || isOfOthers) await prometheus.query(expr);
+          const usesUnexported = UNEXPORTED_METRICS.some(name => expr.includes(name));
+          if (EMPTY_PANELS.includes(title) || OUTAGE_QUERY.test(expr) || usesUnexported) await prometheus.query(expr);
           else await until(async () => (await prometheus.query(expr)) > 0, `${title}: ${expr}`);
         }
         await until(
@@ -123,6 +123,6 @@ if (isThere) {
   );
 } else {
   test('not run: dashboard and alerts in a real Prometheus, which is not on the PATH', () => {
-    expect(isThere).toBe(false);
+    expect(isInstalled).toBe(false);
   });
 }

@@ -69,7 +69,7 @@ class Parser {
 
   parse(): Expression {
     this.#binary();
-    if (this.#at < this.#tokens.length) throw this.#fault('an operator');
+    if (this.#at < this.#tokens.length) throw this.#syntaxError('an operator');
     return { selectors: this.#selectors, labels: this.#labels };
   }
 
@@ -88,7 +88,7 @@ class Parser {
     if (token.text === '(') {
       this.#binary();
       this.#expect(')');
-    } else if (token.kind !== 'name') throw this.#fault('an operand');
+    } else if (token.kind !== 'name') throw this.#syntaxError('an operand');
     else if (FUNCTIONS.has(token.text)) this.#call();
     else this.#selector(token.text);
   }
@@ -119,7 +119,7 @@ class Parser {
       while (!this.#take('}')) {
         const label = this.#kind('name');
         const op = this.#kind('mark');
-        if (!MATCHING.has(op)) throw this.#fault('a matching operator');
+        if (!MATCHING.has(op)) throw this.#syntaxError('a matching operator');
         matchers.push({ label, op, value: this.#kind('text') });
         if (this.#peek !== '}') this.#expect(',');
       }
@@ -139,7 +139,7 @@ class Parser {
   #next(): Token {
     const token = this.#tokens[this.#at];
     this.#at += 1;
-    if (token === undefined) throw this.#fault('more');
+    if (token === undefined) throw this.#syntaxError('more');
     return token;
   }
 
@@ -150,16 +150,16 @@ class Parser {
   }
 
   #expect(text: string): void {
-    if (!this.#take(text)) throw this.#fault(text);
+    if (!this.#take(text)) throw this.#syntaxError(text);
   }
 
   #kind(kind: Token['kind']): string {
     const token = this.#next();
-    if (token.kind !== kind) throw this.#fault(`a ${kind}`);
+    if (token.kind !== kind) throw this.#syntaxError(`a ${kind}`);
     return token.text;
   }
 
-  #fault(wanted: string): Error {
+  #syntaxError(wanted: string): Error {
     const before = this.#tokens.slice(0, this.#at).map(({ text }) => text);
     return new Error(`${this.#source}\nwants ${wanted} after: ${before.join(' ')}`);
   }

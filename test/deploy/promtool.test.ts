@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { ALERT_CASES, HEALTHY, QUIET, type Series } from './alert-cases.ts';
-import { ALERTS, fillIn, ROOT, readDashboard, readYaml } from './files.ts';
+import { ALERTS, expandVariables, ROOT, readDashboard, readYaml } from './files.ts';
 
 const RULES = join(ROOT, ALERTS);
 const PROMTOOL = 'promtool';
@@ -14,7 +14,7 @@ const [file] = readYaml(ALERTS) as [
   { readonly groups: readonly { readonly rules: readonly { readonly alert: string }[] }[] },
 ];
 const alerts = file.groups.flatMap(group => group.rules.map(({ alert }) => alert));
-const isThere = spawnSync(PROMTOOL, ['--version']).status === 0;
+const isInstalled = spawnSync(PROMTOOL, ['--version']).status === 0;
 
 /** The result of a query. */
 type Samples = readonly { readonly labels: string; readonly value: number }[];
@@ -69,7 +69,7 @@ test('every alert has a case', () => {
   expect(ALERT_CASES.map(({ alert }) => alert).toSorted()).toEqual(alerts.toSorted());
 });
 
-if (isThere) {
+if (isInstalled) {
   test('promtool accepts the rules', () => {
     execFileSync(PROMTOOL, ['check', 'rules', RULES], { stdio: 'pipe' });
   });
@@ -84,7 +84,7 @@ if (isThere) {
 
   test("the dashboard's first panel shows the phase, a silent source or a process that is down", () => {
     const [phase = '', silent = '', down = ''] = (readDashboard().panels[0]?.targets ?? []).map(
-      ({ expr }) => `count(${fillIn(expr)}) or vector(0)`,
+      ({ expr }) => `count(${expandVariables(expr)}) or vector(0)`,
     );
     const shown = (...counts: readonly number[]): Readonly<Record<string, Samples>> =>
       Object.fromEntries(
@@ -108,6 +108,6 @@ if (isThere) {
   });
 } else {
   test('not run: alerts tested with promtool, which is not on the PATH (Debian: prometheus)', () => {
-    expect(isThere).toBe(false);
+    expect(isInstalled).toBe(false);
   });
 }

@@ -7,7 +7,7 @@ import { Program } from '../kit/program.ts';
 import { MemorySampler, type Resident } from './memory.ts';
 
 /** The outcome of one `bootstrap` run. */
-export interface Bootstrapped {
+export interface BootstrapRun {
   readonly code: number | null;
   readonly seconds: number;
   readonly memory: Resident;
@@ -41,7 +41,7 @@ export async function startBootstrap({
 }
 
 /** Runs `bootstrap` to completion. */
-export async function bootstrap(options: BootstrapOptions): Promise<Bootstrapped> {
+export async function bootstrap(options: BootstrapOptions): Promise<BootstrapRun> {
   const startedMs = Date.now();
   await using program = await startBootstrap(options);
   const memory = new MemorySampler(() => program.pid);

@@ -43,7 +43,7 @@ export const check: Drill = {
     await prepareSource(pair.source);
     const load = new Load({ endpoints: pair.source.endpoints, seed: options.seed, workers: 2 });
     try {
-      await falseDifferences(pair, findings);
+      await falsePositives(pair, findings);
       await planted(pair, findings, token.flag);
       await manyKeys(pair, options, findings);
     } finally {
@@ -54,7 +54,7 @@ export const check: Drill = {
   },
 };
 
-async function falseDifferences(pair: Pair, findings: Findings): Promise<void> {
+async function falsePositives(pair: Pair, findings: Findings): Promise<void> {
   const found: string[] = [];
   for (let run = 0; run < RUNS; run += 1) {
     const { code, report } = await checkPair(pair);
@@ -97,7 +97,7 @@ async function manyKeys(pair: Pair, { keys }: DrillOptions, findings: Findings):
   const value = (number: number): string => String(number).padEnd(VALUE_BYTES, '.');
   await fill({ endpoints, from: 0, to: keys }, value);
   await pair.source.etcdctl(['put', 'filled', 'yes']);
-  await until(pair, 'filled');
+  await untilReplicated(pair, 'filled');
   const heap = [`--max-old-space-size=${MAX_HEAP_MIB}`];
   const memory = new MemorySampler(() => pair.syncer.pid);
   const run = await checkPair(pair, [], heap);
@@ -188,7 +188,7 @@ async function putLatencies(
 }
 
 /** Waits until the destination has this key. */
-async function until(pair: Pair, key: string): Promise<void> {
+async function untilReplicated(pair: Pair, key: string): Promise<void> {
   const deadline = Date.now() + CAUGHT_UP_MS;
   while ((await pair.destination.etcdctl(['get', key])) === '') {
     if (Date.now() > deadline) throw new Error(`${key} did not arrive`);

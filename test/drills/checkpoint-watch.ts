@@ -27,9 +27,9 @@ export class CheckpointWatch {
   private constructor(watch: OpenWatch) {
     this.#watch = watch;
     const { watcher } = watch;
-    watcher.on('put', keyValue => this.#take(keyValue));
+    watcher.on('put', keyValue => this.#record(keyValue));
     watcher.on('delete', ({ key }) => {
-      if (!isBeside(key)) this.#failures.push('the checkpoint was deleted');
+      if (!isHaKey(key)) this.#failures.push('the checkpoint was deleted');
     });
     watcher.on('error', error => this.#failures.push(`the watch failed: ${error.message}`));
   }
@@ -70,7 +70,7 @@ export class CheckpointWatch {
    */
   faults(): string[] {
     const found = [...this.#failures];
-    const gone = new Set<string>();
+    const superseded = new Set<string>();
     let before: SeenCheckpoint | undefined;
     for (const now of this.seen) {
       if (now.version !== (before?.version ?? 0) + 1) {
@@ -79,8 +79,8 @@ export class CheckpointWatch {
       if (before !== undefined && now.index < before.index) {
         found.push(`index ${now.index} after ${before.index}`);
       }
-      if (before !== undefined && now.writer !== before.writer) gone.add(before.writer);
-      if (gone.has(now.writer)) found.push(`writer ${now.writer} at ${now.index} after another`);
+      if (before !== undefined && now.writer !== before.writer) superseded.add(before.writer);
+      if (superseded.has(now.writer)) found.push(`writer ${now.writer} at ${now.index} after another`);
       before = now;
     }
     return found;
@@ -99,8 +99,8 @@ export class CheckpointWatch {
     await closeWatch(this.#watch);
   }
 
-  #take({ key, value, version }: IKeyValue): void {
-    if (isBeside(key)) return;
+  #record({ key, value, version }: IKeyValue): void {
+    if (isHaKey(key)) return;
     const fields = JSON.parse(value.toString()) as { index?: unknown; writer?: unknown };
     if (typeof fields.index !== 'number' || typeof fields.writer !== 'string') {
       this.#failures.push(`${key.toString()} is not a checkpoint: ${value.toString()}`);
@@ -119,6 +119,6 @@ export class CheckpointWatch {
  * Whether this is one of the HA keys stored next to the checkpoint: the active instance, the
  * previous one, or the shared learner.
  */
-function isBeside(key: Buffer): boolean {
+function isHaKey(key: Buffer): boolean {
   return key.toString().slice(PREFIX.length).includes('/');
 }

@@ -26,15 +26,15 @@ export class Deletes {
    * simultaneous.
    */
   outOfOrder(source: Deletes): string[] {
-    const places = new Map(source.keys.map((key, place) => [key, place]));
+    const positions = new Map(source.keys.map((key, position) => [key, position]));
     const found: string[] = [];
     let [highest, highestBefore] = [-1, -1];
     for (const [i, key] of this.keys.entries()) {
       if (this.#revisions[i] !== this.#revisions[i - 1]) highestBefore = highest;
-      const place = places.get(key);
-      if (place === undefined) found.push(`${key} was not deleted at the source`);
-      else if (place < highestBefore) found.push(key);
-      else highest = Math.max(highest, place);
+      const position = positions.get(key);
+      if (position === undefined) found.push(`${key} was not deleted at the source`);
+      else if (position < highestBefore) found.push(key);
+      else highest = Math.max(highest, position);
     }
     return found;
   }

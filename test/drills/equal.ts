@@ -4,31 +4,31 @@ import type { EtcdCluster } from '../kit/cluster.ts';
 const PAGE_KEYS = 2_000;
 const CHECKPOINTS = '__etcd_syncer__/';
 /** The comparison stops after this many differences. */
-const NAMED = 20;
+const MAX_DIFFERENCES = 20;
 
 /** Compares two clusters page by page, so the keys need not fit in memory. */
 export async function equalContents(a: EtcdCluster, b: EtcdCluster): Promise<string[]> {
   const [left, right] = [keysOf(a), keysOf(b)];
   const found: string[] = [];
   let [one, other] = [await left.next(), await right.next()];
-  while (found.length < NAMED && (one.done !== true || other.done !== true)) {
-    const [mine, theirs] = [one.value, other.value];
-    const order = mine === undefined ? 1 : theirs === undefined ? -1 : mine.key.compare(theirs.key);
-    if (order < 0) found.push(`${mine?.key} is missing`);
-    else if (order > 0) found.push(`${theirs?.key} is extra`);
-    else if (mine?.text !== theirs?.text) found.push(`${mine?.key} differs`);
+  while (found.length < MAX_DIFFERENCES && (one.done !== true || other.done !== true)) {
+    const [expected, actual] = [one.value, other.value];
+    const order = expected === undefined ? 1 : actual === undefined ? -1 : expected.key.compare(actual.key);
+    if (order < 0) found.push(`${expected?.key} is missing`);
+    else if (order > 0) found.push(`${actual?.key} is extra`);
+    else if (expected?.text !== actual?.text) found.push(`${expected?.key} differs`);
     if (order <= 0) one = await left.next();
     if (order >= 0) other = await right.next();
   }
   return found;
 }
 
-interface Held {
+interface KeyContents {
   readonly key: Buffer;
   readonly text: string;
 }
 
-async function* keysOf(cluster: EtcdCluster): AsyncGenerator<Held, undefined> {
+async function* keysOf(cluster: EtcdCluster): AsyncGenerator<KeyContents, undefined> {
   const client = new Etcd3({ hosts: cluster.endpoints });
   try {
     for (let start = Buffer.from([0]); ; ) {

@@ -28,11 +28,11 @@ export const etcdctl: Drill = {
     await using plain = await EtcdCluster.start({ programs: options.source, size: 3 });
     const peerUrl = `http://127.0.0.1:${await freePort()}`;
     await until(async () => (await plain.addLearner(peerUrl)) > 0n, 'the source to accept a learner');
-    const withLearner = new Map<string, Answer>();
+    const withLearner = new Map<string, CommandResult>();
     for (const { version, etcdctl: program } of clients) {
       for (const command of COMMANDS) {
         const name = `${version} ${command.join(' ')}`;
-        withLearner.set(name, await ask(program, plain, command));
+        withLearner.set(name, await runEtcdctl(program, plain, command));
       }
     }
     await using pair = await Pair.start({ ...options, sourceSize: 3 });
@@ -43,12 +43,12 @@ export const etcdctl: Drill = {
       const different: string[] = [];
       for (const command of COMMANDS) {
         const name = `${version} ${command.join(' ')}`;
-        const ours = await ask(program, pair.source, command);
-        const theirs = withLearner.get(name);
-        codes.set(`exit ${ours.code}`, (codes.get(`exit ${ours.code}`) ?? 0) + 1);
-        if (theirs?.code !== ours.code || theirs.shape !== ours.shape) {
+        const actual = await runEtcdctl(program, pair.source, command);
+        const expected = withLearner.get(name);
+        codes.set(`exit ${actual.code}`, (codes.get(`exit ${actual.code}`) ?? 0) + 1);
+        if (expected?.code !== actual.code || expected.shape !== actual.shape) {
           different.push(
-            `${command.join(' ')}: exit ${ours.code}, with an ordinary learner ${theirs?.code}\n${ours.shape}\n--- with an ordinary learner\n${theirs?.shape}`,
+            `${command.join(' ')}: exit ${actual.code}, with an ordinary learner ${expected?.code}\n${actual.shape}\n--- with an ordinary learner\n${expected?.shape}`,
           );
         }
       }
@@ -61,17 +61,17 @@ export const etcdctl: Drill = {
   },
 };
 
-interface Answer {
+interface CommandResult {
   readonly code: number;
   /** The output, normalized to remove everything that varies between clusters. */
   readonly shape: string;
 }
 
-async function ask(
+async function runEtcdctl(
   program: string,
   cluster: EtcdCluster,
   command: readonly string[],
-): Promise<Answer> {
+): Promise<CommandResult> {
   const kept = Object.entries(process.env).filter(([name]) => !name.startsWith('ETCD'));
   const env = { ...Object.fromEntries(kept), ETCDCTL_API: '3' };
   const endpoint = `--endpoints=${cluster.members[0]?.clientUrl}`;

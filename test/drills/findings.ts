@@ -84,7 +84,7 @@ export class Findings {
     }
   }
 
-  get hold(): boolean {
+  get passed(): boolean {
     return this.rows.every(({ holds }) => holds !== false);
   }
 }
@@ -94,14 +94,14 @@ export interface Drill {
   /** One-line description for --help. */
   readonly about: string;
   /** Returns the required tools that are not installed. */
-  lacking?(): string[];
+  missingTools?(): string[];
   run(options: DrillOptions, findings: Findings): Promise<void>;
 }
 
 /** Formats the median, minimum and maximum of some measurements. */
 export function spread(values: readonly number[], digits = 0): string {
-  const [least, most] = [Math.min(...values), Math.max(...values)];
-  return `median ${median(values).toFixed(digits)}, min ${least.toFixed(digits)}, max ${most.toFixed(digits)}`;
+  const [min, max] = [Math.min(...values), Math.max(...values)];
+  return `median ${median(values).toFixed(digits)}, min ${min.toFixed(digits)}, max ${max.toFixed(digits)}`;
 }
 
 export function median(values: readonly number[]): number {

@@ -32,9 +32,9 @@ export class KeysAt {
    */
   differencesTo(other: KeysAt): string[] {
     const found: string[] = [];
-    for (const [key, held] of this.#keys) {
-      const there = other.#keys.get(key);
-      if (there !== held) found.push(`${key}: ${there ?? 'missing'} instead of ${held}`);
+    for (const [key, expected] of this.#keys) {
+      const actual = other.#keys.get(key);
+      if (actual !== expected) found.push(`${key}: ${actual ?? 'missing'} instead of ${expected}`);
     }
     for (const key of other.#keys.keys()) {
       if (!this.#keys.has(key)) found.push(`${key} is extra`);

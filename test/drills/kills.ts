@@ -4,14 +4,14 @@ import { Load, seededRandom } from '../kit/load.ts';
 import { Pair } from '../kit/pair.ts';
 import { CheckpointWatch } from './checkpoint-watch.ts';
 import type { Drill } from './findings.ts';
-import { judgeSingleWrites, SingleWrites } from './single-writes.ts';
+import { checkSingleWrites, SingleWrites } from './single-writes.ts';
 
 const SETTLE_MS = 120_000;
 /**
  * Each process runs for a random time up to this limit. The shortest runs end before the checkpoint
  * is claimed, and the longest after many batches.
  */
-const LONGEST_LIFE_MS = 4_000;
+const MAX_UPTIME_MS = 4_000;
 
 /** Kills etcd-syncer repeatedly under load. */
 export const kills: Drill = {
@@ -23,7 +23,7 @@ export const kills: Drill = {
     const { syncer, source } = pair;
     const random = seededRandom(options.seed);
     const phases = new Map<string, number>();
-    const ownEnds: string[] = [];
+    const unexpectedExits: string[] = [];
     syncer.start();
     await syncer.caughtUp();
     const load = new Load({ endpoints: source.endpoints, seed: options.seed });
@@ -32,11 +32,11 @@ export const kills: Drill = {
       // On a busy machine, startup outlasts most runs, so no kill would otherwise interrupt a
       // batch.
       if (kill % 2 === 0) await syncer.until(({ destination }) => destination.batches > 0);
-      await sleep(random() * LONGEST_LIFE_MS);
+      await sleep(random() * MAX_UPTIME_MS);
       const phase = (await syncer.status().catch(() => undefined))?.phase ?? 'starting';
       phases.set(phase, (phases.get(phase) ?? 0) + 1);
       const code = await syncer.kill('SIGKILL');
-      if (code !== null) ownEnds.push(`exited by itself with code ${code}: ${syncer.output.slice(-300)}`);
+      if (code !== null) unexpectedExits.push(`exited by itself with code ${code}: ${syncer.output.slice(-300)}`);
       syncer.start();
     }
     await load.stop();
@@ -45,7 +45,7 @@ export const kills: Drill = {
     await watch.complete();
     const { keys, leases } = await readContents(pair.destination.endpoints);
     findings.figure(`phases at the ${options.kills} kills`, counts(phases));
-    findings.none('unexpected exits', ownEnds);
+    findings.none('unexpected exits', unexpectedExits);
     findings.figure('successful requests', load.done + singles.done);
     findings.figure(
       'failed requests',
@@ -53,7 +53,7 @@ export const kills: Drill = {
     );
     findings.figure('mixed load by request type', counts(load.doneByKind));
     findings.figure('keys, leases compared', `${keys.size}, ${leases.size}`);
-    await judgeSingleWrites(pair, findings);
+    await checkSingleWrites(pair, findings);
     findings.figure('checkpoints observed', watch.seen.length);
     findings.check('processes that claimed the checkpoint', watch.writers > 1, watch.writers);
     findings.none('checkpoints that went backwards or were missed', watch.faults());

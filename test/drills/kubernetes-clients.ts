@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { endWithUs } from '../kit/at-end.ts';
+import { killOnExit } from '../kit/at-end.ts';
 import { runCommand } from '../kit/run-command.ts';
 import { until } from '../kit/until.ts';
 
@@ -29,7 +29,7 @@ export interface KubernetesReport {
   readonly doubles: number;
 }
 
-export function lackingForKubernetes(): string[] {
+export function missingKubernetesTools(): string[] {
   return spawnSync('go', ['version']).status === 0 ? [] : ['Go'];
 }
 
@@ -69,7 +69,7 @@ export class KubernetesClients {
   /** @param etcd a client URL */
   constructor(program: KubernetesProgram, etcd: string) {
     const child = spawn(program.path, [`--etcd=${etcd}`], { stdio: ['pipe', 'pipe', 'pipe'] });
-    endWithUs(child);
+    killOnExit(child);
     createInterface({ input: child.stdout }).on('line', line => {
       this.#reports.push({
         atMs: performance.now(),
@@ -107,8 +107,8 @@ export class KubernetesClients {
 
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.#child.exitCode !== null || this.#child.signalCode !== null) return;
-    const gone = once(this.#child, 'exit');
+    const exited = once(this.#child, 'exit');
     this.#child.kill('SIGKILL');
-    await gone;
+    await exited;
   }
 }

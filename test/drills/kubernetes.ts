@@ -5,7 +5,7 @@ import {
   KubernetesClients,
   KubernetesProgram,
   type KubernetesReport,
-  lackingForKubernetes,
+  missingKubernetesTools,
 } from './kubernetes-clients.ts';
 import { STANDBYS, type Standby } from './standbys.ts';
 import { SwitchedAddress } from './switched-address.ts';
@@ -26,19 +26,19 @@ const AFTER_MS = 30_000;
 export const kubernetes: Drill = {
   name: 'kubernetes',
   about: "Kubernetes' storage, caches, stale objects and elections across promotions",
-  lacking: lackingForKubernetes,
+  missingTools: missingKubernetesTools,
   async run(options, findings) {
     using program = await KubernetesProgram.build();
     for (const standby of STANDBYS) {
       for (const isPlanned of [true, false]) {
         const name = `${standby.name}, ${isPlanned ? 'planned' : 'unplanned'}`;
-        await findings.part(name, () => one(program, options, standby, isPlanned, name, findings));
+        await findings.part(name, () => runScenario(program, options, standby, isPlanned, name, findings));
       }
     }
   },
 };
 
-async function one(
+async function runScenario(
   program: KubernetesProgram,
   options: DrillOptions,
   standby: Standby,
@@ -72,10 +72,10 @@ async function one(
   const figure = (what: string, seconds: number): void =>
     findings.figure(`${name}: ${what}`, seconds.toFixed(1));
   figure('seconds until clients can switch', (openMs - closedMs) / 1_000);
-  const { destination_revision: there, highest_revision: highest } = status;
+  const { destination_revision: standbyRevision, highest_revision: highest } = status;
   findings.figure(
     `${name}: standby revision, highest source revision`,
-    `${there}, ${highest}`,
+    `${standbyRevision}, ${highest}`,
   );
   const { written } = clients.now;
   const wait = (condition: (report: KubernetesReport) => boolean, what: string): Promise<number> =>

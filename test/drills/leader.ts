@@ -6,7 +6,7 @@ import { Pair } from '../kit/pair.ts';
 import { until } from '../kit/until.ts';
 import { CheckpointWatch } from './checkpoint-watch.ts';
 import { type Drill, spread } from './findings.ts';
-import { judgeSingleWrites, SingleWrites } from './single-writes.ts';
+import { checkSingleWrites, SingleWrites } from './single-writes.ts';
 
 const SETTLE_MS = 120_000;
 const CALM_MS = 2_000;
@@ -33,7 +33,7 @@ export const leader: Drill = {
       if (change % 2 === 0) await old.stop('SIGKILL');
       else moves += await moveLeader(pair, old);
       await until(async () => (await leaderOf(pair)) !== old, 'another leader');
-      await followed(pair);
+      await untilWriteReplicates(pair);
       pauses.push((performance.now() - startedMs) / 1_000);
       if (!old.isRunning) old.start();
     }
@@ -58,14 +58,14 @@ export const leader: Drill = {
       `${load.failed + singles.failed} ${load.lastFailure}`,
     );
     findings.figure('keys, leases compared', `${keys.size}, ${leases.size}`);
-    await judgeSingleWrites(pair, findings);
+    await checkSingleWrites(pair, findings);
     findings.none('checkpoints that went backwards or were missed', watch.faults());
     findings.check('processes that claimed the checkpoint', watch.writers === 1, watch.writers);
     const votes = await votesAnswered(pair);
     findings.check('vote requests sent to the learner', votes === 0, votes);
-    const { ours, theirs } = voteLines(pair, after.source.member_id);
-    findings.check("election lines in the members' logs", theirs > 0, theirs);
-    findings.none('election lines that name the learner', ours);
+    const { withLearner, total } = voteLines(pair, after.source.member_id);
+    findings.check("election lines in the members' logs", total > 0, total);
+    findings.none('election lines that name the learner', withLearner);
   },
 };
 
@@ -97,7 +97,7 @@ async function moveLeader(pair: Pair, from: EtcdMember): Promise<number> {
 }
 
 /** Waits until a write committed after the leader change has reached the destination. */
-async function followed(pair: Pair): Promise<void> {
+async function untilWriteReplicates(pair: Pair): Promise<void> {
   await until(async () => {
     const value = `${Date.now()}`;
     await pair.source.etcdctl(['put', '/after-change', value]);
@@ -122,15 +122,15 @@ async function votesAnswered(pair: Pair): Promise<number> {
  * Finds raft's election lines in the members' logs. Returns their total, and the lines that contain
  * the learner's ID.
  */
-function voteLines(pair: Pair, memberId: string): { ours: string[]; theirs: number } {
-  const ours: string[] = [];
-  let theirs = 0;
+function voteLines(pair: Pair, memberId: string): { withLearner: string[]; total: number } {
+  const withLearner: string[] = [];
+  let total = 0;
   for (const member of pair.source.members) {
     for (const line of member.log().split('\n')) {
       if (!/Msg(Pre)?Vote|became (pre-)?candidate|elected leader/.test(line)) continue;
-      theirs += 1;
-      if (line.includes(memberId)) ours.push(line);
+      total += 1;
+      if (line.includes(memberId)) withLearner.push(line);
     }
   }
-  return { ours, theirs };
+  return { withLearner, total };
 }

@@ -14,9 +14,9 @@ import { MemorySampler, mib } from './memory.ts';
 const TTL = 60;
 const PREFIX = 'leased/';
 const SETTLE_MS = 600_000;
-const REST_SECONDS = 30;
+const IDLE_SECONDS = 30;
 /** USER_HZ, the unit of CPU time in /proc. */
-const TICKS_A_SECOND = 100;
+const TICKS_PER_SECOND = 100;
 const CPU_LIMIT = 0.1;
 const MEMORY_LIMIT = 300 * 1024 * 1024;
 
@@ -53,15 +53,15 @@ export const leases: Drill = {
           .lease(ID);
       }),
     );
-    const arrivedMs = await timed(() => isEqual(source, destination));
+    const arrivedMs = await timed(() => untilEqual(source, destination));
     findings.figure(
       'seconds to grant, further seconds until equal',
       `${sec(grantedMs)}, ${sec(arrivedMs)}`,
     );
     await syncer.caughtUp();
     const before = cpuSeconds(syncer.pid);
-    await sleep(REST_SECONDS * 1_000);
-    const share = (cpuSeconds(syncer.pid) - before) / REST_SECONDS;
+    await sleep(IDLE_SECONDS * 1_000);
+    const share = (cpuSeconds(syncer.pid) - before) / IDLE_SECONDS;
     const percent = `${(share * 100).toFixed(1)} %`;
     findings.check('idle CPU use, as a share of one core', share < CPU_LIMIT, percent);
 
@@ -79,7 +79,7 @@ export const leases: Drill = {
     await destination.ready();
     await syncer.caughtUp(SETTLE_MS);
     // Any lease whose keepalives did not resume expires within this time.
-    await sleep((TTL + REST_SECONDS) * 1_000);
+    await sleep((TTL + IDLE_SECONDS) * 1_000);
     findings.none('missing after the full outage', await missing(options.leases, reader));
     findings.none('keys deleted during the faults', deletes.keys);
     const lost = syncer.output.split('DEST_LEASE_LOST').length - 1;
@@ -90,28 +90,28 @@ export const leases: Drill = {
     findings.check(limit, total < MEMORY_LIMIT, `${mib(total)}, ${mib(anonymous)} anonymous`);
 
     deletes.close();
-    const there = await Deletes.watch(destination.endpoints, PREFIX);
-    const here = await Deletes.watch(source.endpoints, PREFIX);
+    const destinationDeletes = await Deletes.watch(destination.endpoints, PREFIX);
+    const sourceDeletes = await Deletes.watch(source.endpoints, PREFIX);
     let gone = 0;
     const revokedMs = await timed(async () => {
       await forEachKey(bulk, async (client, number) => {
         const ID = idOf(number);
         owner.disown(ID);
-        if (!(await isRevoked(client, ID))) gone += 1;
+        if (!(await tryRevoke(client, ID))) gone += 1;
       });
-      await isEqual(source, destination);
+      await untilEqual(source, destination);
     });
     findings.figure('seconds to revoke, until equal', sec(revokedMs));
     findings.figure('leases already gone when revoked', gone);
     const isSeen = ({ keys }: Deletes): boolean => keys.length >= options.leases;
-    await until(() => isSeen(here) && isSeen(there), 'all deletes to be seen', SETTLE_MS);
+    await until(() => isSeen(sourceDeletes) && isSeen(destinationDeletes), 'all deletes to be seen', SETTLE_MS);
     findings.none(
       'leases left',
       (await reader.leaseClient.leaseLeases()).leases.map(l => l.ID),
     );
-    findings.none('revoked out of order', there.outOfOrder(here));
-    there.close();
-    here.close();
+    findings.none('revoked out of order', destinationDeletes.outOfOrder(sourceDeletes));
+    destinationDeletes.close();
+    sourceDeletes.close();
     reader.close();
   },
 };
@@ -125,7 +125,7 @@ function idOf(number: number): string {
  * Revokes a lease. Returns false if it no longer exists, because it expired while its owner was
  * busy or an earlier response was lost.
  */
-async function isRevoked(client: Etcd3, ID: string): Promise<boolean> {
+async function tryRevoke(client: Etcd3, ID: string): Promise<boolean> {
   for (;;) {
     try {
       await client.leaseClient.leaseRevoke({ ID });
@@ -149,7 +149,7 @@ async function missing(count: number, reader: Etcd3): Promise<string[]> {
 }
 
 /** Waits until both clusters hold the same keys and leases. */
-async function isEqual(source: EtcdCluster, destination: EtcdCluster): Promise<void> {
+async function untilEqual(source: EtcdCluster, destination: EtcdCluster): Promise<void> {
   const wanted = await readContents(source.endpoints);
   await until(
     async () => differences(wanted, await readContents(destination.endpoints)).length === 0,
@@ -162,7 +162,7 @@ async function isEqual(source: EtcdCluster, destination: EtcdCluster): Promise<v
 function cpuSeconds(pid: number): number {
   const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ') ?? [];
   // utime and stime, fields 14 and 15 of the full line.
-  return (Number(fields[11]) + Number(fields[12])) / TICKS_A_SECOND;
+  return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND;
 }
 
 async function timed(work: () => Promise<unknown>): Promise<number> {

@@ -39,13 +39,13 @@ export const lockedOut: Drill = {
     for (const load of loads) {
       for (const isPlanned of [true, false]) {
         const name = `${load.what}, ${isPlanned ? 'planned' : 'unplanned'}`;
-        await findings.part(name, () => cutOver(options, load, isPlanned, name, findings));
+        await findings.part(name, () => measurePromotion(options, load, isPlanned, name, findings));
       }
     }
   },
 };
 
-async function cutOver(
+async function measurePromotion(
   options: DrillOptions,
   { leases, keys, flags }: Load,
   isPlanned: boolean,
@@ -66,12 +66,12 @@ async function cutOver(
   await syncer.caughtUp(SETTLE_MS);
   if (!isPlanned) await source.members[0]?.stop('SIGKILL');
   const loss = isPlanned ? [] : ['--accept-loss'];
-  await using program = setup.begin(['--leases-in-background', ...loss, ...flags]);
+  await using program = setup.startPromote(['--leases-in-background', ...loss, ...flags]);
   const { seconds = Number.NaN, warnings } = reportOf(program, await program.exited());
   findings.figure(`${name}: seconds`, `${seconds.toFixed(1)} (${stepsOf(syncer.output)})`);
-  const left = warnings.filter(({ code }) => code === 'DEST_REVISION_LOW').length;
+  const lowRevisionWarnings = warnings.filter(({ code }) => code === 'DEST_REVISION_LOW').length;
   const raised = warnings.find(({ text }) => text.includes('live longer'))?.text ?? 'none';
-  findings.figure(`${name}: revision, leases with a raised TTL`, `${left === 0 ? 'high' : 'low'}, ${raised}`);
+  findings.figure(`${name}: revision, leases with a raised TTL`, `${lowRevisionWarnings === 0 ? 'high' : 'low'}, ${raised}`);
 }
 
 /** Lists the promotion steps that took at least half a second, according to the log. */

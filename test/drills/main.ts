@@ -16,7 +16,7 @@ import { passwords } from './passwords.ts';
 import { patroni } from './patroni.ts';
 import { promote } from './promote.ts';
 import { robustness } from './robustness/robustness.ts';
-import { seat } from './seat.ts';
+import { learner } from './seat.ts';
 import { snapshotDamage } from './snapshot-damage.ts';
 import { snapshotFile } from './snapshot-file.ts';
 import { snapshotKills } from './snapshot-kills.ts';
@@ -28,7 +28,7 @@ const DRILLS: readonly Drill[] = [
   leader,
   outage,
   etcdctl,
-  seat,
+  learner,
   snapshotRestart,
   snapshotFile,
   snapshotKills,
@@ -139,7 +139,7 @@ async function main(): Promise<number> {
   console.log(`etcd ${options.source.version} to etcd ${options.destination.version}\n`);
   console.log(table(results));
   if (values.json !== '') writeFileSync(values.json, asJson(options, results));
-  const failed = results.filter(({ findings }) => !findings.hold);
+  const failed = results.filter(({ findings }) => !findings.passed);
   const notRun = results.filter(({ lacking }) => lacking.length > 0);
   const names = (of: readonly Result[]): string => of.map(({ drill }) => drill).join(', ');
   if (failed.length > 0) console.log(`\nFAILED: ${names(failed)}`);
@@ -152,7 +152,7 @@ async function main(): Promise<number> {
 /** A drill that throws is recorded as failed, so that the others still run. */
 async function runDrill(drill: Drill, options: DrillOptions): Promise<Result> {
   const findings = new Findings();
-  const lacking = drill.lacking?.() ?? [];
+  const lacking = drill.missingTools?.() ?? [];
   if (lacking.length > 0) return { drill: drill.name, seconds: 0, findings, lacking };
   const startedMs = performance.now();
   try {
@@ -193,7 +193,7 @@ function asJson({ source, destination, ...options }: DrillOptions, results: read
   const drills = results.map(({ drill, seconds, findings, lacking }) => ({
     drill,
     seconds: Math.round(seconds),
-    holds: lacking.length === 0 && findings.hold,
+    holds: lacking.length === 0 && findings.passed,
     lacking,
     findings: findings.rows,
   }));

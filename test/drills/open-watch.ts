@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3, type WatchBuilder, type Watcher } from 'etcd3';
 import { until } from '../kit/until.ts';
 
-const PATIENCE_MS = 3_000;
+const TIMEOUT_MS = 3_000;
 
 const CALL_MS = 10_000;
 
@@ -31,7 +31,7 @@ export async function openWatch(
     });
     let watcher: Watcher | undefined;
     try {
-      watcher = await Promise.race([build(client.watch()).create(), sleep(PATIENCE_MS, undefined)]);
+      watcher = await Promise.race([build(client.watch()).create(), sleep(TIMEOUT_MS, undefined)]);
       if (watcher === undefined) throw new Error('the watch request timed out');
       opened = { client, watcher };
     } finally {
@@ -48,6 +48,6 @@ export async function openWatch(
  * confirms the cancellation.
  */
 export async function closeWatch({ client, watcher }: OpenWatch): Promise<void> {
-  await Promise.race([watcher.cancel(), sleep(PATIENCE_MS)]);
+  await Promise.race([watcher.cancel(), sleep(TIMEOUT_MS)]);
   client.close();
 }

@@ -3,7 +3,7 @@ import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import { readContents } from '../kit/compare.ts';
 import { Load } from '../kit/load.ts';
 import { Pair } from '../kit/pair.ts';
-import { DESTINATION_PROCESSOR, keepOn, SOURCE_PROCESSOR } from '../kit/processor.ts';
+import { DESTINATION_PROCESSOR, pinToProcessor, SOURCE_PROCESSOR } from '../kit/processor.ts';
 import { until } from '../kit/until.ts';
 import { type Drill, median, spread } from './findings.ts';
 import { MemorySampler, mib } from './memory.ts';
@@ -18,7 +18,7 @@ const VALUE_BYTES = 3_000;
 /** Pause before each window, to let the effects of starting or stopping etcd-syncer settle. */
 const SETTLING_MS = 1_500;
 /** Entries that may still be in flight to etcd-syncer when its window begins. */
-const UNDER_WAY = 500;
+const MAX_IN_FLIGHT = 500;
 /**
  * Covers the Node.js runtime, the store's pages, a full queue and overlay, and uncollected garbage.
  */
@@ -27,9 +27,9 @@ const MEMORY_LIMIT = 512 * 1024 * 1024;
  * A loose bound. It only distinguishes a source that is blocked from one that shares its CPUs and
  * disk.
  */
-const LEAST_RATIO = 0.5;
+const MIN_RATIO = 0.5;
 /** With fewer windows, the median is not meaningful. */
-const ENOUGH_WINDOWS = 4;
+const MIN_WINDOWS = 4;
 
 /**
  * Stops the destination, and measures the effect on the source, etcd-syncer's memory, and the time
@@ -54,7 +54,7 @@ export const outage: Drill = {
       valueBytes: VALUE_BYTES,
     });
     if (options.apart) {
-      for (const { pid } of [process, ...source.members]) await keepOn(SOURCE_PROCESSOR, pid);
+      for (const { pid } of [process, ...source.members]) await pinToProcessor(SOURCE_PROCESSOR, pid);
     }
     await sleep(SETTLING_MS);
     const idle = memory.max;
@@ -64,11 +64,11 @@ export const outage: Drill = {
     const attached: number[] = [];
     const stopped: number[] = [];
     // Alternate the order (AB, BA, AB, ...) so that slow drift on the machine affects both alike.
-    for (let pairOf = 0; pairOf < options.windows; pairOf += 1) {
-      const order = pairOf % 2 === 0 ? [true, false] : [false, true];
+    for (let round = 0; round < options.windows; round += 1) {
+      const order = round % 2 === 0 ? [true, false] : [false, true];
       for (const isAttached of order) {
         await attach(pair, isAttached);
-        if (options.apart && isAttached) await keepOn(DESTINATION_PROCESSOR, syncer.pid);
+        if (options.apart && isAttached) await pinToProcessor(DESTINATION_PROCESSOR, syncer.pid);
         (isAttached ? attached : stopped).push(await writeRate(load, options.window));
       }
     }
@@ -90,10 +90,10 @@ export const outage: Drill = {
     findings.figure('requests per second, etcd-syncer running', `${spread(attached)} of ${attached.length}`);
     findings.figure('requests per second, etcd-syncer stopped', `${spread(stopped)} of ${stopped.length}`);
     const ratio = median(attached) / median(stopped);
-    if (options.windows < ENOUGH_WINDOWS) findings.figure('ratio of the medians', ratio.toFixed(3));
+    if (options.windows < MIN_WINDOWS) findings.figure('ratio of the medians', ratio.toFixed(3));
     else {
-      const what = `ratio of the medians, above ${LEAST_RATIO}`;
-      findings.check(what, ratio > LEAST_RATIO, ratio.toFixed(3));
+      const what = `ratio of the medians, above ${MIN_RATIO}`;
+      findings.check(what, ratio > MIN_RATIO, ratio.toFixed(3));
       const least = Math.min(...stopped);
       const isNoise = median(attached) >= least ? 'yes' : `no, below ${least.toFixed(0)}`;
       findings.figure('rate with etcd-syncer is within the noise of the rate without', isNoise);
@@ -124,18 +124,18 @@ async function attach(pair: Pair, isAttached: boolean): Promise<void> {
   if (!isAttached) await syncer.kill('SIGKILL');
   else if (!syncer.isRunning) {
     syncer.start();
-    await keepsUp(pair);
+    await untilKeepingUp(pair);
   }
 }
 
 /** Waits until etcd-syncer keeps up with the source's commits. */
-async function keepsUp({ source, syncer }: Pair): Promise<void> {
+async function untilKeepingUp({ source, syncer }: Pair): Promise<void> {
   await until(async () => {
     const [status] = JSON.parse(await source.etcdctl(['endpoint', 'status', '-w', 'json'])) as {
       Status: { raftIndex: number };
     }[];
     const { received } = (await syncer.status()).positions;
-    return status !== undefined && status.Status.raftIndex - received < UNDER_WAY;
+    return status !== undefined && status.Status.raftIndex - received < MAX_IN_FLIGHT;
   }, "etcd-syncer to keep up with the source's commits");
 }
 

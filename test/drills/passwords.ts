@@ -32,16 +32,16 @@ export const passwords: Drill = {
   about:
     'no source password in logs, metrics, status, data directory or core dump, via log or snapshot',
   async run(options, findings) {
-    if (CoreFolder.obstacle !== undefined) {
-      findings.check('core dumps are available', false, CoreFolder.obstacle);
+    if (CoreFolder.unavailableReason !== undefined) {
+      findings.check('core dumps are available', false, CoreFolder.unavailableReason);
       return;
     }
-    await byLog(options, findings);
-    await bySnapshot(options, findings);
+    await viaLog(options, findings);
+    await viaSnapshot(options, findings);
   },
 };
 
-async function byLog(options: DrillOptions, findings: Findings): Promise<void> {
+async function viaLog(options: DrillOptions, findings: Findings): Promise<void> {
   using cores = new CoreFolder();
   await using pair = await startPair(options, cores);
   start(pair);
@@ -49,42 +49,42 @@ async function byLog(options: DrillOptions, findings: Findings): Promise<void> {
   const root = await enableAuth(pair);
   try {
     const early = [ROOT_PASSWORD, ...(await addUsers(pair, root, 'early'))];
-    await allIsThere(pair, root);
+    await untilReplicated(pair, root);
     await pair.syncer.kill('SIGABRT');
-    const atOnce = cores.take([...early, nameOf('early', 0)]);
-    holdsNone(findings, 'in a core dump right after catching up', atOnce, early);
+    const atOnce = cores.searchAndRemove([...early, nameOf('early', 0)]);
+    checkCoreDump(findings, 'in a core dump right after catching up', atOnce, early);
 
     start(pair);
     await pair.syncer.caughtUp();
     const late = [...early, ...(await addUsers(pair, root, 'late'))];
     await put(root, ENTRIES_AFTER);
     await sleep(REST_MS);
-    await allIsThere(pair, root);
-    await showsNone(pair, findings, 'via the log', late);
+    await untilReplicated(pair, root);
+    await checkOutputs(pair, findings, 'via the log', late);
     await pair.syncer.kill('SIGABRT');
     const names = [nameOf('early', 0), nameOf('late', 0)];
-    const atRest = cores.take([...late, ...names]);
-    holdsNone(findings, `in a core dump ${ENTRIES_AFTER} entries later`, atRest, late);
+    const atRest = cores.searchAndRemove([...late, ...names]);
+    checkCoreDump(findings, `in a core dump ${ENTRIES_AFTER} entries later`, atRest, late);
   } finally {
     root.close();
   }
 }
 
-async function bySnapshot(options: DrillOptions, findings: Findings): Promise<void> {
+async function viaSnapshot(options: DrillOptions, findings: Findings): Promise<void> {
   using cores = new CoreFolder();
   await using pair = await startPair(options, cores, shortLogFlags(options.source));
   const root = await enableAuth(pair);
   try {
-    const words = [ROOT_PASSWORD, ...(await addUsers(pair, root, 'saved'))];
+    const secrets = [ROOT_PASSWORD, ...(await addUsers(pair, root, 'saved'))];
     await outgrowLog(root, options.source);
     start(pair);
     await pair.syncer.caughtUp();
     findings.check('a snapshot was used', pair.syncer.output.includes('"msg":"seeded"'), '');
-    await allIsThere(pair, root);
-    await showsNone(pair, findings, 'via a snapshot', words);
+    await untilReplicated(pair, root);
+    await checkOutputs(pair, findings, 'via a snapshot', secrets);
     await pair.syncer.kill('SIGABRT');
-    const core = cores.take([...words, nameOf('saved', 0)]);
-    holdsNone(findings, 'in a core dump after loading the snapshot', core, words);
+    const core = cores.searchAndRemove([...secrets, nameOf('saved', 0)]);
+    checkCoreDump(findings, 'in a core dump after loading the snapshot', core, secrets);
   } finally {
     root.close();
   }
@@ -115,7 +115,7 @@ function start(pair: Pair): void {
  */
 async function addUsers({ source }: Pair, root: Etcd3, group: string): Promise<string[]> {
   const open = new Etcd3({ hosts: source.endpoints });
-  const words: string[] = [];
+  const secrets: string[] = [];
   try {
     for (let number = 0; number < USERS; number += 1) {
       const name = nameOf(group, number);
@@ -123,19 +123,19 @@ async function addUsers({ source }: Pair, root: Etcd3, group: string): Promise<s
       await root.auth.userAdd({ name, password: first });
       await open.auth.authenticate({ name, password: first });
       await root.auth.userChangePassword({ name, password: second });
-      words.push(first, second);
+      secrets.push(first, second);
     }
   } finally {
     open.close();
   }
-  return words;
+  return secrets;
 }
 
 /**
  * Waits for a final write to replicate. Replication is ordered, so all passwords have been hashed
  * by then.
  */
-async function allIsThere({ destination }: Pair, root: Etcd3): Promise<void> {
+async function untilReplicated({ destination }: Pair, root: Etcd3): Promise<void> {
   const { header } = await root.put('last').value('1');
   const value = String(header.revision);
   await root.put('last').value(value);
@@ -156,11 +156,11 @@ async function put(root: Etcd3, entries: number): Promise<void> {
   await Promise.all(Array.from({ length: PARALLEL }, worker));
 }
 
-async function showsNone(
+async function checkOutputs(
   { syncer }: Pair,
   findings: Findings,
   how: string,
-  words: readonly string[],
+  secrets: readonly string[],
 ): Promise<void> {
   const shown = {
     log: syncer.output,
@@ -169,28 +169,28 @@ async function showsNone(
     page: await syncer.get('/'),
   };
   const found = Object.entries(shown).flatMap(([where, text]) =>
-    words.filter(word => text.includes(word)).map(word => `${word} in ${where}`),
+    secrets.filter(secret => text.includes(secret)).map(secret => `${secret} in ${where}`),
   );
   findings.none(`exposed, ${how}: log (trace), metrics, status, page`, found);
-  findings.none(`in the data directory, ${how}`, filesHolding(syncer.dataDir, words));
+  findings.none(`in the data directory, ${how}`, filesHolding(syncer.dataDir, secrets));
 }
 
-type Searched = ReturnType<CoreFolder['take']>;
+type Searched = ReturnType<CoreFolder['searchAndRemove']>;
 
-function holdsNone(
+function checkCoreDump(
   findings: Findings,
   what: string,
   core: Searched,
-  words: readonly string[],
+  secrets: readonly string[],
 ): void {
-  const found = core.places.filter(({ text }) => words.includes(text));
+  const found = core.places.filter(({ text }) => secrets.includes(text));
   const names = core.places.length - found.length;
-  findings.check(what, found.length === 0 && names > 0, counted(core, words));
+  findings.check(what, found.length === 0 && names > 0, counted(core, secrets));
   for (const { text, around } of found.slice(0, 5)) console.error(`${what}: ${text}: ${around}`);
 }
 
-function counted({ bytes, places }: Searched, words: readonly string[]): string {
-  const found = places.filter(({ text }) => words.includes(text));
+function counted({ bytes, places }: Searched, secrets: readonly string[]): string {
+  const found = places.filter(({ text }) => secrets.includes(text));
   const different = new Set(found.map(({ text }) => text)).size;
-  return `${different} of ${words.length} passwords, ${found.length} places; user names in ${places.length - found.length} places; ${Math.round(bytes / 1e6)} MB`;
+  return `${different} of ${secrets.length} passwords, ${found.length} places; user names in ${places.length - found.length} places; ${Math.round(bytes / 1e6)} MB`;
 }

@@ -122,7 +122,7 @@ export class PatroniCluster {
   }
 
   /** The granted TTL of the leader key's lease, in seconds. */
-  async leaseOfLeader(): Promise<number> {
+  async leaderLeaseTtl(): Promise<number> {
     const { destination } = this.#setup.pair;
     const key = await destination.etcdctl(['get', `/service/${SCOPE}/leader`, '--write-out=json']);
     // Lease IDs have 63 bits, which JSON.parse would round.
@@ -134,8 +134,8 @@ export class PatroniCluster {
 
   async missingRows(): Promise<number> {
     const acknowledged = [...this.writer.rows];
-    const there = new Set((await this.#sql('select number from rows')).trim().split('\n'));
-    return acknowledged.filter(row => !there.has(String(row))).length;
+    const stored = new Set((await this.#sql('select number from rows')).trim().split('\n'));
+    return acknowledged.filter(row => !stored.has(String(row))).length;
   }
 
   /** Runs a statement on the member that accepts writes. */

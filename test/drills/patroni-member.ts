@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { doAtEnd, endWithUs } from '../kit/at-end.ts';
+import { doAtEnd, killOnExit } from '../kit/at-end.ts';
 import { freePort } from '../kit/ports.ts';
 import type { PatroniPrograms } from './patroni-programs.ts';
 
@@ -18,7 +18,7 @@ export class PatroniMember {
   readonly #programs: PatroniPrograms;
   readonly #restPort: number;
   readonly #dir: string;
-  readonly #leave: () => void;
+  readonly #unregisterCleanup: () => void;
   #child: ChildProcess | undefined;
   output = '';
 
@@ -27,7 +27,7 @@ export class PatroniMember {
     this.name = name;
     this.#dir = dir;
     [this.port = 0, this.#restPort = 0] = ports;
-    this.#leave = doAtEnd(this.#killPostgres);
+    this.#unregisterCleanup = doAtEnd(this.#killPostgres);
   }
 
   static async create(programs: PatroniPrograms, name: string): Promise<PatroniMember> {
@@ -78,7 +78,7 @@ export class PatroniMember {
       env: this.#programs.environment,
       stdio: ['ignore', 'pipe', 'pipe'],
     });
-    endWithUs(child);
+    killOnExit(child);
     const keep = (chunk: Buffer): void => {
       this.output += chunk.toString('utf8');
     };
@@ -98,9 +98,9 @@ export class PatroniMember {
   async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
     const child = this.#child;
     if (child === undefined || child.exitCode !== null || child.signalCode !== null) return;
-    const gone = once(child, 'exit');
+    const exited = once(child, 'exit');
     child.kill(signal);
-    await gone;
+    await exited;
   }
 
   /** Simulates a host failure. */
@@ -111,7 +111,7 @@ export class PatroniMember {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.die();
-    this.#leave();
+    this.#unregisterCleanup();
   }
 
   /**

@@ -21,12 +21,12 @@ const AS_POSTGRES =
 const PYTHONS = ['python3', '/usr/bin/python3'];
 
 /** Lists the tools that `PatroniPrograms` needs and that are not installed. */
-export function lackingForPatroni(): string[] {
-  const lacking: string[] = [];
-  if (!runs('true')) lacking.push('an account named postgres');
-  if (postgresDir() === undefined) lacking.push('PostgreSQL (Debian: postgresql)');
-  if (python() === undefined) lacking.push('Python with venv and pip (Debian: python3-venv)');
-  return lacking;
+export function missingPatroniTools(): string[] {
+  const missing: string[] = [];
+  if (!runs('true')) missing.push('an account named postgres');
+  if (postgresDir() === undefined) missing.push('PostgreSQL (Debian: postgresql)');
+  if (python() === undefined) missing.push('Python with venv and pip (Debian: python3-venv)');
+  return missing;
 }
 
 /** Patroni in a virtual environment, the system's PostgreSQL, and a folder for their data. */

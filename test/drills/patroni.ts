@@ -3,7 +3,7 @@ import { until } from '../kit/until.ts';
 import type { Drill, DrillOptions, Findings } from './findings.ts';
 import { PatroniCluster } from './patroni-cluster.ts';
 import { TTL } from './patroni-member.ts';
-import { lackingForPatroni, PatroniPrograms } from './patroni-programs.ts';
+import { missingPatroniTools, PatroniPrograms } from './patroni-programs.ts';
 import { STANDBYS, type Standby } from './standbys.ts';
 
 const CALM_MS = 5_000;
@@ -14,14 +14,14 @@ const SETTLE_MS = 20_000;
 /** Time that a Patroni failover may take beyond the TTL on a busy machine. */
 const TAKEOVER_SECONDS = 15;
 
-interface CutOver {
+interface PromotionCase {
   readonly name: string;
   readonly failsafe: boolean;
   readonly isHarmless: boolean;
   run(cluster: PatroniCluster): Promise<void>;
 }
 
-const CUT_OVERS: readonly CutOver[] = [
+const PROMOTION_CASES: readonly PromotionCase[] = [
   {
     name: 'planned, Patroni started anew',
     failsafe: false,
@@ -74,14 +74,14 @@ async function unplanned(cluster: PatroniCluster): Promise<void> {
 export const patroni: Drill = {
   name: 'patroni',
   about: 'PostgreSQL under Patroni across promotions, with its leader killed after each',
-  lacking: lackingForPatroni,
+  missingTools: missingPatroniTools,
   async run(options, findings) {
     using programs = await PatroniPrograms.install();
     for (const standby of STANDBYS) {
-      for (const cutOver of CUT_OVERS) {
-        const name = `${standby.name}: ${cutOver.name}`;
+      for (const promotion of PROMOTION_CASES) {
+        const name = `${standby.name}: ${promotion.name}`;
         await findings.part(name, () =>
-          one(programs, options, standby, cutOver, (what, holds, shown) =>
+          runScenario(programs, options, standby, promotion, (what, holds, shown) =>
             findings.check(`${name}: ${what}`, holds, shown),
           ),
         );
@@ -90,35 +90,35 @@ export const patroni: Drill = {
   },
 };
 
-async function one(
+async function runScenario(
   programs: PatroniPrograms,
   options: DrillOptions,
   standby: Standby,
-  cutOver: CutOver,
+  promotion: PromotionCase,
   check: Findings['check'],
 ): Promise<void> {
-  await using cluster = await PatroniCluster.start(programs, options, standby, cutOver.failsafe);
+  await using cluster = await PatroniCluster.start(programs, options, standby, promotion.failsafe);
   const leader = await cluster.leader();
   const { writer } = cluster;
   await sleep(CALM_MS);
   const beganMs = performance.now();
-  await cutOver.run(cluster);
+  await promotion.run(cluster);
   const openMs = performance.now();
   await until(() => writer.hasWrittenSince(openMs), 'a write after the promotion');
   await sleep(SETTLE_MS);
   const pause = writer.longestPause(beganMs);
-  check('seconds without writes', !cutOver.isHarmless || pause < 3, pause.toFixed(1));
-  const stays = await cluster.leader();
-  check('leader', stays === leader, stays === leader ? 'stays' : 'another');
+  check('seconds without writes', !promotion.isHarmless || pause < 3, pause.toFixed(1));
+  const leaderAfter = await cluster.leader();
+  check('leader', leaderAfter === leader, leaderAfter === leader ? 'stays' : 'another');
   const missing = await cluster.missingRows();
   check('acknowledged rows lost', missing === 0, missing);
-  const ttl = await cluster.leaseOfLeader();
+  const ttl = await cluster.leaderLeaseTtl();
   check("TTL of the leader's lease", ttl === TTL, ttl);
 
   const diedMs = performance.now();
-  await stays.die();
+  await leaderAfter.die();
   const deadline = (TTL + TAKEOVER_SECONDS) * 1_000;
-  const isNoticed = await until(
+  const hasFailedOver = await until(
     async () => writer.hasWrittenSince(diedMs + 1_000),
     'the other member to become leader',
     deadline,
@@ -127,5 +127,5 @@ async function one(
     () => false,
   );
   const seconds = writer.longestPause(diedMs);
-  check('seconds without writes after the leader is killed', isNoticed, seconds.toFixed(1));
+  check('seconds without writes after the leader is killed', hasFailedOver, seconds.toFixed(1));
 }

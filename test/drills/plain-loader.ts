@@ -19,7 +19,7 @@ export interface Plan {
   readonly workers: number;
 }
 
-export interface Loading extends Plan {
+export interface LoadResult extends Plan {
   readonly seconds: number;
   /** Keys per second. */
   readonly rate: number;
@@ -37,8 +37,8 @@ export function largeCluster(
 }
 
 /** Tries every plan on a fresh destination, and returns the results, fastest first. */
-export async function tryPlans(options: DrillOptions): Promise<Loading[]> {
-  const trials: Loading[] = [];
+export async function tryPlans(options: DrillOptions): Promise<LoadResult[]> {
+  const trials: LoadResult[] = [];
   for (const workers of WORKERS) {
     for (const batch of BATCHES) {
       await using cluster = await largeCluster(options, 'destination');
@@ -50,7 +50,7 @@ export async function tryPlans(options: DrillOptions): Promise<Loading[]> {
 }
 
 /** Writes only puts, in nested transactions, with the plan's batch size and concurrency. */
-export async function load(cluster: EtcdCluster, keys: number, plan: Plan): Promise<Loading> {
+export async function load(cluster: EtcdCluster, keys: number, plan: Plan): Promise<LoadResult> {
   const client = new EtcdClient({
     endpoints: cluster.endpoints,
     tls: undefined,

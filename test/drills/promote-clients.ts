@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
 import type { EtcdCluster } from '../kit/cluster.ts';
-import { watchFromOld } from '../kit/old-watch.ts';
+import { watchFromOldRevision } from '../kit/old-watch.ts';
 
 const BEAT_MS = 1_000;
 const FIRST_ID = 1_000;
@@ -12,7 +12,7 @@ export const WRITTEN_LAST = 'app/last';
  * Clients that each own a lease and a key. They renew at the source, and after promotion half of
  * them renew at the destination.
  */
-export class Owners {
+export class LeaseOwners {
   readonly #ids: readonly string[];
   #client: Etcd3;
   #stream: Awaited<ReturnType<Etcd3['leaseClient']['leaseKeepAlive']>>;
@@ -28,13 +28,13 @@ export class Owners {
     this.#stream = stream;
     this.#ids = ids;
     this.#living = ids;
-    this.#follow();
+    this.#ignoreStreamErrors();
     this.#timer = setInterval(() => {
       for (const ID of this.#living) this.#stream.write({ ID });
     }, BEAT_MS);
   }
 
-  static async start(endpoints: readonly string[], count: number, TTL: number): Promise<Owners> {
+  static async start(endpoints: readonly string[], count: number, TTL: number): Promise<LeaseOwners> {
     const client = new Etcd3({ hosts: [...endpoints] });
     const ids = Array.from({ length: count }, (_, i) => String(FIRST_ID + i));
     const stream = await client.leaseClient.leaseKeepAlive();
@@ -42,7 +42,7 @@ export class Owners {
       await client.leaseClient.leaseGrant({ ID, TTL });
       await client.put(`owned/${ID}`).value('v').lease(ID);
     }
-    return new Owners(client, stream, ids);
+    return new LeaseOwners(client, stream, ids);
   }
 
   /** Stops all renewals, as when the source is down. */
@@ -60,7 +60,7 @@ export class Owners {
     this.#client.close();
     this.#client = new Etcd3({ hosts: [...endpoints] });
     this.#stream = await this.#client.leaseClient.leaseKeepAlive();
-    this.#follow();
+    this.#ignoreStreamErrors();
     this.#living = this.#ids.slice(0, this.#ids.length / 2);
     for (const ID of this.#living) this.#stream.write({ ID });
   }
@@ -69,7 +69,7 @@ export class Owners {
    * A stream fails when its member is killed. That is expected, and the leases are checked at the
    * end.
    */
-  #follow(): void {
+  #ignoreStreamErrors(): void {
     this.#stream.on('error', () => undefined);
   }
 
@@ -78,12 +78,12 @@ export class Owners {
     const client = new Etcd3({ hosts: [...endpoints] });
     try {
       const { leases } = await client.leaseClient.leaseLeases();
-      const there = new Set(leases.map(({ ID }) => ID));
+      const present = new Set(leases.map(({ ID }) => ID));
       const keys = new Set(await client.getAll().prefix('owned/').keys());
       const found: string[] = [];
       for (const id of this.#ids) {
         const isAlive = this.#living.includes(id);
-        if (there.has(id) !== isAlive) found.push(`lease ${id} is ${isAlive ? 'missing' : 'still present'}`);
+        if (present.has(id) !== isAlive) found.push(`lease ${id} is ${isAlive ? 'missing' : 'still present'}`);
         if (keys.has(`owned/${id}`) !== isAlive) {
           found.push(`key of ${id} is ${isAlive ? 'missing' : 'still present'}`);
         }
@@ -118,7 +118,7 @@ export async function makeUsers(source: EtcdCluster): Promise<void> {
  * failure.
  * @param sourceRevision a source revision that a client still remembers
  */
-export async function clientsOn(cluster: EtcdCluster, sourceRevision: number): Promise<string[]> {
+export async function checkClients(cluster: EtcdCluster, sourceRevision: number): Promise<string[]> {
   const found: string[] = [];
   const attempt = async (what: string, work: (client: Etcd3) => Promise<string>): Promise<void> => {
     const client = new Etcd3({ hosts: cluster.endpoints });
@@ -133,7 +133,7 @@ export async function clientsOn(cluster: EtcdCluster, sourceRevision: number): P
   };
   await attempt('create, update on mod revision, watch', kubernetes);
   await attempt('a watch from a source revision', client =>
-    watchFromOld(client, sourceRevision),
+    watchFromOldRevision(client, sourceRevision),
   );
   await attempt('lock', lock);
   await attempt('election', election);
@@ -143,9 +143,9 @@ export async function clientsOn(cluster: EtcdCluster, sourceRevision: number): P
 
 async function kubernetes(client: Etcd3): Promise<string> {
   const key = '/registry/pods/default/drill';
-  const made = await client.if(key, 'Mod', '==', 0).then(client.put(key).value('one')).commit();
-  if (!made.succeeded) return 'the object could not be created';
-  const revision = Number(made.header.revision);
+  const created = await client.if(key, 'Mod', '==', 0).then(client.put(key).value('one')).commit();
+  if (!created.succeeded) return 'the object could not be created';
+  const revision = Number(created.header.revision);
   const watcher = await client
     .watch()
     .key(key)

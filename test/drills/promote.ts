@@ -6,7 +6,7 @@ import { until } from '../kit/until.ts';
 import type { Drill, DrillOptions, Findings } from './findings.ts';
 import { spread } from './findings.ts';
 import { keysAt } from './keys-at.ts';
-import { clientsOn, makeUsers, Owners, WRITTEN_LAST } from './promote-clients.ts';
+import { checkClients, makeUsers, LeaseOwners, WRITTEN_LAST } from './promote-clients.ts';
 import { SingleWrites } from './single-writes.ts';
 
 const LONGEST_LOAD_MS = 4_000;
@@ -38,7 +38,7 @@ async function planned(options: DrillOptions, findings: Findings): Promise<void>
   syncer.start();
   await syncer.caughtUp();
   await makeUsers(source);
-  await using owners = await Owners.start(source.endpoints, LEASES, LEASE_TTL);
+  await using owners = await LeaseOwners.start(source.endpoints, LEASES, LEASE_TTL);
   const load = new Load({ endpoints: source.endpoints, seed: options.seed });
   const singles = new SingleWrites(source.endpoints);
   await sleep(3_000);
@@ -46,7 +46,7 @@ async function planned(options: DrillOptions, findings: Findings): Promise<void>
   await singles.stop();
   await source.etcdctl(['put', WRITTEN_LAST, 'the last write']);
   const startedMs = performance.now();
-  await using program = setup.begin([`--bump-revision=${BUMP}`]);
+  await using program = setup.startPromote([`--bump-revision=${BUMP}`]);
   await syncer.until(({ promotion }) => promotion?.step === 'settling leases', 120_000);
   const openMs = performance.now() - startedMs;
   const { promotion } = await syncer.status();
@@ -58,10 +58,10 @@ async function planned(options: DrillOptions, findings: Findings): Promise<void>
   );
   const last = await destination.etcdctl(['get', WRITTEN_LAST, '--print-value-only']);
   findings.check('planned: the last write was replicated', last.trim() === 'the last write', last.trim());
-  const wanted = await keysAt(source.endpoints, promotion?.revision);
-  const there = await keysAt(destination.endpoints);
-  findings.none('planned: differences', wanted.differencesTo(there));
-  findings.figure('planned: keys compared', wanted.size);
+  const expected = await keysAt(source.endpoints, promotion?.revision);
+  const actual = await keysAt(destination.endpoints);
+  findings.none('planned: differences', expected.differencesTo(actual));
+  findings.figure('planned: keys compared', expected.size);
   const revision = promotion?.destination_revision ?? 0;
   const highest = promotion?.highest_revision ?? 0;
   findings.check(
@@ -78,7 +78,7 @@ async function planned(options: DrillOptions, findings: Findings): Promise<void>
     'planned: leases in the wrong state',
     await owners.faults(destination.endpoints),
   );
-  findings.none('planned: client failures', await clientsOn(destination, highest));
+  findings.none('planned: client failures', await checkClients(destination, highest));
 }
 
 async function unplanned(options: DrillOptions, findings: Findings): Promise<void> {
@@ -86,7 +86,7 @@ async function unplanned(options: DrillOptions, findings: Findings): Promise<voi
   const wrong: string[] = [];
   const rounds: Round[] = [];
   for (let kill = 1; kill <= options.kills; kill += 1) {
-    const round = await one(options, random, kill % 2 === 0);
+    const round = await failoverRound(options, random, kill % 2 === 0);
     rounds.push(round);
     wrong.push(...round.wrong.map(text => `kill ${kill}: ${text}`));
     const { status, beyond } = round;
@@ -138,7 +138,7 @@ interface Round {
 /**
  * @param isAlone also kill etcd-syncer, so that `promote` has only the data directory to work from
  */
-async function one(options: DrillOptions, random: () => number, isAlone: boolean): Promise<Round> {
+async function failoverRound(options: DrillOptions, random: () => number, isAlone: boolean): Promise<Round> {
   await using setup = await PromotePair.start(options);
   const { source, destination, syncer } = setup.pair;
   const [member] = source.members;
@@ -146,7 +146,7 @@ async function one(options: DrillOptions, random: () => number, isAlone: boolean
   syncer.start();
   await syncer.caughtUp();
   await makeUsers(source);
-  await using owners = await Owners.start(source.endpoints, LEASES_OF_A_KILL, LEASE_TTL);
+  await using owners = await LeaseOwners.start(source.endpoints, LEASES_OF_A_KILL, LEASE_TTL);
   const load = new Load({ endpoints: source.endpoints, seed: Math.floor(random() * 1e9) });
   const singles = new SingleWrites(source.endpoints);
   await until(() => load.done > 20, 'the load to begin');
@@ -159,13 +159,13 @@ async function one(options: DrillOptions, random: () => number, isAlone: boolean
   await Promise.all([load.stop(), singles.stop()]);
 
   const startedMs = performance.now();
-  await using program = setup.begin(['--accept-loss', `--bump-revision=${BUMP}`]);
+  await using program = setup.startPromote(['--accept-loss', `--bump-revision=${BUMP}`]);
   const isOpen = (): boolean => program.stderr.includes('settling leases') || !program.isRunning;
   await until(isOpen, 'the destination to open to clients', 120_000).catch((error: unknown) => {
     throw new Error(`${String(error)}\n${program.stderr.slice(-3_000)}`);
   });
   const seconds = (performance.now() - startedMs) / 1_000;
-  const there = await keysAt(destination.endpoints);
+  const actual = await keysAt(destination.endpoints);
   await owners.moveHalf(destination.endpoints);
   const code = await program.exited();
   const status = reportOf(program, code);
@@ -175,18 +175,18 @@ async function one(options: DrillOptions, random: () => number, isAlone: boolean
   if (status.confirmed < confirmed)
     wrong.push(`index ${confirmed} was confirmed earlier, but promote reports ${status.confirmed}`);
   for (const key of arrived.keys()) {
-    if (WRITTEN_ONCE.test(key) && !there.has(key)) wrong.push(`${key} was replicated and is now missing`);
+    if (WRITTEN_ONCE.test(key) && !actual.has(key)) wrong.push(`${key} was replicated and is now missing`);
   }
   wrong.push(...(await owners.faults(destination.endpoints)));
 
   member.start();
   await source.ready();
-  const wanted = await keysAt(source.endpoints, status.revision);
-  wrong.push(...wanted.differencesTo(there));
-  const highest = Math.max(status.highest_revision, wanted.current);
+  const expected = await keysAt(source.endpoints, status.revision);
+  wrong.push(...expected.differencesTo(actual));
+  const highest = Math.max(status.highest_revision, expected.current);
   if (status.destination_revision <= highest)
     wrong.push(`revision ${status.destination_revision} is not above the source's ${highest}`);
-  wrong.push(...(await clientsOn(destination, highest)));
-  const beyond = wanted.current - status.revision;
-  return { wrong, seconds, status, beyond, keys: wanted.size, leases: status.leases };
+  wrong.push(...(await checkClients(destination, highest)));
+  const beyond = expected.current - status.revision;
+  return { wrong, seconds, status, beyond, keys: expected.size, leases: status.leases };
 }

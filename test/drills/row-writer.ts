@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 
-const EVERY_MS = 200;
+const INTERVAL_MS = 200;
 
 /** Inserts rows continuously, and records when each insert succeeded. */
 export class RowWriter {
@@ -29,7 +29,7 @@ export class RowWriter {
         this.#rows.push(row);
         this.#writtenMs.push(performance.now());
       }
-      await sleep(EVERY_MS);
+      await sleep(INTERVAL_MS);
     }
   }
 

@@ -3,22 +3,22 @@ import { Pair } from '../kit/pair.ts';
 import { until } from '../kit/until.ts';
 import type { Drill, DrillOptions } from './findings.ts';
 
-const ENDS = [
+const MEMBER_COMMANDS = [
   { command: 'remove', code: 'SEAT_REMOVED' },
   { command: 'promote', code: 'SEAT_PROMOTED' },
 ] as const;
 
 /** Removes the learner, or makes it a voter, while etcd-syncer is running. */
-export const seat: Drill = {
+export const learner: Drill = {
   name: 'seat',
   about: 'member remove and member promote under load, on sources of one and of three members',
   async run(options, findings) {
     const failed: string[] = [];
-    for (const { command, code } of ENDS) {
+    for (const { command, code } of MEMBER_COMMANDS) {
       for (const sourceSize of [1, 3]) {
         const wrong: string[] = [];
         for (let round = 0; round < options.seats; round += 1) {
-          wrong.push(...(await endSeat(options, sourceSize, command, code, failed)));
+          wrong.push(...(await endMembership(options, sourceSize, command, code, failed)));
         }
         findings.none(
           `member ${command}, source of ${sourceSize}, ${options.seats} times: deviations from ${code}, exit 3 and a working source`,
@@ -30,7 +30,7 @@ export const seat: Drill = {
   },
 };
 
-async function endSeat(
+async function endMembership(
   options: DrillOptions,
   sourceSize: number,
   command: string,

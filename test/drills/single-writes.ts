@@ -57,16 +57,16 @@ interface Written {
  * Compares the single writes at both clusters. An entry applied twice raises a key's version, and
  * one applied late changes the order.
  */
-export async function judgeSingleWrites(pair: Pair, findings: Findings): Promise<void> {
+export async function checkSingleWrites(pair: Pair, findings: Findings): Promise<void> {
   const source = await readWritten(pair.source.endpoints);
   const destination = await readWritten(pair.destination.endpoints);
   const missing: string[] = [];
   const twice: string[] = [];
   let onlyOnce = 0;
   for (const [key, { version }] of source) {
-    const there = destination.get(key)?.version;
-    if (there === undefined) missing.push(key);
-    else if (there > version) twice.push(`${key}: version ${there} instead of ${version}`);
+    const atDestination = destination.get(key)?.version;
+    if (atDestination === undefined) missing.push(key);
+    else if (atDestination > version) twice.push(`${key}: version ${atDestination} instead of ${version}`);
     else if (version === 1) onlyOnce += 1;
   }
   findings.figure('single-write keys', source.size);
@@ -87,9 +87,9 @@ function outOfOrder(
   const found: string[] = [];
   let last = 0;
   for (const [key] of [...source].sort(([, a], [, b]) => a.modified - b.modified)) {
-    const there = destination.get(key)?.modified ?? last;
-    if (there < last) found.push(`${key} at revision ${there} follows revision ${last}`);
-    last = there;
+    const atDestination = destination.get(key)?.modified ?? last;
+    if (atDestination < last) found.push(`${key} at revision ${atDestination} follows revision ${last}`);
+    last = atDestination;
   }
   return found;
 }

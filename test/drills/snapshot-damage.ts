@@ -5,7 +5,7 @@ import { EtcdCluster } from '../kit/cluster.ts';
 import { seededRandom } from '../kit/load.ts';
 import { CommandError, runCommand } from '../kit/run-command.ts';
 import { stateOfFile } from '../storage/snapshot/compare.ts';
-import { type Everything, Folder, outcome, withTrailer } from '../storage/snapshot/file.ts';
+import { type ParsedSnapshot, Folder, outcome, withTrailer } from '../storage/snapshot/file.ts';
 import { History, ROOT_PASSWORD } from '../storage/snapshot/history.ts';
 import { snapshotTool, toolEnvironment } from '../storage/snapshot/restored.ts';
 import type { Drill, DrillOptions, Findings } from './findings.ts';
@@ -23,7 +23,7 @@ const flipped: Damage = (data, below) => {
   data.writeUInt8(data.readUInt8(at) ^ (1 << below(8)), at);
   return data;
 };
-const cut: Damage = (data, below) => data.subarray(0, below(data.length));
+const truncated: Damage = (data, below) => data.subarray(0, below(data.length));
 
 /**
  * Compares etcd-syncer with etcd's own tool on damaged snapshots. A file that the tool rejects must
@@ -43,14 +43,14 @@ export const snapshotDamage: Drill = {
       throw new Error('the tool rejects the undamaged file');
     }
     findings.figure('file size in bytes, rows', `${saved.length}, ${whole.rows.length}`);
-    await judge(options, findings, folder, {
+    await compareWithTool(options, findings, folder, {
       what: 'a flipped bit',
       damage: flipped,
       saved,
       whole,
     });
-    await judge(options, findings, folder, { what: 'a truncated file', damage: cut, saved, whole });
-    await sealed(options, findings, folder, saved);
+    await compareWithTool(options, findings, folder, { what: 'a truncated file', damage: truncated, saved, whole });
+    await checkWithHash(options, findings, folder, saved);
   },
 };
 
@@ -69,10 +69,10 @@ interface Case {
   readonly what: string;
   readonly damage: Damage;
   readonly saved: Buffer;
-  readonly whole: Everything;
+  readonly whole: ParsedSnapshot;
 }
 
-async function judge(
+async function compareWithTool(
   { source, seed, flips }: DrillOptions,
   findings: Findings,
   folder: Folder,
@@ -84,13 +84,13 @@ async function judge(
   const faults: string[] = [];
   for (let round = 0; round < flips; round += 1) {
     const path = folder.write(damage(Buffer.from(saved), below));
-    const ours = await outcome(path);
+    const loaded = await outcome(path);
     const tool = await isRefused(source, path);
-    if (typeof ours === 'string') {
-      if (!CODE.test(ours)) faults.push(`${what} ${round}: ${ours}`);
+    if (typeof loaded === 'string') {
+      if (!CODE.test(loaded)) faults.push(`${what} ${round}: ${loaded}`);
       count[tool ? 'both' : 'usAlone'] += 1;
     } else {
-      const isSame = isDeepStrictEqual(contents(ours), contents(whole));
+      const isSame = isDeepStrictEqual(contents(loaded), contents(whole));
       if (tool && !isSame) faults.push(`${what} ${round}: loaded a different state from a file that the tool rejects`);
       count[tool ? 'toolAlone' : isSame ? 'neitherSame' : 'neitherOther'] += 1;
     }
@@ -107,7 +107,7 @@ async function judge(
 }
 
 /** With the trailing hash, every flipped bit must be detected. */
-async function sealed(
+async function checkWithHash(
   { seed, flips }: DrillOptions,
   findings: Findings,
   folder: Folder,
@@ -118,15 +118,15 @@ async function sealed(
   const faults: string[] = [];
   for (let round = 0; round < flips; round += 1) {
     const damaged = flipped(Buffer.from(whole), limit => Math.floor(random() * limit));
-    const ours = await outcome(folder.write(damaged));
-    if (typeof ours !== 'string') faults.push(`round ${round}: accepted`);
-    else if (!CODE.test(ours)) faults.push(`round ${round}: ${ours}`);
+    const loaded = await outcome(folder.write(damaged));
+    if (typeof loaded !== 'string') faults.push(`round ${round}: accepted`);
+    else if (!CODE.test(loaded)) faults.push(`round ${round}: ${loaded}`);
   }
   findings.none(`${flips} flipped bits with a trailing hash: accepted, or no error code`, faults);
 }
 
 /** Everything that replication reads from a file. */
-function contents(everything: Everything): unknown {
+function contents(everything: ParsedSnapshot): unknown {
   const { index, term } = everything.meta;
   return { index, term, ...stateOfFile(everything) };
 }

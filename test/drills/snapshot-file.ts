@@ -7,7 +7,7 @@ import { mib } from './memory.ts';
 import { largeCluster, load, tryPlans } from './plain-loader.ts';
 
 const MEMORY_LIMIT = 300 * 1024 * 1024;
-const LEAST_SHARE = 0.8;
+const MIN_SHARE = 0.8;
 
 /**
  * Measures the rate and memory of `bootstrap --snapshot` into an empty destination, alternating
@@ -37,8 +37,8 @@ export const snapshotFile: Drill = {
         return await load(destination, options.keys, fastest);
       })();
       await using destination = await largeCluster(options, 'destination');
-      const asked = { source, destination, file, dataDir: join(folder.path, `data-${round}`) };
-      const run = await bootstrap(asked);
+      const bootstrapOptions = { source, destination, file, dataDir: join(folder.path, `data-${round}`) };
+      const run = await bootstrap(bootstrapOptions);
       const rate = Math.round(options.keys / run.seconds);
       shares.push(rate / plain.rate);
       findings.figure(
@@ -54,7 +54,7 @@ export const snapshotFile: Drill = {
         `${mib(total)}, ${mib(anonymous)}, ${mib(mapped)}`,
       );
       findings.none('differences', await equalContents(source, destination));
-      const again = await bootstrap(asked);
+      const again = await bootstrap(bootstrapOptions);
       findings.check(
         'a second run writes nothing',
         again.output.includes('; 0 puts and deletes'),
@@ -63,7 +63,7 @@ export const snapshotFile: Drill = {
     }
     findings.check(
       'share of the plain rate, median',
-      median(shares) >= LEAST_SHARE,
+      median(shares) >= MIN_SHARE,
       median(shares).toFixed(2),
     );
   },

@@ -25,8 +25,8 @@ export const snapshotKills: Drill = {
     await source.etcdctl(['snapshot', 'save', file, '--command-timeout=300s']);
     let wholeSeconds = await (async () => {
       await using destination = await largeCluster(options, 'destination');
-      const asked = { source, destination, file, dataDir: join(folder.path, 'whole') };
-      return (await bootstrap(asked)).seconds;
+      const bootstrapOptions = { source, destination, file, dataDir: join(folder.path, 'whole') };
+      return (await bootstrap(bootstrapOptions)).seconds;
     })();
     findings.figure(
       'keys, seconds for an uninterrupted run',
@@ -35,15 +35,15 @@ export const snapshotKills: Drill = {
     const random = seededRandom(options.seed);
     const moments: string[] = [];
     const faults: string[] = [];
-    let [kills, ends, peak, peakAnonymous] = [0, 0, 0, 0];
+    let [kills, completed, peak, peakAnonymous] = [0, 0, 0, 0];
     // After a run completes, the clusters are compared and the next run starts with an empty
     // destination.
     while (kills < options.kills) {
       await using destination = await largeCluster(options, 'destination');
-      const asked = { source, destination, file, dataDir: join(folder.path, `killed-${ends}`) };
+      const bootstrapOptions = { source, destination, file, dataDir: join(folder.path, `killed-${completed}`) };
       for (let hasEnded = false; !hasEnded; ) {
         const startedMs = performance.now();
-        await using program = await startBootstrap(asked);
+        await using program = await startBootstrap(bootstrapOptions);
         const memory = new MemorySampler(() => program.pid);
         const lifeMs = kills < options.kills ? random() * wholeSeconds * 1_000 : undefined;
         await (lifeMs === undefined
@@ -66,10 +66,10 @@ export const snapshotKills: Drill = {
         if (code !== 0) faults.push(`exit code ${code}: ${program.stderr.slice(-300)}`);
       }
       faults.push(...(await equalContents(source, destination)));
-      ends += 1;
+      completed += 1;
     }
     findings.figure(`steps interrupted by the ${kills} kills`, counted(moments));
-    findings.figure('completed bootstraps', ends);
+    findings.figure('completed bootstraps', completed);
     findings.none('failed runs and differences', faults);
     findings.check(
       'peak RSS over all runs: total, anonymous',

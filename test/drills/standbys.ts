@@ -1,7 +1,7 @@
 import { rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { EtcdBinaries } from '../kit/binaries-types.ts';
-import { makeStandby, restoreAll } from '../kit/new-standby.ts';
+import { bootstrapStandby, restoreAll } from '../kit/new-standby.ts';
 import type { Pair } from '../kit/pair.ts';
 
 /** A way to set up a standby, which determines how its revisions relate to the source's. */
@@ -13,17 +13,17 @@ export interface Standby {
 
 export const STANDBYS: readonly Standby[] = [
   { name: 'written by run', prepare: async () => undefined },
-  { name: 'made of a snapshot', prepare: makeAnew },
+  { name: 'made of a snapshot', prepare: restoreFromSnapshot },
 ];
 
 /** Follows the procedure for a new standby in procedures.md. */
-async function makeAnew(pair: Pair, programs: EtcdBinaries): Promise<void> {
+async function restoreFromSnapshot(pair: Pair, programs: EtcdBinaries): Promise<void> {
   const { source, destination, syncer } = pair;
   const { members } = destination;
   await Promise.all(members.map(member => member.stop()));
   for (const { dataDir } of members) rmSync(dataDir, { recursive: true });
   const file = join(dirname(members[0]?.dataDir ?? ''), 'standby.db');
-  const { commands } = await makeStandby([
+  const { commands } = await bootstrapStandby([
     '--from-source',
     `--source-endpoints=${source.endpoints.join()}`,
     `--data-dir=${syncer.dataDir}`,

@@ -4,11 +4,11 @@ import { freePort } from '../kit/ports.ts';
 /** The single address that clients use, like a load balancer's. A promotion switches its target. */
 export class SwitchedAddress {
   readonly #link: FaultLink;
-  readonly #nobody: string;
+  readonly #deadUrl: string;
 
-  private constructor(link: FaultLink, nobody: string) {
+  private constructor(link: FaultLink, deadUrl: string) {
     this.#link = link;
-    this.#nobody = nobody;
+    this.#deadUrl = deadUrl;
   }
 
   static async to(url: string): Promise<SwitchedAddress> {
@@ -21,7 +21,7 @@ export class SwitchedAddress {
 
   /** Resets open connections and makes new ones fail. */
   close(): void {
-    this.switchTo(this.#nobody);
+    this.switchTo(this.#deadUrl);
   }
 
   switchTo(url: string): void {

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
-import { isWarm, isWriting, Replicas } from '../kit/replicas.ts';
+import { isWarm, isActive, HaPair } from '../kit/replicas.ts';
 import type { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
 import { CheckpointWatch } from './checkpoint-watch.ts';
@@ -12,7 +12,7 @@ const TICK_MS = 10;
  * Limits the puts in flight. Otherwise they pile up on a busy machine and starve the rest of the
  * drill.
  */
-const MOST_UNDER_WAY = 500;
+const MAX_IN_FLIGHT = 500;
 const KEYS = 5_000;
 const VALUE = 'x'.repeat(100);
 /** Pause between a new active instance's first batch and the next fault. */
@@ -25,34 +25,34 @@ export const takeover: Drill = {
   name: 'takeover',
   about: `two instances, with the active one killed, frozen and stopped under ${RATE} writes/s`,
   async run(options, findings) {
-    await using replicas = await Replicas.start({ ...options, sourceSize: 3 });
-    await using watch = await CheckpointWatch.start(replicas.destination.endpoints);
-    const scene = new Scene(replicas, watch);
-    await scene.start();
-    const killed = await scene.repeat(options.kills, async writer => {
+    await using pair = await HaPair.start({ ...options, sourceSize: 3 });
+    await using watch = await CheckpointWatch.start(pair.destination.endpoints);
+    const runner = new TakeoverRunner(pair, watch);
+    await runner.start();
+    const killed = await runner.repeat(options.kills, async writer => {
       await writer.kill('SIGKILL');
       return () => writer.start();
     });
-    const frozen = await scene.repeat(options.freezes, async writer => {
+    const frozen = await runner.repeat(options.freezes, async writer => {
       writer.signal('SIGSTOP');
       return () => writer.signal('SIGCONT');
     });
-    const stopped = await scene.repeat(options.shutdowns, async writer => {
+    const stopped = await runner.repeat(options.shutdowns, async writer => {
       await writer.kill('SIGTERM');
       return () => writer.start();
     });
-    await scene.end();
+    await runner.end();
     await watch.complete();
     timing(findings, 'SIGKILL', killed);
     timing(findings, 'SIGSTOP', frozen);
     timing(findings, 'SIGTERM, measured from exit', stopped);
-    findings.none('differences after each takeover', scene.differences);
+    findings.none('differences after each takeover', runner.differences);
     findings.none('checkpoints that were missed or written by a superseded instance', watch.faults());
-    findings.none("learners at the source other than the active instance's", scene.seats);
-    findings.none('takeovers that were cold or needed a snapshot', scene.cold);
-    findings.figure('takeovers without an injected fault', scene.unasked);
-    findings.figure('writes succeeded, failed', `${scene.load.done}, ${scene.load.failed}`);
-    findings.figure('writes per second', scene.load.rate.toFixed(0));
+    findings.none("learners at the source other than the active instance's", runner.learners);
+    findings.none('takeovers that were cold or needed a snapshot', runner.cold);
+    findings.figure('takeovers without an injected fault', runner.spontaneous);
+    findings.figure('writes succeeded, failed', `${runner.load.done}, ${runner.load.failed}`);
+    findings.figure('writes per second', runner.load.rate.toFixed(0));
     findings.figure('checkpoints observed', watch.seen.length);
   },
 };
@@ -60,33 +60,33 @@ export const takeover: Drill = {
 function timing(findings: Findings, what: string, seconds: readonly number[]): void {
   const sorted = seconds.toSorted((a, b) => a - b);
   const p99 = sorted[Math.ceil(sorted.length * 0.99) - 1] ?? Number.NaN;
-  const most = sorted.at(-1) ?? Number.NaN;
+  const max = sorted.at(-1) ?? Number.NaN;
   findings.check(
     `${seconds.length} x ${what}: seconds until the new active instance confirms a batch`,
-    most < LIMIT_SECONDS,
+    max < LIMIT_SECONDS,
     `${spread(seconds, 2)}, p99 ${p99.toFixed(2)}`,
   );
 }
 
-class Scene {
+class TakeoverRunner {
   readonly load: SteadyWrites;
   readonly differences: string[] = [];
-  readonly seats: string[] = [];
+  readonly learners: string[] = [];
   readonly cold: string[] = [];
-  readonly #replicas: Replicas;
+  readonly #pair: HaPair;
   readonly #watch: CheckpointWatch;
-  #writer = 0;
-  unasked = 0;
+  #activeIndex = 0;
+  spontaneous = 0;
 
-  constructor(replicas: Replicas, watch: CheckpointWatch) {
-    this.#replicas = replicas;
+  constructor(pair: HaPair, watch: CheckpointWatch) {
+    this.#pair = pair;
     this.#watch = watch;
-    this.load = new SteadyWrites(replicas.source.endpoints);
+    this.load = new SteadyWrites(pair.source.endpoints);
   }
 
   async start(): Promise<void> {
-    await this.#replicas.startWriter(0);
-    const standby = this.#replicas.at(1);
+    await this.#pair.startActive(0);
+    const standby = this.#pair.at(1);
     standby.start();
     await standby.until(isWarm);
     this.load.resume();
@@ -101,28 +101,28 @@ class Scene {
    * Returns the duration of each takeover, in seconds.
    * @param inject disrupts the active instance, and returns a function that restores it
    */
-  async repeat(times: number, blow: (writer: Syncer) => Promise<() => void>): Promise<number[]> {
+  async repeat(times: number, inject: (writer: Syncer) => Promise<() => void>): Promise<number[]> {
     const seconds: number[] = [];
     for (let i = 0; i < times; i += 1) {
       await sleep(CALM_MS);
-      seconds.push(await this.#takeover(blow));
+      seconds.push(await this.#takeover(inject));
     }
     return seconds;
   }
 
-  async #takeover(blow: (writer: Syncer) => Promise<() => void>): Promise<number> {
+  async #takeover(inject: (writer: Syncer) => Promise<() => void>): Promise<number> {
     // On an overloaded machine the lease can expire, so the other instance may already have taken
     // over.
-    if (!isWriting(await this.#replicas.at(this.#writer).status())) {
-      this.unasked += 1;
-      this.#writer = 1 - this.#writer;
-      await this.#replicas.at(this.#writer).until(isWriting);
-      await this.#replicas.at(1 - this.#writer).until(isWarm);
+    if (!isActive(await this.#pair.at(this.#activeIndex).status())) {
+      this.spontaneous += 1;
+      this.#activeIndex = 1 - this.#activeIndex;
+      await this.#pair.at(this.#activeIndex).until(isActive);
+      await this.#pair.at(1 - this.#activeIndex).until(isWarm);
     }
-    const old = this.#replicas.at(this.#writer);
-    const next = this.#replicas.at(1 - this.#writer);
+    const old = this.#pair.at(this.#activeIndex);
+    const next = this.#pair.at(1 - this.#activeIndex);
     const logged = next.output.length;
-    const restore = await blow(old);
+    const restore = await inject(old);
     // Checkpoints seen up to this point may still be the old instance's.
     const hitMs = performance.now();
     const before = this.#watch.seen.at(-1);
@@ -131,11 +131,11 @@ class Scene {
         cause,
       });
     });
-    await next.until(isWriting, 60_000);
+    await next.until(isActive, 60_000);
     restore();
     await old.until(status => isWarm(status) && status.ha?.role === 'standby', 60_000);
-    await this.#judge(next, logged);
-    this.#writer = 1 - this.#writer;
+    await this.#verify(next, logged);
+    this.#activeIndex = 1 - this.#activeIndex;
     return (first - hitMs) / 1_000;
   }
 
@@ -159,16 +159,16 @@ class Scene {
     return found ?? Number.NaN;
   }
 
-  async #judge(next: Syncer, logged: number): Promise<void> {
+  async #verify(next: Syncer, logged: number): Promise<void> {
     await this.load.pause();
-    this.differences.push(...(await this.#replicas.settledDifferences()));
-    const seats = await this.#replicas.seats();
-    if (seats.length !== 1 || seats[0]?.url !== next.peerUrl) {
-      this.seats.push(seats.map(({ id, url }) => `${id} ${url}`).join(' '));
+    this.differences.push(...(await this.#pair.settledDifferences()));
+    const learners = await this.#pair.learners();
+    if (learners.length !== 1 || learners[0]?.url !== next.peerUrl) {
+      this.learners.push(learners.map(({ id, url }) => `${id} ${url}`).join(' '));
     }
-    const said = next.output.slice(logged);
-    if (!said.includes('"warm":true') || said.includes('loading a snapshot')) {
-      this.cold.push(said.slice(0, 300));
+    const newOutput = next.output.slice(logged);
+    if (!newOutput.includes('"warm":true') || newOutput.includes('loading a snapshot')) {
+      this.cold.push(newOutput.slice(0, 300));
     }
     this.load.resume();
   }
@@ -177,7 +177,7 @@ class Scene {
 /** Sends `RATE` puts per second in small bursts, regardless of their outcome. */
 class SteadyWrites {
   readonly #client: Etcd3;
-  readonly #underWay = new Set<Promise<void>>();
+  readonly #inFlight = new Set<Promise<void>>();
   #timer: NodeJS.Timeout | undefined;
   #sinceMs = 0;
   #ranMs = 0;
@@ -205,7 +205,7 @@ class SteadyWrites {
 
   async pause(): Promise<void> {
     clearInterval(this.#timer);
-    await Promise.all(this.#underWay);
+    await Promise.all(this.#inFlight);
     this.#ranMs += performance.now() - this.#sinceMs;
   }
 
@@ -216,7 +216,7 @@ class SteadyWrites {
   #tick(): void {
     const now = performance.now();
     for (; this.#dueMs < now; this.#dueMs += 1_000 / RATE) {
-      if (this.#underWay.size < MOST_UNDER_WAY) this.#put();
+      if (this.#inFlight.size < MAX_IN_FLIGHT) this.#put();
     }
   }
 
@@ -235,7 +235,7 @@ class SteadyWrites {
           this.failed += 1;
         },
       )
-      .finally(() => this.#underWay.delete(put));
-    this.#underWay.add(put);
+      .finally(() => this.#inFlight.delete(put));
+    this.#inFlight.add(put);
   }
 }

@@ -83,9 +83,9 @@ test('a half-open connection stays open at the client, while new connections wor
   const client = await open();
   client.socket.write('a');
   await until(() => client.answer === 'A');
-  const gone = once(accepted[0] as Socket, 'close');
+  const serverClosed = once(accepted[0] as Socket, 'close');
   link.halfOpen();
-  await gone;
+  await serverClosed;
   client.socket.write('b');
   const other = await open();
   other.socket.write('c');
@@ -96,9 +96,9 @@ test('a half-open connection stays open at the client, while new connections wor
   for (let i = 0; i < 24; i += 1) {
     await new Promise<void>(resolve => client.socket.write(piece, () => resolve()));
   }
-  const learned = new Promise(resolve => client.socket.once('close', resolve));
+  const clientClosed = new Promise(resolve => client.socket.once('close', resolve));
   link.endHalfOpen();
-  await learned;
+  await clientClosed;
   expect(other.socket.destroyed).toBe(false);
 });
 
@@ -112,14 +112,14 @@ test('a reset closes both sides', async () => {
 });
 
 test('a fault applies only to connections from the selected members', async () => {
-  const [meant, other] = [await open(), await open()];
+  const [selected, other] = [await open(), await open()];
   link.set({ holds: 'both' }, ['a1']);
-  meant.socket.write('GET / HTTP/1.1\r\nX-Server-From: a1\r\n\r\n');
+  selected.socket.write('GET / HTTP/1.1\r\nX-Server-From: a1\r\n\r\n');
   other.socket.write('GET / HTTP/1.1\r\nX-Server-From: b2\r\n\r\n');
   await until(() => other.answer.includes('B2'));
-  expect(meant.answer).toBe('');
+  expect(selected.answer).toBe('');
   link.set({});
-  await until(() => meant.answer.includes('A1'));
+  await until(() => selected.answer.includes('A1'));
 });
 
 test('delay and a bandwidth limit deliver the data late but complete', async () => {

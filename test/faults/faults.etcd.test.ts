@@ -56,9 +56,9 @@ async function foreignWriteSeen(rig: FaultRig, history: SourceHistory): Promise<
   await cluster.etcdctl(['put', '/foreign', 'nobody wrote this at the source']);
   for (;;) {
     await sleep(100);
-    const { reads, neverWere } = reader.judge(history);
-    if (neverWere.length === 0 && reads < 200) continue;
+    const { reads, impossibleStates } = reader.validate(history);
+    if (impossibleStates.length === 0 && reads < 200) continue;
     await reader.stop();
-    return neverWere.length > 0;
+    return impossibleStates.length > 0;
   }
 }

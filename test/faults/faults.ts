@@ -8,7 +8,7 @@ import type { EtcdMember } from '../kit/cluster.ts';
 import type { LinkFaults } from '../kit/fault-link.ts';
 import { until } from '../kit/until.ts';
 import { CLOCK_JUMPED, CLOCK_SIGNAL } from './clock-jump.ts';
-import type { LinkedReplica, Way } from './linked-replica.ts';
+import type { LinkedInstance, FaultTarget } from './linked-replica.ts';
 import type { FaultRig, LinkedCluster } from './rig.ts';
 
 /** A temporary fault that can be injected into the rig. */
@@ -17,7 +17,7 @@ export interface Fault {
   /** Whether CI runs it. */
   readonly isShort?: boolean;
   /** Requires a passive instance. */
-  readonly needsStandby?: boolean;
+  readonly needsPassive?: boolean;
   /** Returns why the fault cannot be injected on this machine, or undefined if it can. */
   readonly missing?: (rig: FaultRig) => string | undefined;
   /** Injects the fault. Returns a function that ends it, which is called `holdMs` later. */
@@ -26,36 +26,36 @@ export interface Fault {
 
 const CAUGHT_UP_MS = 120_000;
 
-function network(name: string, way: Way, faults: LinkFaults): Fault {
+function network(name: string, way: FaultTarget, faults: LinkFaults): Fault {
   return {
     name,
     begin: async rig => {
-      await rig.writer.between(way, faults);
+      await rig.active.between(way, faults);
       return async () => rig.heal();
     },
   };
 }
 
-function ofReplica(
+function instanceFault(
   name: string,
-  which: (rig: FaultRig) => LinkedReplica,
+  which: (rig: FaultRig) => LinkedInstance,
   signal: 'SIGKILL' | 'SIGSTOP',
 ): Omit<Fault, 'needsStandby'> {
   return {
     name: `${name}: ${signal}`,
     begin: async rig => {
-      const replica = which(rig);
+      const instance = which(rig);
       if (signal === 'SIGSTOP') {
-        replica.syncer.signal(signal);
-        return async () => replica.syncer.signal('SIGCONT');
+        instance.syncer.signal(signal);
+        return async () => instance.syncer.signal('SIGCONT');
       }
-      await replica.syncer.kill(signal);
-      return async () => replica.run();
+      await instance.syncer.kill(signal);
+      return async () => instance.run();
     },
   };
 }
 
-function ofLeader(
+function leaderFault(
   name: string,
   side: (rig: FaultRig) => LinkedCluster,
   begin: (leader: EtcdMember) => Promise<() => void>,
@@ -84,60 +84,60 @@ async function freeze(member: EtcdMember): Promise<() => void> {
 }
 
 const processes: readonly Fault[] = [
-  ofReplica('writer', rig => rig.writer, 'SIGKILL'),
-  ofReplica('writer', rig => rig.writer, 'SIGSTOP'),
-  ofLeader("source's leader: SIGKILL", source, kill),
-  ofLeader("source's leader: SIGSTOP", source, freeze),
-  ofLeader("destination's leader: SIGKILL", destination, kill),
-  ofLeader("destination's leader: SIGSTOP", destination, freeze),
+  instanceFault('writer', rig => rig.active, 'SIGKILL'),
+  instanceFault('writer', rig => rig.active, 'SIGSTOP'),
+  leaderFault("source's leader: SIGKILL", source, kill),
+  leaderFault("source's leader: SIGSTOP", source, freeze),
+  leaderFault("destination's leader: SIGKILL", destination, kill),
+  leaderFault("destination's leader: SIGSTOP", destination, freeze),
 ];
 
 /** Faults that need several instances. */
-const standbys: readonly Fault[] = [
-  { ...ofReplica('standby', rig => rig.standby, 'SIGKILL'), needsStandby: true },
-  { ...ofReplica('standby', rig => rig.standby, 'SIGSTOP'), needsStandby: true },
+const haFaults: readonly Fault[] = [
+  { ...instanceFault('standby', rig => rig.passive, 'SIGKILL'), needsPassive: true },
+  { ...instanceFault('standby', rig => rig.passive, 'SIGSTOP'), needsPassive: true },
   {
     name: 'network: the writer is cut off from everybody',
-    needsStandby: true,
+    needsPassive: true,
     begin: async rig => {
-      await cutOff(rig.writer);
+      await cutOff(rig.active);
       return async () => rig.heal();
     },
   },
   {
     name: "host: the writer's is gone, and nobody is told",
-    needsStandby: true,
+    needsPassive: true,
     begin: async rig => {
-      const { writer } = rig;
-      await cutOff(writer);
-      await writer.syncer.kill('SIGKILL');
+      const { active } = rig;
+      await cutOff(active);
+      await active.syncer.kill('SIGKILL');
       return async () => {
         rig.heal();
-        writer.run();
+        active.run();
       };
     },
   },
   {
     name: 'partition: writer and standby',
-    needsStandby: true,
+    needsPassive: true,
     begin: async rig => {
-      rig.writer.toFollower({ holds: 'both' });
+      rig.active.toPassive({ holds: 'both' });
       return async () => rig.heal();
     },
   },
   {
     name: 'partition: standby and destination',
-    needsStandby: true,
+    needsPassive: true,
     begin: async rig => {
-      await rig.standby.between('destination', { holds: 'both' });
+      await rig.passive.between('destination', { holds: 'both' });
       return async () => rig.heal();
     },
   },
 ];
 
-async function cutOff(replica: LinkedReplica): Promise<void> {
-  await replica.between('both', { holds: 'both' });
-  replica.toFollower({ holds: 'both' });
+async function cutOff(instance: LinkedInstance): Promise<void> {
+  await instance.between('both', { holds: 'both' });
+  instance.toPassive({ holds: 'both' });
 }
 
 const partitions: readonly Fault[] = [
@@ -166,13 +166,13 @@ const partitions: readonly Fault[] = [
   ...(['source', 'destination'] as const).map(way => ({
     name: `half open: connections with the ${way}`,
     begin: async (rig: FaultRig) => {
-      rig.writer.halfOpen(way);
+      rig.active.halfOpen(way);
       return async () => rig.heal();
     },
   })),
 ];
 
-const weak: readonly Fault[] = [
+const degradedLinks: readonly Fault[] = [
   network('weak: 30 ms each way, everywhere', 'both', { delayMs: 30 }),
   network('weak: 200 ms each way, everywhere', 'both', { delayMs: 200 }),
   network('weak: 1 % of what is sent resets its connection', 'both', { resets: 0.01 }),
@@ -182,9 +182,9 @@ const weak: readonly Fault[] = [
 const disks: readonly Fault[] = [
   {
     name: "disk: the writer's is full",
-    missing: ({ writer }) => (writer.disk === undefined ? 'a tmpfs cannot be mounted' : undefined),
-    begin: async ({ writer }) => {
-      const { disk, syncer } = writer;
+    missing: ({ active }) => (active.disk === undefined ? 'a tmpfs cannot be mounted' : undefined),
+    begin: async ({ active }) => {
+      const { disk, syncer } = active;
       if (disk === undefined) throw new Error('the instance has no dedicated disk');
       const filler = join(dirname(disk.dataDir), 'filler');
       // Write until the disk is full.
@@ -202,25 +202,25 @@ const disks: readonly Fault[] = [
           throw new Error(`exit ${code} with a full disk: ${syncer.output.slice(-500)}`);
         }
         rmSync(filler);
-        writer.run();
+        active.run();
       };
     },
   },
   {
     name: "disk: each fsync of the writer's takes 200 ms more",
-    missing: () => straceFault(),
-    begin: async ({ writer }) => {
+    missing: () => straceUnavailableReason(),
+    begin: async ({ active }) => {
       const calls = 'fsync,fdatasync,msync';
       const inject = `inject=${calls}:delay_enter=200000`;
       const args = ['-f', '-qq', '-o', '/dev/null', '-e', `trace=${calls}`, '-e', inject];
-      const child = spawn('strace', [...args, '-p', String(writer.syncer.pid)], {
+      const child = spawn('strace', [...args, '-p', String(active.syncer.pid)], {
         stdio: 'ignore',
       });
-      const gone = once(child, 'exit');
+      const exited = once(child, 'exit');
       return async () => {
         const hasEnded = child.exitCode !== null;
         child.kill('SIGINT');
-        await gone;
+        await exited;
         if (hasEnded) throw new Error('strace did not stay attached');
       };
     },
@@ -232,7 +232,7 @@ const BEYOND_LOG = 5_000;
 const CHURN_KEYS = 400;
 const CHURN_BYTES = 256;
 /** etcd keeps all entries for 30 s after it has sent a snapshot. */
-const KEPT_MS = 31_000;
+const RETENTION_MS = 31_000;
 /** How long the snapshot transfer to the learner should take. */
 const RECEIVE_SECONDS = 3;
 /** Throttles the link to the destination, so that loading a snapshot also takes a few seconds. */
@@ -251,26 +251,26 @@ export function inSnapshot(fault: Fault, step: SnapshotStep): Fault {
     name: `while a snapshot is ${step}, ${fault.name}`,
     begin: async rig => {
       for (const { syncer } of rig.replicas) await syncer.kill('SIGKILL');
-      await sleep(Math.max(0, rig.snapshotAtMs + KEPT_MS - performance.now()));
+      await sleep(Math.max(0, rig.snapshotAtMs + RETENTION_MS - performance.now()));
       await writeBeyondLog(rig);
       const bytesPerSecond = Math.ceil((await databaseBytes(rig)) / RECEIVE_SECONDS);
-      for (const replica of rig.replicas) {
-        replica.seat.set({ bytesPerSecond });
-        await replica.between('destination', SLOW);
+      for (const instance of rig.replicas) {
+        instance.peerLink.set({ bytesPerSecond });
+        await instance.between('destination', SLOW);
       }
       rig.runAll();
-      const found = (): LinkedReplica | undefined => rig.replicas.find(taking[step]);
+      const found = (): LinkedInstance | undefined => rig.replicas.find(isAtStep[step]);
       await until(() => found() !== undefined, `a snapshot to be ${step}`, CAUGHT_UP_MS);
-      const taker = found();
-      if (taker === undefined) throw new Error(`the snapshot is no longer being ${step}`);
-      rig.writer = taker;
+      const receiver = found();
+      if (receiver === undefined) throw new Error(`the snapshot is no longer being ${step}`);
+      rig.active = receiver;
       const end = await fault.begin(rig);
       return async () => {
         await end();
         rig.heal();
         // etcd sets no deadline on a snapshot transfer (docs/gotchas.md). Only TCP keepalives would
         // end it, minutes later.
-        for (const { seat } of rig.replicas) seat.endHalfOpen();
+        for (const { peerLink } of rig.replicas) peerLink.endHalfOpen();
         // The snapshot may have been sent again during the fault.
         rig.snapshotAtMs = performance.now();
       };
@@ -278,7 +278,7 @@ export function inSnapshot(fault: Fault, step: SnapshotStep): Fault {
   };
 }
 
-const taking: Readonly<Record<SnapshotStep, (replica: LinkedReplica) => boolean>> = {
+const isAtStep: Readonly<Record<SnapshotStep, (instance: LinkedInstance) => boolean>> = {
   received: ({ syncer }) => {
     const dir = join(syncer.dataDir, 'snapshot');
     return existsSync(dir) && readdirSync(dir).some(name => name.startsWith('receiving-'));
@@ -325,7 +325,7 @@ async function databaseBytes({ source: { cluster } }: FaultRig): Promise<number>
 const clocks: readonly Fault[] = [
   {
     name: "clock: the writer's jumps an hour ahead, then a day back",
-    begin: async ({ writer: { syncer } }) => {
+    begin: async ({ active: { syncer } }) => {
       const jump = async (): Promise<void> => {
         const before = syncer.output.split(CLOCK_JUMPED).length;
         syncer.signal(CLOCK_SIGNAL);
@@ -337,7 +337,7 @@ const clocks: readonly Fault[] = [
   },
 ];
 
-function straceFault(): string | undefined {
+function straceUnavailableReason(): string | undefined {
   try {
     execFileSync('strace', ['-qq', '-o', '/dev/null', '-e', 'trace=fsync', 'true']);
     return undefined;
@@ -353,13 +353,13 @@ function straceFault(): string | undefined {
 export const FAULTS: readonly Fault[] = [
   { name: 'none', begin: async () => async () => undefined },
   ...processes,
-  ...standbys,
+  ...haFaults,
   ...partitions,
-  ...weak,
+  ...degradedLinks,
   ...disks,
   ...clocks,
   inSnapshot(
-    ofReplica('writer', rig => rig.writer, 'SIGKILL'),
+    instanceFault('writer', rig => rig.active, 'SIGKILL'),
     'loaded',
   ),
 ];
@@ -377,7 +377,7 @@ function stepsOf(name: string): readonly SnapshotStep[] {
 export const SNAPSHOT_FAULTS: readonly Fault[] = [
   ...processes,
   ...partitions,
-  ...weak,
+  ...degradedLinks,
   ...disks,
   ...clocks,
 ].flatMap(fault => stepsOf(fault.name).map(step => inSnapshot(fault, step)));

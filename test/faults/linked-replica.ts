@@ -8,9 +8,9 @@ import type { LinkedCluster } from './rig.ts';
 const DISK_MIB = 512;
 
 /** The cluster whose connections a fault affects. */
-export type Way = 'source' | 'destination' | 'both';
+export type FaultTarget = 'source' | 'destination' | 'both';
 
-export interface LinkedReplicaOptions {
+export interface LinkedInstanceOptions {
   readonly source: LinkedCluster;
   readonly destination: LinkedCluster;
   readonly random: () => number;
@@ -19,27 +19,27 @@ export interface LinkedReplicaOptions {
 }
 
 /** An etcd-syncer instance whose connections all pass through fault links. */
-export class LinkedReplica {
+export class LinkedInstance {
   readonly syncer: Syncer;
   /** The link through which the source's members reach its peer port. */
-  readonly seat: FaultLink;
+  readonly peerLink: FaultLink;
   /** The disk that holds its data directory, or undefined if none could be mounted. */
   readonly disk: SmallDisk | undefined;
   readonly #source: LinkedCluster;
-  readonly #clients: Readonly<Record<Exclude<Way, 'both'>, readonly FaultLink[]>>;
+  readonly #clients: Readonly<Record<Exclude<FaultTarget, 'both'>, readonly FaultLink[]>>;
   /** The link through which the other instance reaches its HTTP port. */
   readonly #http: FaultLink;
   readonly #args: readonly string[];
 
   private constructor(
-    parts: Pick<LinkedReplica, 'syncer' | 'seat' | 'disk'>,
+    parts: Pick<LinkedInstance, 'syncer' | 'peerLink' | 'disk'>,
     source: LinkedCluster,
-    clients: Readonly<Record<Exclude<Way, 'both'>, readonly FaultLink[]>>,
+    clients: Readonly<Record<Exclude<FaultTarget, 'both'>, readonly FaultLink[]>>,
     http: FaultLink,
     args: readonly string[],
   ) {
     this.syncer = parts.syncer;
-    this.seat = parts.seat;
+    this.peerLink = parts.peerLink;
     this.disk = parts.disk;
     this.#source = source;
     this.#clients = clients;
@@ -48,28 +48,28 @@ export class LinkedReplica {
   }
 
   /** Creates the links. `run` starts the process. */
-  static async create(options: LinkedReplicaOptions): Promise<LinkedReplica> {
+  static async create(options: LinkedInstanceOptions): Promise<LinkedInstance> {
     const { source, destination, random, ha } = options;
     const linksTo = ({ cluster }: LinkedCluster): Promise<FaultLink[]> =>
       Promise.all(cluster.endpoints.map(url => FaultLink.start(url, { random })));
     const clients = { source: await linksTo(source), destination: await linksTo(destination) };
-    const disk = SmallDisk.fault() === undefined ? SmallDisk.mount(DISK_MIB) : undefined;
+    const disk = SmallDisk.unavailableReason() === undefined ? SmallDisk.mount(DISK_MIB) : undefined;
     const args = [
       `--source-endpoints=${urls(clients.source)}`,
       `--dest-endpoints=${urls(clients.destination)}`,
       `--source-user=${source.login.username}:${source.login.password}`,
       `--dest-user=${destination.login.username}:${destination.login.password}`,
     ];
-    const place = disk === undefined ? {} : { dataDir: disk.dataDir };
-    const syncer = await Syncer.create(args, { ...place, env: clockEnv });
-    const seat = await FaultLink.start(syncer.peerUrl, { random });
+    const dataDirOption = disk === undefined ? {} : { dataDir: disk.dataDir };
+    const syncer = await Syncer.create(args, { ...dataDirOption, env: clockEnv });
+    const peerLink = await FaultLink.start(syncer.peerUrl, { random });
     const http = await FaultLink.start(`http://${syncer.httpAddress}`, { random });
-    const own = [`--initial-advertise-peer-urls=${seat.url}`];
+    const own = [`--initial-advertise-peer-urls=${peerLink.url}`];
     if (ha !== undefined) {
       own.push('--join', '--ha', `--replica-name=${ha.name}`, `--replica-url=${http.url}`);
       own.push(`--http-token-file=${ha.tokenFile}`);
     }
-    return new LinkedReplica({ syncer, seat, disk }, source, clients, http, own);
+    return new LinkedInstance({ syncer, peerLink, disk }, source, clients, http, own);
   }
 
   run(): void {
@@ -77,27 +77,27 @@ export class LinkedReplica {
   }
 
   /** Applies faults to the network between this instance and one or both clusters. */
-  async between(way: Way, faults: LinkFaults): Promise<void> {
-    if (way !== 'destination') {
+  async between(target: FaultTarget, faults: LinkFaults): Promise<void> {
+    if (target !== 'destination') {
       const { source } = await this.syncer.status();
       for (const link of this.#clients.source) link.set(faults);
       // The members use the same links to reach each other, so select only the learner's
       // connections.
       for (const link of this.#source.peers) link.set(faults, [source.member_id]);
-      this.seat.set(faults);
+      this.peerLink.set(faults);
     }
-    if (way !== 'source') for (const link of this.#clients.destination) link.set(faults);
+    if (target !== 'source') for (const link of this.#clients.destination) link.set(faults);
   }
 
   /** Applies faults to the network between this instance and the passive one. */
-  toFollower(faults: LinkFaults): void {
+  toPassive(faults: LinkFaults): void {
     this.#http.set(faults);
   }
 
   /** Drops its connections at the remote end without notifying it. */
-  halfOpen(way: Exclude<Way, 'both'>): void {
-    if (way === 'source') this.seat.halfOpen();
-    for (const link of this.#clients[way]) link.halfOpen();
+  halfOpen(target: Exclude<FaultTarget, 'both'>): void {
+    if (target === 'source') this.peerLink.halfOpen();
+    for (const link of this.#clients[target]) link.halfOpen();
   }
 
   /** Clears the faults on all links. */
@@ -114,7 +114,7 @@ export class LinkedReplica {
 
   get #links(): readonly FaultLink[] {
     const { source, destination } = this.#clients;
-    return [...source, ...destination, this.seat, this.#http];
+    return [...source, ...destination, this.peerLink, this.#http];
   }
 }
 

@@ -6,7 +6,7 @@ import { seededRandom } from '../kit/load.ts';
 import { FAULTS, type Fault, SNAPSHOT_FAULTS } from './faults.ts';
 import { faultsFound, faultTable, mergedTable } from './report.ts';
 import { FaultRig } from './rig.ts';
-import { holds, type RoundResult, runRound } from './round.ts';
+import { roundPassed, type RoundResult, runRound } from './round.ts';
 import { SourceHistory } from './source-history.ts';
 
 const OPTIONS = {
@@ -52,7 +52,7 @@ async function main(): Promise<number> {
   }
   const all = values['in-snapshot'] ? SNAPSHOT_FAULTS : FAULTS;
   const isAlone = values.replicas === '1';
-  const possible = all.filter(({ needsStandby }) => !(isAlone && needsStandby === true));
+  const possible = all.filter(({ needsPassive }) => !(isAlone && needsPassive === true));
   const faults = partOf(
     possible.filter(({ name }) => name.includes(values.only)),
     values.part,
@@ -63,9 +63,9 @@ async function main(): Promise<number> {
   for (const fault of faultsFound(results)) console.log(`\nFAILED: ${fault}`);
   if (values.report !== '') {
     const names = possible.map(({ name }) => name);
-    writeReport(values, was => `${headline(values)}\n\n${mergedTable(was, results, names)}`);
+    writeReport(values, previous => `${headline(values)}\n\n${mergedTable(previous, results, names)}`);
   }
-  return results.every(holds) ? 0 : 1;
+  return results.every(roundPassed) ? 0 : 1;
 }
 
 type Values = Record<
@@ -118,7 +118,7 @@ function lineOf(result: RoundResult): string {
   const { answered, failed, reader, seconds, loadSeconds, takeoverSeconds } = result;
   const taken =
     takeoverSeconds === undefined ? '' : `, takeover after ${takeoverSeconds.toFixed(2)} s`;
-  const verdict = holds(result) ? 'holds' : 'FAILS';
+  const verdict = roundPassed(result) ? 'holds' : 'FAILS';
   return `${verdict}  ${result.fault}: ${answered} succeeded, ${failed} failed, ${reader?.states} states in ${reader?.reads} reads (${reader?.seeding} while seeding), equal after ${seconds.toFixed(1)} s (plus ${loadSeconds.toFixed(1)} s to stop the load)${taken}`;
 }
 
@@ -136,7 +136,7 @@ function headline({ source, destination, size, ...values }: Values): string {
  */
 function writeReport(
   { report, replicas, ...values }: Values,
-  textOf: (was: string) => string,
+  textOf: (previous: string) => string,
 ): void {
   const marked = values['in-snapshot'] ? 'faults in a snapshot' : 'faults';
   const mark = replicas === '1' ? marked : `${marked} with a standby`;

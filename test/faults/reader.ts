@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
 import { within } from '../kit/within.ts';
-import { isOurs, type Login, type SourceHistory, StateHash } from './source-history.ts';
+import { isSyncerKey, type Login, type SourceHistory, StateHash } from './source-history.ts';
 
 const PAUSE_MS = 40;
 const CALL_MS = 2_000;
@@ -10,7 +10,7 @@ const READ_MS = 5_000;
 const ALL = { key: Buffer.from([0]), range_end: Buffer.from([0]) };
 
 /** The destination's state in one response. */
-interface Seen {
+interface ObservedState {
   readonly revision: number;
   readonly state: string;
 }
@@ -31,9 +31,9 @@ export interface ReaderVerdict {
   /** Reads that were skipped because the checkpoint marked the destination as partially written. */
   readonly seeding: number;
   /** States that the source never had. */
-  readonly neverWere: readonly string[];
+  readonly impossibleStates: readonly string[];
   /** States that the source had only before a state that was already seen. */
-  readonly wentBack: readonly string[];
+  readonly staleStates: readonly string[];
 }
 
 /** Repeatedly reads the whole destination, as an ordinary client would. */
@@ -41,7 +41,7 @@ export class Reader {
   readonly #open: () => Etcd3;
   #client: Etcd3;
   readonly #loop: Promise<void>;
-  readonly #seen: Seen[] = [];
+  readonly #seen: ObservedState[] = [];
   readonly #checkpoints: SeenCheckpoint[] = [];
   #stopped = false;
   #reads = 0;
@@ -66,29 +66,29 @@ export class Reader {
   }
 
   /** Validates the observed states against the source's history. */
-  judge(history: SourceHistory): ReaderVerdict {
-    const neverWere: string[] = [];
-    const wentBack: string[] = [];
+  validate(history: SourceHistory): ReaderVerdict {
+    const impossibleStates: string[] = [];
+    const staleStates: string[] = [];
     let last = 1;
     // Responses can arrive out of order, so sort them by destination revision.
     for (const { revision, state } of this.#seen.toSorted((a, b) => a.revision - b.revision)) {
       const at = history.revisionOf(state, last);
       if (at !== undefined) last = at;
-      else if (history.knows(state)) wentBack.push(`destination revision ${revision}`);
-      else neverWere.push(`destination revision ${revision}`);
+      else if (history.knows(state)) staleStates.push(`destination revision ${revision}`);
+      else impossibleStates.push(`destination revision ${revision}`);
     }
     return {
       reads: this.#reads,
       failed: this.#failed,
       states: this.#seen.length,
       seeding: this.#seeding,
-      neverWere,
-      wentBack,
+      impossibleStates,
+      staleStates,
     };
   }
 
   /** Seconds from `atMs` until another instance wrote its first batch, or undefined if none did. */
-  takenOverAfter(atMs: number): number | undefined {
+  takeoverSecondsAfter(atMs: number): number | undefined {
     const old = this.#checkpoints.findLast(seen => seen.atMs <= atMs)?.writer;
     const others = this.#checkpoints.filter(seen => seen.atMs > atMs && seen.writer !== old);
     // A new active instance's claim does not advance the index, but its first batch does.
@@ -102,7 +102,7 @@ export class Reader {
       try {
         const { kvs, header } = await within(READ_MS, this.#client.kv.range(ALL));
         this.#reads += 1;
-        const marks = kvs.filter(({ key }) => isOurs(key)).map(({ value }) => value.toString());
+        const marks = kvs.filter(({ key }) => isSyncerKey(key)).map(({ value }) => value.toString());
         for (const text of marks) this.#noteCheckpoint(JSON.parse(text));
         const isPartial = marks.some(text => /"seeding":|"parts_done":[1-9]/.test(text));
         if (isPartial) this.#seeding += 1;

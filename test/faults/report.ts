@@ -1,4 +1,4 @@
-import { holds, type RoundResult } from './round.ts';
+import { roundPassed, type RoundResult } from './round.ts';
 
 const HEAD = [
   'Fault',
@@ -76,13 +76,13 @@ function rowOf(name: string, rounds: readonly RoundResult[]): string[] {
   const taken = rounds.flatMap(({ takeoverSeconds: s }) => (s === undefined ? [] : [s]));
   return [
     name,
-    rounds.every(holds) ? String(rounds.length) : `${rounds.length}, some FAILED`,
+    rounds.every(roundPassed) ? String(rounds.length) : `${rounds.length}, some FAILED`,
     sum(({ answered }) => answered),
     sum(({ failed }) => failed),
     sum(({ reader }) => reader?.reads ?? 0),
     sum(({ reader }) => reader?.states ?? 0),
-    sum(({ reader }) => reader?.neverWere.length ?? 0),
-    sum(({ reader }) => reader?.wentBack.length ?? 0),
+    sum(({ reader }) => reader?.impossibleStates.length ?? 0),
+    sum(({ reader }) => reader?.staleStates.length ?? 0),
     sum(({ writerFaults }) => writerFaults.length),
     sum(({ differences }) => differences.length),
     taken.length === 0 ? '-' : Math.max(...taken).toFixed(2),
@@ -93,15 +93,15 @@ function rowOf(name: string, rounds: readonly RoundResult[]): string[] {
 /** Describes each failed round in detail. */
 export function faultsFound(results: readonly RoundResult[]): string[] {
   return results
-    .filter(result => result.missing === undefined && !holds(result))
+    .filter(result => result.missing === undefined && !roundPassed(result))
     .map(({ fault, failure, reader, differences, writerFaults }) => {
       const first = (what: string, list: readonly string[] = []): string =>
         list.length === 0 ? '' : `\n  ${what}: ${list.slice(0, 5).join('; ')}`;
       return [
         fault,
         failure === undefined ? '' : `\n  aborted: ${failure}`,
-        first('states that the source never had', reader?.neverWere),
-        first('states that went back in time', reader?.wentBack),
+        first('states that the source never had', reader?.impossibleStates),
+        first('states that went back in time', reader?.staleStates),
         first('differences', differences),
         first('checkpoint', writerFaults),
       ].join('');

@@ -8,12 +8,12 @@ import { CheckpointWatch } from '../drills/checkpoint-watch.ts';
 import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import { EtcdCluster, type EtcdMember } from '../kit/cluster.ts';
 import { type Contents, differences, readContents } from '../kit/compare.ts';
-import { FaultLink, type LinkUsers } from '../kit/fault-link.ts';
+import { FaultLink, type AffectedMembers } from '../kit/fault-link.ts';
 import { isWarm } from '../kit/replicas.ts';
 import { until } from '../kit/until.ts';
 import { within } from '../kit/within.ts';
 import { runCheck } from '../mirror/check/run-check.ts';
-import { LinkedReplica } from './linked-replica.ts';
+import { LinkedInstance } from './linked-replica.ts';
 import type { Login } from './source-history.ts';
 
 export interface RigOptions {
@@ -33,7 +33,7 @@ const USERS = ['--source-user=root:source', '--dest-user=root:destination'];
 const KEPT_ENTRIES = 2_000;
 const SETTLE_MS = 180_000;
 /** Interval between progress messages while the clusters still differ. */
-const LONG_MS = 15_000;
+const PROGRESS_INTERVAL_MS = 15_000;
 /**
  * Abandons a read that is stuck on a dead member. The next attempt uses a new client, which finds a
  * live one.
@@ -54,69 +54,69 @@ export interface LinkedCluster {
 export class FaultRig {
   readonly source: LinkedCluster;
   readonly destination: LinkedCluster;
-  readonly replicas: readonly LinkedReplica[];
+  readonly replicas: readonly LinkedInstance[];
   /** The last time that the source may have sent a snapshot, on the monotonic clock. */
   snapshotAtMs = Number.NEGATIVE_INFINITY;
   readonly #dir: string;
-  #writer: LinkedReplica;
+  #active: LinkedInstance;
 
   private constructor(
     parts: Pick<FaultRig, 'source' | 'destination' | 'replicas'>,
-    writer: LinkedReplica,
+    active: LinkedInstance,
     dir: string,
   ) {
     this.source = parts.source;
     this.destination = parts.destination;
     this.replicas = parts.replicas;
-    this.#writer = writer;
+    this.#active = active;
     this.#dir = dir;
   }
 
   /** Starts everything and waits until the destination has caught up. */
   static async start(options: RigOptions): Promise<FaultRig> {
     const { size, random } = options;
-    const kept = keepsFew(options.source);
+    const kept = shortLogFlags(options.source);
     const source = await linked(options.source, size, kept, SOURCE_LOGIN, random);
     const destination = await linked(options.destination, size, [], DESTINATION_LOGIN, random);
     const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-token-'));
     const tokenFile = join(dir, 'token');
     writeFileSync(tokenFile, `${randomBytes(24).toString('hex')}\n`, { mode: 0o600 });
-    const replicas: LinkedReplica[] = [];
+    const replicas: LinkedInstance[] = [];
     for (let i = 0; i < options.replicas; i += 1) {
       const ha = options.replicas === 1 ? {} : { ha: { name: `r${i}`, tokenFile } };
-      replicas.push(await LinkedReplica.create({ source, destination, random, ...ha }));
+      replicas.push(await LinkedInstance.create({ source, destination, random, ...ha }));
     }
     const [first] = replicas;
     if (first === undefined) throw new Error('the rig needs at least one instance');
     const rig = new FaultRig({ source, destination, replicas }, first, dir);
-    const hasSeat = async (): Promise<boolean> =>
-      options.replicas > 1 || (await source.cluster.addLearner(first.seat.url)) > 0n;
+    const hasLearner = async (): Promise<boolean> =>
+      options.replicas > 1 || (await source.cluster.addLearner(first.peerLink.url)) > 0n;
     // A new cluster rejects membership changes for its first few seconds ("unhealthy cluster").
-    await until(hasSeat, 'the learner to be added');
+    await until(hasLearner, 'the learner to be added');
     rig.runAll();
     await rig.settled();
     return rig;
   }
 
   /** The instance that was active when the rig last settled, unless a fault has set another. */
-  get writer(): LinkedReplica {
-    return this.#writer;
+  get active(): LinkedInstance {
+    return this.#active;
   }
 
-  set writer(replica: LinkedReplica) {
-    this.#writer = replica;
+  set active(instance: LinkedInstance) {
+    this.#active = instance;
   }
 
   /** The passive instance. Throws if there is only one instance. */
-  get standby(): LinkedReplica {
-    const standby = this.replicas.find(replica => replica !== this.#writer);
-    if (standby === undefined) throw new Error('the rig has no passive instance');
-    return standby;
+  get passive(): LinkedInstance {
+    const passive = this.replicas.find(instance => instance !== this.#active);
+    if (passive === undefined) throw new Error('the rig has no passive instance');
+    return passive;
   }
 
   /** Starts every instance that is not running. */
   runAll(): void {
-    for (const replica of this.replicas) if (!replica.syncer.isRunning) replica.run();
+    for (const instance of this.replicas) if (!instance.syncer.isRunning) instance.run();
   }
 
   /** Waits until one instance is active and caught up, and the others are warm. */
@@ -137,15 +137,15 @@ export class FaultRig {
 
   /** Also records the active instance once the rig has settled. */
   #isSettled(statuses: readonly (Status | undefined)[]): boolean {
-    const writes = statuses.findIndex(
+    const activeIndex = statuses.findIndex(
       status => status?.phase === 'replicating' && status.lag.entries === 0,
     );
-    const others = statuses.filter((_, i) => i !== writes);
-    const writer = this.replicas[writes];
-    if (writer === undefined || !others.every(other => other !== undefined && isWarm(other))) {
+    const others = statuses.filter((_, i) => i !== activeIndex);
+    const active = this.replicas[activeIndex];
+    if (active === undefined || !others.every(other => other !== undefined && isWarm(other))) {
       return false;
     }
-    this.#writer = writer;
+    this.#active = active;
     return true;
   }
 
@@ -153,7 +153,7 @@ export class FaultRig {
   async isolateLeader({ cluster, peers }: LinkedCluster): Promise<void> {
     const leader = await cluster.leader();
     const ids = await memberIds(cluster);
-    const followers: LinkUsers = [...ids]
+    const followers: AffectedMembers = [...ids]
       .filter(([name]) => name !== leader.name)
       .map(([, id]) => id);
     for (const [i, member] of cluster.members.entries()) {
@@ -165,7 +165,7 @@ export class FaultRig {
   /** Clears the faults on all links. */
   heal(): void {
     for (const link of [...this.source.peers, ...this.destination.peers]) link.set({});
-    for (const replica of this.replicas) replica.heal();
+    for (const instance of this.replicas) instance.heal();
   }
 
   /**
@@ -178,20 +178,20 @@ export class FaultRig {
     await destination.cluster.ready();
     await source.cluster.etcdctl(['put', 'settled', String(Date.now())]);
     const deadline = Date.now() + SETTLE_MS;
-    let toldAt = Date.now() + LONG_MS;
+    let nextLogAt = Date.now() + PROGRESS_INTERVAL_MS;
     let found = ['not compared'];
     while (found.length > 0 && Date.now() < deadline) {
       try {
         // Leases keep expiring at the source, so read it again each time.
-        const wanted = await within(READ_MS, contentsOf(source));
+        const expected = await within(READ_MS, contentsOf(source));
         await sleep(200);
-        const there = await within(READ_MS, contentsOf(destination));
-        found = differences(wanted, there);
+        const actual = await within(READ_MS, contentsOf(destination));
+        found = differences(expected, actual);
       } catch (error) {
         found = [`not compared: ${String(error)}`];
       }
-      if (found.length > 0 && Date.now() > toldAt) {
-        toldAt = Date.now() + LONG_MS;
+      if (found.length > 0 && Date.now() > nextLogAt) {
+        nextLogAt = Date.now() + PROGRESS_INTERVAL_MS;
         console.error(`not equal yet: ${found.slice(0, 5).join('; ')}`);
       }
     }
@@ -199,7 +199,7 @@ export class FaultRig {
     const { code, stdout, stderr } = await runCheck([
       `--source-endpoints=${source.cluster.endpoints.join(',')}`,
       `--dest-endpoints=${destination.cluster.endpoints.join(',')}`,
-      `--http-listen=${this.#writer.syncer.httpAddress}`,
+      `--http-listen=${this.#active.syncer.httpAddress}`,
       ...USERS,
     ]);
     return code === 0 ? found : [...found, `check: exit ${code}, ${stdout}${stderr}`];
@@ -222,7 +222,7 @@ export class FaultRig {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.heal();
-    for (const replica of this.replicas) await replica[Symbol.asyncDispose]();
+    for (const instance of this.replicas) await instance[Symbol.asyncDispose]();
     for (const { cluster, peers } of [this.source, this.destination]) {
       await cluster[Symbol.asyncDispose]();
       for (const link of peers) await link[Symbol.asyncDispose]();
@@ -274,7 +274,7 @@ async function memberIds(cluster: EtcdCluster): Promise<ReadonlyMap<string, stri
   );
 }
 
-function keepsFew({ line }: EtcdBinaries): string[] {
+function shortLogFlags({ line }: EtcdBinaries): string[] {
   const flags = ['--snapshot-count=1000'];
   if (line === '3.5') flags.push(`--experimental-snapshot-catchup-entries=${KEPT_ENTRIES}`);
   if (line === '3.6' || line === '3.7') flags.push(`--snapshot-catchup-entries=${KEPT_ENTRIES}`);

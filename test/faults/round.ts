@@ -25,8 +25,8 @@ export interface RoundResult {
   readonly loadSeconds: number;
 }
 
-export function holds({ failure, reader, differences, writerFaults }: RoundResult): boolean {
-  const wrong = [...(reader?.neverWere ?? []), ...(reader?.wentBack ?? [])];
+export function roundPassed({ failure, reader, differences, writerFaults }: RoundResult): boolean {
+  const wrong = [...(reader?.impossibleStates ?? []), ...(reader?.staleStates ?? [])];
   return failure === undefined && wrong.length + differences.length + writerFaults.length === 0;
 }
 
@@ -83,14 +83,14 @@ export async function runRound(
   const seconds = (performance.now() - endedMs - loadMs) / 1_000;
   await reader.stop();
   await history.extend(source.cluster.endpoints, source.login, await rig.revision());
-  const takeoverSeconds = reader.takenOverAfter(beganMs);
+  const takeoverSeconds = reader.takeoverSecondsAfter(beganMs);
   return {
     fault: fault.name,
     ...(takeoverSeconds === undefined || rig.replicas.length === 1 ? {} : { takeoverSeconds }),
     ...(failure === undefined ? {} : { failure }),
     answered: load.done,
     failed: load.failed,
-    reader: reader.judge(history),
+    reader: reader.validate(history),
     differences,
     writerFaults: await rig.writerFaults(),
     seconds,

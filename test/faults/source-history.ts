@@ -28,18 +28,18 @@ export class StateHash {
   static of(keys: readonly Pick<IKeyValue, 'key' | 'value' | 'lease'>[]): StateHash {
     const hash = new StateHash();
     for (const { key, value, lease } of keys) {
-      if (!isOurs(key)) hash.toggle(key, value, lease);
+      if (!isSyncerKey(key)) hash.toggle(key, value, lease);
     }
     return hash;
   }
 }
 
 /** Whether this is one of etcd-syncer's own keys. */
-export function isOurs(key: Buffer): boolean {
+export function isSyncerKey(key: Buffer): boolean {
   return key.toString('latin1').startsWith(CHECKPOINTS);
 }
 
-interface Held {
+interface StoredKey {
   readonly key: Buffer;
   readonly value: Buffer;
   readonly lease: string;
@@ -51,7 +51,7 @@ interface Held {
  */
 export class SourceHistory {
   readonly #revisions = new Map<string, number[]>();
-  readonly #keys = new Map<string, Held>();
+  readonly #keys = new Map<string, StoredKey>();
   readonly #hash = new StateHash();
   #last = 1;
 
@@ -75,7 +75,7 @@ export class SourceHistory {
     const { watcher } = watch;
     let failure: Error | undefined;
     try {
-      watcher.on('data', response => this.#take(response));
+      watcher.on('data', response => this.#applyEvents(response));
       watcher.on('error', error => {
         failure = error;
       });
@@ -106,7 +106,7 @@ export class SourceHistory {
     return this.#revisions.has(state);
   }
 
-  #take({ events }: IWatchResponse): void {
+  #applyEvents({ events }: IWatchResponse): void {
     for (const [i, { type, kv }] of events.entries()) {
       const id = kv.key.toString('latin1');
       const before = this.#keys.get(id);
@@ -118,11 +118,11 @@ export class SourceHistory {
       }
       const revision = Number(kv.mod_revision);
       // All events of a revision arrive together, and a delete carries the revision that made it.
-      if (Number(events[i + 1]?.kv.mod_revision) !== revision) this.#note(revision);
+      if (Number(events[i + 1]?.kv.mod_revision) !== revision) this.#recordRevision(revision);
     }
   }
 
-  #note(revision: number): void {
+  #recordRevision(revision: number): void {
     const known = this.#revisions.get(this.#hash.value);
     if (known === undefined) this.#revisions.set(this.#hash.value, [revision]);
     else known.push(revision);

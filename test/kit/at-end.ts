@@ -5,28 +5,28 @@ const children = new Set<ChildProcess>();
 const files = new Set<string>();
 const actions = new Set<() => void>();
 
-function clear(): void {
+function cleanUp(): void {
   for (const child of children) child.kill('SIGKILL');
   for (const file of files) rmSync(file, { force: true });
   for (const action of actions) action();
 }
 
-process.on('exit', clear);
+process.on('exit', cleanUp);
 // Vitest stops its workers with SIGTERM, which emits no 'exit' event. Not `once`, because a second
 // signal would then kill the process during clean-up.
 process.on('SIGTERM', () => {
-  clear();
+  cleanUp();
   process.kill(process.pid, 'SIGKILL');
 });
 
 /** Kills the child when this process exits, even if its test was aborted. */
-export function endWithUs(child: ChildProcess): void {
+export function killOnExit(child: ChildProcess): void {
   children.add(child);
   child.once('exit', () => children.delete(child));
 }
 
 /** Removes the file when this process exits. */
-export function removeAtEnd(file: string): void {
+export function removeOnExit(file: string): void {
   files.add(file);
 }
 

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { cp, mkdir, mkdtemp, readdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { lineOf, progress, type WantedRelease } from './binaries-types.ts';
+import { minorVersionOf, progress, type WantedRelease } from './binaries-types.ts';
 import { runCommand } from './run-command.ts';
 
 const MACHINE_APT_PARTS = '/etc/apt/apt.conf.d';
@@ -50,30 +50,30 @@ export async function fetchFromDebian(
   for (const tool of ['apt-get', 'apt-cache', 'dpkg-deb']) {
     if (!existsSync(`/usr/bin/${tool}`)) throw new Error(`${tool} is not installed`);
   }
-  const seen: string[] = [];
+  const reasons: string[] = [];
   for (const suite of wanted.debianSuites) {
     await using apt = await PrivateApt.create();
     let candidate: Candidate | undefined;
     try {
-      candidate = await apt.look(suite);
+      candidate = await apt.findCandidate(suite);
     } catch (error) {
-      seen.push(`${suite}: ${error instanceof Error ? error.message : String(error)}`);
+      reasons.push(`${suite}: ${error instanceof Error ? error.message : String(error)}`);
       continue;
     }
     if (candidate === undefined) {
-      seen.push(`${suite} has no etcd-server with etcd-client`);
+      reasons.push(`${suite} has no etcd-server with etcd-client`);
     } else if (
       candidate.version === wanted.version ||
-      (anyPatch && lineOf(candidate.version) === wanted.line)
+      (anyPatch && minorVersionOf(candidate.version) === wanted.line)
     ) {
       progress(`${candidate.version}: downloading the packages of Debian ${suite}`);
       await apt.unpack(candidate, target);
       return { version: candidate.version, origin: `Debian ${suite}` };
     } else {
-      seen.push(`${suite} has ${candidate.version}`);
+      reasons.push(`${suite} has ${candidate.version}`);
     }
   }
-  throw new Error(`Debian packages: ${seen.join('; ')}`);
+  throw new Error(`Debian packages: ${reasons.join('; ')}`);
 }
 
 /** Runs apt with its state, lists, cache and sources in a temporary directory. */
@@ -114,7 +114,7 @@ class PrivateApt {
   }
 
   /** Finds etcd in a suite of the archives that the machine's sources name. */
-  async look(suite: string): Promise<Candidate | undefined> {
+  async findCandidate(suite: string): Promise<Candidate | undefined> {
     await this.#configure('machine');
     const archives = await this.#machineArchives();
     if (archives.length === 0) {

@@ -37,7 +37,7 @@ export const WANTED_RELEASES: readonly WantedRelease[] = [
 ];
 
 /** Returns `3.5` for `3.5.30`. */
-export function lineOf(version: string): string {
+export function minorVersionOf(version: string): string {
   return version.split('.').slice(0, 2).join('.');
 }
 

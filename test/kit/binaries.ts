@@ -7,7 +7,7 @@ import { buildWithGo } from './binaries-go.ts';
 import {
   compareVersions,
   type EtcdBinaries,
-  lineOf,
+  minorVersionOf,
   WANTED_RELEASES,
   type WantedRelease,
 } from './binaries-types.ts';
@@ -28,29 +28,29 @@ export function cacheFolder(): string {
   return join(base, 'etcd-syncer', 'etcd');
 }
 
-let everything: Promise<readonly ReleaseResult[]> | undefined;
+let allResults: Promise<readonly ReleaseResult[]> | undefined;
 
 /**
  * Obtains every wanted release from `ETCD_BIN_DIR`, the `PATH`, the cache, Debian packages or the
  * Go module. An unavailable release is returned with the reason. Runs once per process.
  */
 export function ensureAllBinaries(): Promise<readonly ReleaseResult[]> {
-  everything ??= ensureEach();
-  return everything;
+  allResults ??= ensureEach();
+  return allResults;
 }
 
 /**
  * Returns the binaries for a version (`3.5.30`), or for the latest wanted patch of a minor version
  * (`3.5`). Another patch release may be substituted. Throws with the reason if none is available.
  */
-export async function binariesFor(versionOrLine: string): Promise<EtcdBinaries> {
+export async function binariesFor(versionOrMinor: string): Promise<EtcdBinaries> {
   const matching = WANTED_RELEASES.filter(
-    wanted => wanted.version === versionOrLine || wanted.line === versionOrLine,
+    wanted => wanted.version === versionOrMinor || wanted.line === versionOrMinor,
   );
   const wanted = matching.at(-1);
-  if (wanted === undefined) throw new Error(`etcd ${versionOrLine} is not a wanted release`);
+  if (wanted === undefined) throw new Error(`etcd ${versionOrMinor} is not a wanted release`);
   const result = await ensureRelease(wanted);
-  if ('reason' in result) throw new Error(`etcd ${versionOrLine}: ${result.reason}`);
+  if ('reason' in result) throw new Error(`etcd ${versionOrMinor}: ${result.reason}`);
   return result.binaries;
 }
 
@@ -81,8 +81,8 @@ function ensureRelease(wanted: WantedRelease): Promise<ReleaseResult> {
 }
 
 async function findOrFetch(wanted: WantedRelease): Promise<ReleaseResult> {
-  const here = pick(wanted, await onThisMachine()) ?? (await fromCache(wanted));
-  if (here !== undefined) return { wanted, binaries: here };
+  const local = pick(wanted, await findLocalBinaries()) ?? (await fromCache(wanted));
+  if (local !== undefined) return { wanted, binaries: local };
   return withBuildLock(join(cacheFolder(), `${wanted.version}.lock`), async () => {
     // Another process may have cached the release while this one waited for the lock.
     const made = await fromCache(wanted);
@@ -157,11 +157,11 @@ async function originOf(folder: string): Promise<string> {
   return existsSync(path) ? `${(await readFile(path, 'utf8')).trim()} (cached)` : 'cached';
 }
 
-let machine: Promise<Found> | undefined;
+let localBinaries: Promise<Found> | undefined;
 
 /** The binaries in `ETCD_BIN_DIR` and on the `PATH`, in that order. */
-function onThisMachine(): Promise<Found> {
-  machine ??= (async () => {
+function findLocalBinaries(): Promise<Found> {
+  localBinaries ??= (async () => {
     const found: EtcdBinaries[] = [];
     const given = process.env.ETCD_BIN_DIR;
     if (given) {
@@ -180,7 +180,7 @@ function onThisMachine(): Promise<Found> {
     }
     return found;
   })();
-  return machine;
+  return localBinaries;
 }
 
 /**
@@ -191,10 +191,10 @@ function onThisMachine(): Promise<Found> {
 function pick(wanted: WantedRelease, found: Found): EtcdBinaries | undefined {
   const exact = found.find(binaries => binaries.version === wanted.version);
   if (exact !== undefined) return exact;
-  const sameLine = WANTED_RELEASES.filter(other => other.line === wanted.line);
-  const latest = sameLine.toSorted((a, b) => compareVersions(a.version, b.version)).at(-1);
+  const sameMinor = WANTED_RELEASES.filter(other => other.line === wanted.line);
+  const latest = sameMinor.toSorted((a, b) => compareVersions(a.version, b.version)).at(-1);
   if (latest?.version !== wanted.version) return undefined;
-  const others = new Set(sameLine.map(other => other.version));
+  const others = new Set(sameMinor.map(other => other.version));
   return found.find(binaries => binaries.line === wanted.line && !others.has(binaries.version));
 }
 
@@ -203,12 +203,12 @@ async function inspectFolder(folder: string, origin: string): Promise<EtcdBinari
   const etcd = join(folder, 'etcd');
   const etcdctl = join(folder, 'etcdctl');
   if (!existsSync(etcd) || !existsSync(etcdctl)) return undefined;
-  const said = await runCommand(etcd, ['--version']);
-  const version = /etcd Version: (\d+\.\d+\.\d+)/.exec(said)?.[1];
-  if (version === undefined) throw new Error(`unexpected output from ${etcd} --version: ${said.trim()}`);
+  const output = await runCommand(etcd, ['--version']);
+  const version = /etcd Version: (\d+\.\d+\.\d+)/.exec(output)?.[1];
+  if (version === undefined) throw new Error(`unexpected output from ${etcd} --version: ${output.trim()}`);
   const etcdutl = join(folder, 'etcdutl');
   return {
-    line: lineOf(version),
+    line: minorVersionOf(version),
     version,
     etcd,
     etcdctl,

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { endWithUs } from './at-end.ts';
+import { killOnExit } from './at-end.ts';
 import { findProgram } from './find-program.ts';
 
 const NAMES = ['chromium', 'chromium-browser', 'google-chrome-stable', 'google-chrome'];
@@ -16,7 +16,7 @@ export function findChromium(): string | undefined {
 /** How long the browser gets to exit before it is killed. */
 const CLOSE_MS = 10_000;
 
-interface Answer {
+interface DevToolsMessage {
   readonly id?: number;
   readonly method?: string;
   readonly params?: Readonly<Record<string, unknown>>;
@@ -29,18 +29,18 @@ interface Answer {
 export class Browser {
   readonly #child: ChildProcess;
   readonly #profile: string;
-  readonly #waiting = new Map<number, (answer: Answer) => void>();
+  readonly #waiting = new Map<number, (message: DevToolsMessage) => void>();
   #next = 1;
-  #rest = '';
+  #partial = '';
   #session: string | undefined;
   /** The page's console output, uncaught exceptions and policy violations. */
-  readonly complaints: string[] = [];
+  readonly problems: string[] = [];
 
   private constructor(child: ChildProcess, profile: string) {
     this.#child = child;
     this.#profile = profile;
-    endWithUs(child);
-    child.stdio[4]?.on('data', (chunk: Buffer) => this.#take(chunk.toString('utf8')));
+    killOnExit(child);
+    child.stdio[4]?.on('data', (chunk: Buffer) => this.#onData(chunk.toString('utf8')));
   }
 
   static async start(program: string): Promise<Browser> {
@@ -82,10 +82,10 @@ export class Browser {
     const id = this.#next;
     this.#next += 1;
     const session = this.#session === undefined ? {} : { sessionId: this.#session };
-    const answered = new Promise<Answer>(resolve => this.#waiting.set(id, resolve));
+    const response = new Promise<DevToolsMessage>(resolve => this.#waiting.set(id, resolve));
     const pipe = this.#child.stdio[3] as NodeJS.WritableStream;
     pipe.write(`${JSON.stringify({ id, method, params, ...session })}\0`);
-    const { result, error } = await answered;
+    const { result, error } = await response;
     if (error !== undefined) throw new Error(`${method}: ${error.message}`);
     return result ?? {};
   }
@@ -107,8 +107,8 @@ export class Browser {
 
   /** Evaluates a JavaScript expression in the page. */
   async evaluate(expression: string): Promise<unknown> {
-    const answer = await this.send('Runtime.evaluate', { expression, returnByValue: true });
-    const { result, exceptionDetails } = answer as {
+    const message = await this.send('Runtime.evaluate', { expression, returnByValue: true });
+    const { result, exceptionDetails } = message as {
       result: { value: unknown };
       exceptionDetails?: { text: string };
     };
@@ -122,33 +122,33 @@ export class Browser {
     return Buffer.from(String(data), 'base64');
   }
 
-  #take(text: string): void {
-    const parts = (this.#rest + text).split('\0');
-    this.#rest = parts.pop() ?? '';
-    for (const part of parts) this.#hear(JSON.parse(part) as Answer);
+  #onData(text: string): void {
+    const parts = (this.#partial + text).split('\0');
+    this.#partial = parts.pop() ?? '';
+    for (const part of parts) this.#onMessage(JSON.parse(part) as DevToolsMessage);
   }
 
-  #hear(answer: Answer): void {
-    if (answer.id !== undefined) {
-      this.#waiting.get(answer.id)?.(answer);
-      this.#waiting.delete(answer.id);
+  #onMessage(message: DevToolsMessage): void {
+    if (message.id !== undefined) {
+      this.#waiting.get(message.id)?.(message);
+      this.#waiting.delete(message.id);
       return;
     }
-    const { method, params } = answer;
-    const isComplaint =
+    const { method, params } = message;
+    const isProblem =
       method === 'Runtime.exceptionThrown' ||
       method === 'Runtime.consoleAPICalled' ||
       method === 'Log.entryAdded';
-    if (isComplaint) this.complaints.push(JSON.stringify(params));
+    if (isProblem) this.problems.push(JSON.stringify(params));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    const ended = once(this.#child, 'exit');
+    const exited = once(this.#child, 'exit');
     this.#session = undefined;
-    await Promise.race([this.send('Browser.close'), ended]);
+    await Promise.race([this.send('Browser.close'), exited]);
     // Helper processes write to the profile until the browser has exited.
     const timer = setTimeout(() => this.#child.kill('SIGKILL'), CLOSE_MS);
-    await ended;
+    await exited;
     clearTimeout(timer);
     rmSync(this.#profile, { recursive: true, force: true, maxRetries: 20, retryDelay: 100 });
   }

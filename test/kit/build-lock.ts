@@ -14,7 +14,7 @@ const EMPTY_GRACE_POLLS = 20;
  */
 export async function withBuildLock<T>(path: string, work: () => Promise<T>): Promise<T> {
   await mkdir(dirname(path), { recursive: true });
-  let told = false;
+  let hasLogged = false;
   let emptyPolls = 0;
   while (!(await tryCreate(path))) {
     const holder = await holderOf(path);
@@ -23,9 +23,9 @@ export async function withBuildLock<T>(path: string, work: () => Promise<T>): Pr
       await rm(path, { force: true });
       continue;
     }
-    if (!told && typeof holder === 'number') {
+    if (!hasLogged && typeof holder === 'number') {
       progress(`waiting for process ${holder}, which holds ${path}`);
-      told = true;
+      hasLogged = true;
     }
     await sleep(POLL_MS);
   }

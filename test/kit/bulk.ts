@@ -35,9 +35,9 @@ export async function forEachKey(
 /** Puts numbered keys quickly, in transactions of 100 keys. Each transaction is one log entry. */
 export async function fill(options: BulkOptions, value: (number: number) => string): Promise<void> {
   const { endpoints, from, to } = options;
-  const pieces = { endpoints, from: Math.floor(from / 100), to: Math.ceil(to / 100) };
-  await forEachKey(pieces, (client, piece) => {
-    const numbers = Array.from({ length: 100 }, (_, i) => 100 * piece + i);
+  const batches = { endpoints, from: Math.floor(from / 100), to: Math.ceil(to / 100) };
+  await forEachKey(batches, (client, batch) => {
+    const numbers = Array.from({ length: 100 }, (_, i) => 100 * batch + i);
     const puts = numbers
       .filter(number => number >= from && number < to)
       .map(number => client.put(bulkKey(number)).value(value(number)));

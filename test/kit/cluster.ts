@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { endWithUs } from './at-end.ts';
-import { throwIfFallen, watchOver } from './fallen.ts';
+import { killOnExit } from './at-end.ts';
+import { throwIfCrashed, monitorForCrash } from './fallen.ts';
 import { freePort } from './ports.ts';
 
 const run = promisify(execFile);
@@ -25,13 +25,13 @@ export interface EtcdPrograms {
  * Flags for tests, but not benchmarks: cheap password hashes and no fsync. A killed process still
  * loses nothing, because the page cache survives it.
  */
-function flagsOfTests({ version }: EtcdPrograms): string[] {
+function testOnlyFlags({ version }: EtcdPrograms): string[] {
   if (process.env.VITEST === undefined) return [];
   return ['--bcrypt-cost=4', ...(version.startsWith('3.4.') ? [] : ['--unsafe-no-fsync'])];
 }
 
 /** Rejects if nothing listens on the URL's host and port. */
-async function listens(url: string): Promise<void> {
+async function expectListening(url: string): Promise<void> {
   const { hostname, port } = new URL(url);
   const socket = connect(Number(port), hostname);
   try {
@@ -58,7 +58,7 @@ export class EtcdMember {
   readonly #dir: string;
   #program: string;
   #child: ChildProcess | undefined;
-  #mayEnd: () => void = () => undefined;
+  #stopMonitoring: () => void = () => undefined;
 
   constructor(
     name: string,
@@ -96,12 +96,12 @@ export class EtcdMember {
   }
 
   /** Sets the etcd binary for the next start, as in a rolling upgrade. */
-  runNext(program: string): void {
+  setProgram(program: string): void {
     this.#program = program;
   }
 
   /** @param extraArgs flags for this run only */
-  start(more: readonly string[] = []): void {
+  start(extraArgs: readonly string[] = []): void {
     const log = openSync(join(this.#dir, `${this.name}.log`), 'a', 0o600);
     const child = spawn(
       this.#program,
@@ -113,15 +113,15 @@ export class EtcdMember {
         `--listen-peer-urls=${this.peerUrl}`,
         `--initial-advertise-peer-urls=${this.advertisedPeerUrl}`,
         ...this.#args,
-        ...more,
+        ...extraArgs,
       ],
       { stdio: ['ignore', log, log], env: cleanEnvironment() },
     );
     closeSync(log);
-    endWithUs(child);
+    killOnExit(child);
     this.#child = child;
-    this.#mayEnd();
-    this.#mayEnd = watchOver(() =>
+    this.#stopMonitoring();
+    this.#stopMonitoring = monitorForCrash(() =>
       this.isRunning
         ? undefined
         : `etcd ${this.name} has ended (${child.exitCode ?? child.signalCode}):\n${this.logTail()}`,
@@ -130,13 +130,13 @@ export class EtcdMember {
 
   /** Stops the process and waits for it to exit. */
   async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
-    this.#mayEnd();
+    this.#stopMonitoring();
     const child = this.#child;
     if (child === undefined || !this.isRunning) return;
-    const gone = once(child, 'exit');
+    const exited = once(child, 'exit');
     child.kill(signal);
     child.kill('SIGCONT');
-    await gone;
+    await exited;
   }
 
   /** Freezes or resumes the process. */
@@ -217,7 +217,7 @@ export class EtcdCluster {
     const args = [
       `--initial-cluster=${initial}`,
       `--initial-cluster-token=${dir}`,
-      ...flagsOfTests(programs),
+      ...testOnlyFlags(programs),
       ...flags,
       ...(tls.client ?? []),
       ...(tls.peer ?? []),
@@ -260,10 +260,10 @@ export class EtcdCluster {
   async ready(): Promise<void> {
     const deadline = Date.now() + READY_MS;
     for (;;) {
-      throwIfFallen();
+      throwIfCrashed();
       try {
         // A client that connects before the port is open waits a full second to retry.
-        await Promise.all(this.#running.map(url => listens(url)));
+        await Promise.all(this.#runningEndpoints.map(url => expectListening(url)));
         await this.etcdctl(['get', 'ready', '--command-timeout=2s']);
         return;
       } catch (error) {
@@ -285,7 +285,7 @@ export class EtcdCluster {
   async etcdctl(
     args: readonly string[],
     input?: string,
-    endpoints: readonly string[] = this.#running,
+    endpoints: readonly string[] = this.#runningEndpoints,
   ): Promise<string> {
     const promise = run(
       this.programs.etcdctl,
@@ -296,7 +296,7 @@ export class EtcdCluster {
     return (await promise).stdout;
   }
 
-  get #running(): string[] {
+  get #runningEndpoints(): string[] {
     return this.members.filter(member => member.isRunning).map(member => member.clientUrl);
   }
 
@@ -307,11 +307,11 @@ export class EtcdCluster {
     const deadline = Date.now() + READY_MS;
     let reason: unknown;
     do {
-      throwIfFallen();
+      throwIfCrashed();
       for (const member of this.members) {
         if (!member.isRunning) continue;
         try {
-          if (await this.#leads(member)) return member;
+          if (await this.#isLeader(member)) return member;
         } catch (error) {
           reason = error;
         }
@@ -320,7 +320,7 @@ export class EtcdCluster {
     throw new Error('the cluster has no leader', { cause: reason });
   }
 
-  async #leads({ clientUrl }: EtcdMember): Promise<boolean> {
+  async #isLeader({ clientUrl }: EtcdMember): Promise<boolean> {
     const { stdout } = await run(
       this.programs.etcdctl,
       [`--endpoints=${clientUrl}`, ...this.ctlFlags, 'endpoint', 'status', '-w', 'fields'],

@@ -32,16 +32,16 @@ export async function readContents(
   try {
     const keys = new Map<string, string>();
     // The lease of the HA leader key is excluded, like the key itself.
-    const own = new Set<string>();
+    const internalLeases = new Set<string>();
     for await (const { key, value, lease } of allKeys(client)) {
       if (key.toString('latin1').startsWith(CHECKPOINTS)) {
-        own.add(lease);
+        internalLeases.add(lease);
         continue;
       }
       keys.set(key.toString('hex'), `${value.toString('hex')} lease ${lease}`);
     }
     const { leases } = await client.leaseClient.leaseLeases();
-    return { keys, leases: new Set(leases.map(({ ID }) => ID).filter(id => !own.has(id))) };
+    return { keys, leases: new Set(leases.map(({ ID }) => ID).filter(id => !internalLeases.has(id))) };
   } finally {
     client.close();
   }
@@ -89,10 +89,10 @@ export async function settledDifferences(
   timeoutMs = 60_000,
 ): Promise<string[]> {
   await source.etcdctl(['put', 'settled', String(Date.now())]);
-  const wanted = await readContents(source.endpoints);
+  const expected = await readContents(source.endpoints);
   const deadline = Date.now() + timeoutMs;
   for (;;) {
-    const found = differences(wanted, await readContents(destination.endpoints));
+    const found = differences(expected, await readContents(destination.endpoints));
     if (found.length === 0 || Date.now() > deadline) return found;
     await sleep(100);
   }

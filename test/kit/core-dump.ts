@@ -10,16 +10,16 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type Place, TextSearch } from './text-search.ts';
+import { type TextMatch, TextSearch } from './text-search.ts';
 
-const PART_BYTES = 4 * 1024 * 1024;
+const CHUNK_BYTES = 4 * 1024 * 1024;
 
 /** A directory for the core dumps of processes started through `launcher`. Linux only. */
 export class CoreFolder {
   readonly #dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-core-'));
 
   /** Why core dumps cannot be collected on this machine; undefined if they can. */
-  static get obstacle(): string | undefined {
+  static get unavailableReason(): string | undefined {
     if (process.platform !== 'linux') return `core dumps are not supported on ${process.platform}`;
     const pattern = readFileSync('/proc/sys/kernel/core_pattern', 'utf8').trim();
     return /[|/]/.test(pattern) ? `core dumps are written elsewhere: core_pattern is ${pattern}` : undefined;
@@ -31,7 +31,7 @@ export class CoreFolder {
   }
 
   /** Searches the directory's only core dump for the texts, then removes it. */
-  take(texts: readonly string[]): { readonly bytes: number; readonly places: readonly Place[] } {
+  searchAndRemove(texts: readonly string[]): { readonly bytes: number; readonly places: readonly TextMatch[] } {
     const [name, ...more] = readdirSync(this.#dir);
     if (name === undefined) throw new Error('the process left no core dump');
     if (more.length > 0) throw new Error(`more than one core dump: ${[name, ...more].join(', ')}`);
@@ -47,16 +47,16 @@ export class CoreFolder {
   }
 }
 
-function search(path: string, texts: readonly string[]): Place[] {
+function search(path: string, texts: readonly string[]): TextMatch[] {
   const wanted = new TextSearch(texts);
-  const found: Place[] = [];
-  const buffer = Buffer.alloc(PART_BYTES);
+  const found: TextMatch[] = [];
+  const buffer = Buffer.alloc(CHUNK_BYTES);
   const file = openSync(path, 'r');
   try {
-    for (let at = 0; ; at += PART_BYTES - wanted.overlap) {
-      const length = readSync(file, buffer, 0, PART_BYTES, at);
-      found.push(...wanted.in(buffer.subarray(0, length)));
-      if (length < PART_BYTES) return found;
+    for (let at = 0; ; at += CHUNK_BYTES - wanted.overlap) {
+      const length = readSync(file, buffer, 0, CHUNK_BYTES, at);
+      found.push(...wanted.findIn(buffer.subarray(0, length)));
+      if (length < CHUNK_BYTES) return found;
     }
   } finally {
     closeSync(file);

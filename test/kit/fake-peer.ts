@@ -16,7 +16,7 @@ import { readFrames, readMessage, type SeenMessage } from './raftpb.ts';
 type StreamKind = 'msgapp' | 'message';
 
 /** The learner that the fake lists in /members and dials. */
-export interface FakeSeat {
+export interface FakeLearner {
   readonly id: bigint;
   readonly url: string;
 }
@@ -30,7 +30,7 @@ export interface SeenRequest {
 }
 
 /** A response that the fake received. `bytes` grows while a stream is open. */
-export interface SeenAnswer {
+export interface SeenResponse {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   bytes: Buffer;
@@ -54,12 +54,12 @@ export class FakePeer {
   readonly clusterId: bigint;
   readonly requests: SeenRequest[] = [];
   /** The responses to all of the fake's requests. */
-  readonly answers: SeenAnswer[] = [];
+  readonly answers: SeenResponse[] = [];
   /** Raft messages received by stream or POST, in order of arrival. Excludes link heartbeats. */
   readonly messages: SeenMessage[] = [];
   /** The bytes received on the msgapp stream that the fake dialed most recently. */
   msgappBytes: Buffer = Buffer.alloc(0);
-  seat: FakeSeat | undefined;
+  learner: FakeLearner | undefined;
   /** The etcd version that the fake reports. */
   version: string;
   readonly #server: Server;
@@ -74,7 +74,7 @@ export class FakePeer {
     this.#server = createServer((incoming, response) => {
       this.#handle(incoming, response).catch(() => response.destroy());
     });
-    this.#server.on('connection', socket => this.#keep(socket));
+    this.#server.on('connection', socket => this.#track(socket));
     this.#timer = setInterval(() => {
       this.#served.msgapp?.write(Uint8Array.of(0));
       this.#served.message?.write(LINK_HEARTBEAT);
@@ -98,7 +98,7 @@ export class FakePeer {
   }
 
   /** Dials both of the learner's streams, as a real member does. */
-  async dialSeat(): Promise<void> {
+  async dialLearner(): Promise<void> {
     await this.dial('msgapp');
     await this.dial('message');
   }
@@ -108,9 +108,9 @@ export class FakePeer {
     kind: StreamKind,
     headers: Record<string, string> = {},
     asId: bigint = this.id,
-  ): Promise<SeenAnswer> {
+  ): Promise<SeenResponse> {
     return await this.send('GET', `/raft/stream/${kind}/${asId.toString(16)}`, {
-      headers: { 'X-Raft-To': this.#seat().id.toString(16), ...headers },
+      headers: { 'X-Raft-To': this.#requireLearner().id.toString(16), ...headers },
       onData: answer => {
         if (kind === 'msgapp' && answer.status === 200) this.msgappBytes = answer.bytes;
       },
@@ -123,7 +123,7 @@ export class FakePeer {
     body: Message | Uint8Array,
     headers: Record<string, string> = {},
     path = '/raft',
-  ): Promise<SeenAnswer> {
+  ): Promise<SeenResponse> {
     const bytes = body instanceof Uint8Array ? body : encodeMessage(body);
     return await this.send('POST', path, { headers, body: bytes });
   }
@@ -139,9 +139,9 @@ export class FakePeer {
       readonly headers?: Record<string, string>;
       readonly body?: Uint8Array;
       readonly isMessages?: boolean;
-      readonly onData?: (answer: SeenAnswer) => void;
+      readonly onData?: (answer: SeenResponse) => void;
     } = {},
-  ): Promise<SeenAnswer> {
+  ): Promise<SeenResponse> {
     const headers = {
       'X-Server-From': this.id.toString(16),
       'X-Server-Version': this.version,
@@ -151,9 +151,9 @@ export class FakePeer {
     };
     const isStream = path.startsWith('/raft/stream/');
     return new Promise((resolve, reject) => {
-      const url = new URL(path, this.#seat().url);
+      const url = new URL(path, this.#requireLearner().url);
       const outgoing = httpRequest(url, { method, headers, agent: false }, response => {
-        const answer: SeenAnswer = {
+        const answer: SeenResponse = {
           status: response.statusCode ?? 0,
           headers: response.headers,
           bytes: Buffer.alloc(0),
@@ -169,7 +169,7 @@ export class FakePeer {
         if (isStream && answer.status === 200) resolve(answer);
         else response.once('close', () => resolve(answer));
       });
-      outgoing.once('socket', socket => this.#keep(socket));
+      outgoing.once('socket', socket => this.#track(socket));
       outgoing.on('error', reject);
       outgoing.end(options.body);
     });
@@ -212,12 +212,12 @@ export class FakePeer {
     await closed;
   }
 
-  #seat(): FakeSeat {
-    if (this.seat === undefined) throw new Error('the fake peer has no learner configured');
-    return this.seat;
+  #requireLearner(): FakeLearner {
+    if (this.learner === undefined) throw new Error('the fake peer has no learner configured');
+    return this.learner;
   }
 
-  #keep(socket: Socket): void {
+  #track(socket: Socket): void {
     this.#sockets.add(socket);
     socket.once('close', () => this.#sockets.delete(socket));
     socket.on('error', () => undefined);
@@ -255,9 +255,9 @@ export class FakePeer {
 
   #members(): string {
     const own = `{"id":${this.id},"peerURLs":["${this.url}"],"name":"fake"}`;
-    const { seat } = this;
-    if (seat === undefined) return `[${own}]`;
-    return `[${own},{"id":${seat.id},"peerURLs":["${seat.url}"],"isLearner":true}]`;
+    const { learner } = this;
+    if (learner === undefined) return `[${own}]`;
+    return `[${own},{"id":${learner.id},"peerURLs":["${learner.url}"],"isLearner":true}]`;
   }
 }
 

@@ -1,21 +1,21 @@
 /** Describes how a process exited, or returns undefined while it is running. */
-export type Fall = () => string | undefined;
+export type CrashCheck = () => string | undefined;
 
-const watched = new Set<Fall>();
+const checks = new Set<CrashCheck>();
 
 /**
  * Makes waits fail if the process exits. Returns a function that stops the monitoring; call it
  * before stopping the process on purpose.
  */
-export function watchOver(fall: Fall): () => void {
-  watched.add(fall);
-  return () => watched.delete(fall);
+export function monitorForCrash(check: CrashCheck): () => void {
+  checks.add(check);
+  return () => checks.delete(check);
 }
 
 /** Throws if a monitored process has exited, since waiting for it is then pointless. */
-export function throwIfFallen(): void {
-  for (const fall of watched) {
-    const text = fall();
+export function throwIfCrashed(): void {
+  for (const check of checks) {
+    const text = check();
     if (text !== undefined) throw new Error(text);
   }
 }

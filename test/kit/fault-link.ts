@@ -51,7 +51,7 @@ export interface LinkOptions {
  * Limits faults to connections whose X-Server-From is one of these member IDs; undefined = all
  * connections.
  */
-export type LinkUsers = readonly string[] | undefined;
+export type AffectedMembers = readonly string[] | undefined;
 
 /** A TCP proxy on loopback that injects network faults in front of one server port. */
 export class FaultLink {
@@ -64,7 +64,7 @@ export class FaultLink {
   readonly #options: LinkOptions;
   #cuts = 0;
   #faults: LinkFaults = {};
-  #users: LinkUsers;
+  #members: AffectedMembers;
   #changed: () => void = () => undefined;
   #change: Promise<void>;
 
@@ -80,7 +80,7 @@ export class FaultLink {
   static async start(target = '', options: LinkOptions = {}): Promise<FaultLink> {
     const server = createServer({ allowHalfOpen: true });
     const link = new FaultLink(server, target, options);
-    server.on('connection', client => link.#join(client));
+    server.on('connection', client => link.#accept(client));
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject);
       server.listen(0, '127.0.0.1', resolve);
@@ -95,9 +95,9 @@ export class FaultLink {
   }
 
   /** Replaces the current faults. `{}` restores a healthy network. */
-  set(faults: LinkFaults, users?: LinkUsers): void {
+  set(faults: LinkFaults, members?: AffectedMembers): void {
     this.#faults = faults;
-    this.#users = users;
+    this.#members = members;
     this.#wakeAll();
   }
 
@@ -121,12 +121,12 @@ export class FaultLink {
    * work.
    */
   halfOpen(): void {
-    for (const connection of this.#connections) connection.forget();
+    for (const connection of this.#connections) connection.makeHalfOpen();
   }
 
   /** Resets the half-open connections, as when a TCP keepalive is answered with a reset. */
   endHalfOpen(): void {
-    for (const connection of this.#connections) if (connection.isForgotten) connection.reset();
+    for (const connection of this.#connections) if (connection.isHalfOpen) connection.reset();
   }
 
   /** Resets all existing connections. */
@@ -148,7 +148,7 @@ export class FaultLink {
     });
   }
 
-  #join(client: Socket): void {
+  #accept(client: Socket): void {
     const { hostname: host, port } = new URL(this.target);
     const server = connect({ host, port: Number(port), allowHalfOpen: true });
     const { random = Math.random, records = false } = this.#options;
@@ -162,14 +162,14 @@ export class FaultLink {
       onCut: () => {
         this.#cuts += 1;
       },
-      onGone: () => this.#connections.delete(connection),
+      onClosed: () => this.#connections.delete(connection),
     });
     this.#connections.add(connection);
   }
 
   /** @param from the ID of the member that dialed; '' if unknown */
   #faultsOf(from: string): LinkFaults {
-    return this.#users === undefined || this.#users.includes(from) ? this.#faults : {};
+    return this.#members === undefined || this.#members.includes(from) ? this.#faults : {};
   }
 }
 
@@ -180,7 +180,7 @@ interface ConnectionOptions {
   readonly random: () => number;
   readonly recorded: RecordedConnection | undefined;
   readonly onCut: () => void;
-  readonly onGone: () => void;
+  readonly onClosed: () => void;
 }
 
 type Direction = 'requests' | 'answers';
@@ -192,7 +192,7 @@ class Connection {
   /** The ID of the member that dialed, in hex; '' until it has identified itself. */
   #from = '';
   #head = '';
-  #isForgotten = false;
+  #isHalfOpen = false;
   #isMute = false;
   #sentBytes = 0;
 
@@ -202,8 +202,8 @@ class Connection {
     this.#options = options;
     for (const socket of [client, server]) {
       socket.setNoDelay(true);
-      socket.on('error', () => this.#ended());
-      socket.on('close', () => this.#ended());
+      socket.on('error', () => this.#onSocketClosed());
+      socket.on('close', () => this.#onSocketClosed());
     }
     client.on('data', (chunk: Buffer) => {
       this.#sentBytes += chunk.length;
@@ -219,12 +219,12 @@ class Connection {
     this.#isMute = true;
   }
 
-  get isForgotten(): boolean {
-    return this.#isForgotten;
+  get isHalfOpen(): boolean {
+    return this.#isHalfOpen;
   }
 
-  forget(): void {
-    this.#isForgotten = true;
+  makeHalfOpen(): void {
+    this.#isHalfOpen = true;
     this.#server.destroy();
   }
 
@@ -236,15 +236,15 @@ class Connection {
   destroy(): void {
     this.#client.destroy();
     this.#server.destroy();
-    this.#options.onGone();
+    this.#options.onClosed();
   }
 
   get #faults(): LinkFaults {
     return this.#options.faultsOf(this.#from);
   }
 
-  #ended(): void {
-    if ((this.#isForgotten || this.#isMute) && !this.#client.destroyed) return;
+  #onSocketClosed(): void {
+    if ((this.#isHalfOpen || this.#isMute) && !this.#client.destroyed) return;
     this.destroy();
   }
 
@@ -263,11 +263,11 @@ class Connection {
     this.#head += chunk.toString('latin1');
     // A stream request without X-Raft-To only probes a learner's membership. It carries that
     // learner's ID but can come from any process, so it is not attributed to the member.
-    const isQuestion = /^GET \/raft\/stream\/.*(?:\r\n(?!X-Raft-To:).+)*\r\n\r\n/im.test(
+    const isProbe = /^GET \/raft\/stream\/.*(?:\r\n(?!X-Raft-To:).+)*\r\n\r\n/im.test(
       this.#head,
     );
     const from = /^X-Server-From: ([0-9a-f]+)\r$/im.exec(this.#head)?.[1] ?? '';
-    this.#from = isQuestion ? '' : from;
+    this.#from = isProbe ? '' : from;
   }
 
   /** Forwards one direction, in order, applying the faults to each chunk. */
@@ -280,7 +280,7 @@ class Connection {
     const run = async (): Promise<void> => {
       isRunning = true;
       for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) {
-        await this.#pass(next.atMs, next.chunk?.length ?? 0, direction);
+        await this.#waitUntilDeliverable(next.atMs, next.chunk?.length ?? 0, direction);
         bytes -= next.chunk?.length ?? 0;
         if (bytes < MAX_WAITING_BYTES && queuedBytes < MAX_QUEUED_BYTES) from.resume();
         if (to.destroyed || this.#isCut()) continue;
@@ -317,7 +317,7 @@ class Connection {
     from.on('end', () => take(undefined));
   }
 
-  async #pass(atMs: number, bytes: number, direction: Direction): Promise<void> {
+  async #waitUntilDeliverable(atMs: number, bytes: number, direction: Direction): Promise<void> {
     const { delayMs = 0, bytesPerSecond } = this.#faults;
     const waitMs = atMs + delayMs - performance.now();
     if (waitMs > 0) await sleep(waitMs);

@@ -1,9 +1,9 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import { endWithUs } from './at-end.ts';
+import { killOnExit } from './at-end.ts';
 import { cleanEnvironment, type EtcdPrograms } from './cluster.ts';
-import { watchOver } from './fallen.ts';
+import { monitorForCrash } from './fallen.ts';
 import { freePort } from './ports.ts';
 import { until } from './until.ts';
 
@@ -20,7 +20,7 @@ export class GrpcProxy {
   readonly url: string;
   readonly #options: GrpcProxyOptions;
   #child: ChildProcess | undefined;
-  #mayEnd: () => void = () => undefined;
+  #stopMonitoring: () => void = () => undefined;
   /** The log output of all runs. */
   output = '';
 
@@ -57,14 +57,14 @@ export class GrpcProxy {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: cleanEnvironment(),
     });
-    endWithUs(child);
+    killOnExit(child);
     this.#child = child;
-    const keep = (chunk: Buffer): void => {
+    const collect = (chunk: Buffer): void => {
       this.output += chunk.toString('utf8');
     };
-    child.stdout?.on('data', keep);
-    child.stderr?.on('data', keep);
-    this.#mayEnd = watchOver(() =>
+    child.stdout?.on('data', collect);
+    child.stderr?.on('data', collect);
+    this.#stopMonitoring = monitorForCrash(() =>
       child.exitCode === null && child.signalCode === null
         ? undefined
         : `the grpc-proxy has exited (${child.exitCode ?? child.signalCode}):\n${this.output.slice(-2_000)}`,
@@ -74,12 +74,12 @@ export class GrpcProxy {
 
   /** Kills the process and waits for it to exit. */
   async stop(): Promise<void> {
-    this.#mayEnd();
+    this.#stopMonitoring();
     const child = this.#child;
     if (child === undefined || child.exitCode !== null || child.signalCode !== null) return;
-    const gone = once(child, 'exit');
+    const exited = once(child, 'exit');
     child.kill('SIGKILL');
-    await gone;
+    await exited;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

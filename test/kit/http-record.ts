@@ -29,10 +29,10 @@ export function header(message: RawMessage | undefined, name: string): string | 
 export function readExchanges(sent: Buffer, answered: Buffer): Exchange[] {
   const requests = readMessages(sent);
   const methods = requests.map(({ start }) => start.split(' ')[0] ?? '');
-  const answers = readMessages(answered, index => methods[index] !== 'HEAD');
+  const responses = readMessages(answered, index => methods[index] !== 'HEAD');
   return requests.map((request, i) => {
     const [method = '', path = ''] = request.start.split(' ');
-    const answer = answers[i];
+    const answer = responses[i];
     return { method, path, request, answer, status: Number(answer?.start.split(' ')[1] ?? 0) };
   });
 }
@@ -71,10 +71,10 @@ export function readMessages(
 function readBody(bytes: Buffer, at: number, message: RawMessage): { body: Buffer; next: number } {
   if (header(message, 'transfer-encoding') === 'chunked') return readChunks(bytes, at);
   const length = header(message, 'content-length');
-  const isAnswer = message.start.startsWith('HTTP/');
+  const isResponse = message.start.startsWith('HTTP/');
   const next =
     length === undefined
-      ? isAnswer
+      ? isResponse
         ? bytes.length
         : at
       : Math.min(bytes.length, at + Number(length));

@@ -51,13 +51,13 @@ export class Http2Calls {
         ...(token === undefined ? {} : { token }),
       });
       const chunks: Buffer[] = [];
-      let ending: IncomingHttpHeaders = {};
+      let lastHeaders: IncomingHttpHeaders = {};
       let failure = 'the connection was lost';
       // A rejected call has its status in the headers, and no trailers.
-      const note = (headers: IncomingHttpHeaders): void => {
-        ending = headers;
+      const onHeaders = (headers: IncomingHttpHeaders): void => {
+        lastHeaders = headers;
       };
-      stream.on('response', note).on('trailers', note);
+      stream.on('response', onHeaders).on('trailers', onHeaders);
       stream.on('data', (chunk: Buffer) => chunks.push(chunk));
       stream.on('error', ({ message }: Error) => {
         failure = `the connection has failed: ${message}`;
@@ -69,7 +69,7 @@ export class Http2Calls {
         });
       }
       stream.once('close', () => {
-        const { 'grpc-status': status, 'grpc-message': text = '' } = ending;
+        const { 'grpc-status': status, 'grpc-message': text = '' } = lastHeaders;
         if (status === '0') resolve(Buffer.concat(chunks).subarray(PREFIX_BYTES));
         else if (status === undefined) reject(new CallError(path, failure));
         else reject(new CallError(path, decodeURIComponent(String(text))));

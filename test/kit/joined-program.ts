@@ -14,7 +14,7 @@ const CACHE = join(ROOT, 'node_modules', '.cache');
  * tests start the program hundreds of times. `mirror/ha/graceful-takeover.etcd.test.ts` and
  * `deploy/package.test.ts` run the unbundled files that users get.
  */
-export default async function joinProgram(): Promise<() => void> {
+export default async function bundleProgram(): Promise<() => void> {
   mkdirSync(CACHE, { recursive: true });
   const folder = mkdtempSync(join(CACHE, 'etcd-syncer-'));
   // Some tests run the program as an unprivileged user.

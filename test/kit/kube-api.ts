@@ -5,7 +5,7 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { endWithUs } from './at-end.ts';
+import { killOnExit } from './at-end.ts';
 import { freePort } from './ports.ts';
 import { until } from './until.ts';
 
@@ -61,7 +61,7 @@ export class KubeApi implements AsyncDisposable {
       { stdio: ['ignore', log, log] },
     );
     closeSync(log);
-    endWithUs(child);
+    killOnExit(child);
     const kubeconfig = file(
       'kubeconfig',
       // JSON is YAML.
@@ -108,9 +108,9 @@ export class KubeApi implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.#child.exitCode === null && this.#child.signalCode === null) {
-      const gone = once(this.#child, 'exit');
+      const exited = once(this.#child, 'exit');
       this.#child.kill('SIGKILL');
-      await gone;
+      await exited;
     }
     rmSync(this.#dir, { recursive: true, force: true });
   }

@@ -7,7 +7,7 @@ import { MAIN } from './main-file.ts';
 import { runCommand } from './run-command.ts';
 
 /** The output of `lift --json`. */
-interface Printed {
+interface LiftOutput {
   readonly state: string;
   readonly commands: { readonly save: readonly string[]; readonly restore: readonly string[] };
 }
@@ -31,7 +31,7 @@ export async function lift(
   };
   try {
     const text = await runCommand(process.execPath, [MAIN, 'lift', '--json', ...args]);
-    const { commands } = JSON.parse(text) as Printed;
+    const { commands } = JSON.parse(text) as LiftOutput;
     await run(commands.save);
     for (const member of standby.members) await member.stop();
     for (const { name, dataDir } of standby.members) {

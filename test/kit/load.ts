@@ -114,13 +114,13 @@ export class Load implements AsyncDisposable {
     }
   }
 
-  async #operation(dice: number): Promise<LoadKind> {
-    if (dice < 0.35) return await this.#put();
-    if (dice < 0.55) return await this.#kubernetesUpdate();
-    if (dice < 0.7 && this.#leases.length < MAX_LEASES) return await this.#register();
-    if (dice < 0.75 && this.#leases.length > 0) return await this.#deregister();
-    if (dice < 0.8) return await this.#deletePrefix();
-    if (dice < 0.9) return await this.#transaction();
+  async #operation(roll: number): Promise<LoadKind> {
+    if (roll < 0.35) return await this.#put();
+    if (roll < 0.55) return await this.#kubernetesUpdate();
+    if (roll < 0.7 && this.#leases.length < MAX_LEASES) return await this.#register();
+    if (roll < 0.75 && this.#leases.length > 0) return await this.#deregister();
+    if (roll < 0.8) return await this.#deletePrefix();
+    if (roll < 0.9) return await this.#transaction();
     return await this.#nestedTransaction();
   }
 

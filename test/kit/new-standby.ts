@@ -6,7 +6,7 @@ import { Program } from './program.ts';
 import { runCommand } from './run-command.ts';
 
 /** The output of `bootstrap --standby-out --json`. */
-export interface Made {
+export interface BootstrapOutput {
   readonly file: string;
   readonly index: number;
   readonly sourceRevision: number;
@@ -17,14 +17,14 @@ export interface Made {
 }
 
 /** Runs `bootstrap` to write the database file for a new standby. */
-export async function makeStandby(
+export async function bootstrapStandby(
   args: readonly string[],
   env: Readonly<Record<string, string>> = {},
-): Promise<Made> {
+): Promise<BootstrapOutput> {
   await using program = new Program(['bootstrap', '--json', ...args], env);
   const code = await program.exited();
   if (code !== 0) throw new Error(`bootstrap exited with ${code}:\n${program.stderr}`);
-  return JSON.parse(program.stdout) as Made;
+  return JSON.parse(program.stdout) as BootstrapOutput;
 }
 
 /**
@@ -33,7 +33,7 @@ export async function makeStandby(
  */
 export async function restoreAll(
   programs: EtcdBinaries,
-  { restore }: Made['commands'],
+  { restore }: BootstrapOutput['commands'],
   members: readonly EtcdMember[],
 ): Promise<void> {
   const tool = programs.etcdutl ?? programs.etcdctl;
@@ -47,9 +47,9 @@ export async function restoreAll(
   }
 }
 
-export interface BornStandby {
+export interface RestoredStandby {
   readonly standby: EtcdCluster;
-  readonly made: Made;
+  readonly made: BootstrapOutput;
   /** How long it took to write the file. */
   readonly seconds: number;
 }
@@ -60,21 +60,21 @@ export interface BornStandby {
  *
  * @param args flags for `bootstrap`, in addition to those that describe the standby
  */
-export async function bornStandby(
+export async function startRestoredStandby(
   options: ClusterOptions & { readonly programs: EtcdBinaries },
   args: readonly string[],
   env: Readonly<Record<string, string>> = {},
-): Promise<BornStandby> {
-  let made: Made | undefined;
+): Promise<RestoredStandby> {
+  let made: BootstrapOutput | undefined;
   let seconds = 0;
   const standby = await EtcdCluster.start({
     ...options,
     prepare: async members => {
       const out = join(dirname(members[0]?.dataDir ?? ''), 'standby.db');
       const cluster = members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join();
-      const wanted = [`--standby-out=${out}`, `--initial-cluster=${cluster}`];
+      const standbyArgs = [`--standby-out=${out}`, `--initial-cluster=${cluster}`];
       const started = performance.now();
-      made = await makeStandby([...wanted, ...args], env);
+      made = await bootstrapStandby([...standbyArgs, ...args], env);
       seconds = (performance.now() - started) / 1_000;
       await restoreAll(options.programs, made.commands, members);
       rmSync(out);

@@ -70,7 +70,7 @@ export class Pair {
       const syncer = await Syncer.create(args, options.syncerOptions);
       started.push(syncer);
       const pair = new Pair(source, destination, syncer);
-      if (options.isWatched !== true) await pair.addSeat();
+      if (options.isWatched !== true) await pair.addLearner();
       return pair;
     } catch (error) {
       for (const part of started) await part[Symbol.asyncDispose]();
@@ -81,7 +81,7 @@ export class Pair {
   /**
    * Retries, because a new cluster rejects members for its first few seconds ("unhealthy cluster").
    */
-  async addSeat(): Promise<bigint> {
+  async addLearner(): Promise<bigint> {
     for (let attempt = 0; ; attempt += 1) {
       try {
         return await this.source.addLearner(this.syncer.peerUrl);

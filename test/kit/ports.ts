@@ -2,7 +2,7 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { removeAtEnd } from './at-end.ts';
+import { removeOnExit } from './at-end.ts';
 
 /**
  * Below the system's ephemeral port range. Any client could take an ephemeral port while a test
@@ -40,15 +40,15 @@ function claim(port: number): boolean {
     writeFileSync(file, String(process.pid), { flag: 'wx' });
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
-    dropOfDead(file);
+    removeIfStale(file);
     return false;
   }
-  removeAtEnd(file);
+  removeOnExit(file);
   return true;
 }
 
 /** A killed process leaves its claims behind. Removing one frees the port for later callers. */
-function dropOfDead(file: string): void {
+function removeIfStale(file: string): void {
   try {
     process.kill(Number(readFileSync(file, 'utf8')), 0);
   } catch {

@@ -1,23 +1,23 @@
 import { closeSync, openSync, readFileSync, readSync } from 'node:fs';
-import { type Place, TextSearch } from './text-search.ts';
+import { type TextMatch, TextSearch } from './text-search.ts';
 
-const PART_BYTES = 4 * 1024 * 1024;
+const CHUNK_BYTES = 4 * 1024 * 1024;
 
 /**
  * Searches for texts in the memory that a core dump of the process would contain: readable
  * anonymous mappings and writable private file mappings. Linux only; the process must be a child of
  * this one.
  */
-export function memoryHolding(pid: number, texts: readonly string[]): Place[] {
+export function searchProcessMemory(pid: number, texts: readonly string[]): TextMatch[] {
   const search = new TextSearch(texts);
-  const found: Place[] = [];
-  const buffer = Buffer.alloc(PART_BYTES);
+  const found: TextMatch[] = [];
+  const buffer = Buffer.alloc(CHUNK_BYTES);
   const memory = openSync(`/proc/${pid}/mem`, 'r');
   try {
     for (const [start, end] of dumpedRegions(pid)) {
-      for (let at = start; at < end; at += PART_BYTES - search.overlap) {
-        const length = Math.min(PART_BYTES, end - at);
-        found.push(...search.in(buffer.subarray(0, readPart(memory, buffer, length, at))));
+      for (let at = start; at < end; at += CHUNK_BYTES - search.overlap) {
+        const length = Math.min(CHUNK_BYTES, end - at);
+        found.push(...search.findIn(buffer.subarray(0, readChunk(memory, buffer, length, at))));
       }
     }
   } finally {
@@ -40,7 +40,7 @@ function dumpedRegions(pid: number): [number, number][] {
 }
 
 /** Returns the number of bytes read, or 0 if the region has since been unmapped. */
-function readPart(memory: number, buffer: Buffer, length: number, at: number): number {
+function readChunk(memory: number, buffer: Buffer, length: number, at: number): number {
   try {
     return readSync(memory, buffer, 0, length, at);
   } catch {

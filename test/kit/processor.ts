@@ -9,6 +9,6 @@ export const DESTINATION_PROCESSOR = 1;
  * Pins all threads of a process to one processor. Sides on different processors approximate
  * separate hosts, except that they share the disk. Needs taskset (util-linux) and two processors.
  */
-export async function keepOn(processor: number, pid: number): Promise<void> {
+export async function pinToProcessor(processor: number, pid: number): Promise<void> {
   await runCommand('taskset', ['--all-tasks', '--cpu-list', '--pid', `${processor}`, `${pid}`]);
 }

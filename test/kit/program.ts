@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { endWithUs } from './at-end.ts';
+import { killOnExit } from './at-end.ts';
 import { MAIN } from './main-file.ts';
 
 /**
@@ -20,7 +20,7 @@ export class Program {
       env: { ...process.env, ...env },
     });
     this.#child = child;
-    endWithUs(child);
+    killOnExit(child);
     child.stdout?.on('data', (chunk: Buffer) => {
       this.stdout += chunk.toString('utf8');
     });

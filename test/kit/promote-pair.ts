@@ -32,12 +32,12 @@ export class PromotePair {
 
   /** Runs `promote --json` to completion. */
   async promote(args: readonly string[] = []): Promise<Promoted> {
-    const program = this.begin(args);
+    const program = this.startPromote(args);
     const code = await program.exited();
     return { code, status: reportOf(program, code) };
   }
 
-  begin(args: readonly string[] = []): Program {
+  startPromote(args: readonly string[] = []): Program {
     const { source, destination, syncer } = this.pair;
     return new Program([
       'promote',

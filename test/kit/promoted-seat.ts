@@ -3,7 +3,7 @@ import type { EtcdCluster } from './cluster.ts';
 import type { Syncer } from './syncer.ts';
 import { until } from './until.ts';
 
-interface Seated {
+interface LearnerSetup {
   readonly source: EtcdCluster;
   readonly syncer: Syncer;
 }
@@ -12,7 +12,7 @@ interface Seated {
  * Promotes the learner to a voter and kills etcd-syncer before it learns of that. The source is
  * left without a quorum.
  */
-export async function promoteStopped({ source, syncer }: Seated): Promise<void> {
+export async function promoteLearnerAndKill({ source, syncer }: LearnerSetup): Promise<void> {
   // etcd only promotes a learner that has 90% of the leader's entries.
   await forEachKey({ endpoints: source.endpoints, from: 0, to: 300 }, client =>
     client.put('small').value('v').exec(),
@@ -21,11 +21,11 @@ export async function promoteStopped({ source, syncer }: Seated): Promise<void> 
   syncer.signal('SIGSTOP');
   await source.etcdctl(['member', 'promote', await memberId({ source, syncer })]);
   await syncer.kill('SIGKILL');
-  await until(async () => !(await answers(source)), 'the source to lose its leader');
+  await until(async () => !(await servesReads(source)), 'the source to lose its leader');
 }
 
 /** The learner's member ID, in hex. */
-export async function memberId({ source, syncer }: Seated): Promise<string> {
+export async function memberId({ source, syncer }: LearnerSetup): Promise<string> {
   const list = await source.etcdctl(['member', 'list']);
   const line = list.split('\n').find(row => row.includes(syncer.peerUrl));
   const id = line?.split(',')[0]?.trim();
@@ -33,7 +33,7 @@ export async function memberId({ source, syncer }: Seated): Promise<string> {
   return id;
 }
 
-async function answers(source: EtcdCluster): Promise<boolean> {
+async function servesReads(source: EtcdCluster): Promise<boolean> {
   return await source.etcdctl(['get', 'a', '--command-timeout=1s']).then(
     () => true,
     () => false,

@@ -43,15 +43,15 @@ export class ReplicaPair {
   readonly members: readonly EtcdMember[];
   readonly syncer: Syncer;
   /** The source, if this pair started it and must stop it. */
-  readonly #own: EtcdCluster | undefined;
+  readonly #ownedSource: EtcdCluster | undefined;
   readonly #dir: string;
   readonly #args: readonly string[];
-  readonly #make: MakeMember;
-  readonly #later: EtcdMember[] = [];
+  readonly #makeMember: MakeMember;
+  readonly #replacements: EtcdMember[] = [];
 
   private constructor(
     source: EtcdCluster,
-    own: EtcdCluster | undefined,
+    ownedSource: EtcdCluster | undefined,
     members: readonly EtcdMember[],
     syncer: Syncer,
     dir: string,
@@ -59,12 +59,12 @@ export class ReplicaPair {
     make: MakeMember,
   ) {
     this.source = source;
-    this.#own = own;
+    this.#ownedSource = ownedSource;
     this.members = members;
     this.syncer = syncer;
     this.#dir = dir;
     this.#args = args;
-    this.#make = make;
+    this.#makeMember = make;
   }
 
   /** Starts everything except etcd-syncer, as described in docs/replica-mode.md. */
@@ -119,16 +119,16 @@ export class ReplicaPair {
       ...syncerArgs,
     ];
     const syncer = await Syncer.create(replicaArgs, options.syncerOptions);
-    const own = options.source === undefined ? source : undefined;
-    return new ReplicaPair(source, own, members, syncer, dir, replicaArgs, make);
+    const ownedSource = options.source === undefined ? source : undefined;
+    return new ReplicaPair(source, ownedSource, members, syncer, dir, replicaArgs, make);
   }
 
   /** Creates a replacement for the standby's last member, without starting it. */
   async newMember(name: string): Promise<EtcdMember> {
     const { protocol } = new URL(this.members[0]?.peerUrl ?? '');
     const url = `${protocol}//127.0.0.1:${await freePort()}`;
-    const member = await this.#make(name, url, this.members.length - 1);
-    this.#later.push(member);
+    const member = await this.#makeMember(name, url, this.members.length - 1);
+    this.#replacements.push(member);
     return member;
   }
 
@@ -165,7 +165,7 @@ export class ReplicaPair {
   }
 
   /** Creates another etcd-syncer for this pair, with its own learner and data directory. */
-  async another(args: readonly string[] = []): Promise<Syncer> {
+  async createSyncer(args: readonly string[] = []): Promise<Syncer> {
     return await Syncer.create([...this.#args, ...args]);
   }
 
@@ -178,7 +178,7 @@ export class ReplicaPair {
   /**
    * Waits until every standby member has the source's revision and hash. The source must be idle.
    */
-  async equal(): Promise<void> {
+  async untilEqual(): Promise<void> {
     const expected = await this.hashOf(this.source.endpoints[0] ?? '');
     for (const { clientUrl, name } of this.members) {
       await until(async () => {
@@ -191,9 +191,9 @@ export class ReplicaPair {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.syncer[Symbol.asyncDispose]();
-    const members = [...this.members, ...this.#later];
+    const members = [...this.members, ...this.#replacements];
     await Promise.all(members.map(member => member.stop('SIGKILL')));
-    await this.#own?.[Symbol.asyncDispose]();
+    await this.#ownedSource?.[Symbol.asyncDispose]();
     rmSync(this.#dir, { recursive: true, force: true });
   }
 }

@@ -9,7 +9,7 @@ import { settledDifferences } from './compare.ts';
 import { freePort } from './ports.ts';
 import { Syncer } from './syncer.ts';
 
-export interface ReplicasOptions {
+export interface HaPairOptions {
   readonly source: EtcdBinaries;
   readonly destination: EtcdBinaries;
   readonly sourceSize?: number;
@@ -22,7 +22,7 @@ export interface ReplicasOptions {
 }
 
 /** A source, a destination, and several etcd-syncer instances with --ha, of which one is active. */
-export class Replicas {
+export class HaPair {
   readonly source: EtcdCluster;
   readonly destination: EtcdCluster;
   readonly syncers: readonly Syncer[];
@@ -41,7 +41,7 @@ export class Replicas {
   }
 
   /** Starts the clusters. The test starts the instances itself. */
-  static async start(options: ReplicasOptions): Promise<Replicas> {
+  static async start(options: HaPairOptions): Promise<HaPair> {
     const { sourceSize = 1, sourceFlags = [], count = 2, syncerArgs = [] } = options;
     const shared = options.sharesUrl === true ? `http://127.0.0.1:${await freePort()}` : undefined;
     const source = await EtcdCluster.start({
@@ -71,11 +71,11 @@ export class Replicas {
       ];
       syncers.push(await Syncer.create(args, shared === undefined ? {} : { peerUrl: shared }));
     }
-    return new Replicas(source, destination, syncers, dir);
+    return new HaPair(source, destination, syncers, dir);
   }
 
   /** Starts an instance and waits until it is active and caught up. */
-  async startWriter(at = 0): Promise<Syncer> {
+  async startActive(at = 0): Promise<Syncer> {
     const syncer = this.at(at);
     syncer.start();
     await syncer.caughtUp(60_000);
@@ -94,7 +94,7 @@ export class Replicas {
   }
 
   /** The ID and peer URL of each of the source's learners. */
-  async seats(): Promise<readonly { readonly id: string; readonly url: string }[]> {
+  async learners(): Promise<readonly { readonly id: string; readonly url: string }[]> {
     const text = await this.source.etcdctl(['member', 'list']);
     return text
       .trim()
@@ -121,7 +121,7 @@ export class Replicas {
 }
 
 /** Whether the instance is active and replicating. */
-export function isWriting(status: Status): boolean {
+export function isActive(status: Status): boolean {
   return status.ha?.role === 'writer' && status.phase === 'replicating';
 }
 

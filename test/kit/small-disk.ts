@@ -16,7 +16,7 @@ export class SmallDisk {
   }
 
   /** Why a tmpfs cannot be mounted here; undefined if it can. */
-  static fault(): string | undefined {
+  static unavailableReason(): string | undefined {
     try {
       SmallDisk.mount(1)[Symbol.dispose]();
       return undefined;

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Status } from '../../src/server/status/status.ts';
-import { endWithUs } from './at-end.ts';
+import { killOnExit } from './at-end.ts';
 import { mainFile } from './main-file.ts';
 import { freePort } from './ports.ts';
 import { pollMs } from './until.ts';
@@ -92,13 +92,13 @@ export class Syncer {
       ],
       { stdio: ['ignore', 'pipe', 'pipe'], env: { ...process.env, ...env } },
     );
-    endWithUs(child);
+    killOnExit(child);
     this.#child = child;
-    const keep = (chunk: Buffer): void => {
+    const collect = (chunk: Buffer): void => {
       this.output += chunk.toString('utf8');
     };
-    child.stdout?.on('data', keep);
-    child.stderr?.on('data', keep);
+    child.stdout?.on('data', collect);
+    child.stderr?.on('data', collect);
     this.#exit = once(child, 'exit').then(([code]) => code as number | null);
   }
 
@@ -170,17 +170,17 @@ export class Syncer {
     const started = Date.now();
     const deadline = started + timeoutMs;
     let last = 'no status yet';
-    while (Date.now() < deadline && !this.#hasEnded) {
+    while (Date.now() < deadline && !this.#hasExited) {
       const status = await this.status().catch(() => undefined);
       if (status !== undefined && condition(status)) return;
       if (status !== undefined) last = JSON.stringify(status);
       await sleep(pollMs(started));
     }
-    const ending = this.#hasEnded ? `the process exited (${this.#child?.exitCode}), ` : '';
-    throw new Error(`the expected status was not reached: ${ending}${last}\n${this.output.slice(-3_000)}`);
+    const exitNote = this.#hasExited ? `the process exited (${this.#child?.exitCode}), ` : '';
+    throw new Error(`the expected status was not reached: ${exitNote}${last}\n${this.output.slice(-3_000)}`);
   }
 
-  get #hasEnded(): boolean {
+  get #hasExited(): boolean {
     return this.#child !== undefined && !this.isRunning;
   }
 

@@ -1,10 +1,10 @@
 /** A text that was found, with the surrounding bytes for error messages. */
-export interface Place {
+export interface TextMatch {
   readonly text: string;
   readonly around: string;
 }
 
-const AROUND_BYTES = 48;
+const CONTEXT_BYTES = 48;
 
 /** Searches bytes for texts, encoded as UTF-8 and as UTF-16. */
 export class TextSearch {
@@ -22,12 +22,12 @@ export class TextSearch {
     this.overlap = Math.max(...this.#forms.map(({ bytes }) => bytes.length));
   }
 
-  in(part: Buffer): Place[] {
-    const found: Place[] = [];
+  findIn(chunk: Buffer): TextMatch[] {
+    const found: TextMatch[] = [];
     for (const { text, bytes } of this.#forms) {
-      for (let i = part.indexOf(bytes); i >= 0; i = part.indexOf(bytes, i + 1)) {
-        const from = Math.max(0, i - AROUND_BYTES);
-        const around = part.toString('latin1', from, i + bytes.length + AROUND_BYTES);
+      for (let i = chunk.indexOf(bytes); i >= 0; i = chunk.indexOf(bytes, i + 1)) {
+        const from = Math.max(0, i - CONTEXT_BYTES);
+        const around = chunk.toString('latin1', from, i + bytes.length + CONTEXT_BYTES);
         found.push({ text, around: JSON.stringify(around) });
       }
     }

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { throwIfFallen } from './fallen.ts';
+import { throwIfCrashed } from './fallen.ts';
 
 /** Each poll costs the program and the test a few milliseconds of the CPU that all tests share. */
 const POLL_MS = { first: 20, last: 100 };
@@ -25,7 +25,7 @@ export async function until(
   const deadline = started + timeoutMs;
   let reason = 'the condition never held';
   while (Date.now() < deadline) {
-    throwIfFallen();
+    throwIfCrashed();
     try {
       if (await condition()) return;
     } catch (error) {

@@ -6,12 +6,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
  */
 export async function within<T>(ms: number, work: Promise<T>): Promise<T> {
   const timer = new AbortController();
-  const late = async (): Promise<never> => {
+  const timeout = async (): Promise<never> => {
     await sleep(ms, undefined, { signal: timer.signal });
     throw new Error(`timed out after ${ms} ms`);
   };
   try {
-    return await Promise.race([work, late()]);
+    return await Promise.race([work, timeout()]);
   } finally {
     timer.abort();
   }

@@ -13,14 +13,14 @@ test('a source error in the first run hands a waiting promotion the cluster ID l
     driver: { activate: () => ({ release: async () => undefined }) },
     source: {},
     promoter: {
-      limitSeatSearch: async () => {
+      withConnectTimeout: async () => {
         stored = 7n;
         throw failure;
       },
       refuseEmptyDataDir: () => undefined,
-      shouldSeekSeatAgain: () => false,
+      shouldReconnect: () => false,
       explainEmptyDataDir: (error: unknown) => error,
-      beginWithoutSeat: (_: unknown, clusterId: bigint) => void offered.push(clusterId),
+      beginOffline: (_: unknown, clusterId: bigint) => void offered.push(clusterId),
     },
   };
   const replication = new Replication(
@@ -41,7 +41,7 @@ test('a failure that the source can repair does not turn a stop into an error', 
     source: {},
     promoter: {
       refuseEmptyDataDir: () => undefined,
-      limitSeatSearch: async () => {
+      withConnectTimeout: async () => {
         stop.abort('stopped');
         throw new SyncerError('LOG_LOST', 'lost');
       },

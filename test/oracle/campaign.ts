@@ -4,7 +4,7 @@ import { MemberDied, type RunOptions, type RunResult } from './run.ts';
 import { Tally } from './tally.ts';
 
 /** A campaign's totals for one release. */
-interface Sum {
+interface Totals {
   runs: number;
   operations: number;
   entries: number;
@@ -45,7 +45,7 @@ const SHAPES = [
   { members: 3, disturbed: false },
 ] as const;
 
-const COMPARISONS_IN_A_RUN = 4;
+const COMPARISONS_PER_RUN = 4;
 
 /**
  * Performs many runs, each with its own seed and cluster, cycling through all releases and cluster
@@ -53,16 +53,16 @@ const COMPARISONS_IN_A_RUN = 4;
  */
 export async function runCampaign(options: CampaignOptions): Promise<number> {
   const { releases, operations, perRun, seed, run, json } = options;
-  const sums = new Map(releases.map(({ version }) => [version, newSum()]));
+  const sums = new Map(releases.map(({ version }) => [version, newTotals()]));
   let [done, differences] = [0, 0];
   for (let number = 0; done < operations; number += 1) {
     const programs = releases[number % releases.length];
     const shape = SHAPES[Math.floor(number / releases.length) % SHAPES.length];
     if (programs === undefined || shape === undefined) throw new Error('nothing to run');
     const started = performance.now();
-    const sum = sums.get(programs.version) ?? newSum();
-    const every = Math.ceil(perRun / COMPARISONS_IN_A_RUN);
-    const result = await survived(() =>
+    const sum = sums.get(programs.version) ?? newTotals();
+    const every = Math.ceil(perRun / COMPARISONS_PER_RUN);
+    const result = await unlessEtcdCrashes(() =>
       run({ programs, operations: perRun, seed: seed + number, every, ...shape }),
     );
     if (result === undefined) {
@@ -84,7 +84,7 @@ export async function runCampaign(options: CampaignOptions): Promise<number> {
 }
 
 /** Returns undefined, and prints the error, if an etcd member crashed. */
-async function survived(run: () => Promise<RunResult>): Promise<RunResult | undefined> {
+async function unlessEtcdCrashes(run: () => Promise<RunResult>): Promise<RunResult | undefined> {
   try {
     return await run();
   } catch (error) {
@@ -94,7 +94,7 @@ async function survived(run: () => Promise<RunResult>): Promise<RunResult | unde
   }
 }
 
-function newSum(): Sum {
+function newTotals(): Totals {
   return {
     runs: 0,
     operations: 0,
@@ -112,7 +112,7 @@ function newSum(): Sum {
   };
 }
 
-function add(sum: Sum, result: RunResult, seconds: number): void {
+function add(sum: Totals, result: RunResult, seconds: number): void {
   sum.runs += 1;
   sum.operations += result.load.answers.total();
   sum.entries += result.entries.length;
@@ -142,7 +142,7 @@ const FIGURES = [
 ] as const;
 
 /** One column per release: the totals, then the entries of each kind as applied/refused/none. */
-function table(sums: ReadonlyMap<string, Sum>): string {
+function table(sums: ReadonlyMap<string, Totals>): string {
   const all = [...sums.values()];
   const kinds = new Set(all.flatMap(({ outcomes }) => outcomes.kinds));
   const rows = [
@@ -172,7 +172,7 @@ function table(sums: ReadonlyMap<string, Sum>): string {
     .join('\n');
 }
 
-function asJson(sums: ReadonlyMap<string, Sum>, seed: number): string {
+function asJson(sums: ReadonlyMap<string, Totals>, seed: number): string {
   const releases = [...sums].map(([version, { outcomes, ...figures }]) => ({
     version,
     ...figures,

@@ -1,16 +1,16 @@
 /** Compares two values deeply. Returns up to `limit` lines, each with a path and both values. */
-export function differences(etcd: unknown, ours: unknown, limit = 40): string[] {
+export function differences(etcd: unknown, predicted: unknown, limit = 40): string[] {
   const found: string[] = [];
-  compare('', etcd, ours, found, limit);
+  compare('', etcd, predicted, found, limit);
   return found;
 }
 
-function compare(path: string, etcd: unknown, ours: unknown, found: string[], limit: number): void {
+function compare(path: string, etcd: unknown, predicted: unknown, found: string[], limit: number): void {
   if (found.length >= limit) return;
-  const [a, b] = [entriesOf(etcd), entriesOf(ours)];
+  const [a, b] = [entriesOf(etcd), entriesOf(predicted)];
   if (a === undefined || b === undefined) {
-    if (shown(etcd) !== shown(ours)) {
-      found.push(`${path || 'all'}: etcd has ${shown(etcd)}, etcd-syncer has ${shown(ours)}`);
+    if (shown(etcd) !== shown(predicted)) {
+      found.push(`${path || 'all'}: etcd has ${shown(etcd)}, etcd-syncer has ${shown(predicted)}`);
     }
     return;
   }

@@ -8,7 +8,7 @@ export async function leaderOf(
   load: OracleLoad,
   member: number,
 ): Promise<{ readonly leader: bigint; readonly applied: number }> {
-  const status = await load.ask(member, 'status (not in the log)', 'Maintenance/Status', {});
+  const status = await load.callAsRoot(member, 'status (not in the log)', 'Maintenance/Status', {});
   return { leader: BigInt(String(status.leader)), applied: Number(status.raftIndex) };
 }
 
@@ -23,7 +23,7 @@ export async function moveLeader(
   try {
     const request = { targetID: target.toString() };
     const method = 'Maintenance/MoveLeader';
-    await load.ask(ids.indexOf(leader), 'move leader (not in the log)', method, request);
+    await load.callAsRoot(ids.indexOf(leader), 'move leader (not in the log)', method, request);
     return true;
   } catch (error) {
     if (/timed out|not leader|leader changed|no leader/.test(refusalOf(error))) return false;
@@ -32,7 +32,7 @@ export async function moveLeader(
 }
 
 /** Waits until a restarted member responds and knows a leader. */
-export async function startAgain(load: OracleLoad, member: number): Promise<void> {
+export async function untilRestarted(load: OracleLoad, member: number): Promise<void> {
   await until(async () => {
     try {
       return (await leaderOf(load, member)).leader !== 0n;

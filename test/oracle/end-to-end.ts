@@ -5,10 +5,10 @@ import { type Fields, refusalOf } from './client.ts';
 import { Generator } from './generate.ts';
 import { PASSWORDS } from './generate-auth.ts';
 import { OracleLoad } from './load.ts';
-import { differentThings, readVisible, type Side, type Visible } from './visible.ts';
+import { differentItems, readVisible, type Side, type Visible } from './visible.ts';
 
-const OUR_USER = 'syncer';
-const OUR_PASSWORD = 'pw-of-the-replicator-5e0b';
+const SYNCER_USER = 'syncer';
+const SYNCER_PASSWORD = 'pw-of-the-replicator-5e0b';
 const WORKERS = 8;
 const SETTLE_MS = 60_000;
 
@@ -72,12 +72,12 @@ async function startPair(source: EtcdBinaries, destination: EtcdBinaries): Promi
     destination,
     sourceFlags: ['--bcrypt-cost=4'],
     destinationFlags: ['--bcrypt-cost=4'],
-    syncerArgs: [`--dest-user=${OUR_USER}`],
-    syncerOptions: { env: { ETCD_SYNCER_DEST_PASSWORD: OUR_PASSWORD } },
+    syncerArgs: [`--dest-user=${SYNCER_USER}`],
+    syncerOptions: { env: { ETCD_SYNCER_DEST_PASSWORD: SYNCER_PASSWORD } },
   });
-  await pair.destination.etcdctl(['user', 'add', `${OUR_USER}:${OUR_PASSWORD}`]);
+  await pair.destination.etcdctl(['user', 'add', `${SYNCER_USER}:${SYNCER_PASSWORD}`]);
   await pair.destination.etcdctl(['role', 'add', 'root']);
-  await pair.destination.etcdctl(['user', 'grant-role', OUR_USER, 'root']);
+  await pair.destination.etcdctl(['user', 'grant-role', SYNCER_USER, 'root']);
   return pair;
 }
 
@@ -86,7 +86,7 @@ async function clearAlarms(load: OracleLoad, memberIds: readonly string[]): Prom
   for (const memberID of [...memberIds, '77']) {
     for (const alarm of ['Nospace', 'Corrupt']) {
       const request: Fields = { action: 'Deactivate', memberID, alarm };
-      await load.ask(0, 'alarm', 'Maintenance/Alarm', request).catch((error: unknown) => {
+      await load.callAsRoot(0, 'alarm', 'Maintenance/Alarm', request).catch((error: unknown) => {
         if (!/permission denied|user name is empty|invalid auth token/.test(refusalOf(error)))
           throw error;
       });
@@ -103,12 +103,12 @@ async function compare(pair: Pair, requests: number): Promise<EndToEndResult | u
   const source: Side = {
     url: pair.source.endpoints[0] ?? '',
     admin: { name: 'root', passwords: PASSWORDS },
-    own: [OUR_USER],
+    own: [SYNCER_USER],
   };
   const destination: Side = {
     url: pair.destination.endpoints[0] ?? '',
-    admin: { name: OUR_USER, passwords: [OUR_PASSWORD] },
-    own: [OUR_USER],
+    admin: { name: SYNCER_USER, passwords: [SYNCER_PASSWORD] },
+    own: [SYNCER_USER],
   };
   const deadline = Date.now() + SETTLE_MS;
   for (let last: string | undefined; ; ) {
@@ -118,18 +118,18 @@ async function compare(pair: Pair, requests: number): Promise<EndToEndResult | u
       ({ lag, phase }) => phase === 'replicating' && lag.entries === 0,
       SETTLE_MS,
     );
-    const [there, after] = [await readVisible(destination), await readVisible(source)];
-    if (there === undefined) throw new Error('etcd-syncer is locked out of the destination');
+    const [replicated, after] = [await readVisible(destination), await readVisible(source)];
+    if (replicated === undefined) throw new Error('etcd-syncer is locked out of the destination');
     const { auth_held: held } = await pair.syncer.status();
     const subjects = held.map(({ subject }) => subject);
-    const found = differentThings(before, there, exceptions(subjects));
-    const isAtRest = after !== undefined && differentThings(before, after, []).length === 0;
-    const differs = isAtRest ? found.join() : undefined;
+    const found = differentItems(before, replicated, exceptions(subjects));
+    const isSourceUnchanged = after !== undefined && differentItems(before, after, []).length === 0;
+    const differs = isSourceUnchanged ? found.join() : undefined;
     if (differs === '' || (Date.now() > deadline && differs !== undefined && differs === last)) {
       return {
         requests,
         things: before.size,
-        isAuthOn: isOn(before) && isOn(there),
+        isAuthOn: isOn(before) && isOn(replicated),
         held: subjects,
         differences: found,
       };

@@ -38,7 +38,7 @@ function resultOf(sent: readonly Operation[], failures: readonly string[]): RunR
  * Fake runs show a difference if they contain every request in `needed`, and abort if request 0 is
  * missing.
  */
-function toolsFor(needed: readonly number[], said: string[]): FailureTools {
+function toolsFor(needed: readonly number[], printed: string[]): FailureTools {
   return {
     run: async ({ script = [], members, disturbed }) => {
       expect([members, disturbed]).toEqual([1, false]);
@@ -48,31 +48,31 @@ function toolsFor(needed: readonly number[], said: string[]): FailureTools {
       return resultOf(script, differs ? ['/keys/k: etcd has 1, we have 2'] : []);
     },
     store: ({ name, expected }) => `testdata/oracle/${name} (${expected.about})`,
-    print: line => said.push(line),
+    print: line => printed.push(line),
   };
 }
 
 test('a difference is printed with its seed, shrunk and stored, even if some shrinking runs abort', async () => {
-  const said: string[] = [];
+  const printed: string[] = [];
   const result = resultOf(OPERATIONS, ['/keys/k: etcd has 3, we have 2']);
-  await reportFailure(OPTIONS, result, toolsFor([0, 7, 31], said));
-  expect(said.filter(line => !line.startsWith('SENT'))).toEqual([
+  await reportFailure(OPTIONS, result, toolsFor([0, 7, 31], printed));
+  expect(printed.filter(line => !line.startsWith('SENT'))).toEqual([
     'etcd 3.5.30, seed 4711:',
     'DIFFERENCE /keys/k: etcd has 3, we have 2',
     'stored: testdata/oracle/seed-4711-3.5.30 (40 requests)',
-    ...said.filter(line => line.includes('broke off: Error: auth: user name is empty')),
+    ...printed.filter(line => line.includes('broke off: Error: auth: user name is empty')),
     '3 requests are enough:',
     'DIFFERENCE /keys/k: etcd has 1, we have 2',
     'stored: testdata/oracle/seed-4711-3.5.30-short (3 requests)',
   ]);
-  expect(said.some(line => line.includes('broke off'))).toBe(true);
+  expect(printed.some(line => line.includes('broke off'))).toBe(true);
 });
 
 test('a difference that does not reproduce is stored without shrinking', async () => {
-  const said: string[] = [];
+  const printed: string[] = [];
   const result = resultOf(OPERATIONS, ['/keys/k: etcd has 3, we have 2']);
-  await reportFailure(OPTIONS, result, toolsFor([99], said));
-  expect(said.filter(line => !line.startsWith('SENT')).slice(-2)).toEqual([
+  await reportFailure(OPTIONS, result, toolsFor([99], printed));
+  expect(printed.filter(line => !line.startsWith('SENT')).slice(-2)).toEqual([
     'stored: testdata/oracle/seed-4711-3.5.30 (40 requests)',
     'sent one by one, the same requests show no difference',
   ]);

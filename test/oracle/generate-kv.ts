@@ -41,7 +41,7 @@ const FROM_KEY = '\0';
 /** Puts in one transaction of a flood. Servers accept up to 128. */
 const FLOOD_KEYS = 100;
 /** A revision offset larger than the number of requests that can be in flight. */
-const BEYOND_ALL_UNDER_WAY = 200;
+const BEYOND_IN_FLIGHT = 200;
 
 /** Generates requests for the KV and Lease services. */
 export class KvGenerator {
@@ -93,7 +93,7 @@ export class KvGenerator {
     const revision = dice.weighted<unknown>([
       [3, new Symbolic('put', -dice.roll(40))],
       [2, new Symbolic('put', 0)],
-      [1, new Symbolic('revision', BEYOND_ALL_UNDER_WAY + dice.roll(3))],
+      [1, new Symbolic('revision', BEYOND_IN_FLIGHT + dice.roll(3))],
       [1, new Symbolic('compacted', 0)],
       [2, new Symbolic('compacted put', 0)],
       [0.5, '0'],
@@ -141,7 +141,7 @@ export class KvGenerator {
   }
 
   /** Deletes the keys of all floods. */
-  ebb(): Fields {
+  deleteFlood(): Fields {
     return { key: bytes('m/f'), range_end: bytes('m/g') };
   }
 
@@ -257,7 +257,7 @@ class TxnGenerator {
 
   txn(depth: number): Fields {
     const dice = this.#dice;
-    const count = (most: number): undefined[] => Array.from({ length: dice.roll(most + 1) });
+    const count = (max: number): undefined[] => Array.from({ length: dice.roll(max + 1) });
     const compare = count(depth === 0 ? 2 : 1).map(() => this.#kv.compare());
     const success = count(4).flatMap(() => this.#ops(depth));
     const failure = count(3).flatMap(() => this.#ops(depth));

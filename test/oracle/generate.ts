@@ -91,7 +91,7 @@ export class Generator {
     }
     this.#flooded = 0;
     this.#nextFlood += FLOOD_EVERY;
-    return operation('delete-range', 'KV/DeleteRange', this.#kv.ebb(), ADMIN);
+    return operation('delete-range', 'KV/DeleteRange', this.#kv.deleteFlood(), ADMIN);
   }
 
   #caller(): string | undefined {

@@ -5,7 +5,7 @@ import {
   stateOfLog,
   withoutClientUrls,
 } from '../storage/snapshot/compare.ts';
-import type { Everything } from '../storage/snapshot/file.ts';
+import type { ParsedSnapshot } from '../storage/snapshot/file.ts';
 import { differences } from './differences.ts';
 import type { OracleLoad } from './load.ts';
 import type { MemberModel, Row } from './member-model.ts';
@@ -20,7 +20,7 @@ export interface Contents {
 
 /** The contents that the model predicts for the member. */
 export function contentsOfModel(model: MemberModel, version: string): Contents {
-  const state = asFarAsStored(version, stateOfLog(model.state));
+  const state = onlyStoredFields(version, stateOfLog(model.state));
   return { state, rows: model.liveRows().map(plain) };
 }
 
@@ -28,8 +28,8 @@ export function contentsOfModel(model: MemberModel, version: string): Contents {
  * The contents of the member's database, with values that the log cannot determine marked as
  * unknown.
  */
-export function contentsOfFile(file: Everything, ours: Contents, version: string): Contents {
-  const state = withUnknownHashes(asFarAsStored(version, stateOfFile(file)), ours.state);
+export function contentsOfFile(file: ParsedSnapshot, predicted: Contents, version: string): Contents {
+  const state = withUnknownHashes(onlyStoredFields(version, stateOfFile(file)), predicted.state);
   const rows = file.rows.filter(({ revision }) => revision > state.compactRevision);
   return { state, rows: rows.map(plain) };
 }
@@ -38,24 +38,24 @@ export function contentsOfFile(file: Everything, ours: Contents, version: string
  * Compares a member's database with its model, field by field and row by row, and returns the
  * differences.
  */
-export function judge(model: MemberModel, file: Everything, version: string): string[] {
-  const ours = contentsOfModel(model, version);
-  const etcd = contentsOfFile(file, ours, version);
-  const found = differences(etcd.state, ours.state);
-  if (etcd.state.compactRevision !== ours.state.compactRevision) return found;
-  return [...found, ...rowDifferences(etcd.rows, ours.rows)];
+export function compareWithModel(model: MemberModel, file: ParsedSnapshot, version: string): string[] {
+  const predicted = contentsOfModel(model, version);
+  const etcd = contentsOfFile(file, predicted, version);
+  const found = differences(etcd.state, predicted.state);
+  if (etcd.state.compactRevision !== predicted.state.compactRevision) return found;
+  return [...found, ...rowDifferences(etcd.rows, predicted.rows)];
 }
 
 /** Removes whatever this release does not store in its buckets. */
-function asFarAsStored(version: string, state: PlainState): PlainState {
+function onlyStoredFields(version: string, state: PlainState): PlainState {
   // This patch release keeps published member attributes only in its v2 store.
   return version === '3.5.16' ? withoutClientUrls(state) : state;
 }
 
 /** Where the log does not determine a password hash, any hash of bcrypt's length is accepted. */
-function withUnknownHashes(etcd: PlainState, ours: PlainState): PlainState {
+function withUnknownHashes(etcd: PlainState, predicted: PlainState): PlainState {
   const users = [...etcd.auth.users].map(([name, user]) => {
-    const isUnknown = ours.auth.users.get(name)?.password === 'unknown';
+    const isUnknown = predicted.auth.users.get(name)?.password === 'unknown';
     const isHash = user.password !== 'unknown' && user.password.length === BCRYPT_BYTES;
     return [name, isUnknown && isHash ? { ...user, password: 'unknown' as const } : user] as const;
   });
@@ -65,10 +65,10 @@ function withUnknownHashes(etcd: PlainState, ours: PlainState): PlainState {
 const BCRYPT_BYTES = 60;
 
 /** Reports only the first row that differs, since all later rows may be shifted. */
-function rowDifferences(etcd: readonly unknown[], ours: readonly unknown[]): string[] {
-  const length = Math.max(etcd.length, ours.length);
+function rowDifferences(etcd: readonly unknown[], predicted: readonly unknown[]): string[] {
+  const length = Math.max(etcd.length, predicted.length);
   for (let i = 0; i < length; i += 1) {
-    const found = differences(etcd[i], ours[i]);
+    const found = differences(etcd[i], predicted[i]);
     if (found.length > 0) return found.map(text => `row ${i + 1} of ${length}: ${text}`);
   }
   return [];
@@ -97,7 +97,7 @@ export function countDifferences(load: OracleLoad, outcomes: Tally): string[] {
     .filter(kind => outcomes.of(kind).size > 0 && !NOT_COUNTED.has(kind))
     .flatMap(kind => {
       const ok = load.answers.count(kind, 'ok');
-      const ours = outcomes.count(kind, 'applied') + outcomes.count(kind, 'none');
-      return ok === ours ? [] : [`${kind}: etcd returned ok ${ok} times, the model predicts ${ours}`];
+      const predicted = outcomes.count(kind, 'applied') + outcomes.count(kind, 'none');
+      return ok === predicted ? [] : [`${kind}: etcd returned ok ${ok} times, the model predicts ${predicted}`];
     });
 }

@@ -8,10 +8,10 @@ import { Tally } from './tally.ts';
 const TOKEN_REFUSED = /invalid auth token/;
 const TOKEN_OLD = /revision of auth store is old/;
 /** Errors that leave it unknown whether the request was applied. */
-const OPEN = /timed out|deadline|unavailable|stopped|leader changed|connection/i;
+const UNKNOWN_OUTCOME = /timed out|deadline|unavailable|stopped|leader changed|connection/i;
 
 /** How many put revisions are remembered. */
-const PUTS_KNOWN = 200;
+const REMEMBERED_PUTS = 200;
 
 /** A supply of requests. */
 export interface Requests {
@@ -58,7 +58,7 @@ export class OracleLoad {
   }
 
   /** Sends one request as root to a specific member, outside the load. */
-  async ask(member: number, kind: string, method: string, request: Fields): Promise<Fields> {
+  async callAsRoot(member: number, kind: string, method: string, request: Fields): Promise<Fields> {
     const answer = await this.#asRoot(member, (client, token) =>
       client.call(method, request, token),
     );
@@ -112,12 +112,12 @@ export class OracleLoad {
       this.recent.push(() => `${counted} by ${caller}: ok ${describe(request)}`);
       this.#learn(operation, request, answer);
     } catch (error) {
-      const said = refusalOf(error);
-      this.answers.add(counted, said);
-      this.recent.push(() => `${counted} by ${caller}: ${said} ${describe(request)}`);
-      if (OPEN.test(said)) this.unanswered += 1;
+      const reason = refusalOf(error);
+      this.answers.add(counted, reason);
+      this.recent.push(() => `${counted} by ${caller}: ${reason} ${describe(request)}`);
+      if (UNKNOWN_OUTCOME.test(reason)) this.unanswered += 1;
       if (caller === undefined) return;
-      if (TOKEN_REFUSED.test(said) || (TOKEN_OLD.test(said) && this.#dice.chance(0.4)))
+      if (TOKEN_REFUSED.test(reason) || (TOKEN_OLD.test(reason) && this.#dice.chance(0.4)))
         this.#callers.forget(caller);
     }
   }
@@ -128,7 +128,7 @@ export class OracleLoad {
     if (kind === 'put') {
       this.#written.set((request.key as Buffer).toString('latin1'), revision);
       this.#puts.push(revision);
-      if (this.#puts.length > PUTS_KNOWN) this.#puts.shift();
+      if (this.#puts.length > REMEMBERED_PUTS) this.#puts.shift();
     }
     if (kind === 'compaction') this.#compacted = Number(request.revision);
   }

@@ -38,11 +38,11 @@ export class MemberModel {
   /** Entries whose effect cannot be determined from the log alone. */
   ambiguous = 0;
   /** Ambiguous entries that this member applied differently from the observer. */
-  readonly departed: string[] = [];
+  readonly diverged: string[] = [];
   /**
    * Entries that this member applied differently although `applyEntry` did not mark them ambiguous.
    */
-  readonly unannounced: string[] = [];
+  readonly unflagged: string[] = [];
   index = 0;
   readonly #version: string;
   readonly #outside: SourceProfile;
@@ -79,12 +79,12 @@ export class MemberModel {
     const kind = payload?.kind === 'v3' ? payload.request.kind : (payload?.kind ?? 'conf-change');
     const own = applyEntry(entry, this.state, this.#ownProfile(payload));
     const outside = applyEntry(entry, this.state, this.#outside);
-    this.#judge(entry, own, outside);
+    this.#checkAmbiguity(entry, own, outside);
     this.outcomes.add(kind, own.outcome.kind);
     if (own.outcome.kind === 'refused') this.outcomes.add(`${kind}: refused`, own.outcome.reason);
     this.recent.push(() => `${describeEntry(entry)} => ${describeApplied(own)}`);
     this.#record(own.changes);
-    this.#noticeSwitch(own.changes);
+    this.#trackAlarmChange(own.changes);
     this.state.advance(own.changes);
     this.index = entry.index;
   }
@@ -94,13 +94,13 @@ export class MemberModel {
     return this.rows.filter(({ revision }) => revision > this.state.compactRevision);
   }
 
-  #judge(entry: Entry, own: Applied, outside: Applied): void {
+  #checkAmbiguity(entry: Entry, own: Applied, outside: Applied): void {
     const differs = !sameChanges(own.changes, outside.changes);
     if (outside.outcome.kind === 'ambiguous') {
       this.ambiguous += 1;
-      if (differs) this.departed.push(describeEntry(entry));
+      if (differs) this.diverged.push(describeEntry(entry));
     } else if (differs) {
-      this.unannounced.push(describeEntry(entry));
+      this.unflagged.push(describeEntry(entry));
     }
   }
 
@@ -127,7 +127,7 @@ export class MemberModel {
    * A running member rebuilds its applier chain when the first alarm of a type is raised, or the
    * last is cleared.
    */
-  #noticeSwitch(changes: readonly Change[]): void {
+  #trackAlarmChange(changes: readonly Change[]): void {
     const before = new Set(this.state.alarms.alarms.map(({ type }) => type));
     for (const change of changes) {
       if (change.kind !== 'alarms') continue;

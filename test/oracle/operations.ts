@@ -31,7 +31,7 @@ export class Symbolic {
 }
 
 /** The revisions that the load has learned from responses. */
-export interface Known {
+export interface KnownRevisions {
   readonly revision: number;
   readonly compacted: number;
   /** The revision of each key's last acknowledged put. */
@@ -41,7 +41,7 @@ export interface Known {
 }
 
 /** Replaces the symbolic revisions in a request with numbers. */
-export function resolve(value: unknown, known: Known): unknown {
+export function resolve(value: unknown, known: KnownRevisions): unknown {
   if (value instanceof Symbolic) return String(numberOf(value, known));
   if (Array.isArray(value)) return value.map(item => resolve(item, known));
   if (typeof value !== 'object' || value === null || Buffer.isBuffer(value)) return value;
@@ -50,7 +50,7 @@ export function resolve(value: unknown, known: Known): unknown {
   );
 }
 
-function numberOf({ base, offset, key }: Symbolic, known: Known): number {
+function numberOf({ base, offset, key }: Symbolic, known: KnownRevisions): number {
   if (base === 'revision') return known.revision + offset;
   if (base === 'compacted') return known.compacted + offset;
   if (base === 'put') return known.puts.at(offset - 1) ?? known.compacted;

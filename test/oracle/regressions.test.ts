@@ -15,8 +15,8 @@ describe('stored runs of real members', () => {
     const model = new MemberModel(BigInt(`0x${memberId}`), version, voters);
     for (const entry of entries) model.apply(entry);
     // Round-trip through JSON, like the stored contents, to drop undefined fields.
-    const ours: unknown = JSON.parse(JSON.stringify(plainJson(contentsOfModel(model, version))));
-    expect(ours).toEqual(expected.contents);
-    expect(model.unannounced).toEqual([]);
+    const predicted: unknown = JSON.parse(JSON.stringify(plainJson(contentsOfModel(model, version))));
+    expect(predicted).toEqual(expected.contents);
+    expect(model.unflagged).toEqual([]);
   });
 });

@@ -3,7 +3,7 @@ import { WalDirectory } from '../../src/etcd/wal/wal-directory.ts';
 import { redactEntries } from '../../src/etcd/wire/redact-passwords.ts';
 import type { Entry } from '../../src/etcd/wire/types.ts';
 import { readAll } from '../storage/snapshot/file.ts';
-import { contentsOfFile, contentsOfModel, judge } from './judge.ts';
+import { contentsOfFile, contentsOfModel, compareWithModel } from './judge.ts';
 import { MemberModel } from './member-model.ts';
 import { type Expected, plainJson } from './regression.ts';
 
@@ -48,7 +48,7 @@ export async function replayMember({ dataDir, version, voters }: ReplayOptions):
     // 3.4 stores no index for entries that wrote no key, so its database may also include later
     // entries.
     if (model.index >= file.meta.index) {
-      failures = judge(model, file, version);
+      failures = compareWithModel(model, file, version);
       if (failures.length === 0 || !version.startsWith('3.4.')) break;
     }
     const [redacted = entry] = redactEntries([{ ...entry, data: Uint8Array.from(entry.data) }]);
@@ -60,7 +60,7 @@ export async function replayMember({ dataDir, version, voters }: ReplayOptions):
       `the log ends with entry ${model.index}, the database is at ${file.meta.index}`,
     );
   }
-  failures = judge(model, file, version);
+  failures = compareWithModel(model, file, version);
   const contents = contentsOfFile(file, contentsOfModel(model, version), version);
   const expected = {
     about: `a member's own log, ${model.index} entries`,
@@ -69,5 +69,5 @@ export async function replayMember({ dataDir, version, voters }: ReplayOptions):
     voters,
     contents: plainJson(contents),
   };
-  return { model, entries, expected, failures: [...failures, ...model.unannounced] };
+  return { model, entries, expected, failures: [...failures, ...model.unflagged] };
 }

@@ -1,6 +1,6 @@
 import type { RunOptions, RunResult } from './run.ts';
 
-const OURS = ['applied', 'refused', 'none'];
+const OUTCOMES = ['applied', 'refused', 'none'];
 
 /** Prints a run's results: one line for each kind of request, then the number of differences. */
 export function printResult(options: RunOptions, result: RunResult, seconds: number): void {
@@ -12,14 +12,14 @@ export function printResult(options: RunOptions, result: RunResult, seconds: num
     `\netcd ${programs.version}, ${members} member(s), seed ${seed}: ${load.answers.total()} requests, ` + `${entries.length} entries, ${comparisons} comparisons, ${rows} rows, ${walEntries} WAL entries, ${restarts} restarts, ${moves} leader transfers, ${seconds.toFixed(0)} s`,
   );
   print(
-    `${'kind'.padEnd(28)}${['sent', 'ok', 'failed', ...OURS].map(name => name.padStart(9)).join('')}`,
+    `${'kind'.padEnd(28)}${['sent', 'ok', 'failed', ...OUTCOMES].map(name => name.padStart(9)).join('')}`,
   );
   const outcomes = models[0]?.outcomes;
   const kinds = new Set([...load.answers.kinds, ...(outcomes?.kinds ?? [])]);
   for (const kind of [...kinds].sort().filter(name => !name.endsWith(': refused'))) {
     const [sent, ok] = [load.answers.total(kind), load.answers.count(kind, 'ok')];
-    const ours = OURS.map(what => outcomes?.count(kind, what) ?? 0);
-    const numbers = [sent, ok, sent - ok, ...ours];
+    const predicted = OUTCOMES.map(what => outcomes?.count(kind, what) ?? 0);
+    const numbers = [sent, ok, sent - ok, ...predicted];
     print(`${kind.padEnd(28)}${numbers.map(count => String(count).padStart(9)).join('')}`);
   }
   print('refused when applied:');
@@ -27,9 +27,9 @@ export function printResult(options: RunOptions, result: RunResult, seconds: num
     const reasons = [...(outcomes?.of(kind) ?? [])].map(([reason, count]) => `${count} ${reason}`);
     print(`  ${kind.replace(': refused', '')}: ${reasons.join(', ')}`);
   }
-  for (const { id, ambiguous, departed } of models) {
+  for (const { id, ambiguous, diverged } of models) {
     print(
-      `member ${id.toString(16)}: ${ambiguous} entries are ambiguous from the log alone; ` + `the member applied ${departed.length} of them differently than assumed`,
+      `member ${id.toString(16)}: ${ambiguous} entries are ambiguous from the log alone; ` + `the member applied ${diverged.length} of them differently than assumed`,
     );
   }
   if (load.unanswered > 0) print(`${load.unanswered} requests had an unknown outcome`);

@@ -10,14 +10,14 @@ import type { Entry } from '../../src/etcd/wire/types.ts';
 import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { until } from '../kit/until.ts';
-import { type Everything, readAll } from '../storage/snapshot/file.ts';
-import { type Follower, takeSeat } from '../transport/follower.ts';
+import { type ParsedSnapshot, readAll } from '../storage/snapshot/file.ts';
+import { type Follower, joinAsLearner } from '../transport/follower.ts';
 import { refusalOf } from './client.ts';
 import { Dice } from './dice.ts';
 import { differences } from './differences.ts';
-import { leaderOf, moveLeader, startAgain } from './disturbances.ts';
+import { leaderOf, moveLeader, untilRestarted } from './disturbances.ts';
 import { Generator } from './generate.ts';
-import { contentsOfFile, contentsOfModel, countDifferences, judge } from './judge.ts';
+import { contentsOfFile, contentsOfModel, countDifferences, compareWithModel } from './judge.ts';
 import { OracleLoad } from './load.ts';
 import { MemberModel, MIN_LEASE_TTL } from './member-model.ts';
 import type { Operation } from './operations.ts';
@@ -42,8 +42,8 @@ export interface RunOptions {
 }
 
 const WORKERS = 8;
-const ENDING_POLL_MS = 100;
-const ENDING_POLLS = 20;
+const CRASH_POLL_MS = 100;
+const CRASH_POLLS = 20;
 
 export interface RunResult {
   readonly load: OracleLoad;
@@ -79,12 +79,12 @@ export async function runOracle(options: RunOptions): Promise<RunResult> {
       ...(seed % 2 === 1 ? jwt(dir) : []),
     ];
     await using cluster = await EtcdCluster.start({ programs, size: members, flags });
-    await using follower = await takeSeat(cluster);
+    await using follower = await joinAsLearner(cluster);
     try {
       return await new OracleRun(options, cluster, follower, dir).run();
     } catch (error) {
-      await ended(cluster);
-      const message = `seed ${seed}: ${String(error)}${lastWords(cluster)}`;
+      await waitForCrash(cluster);
+      const message = `seed ${seed}: ${String(error)}${describeMembers(cluster)}`;
       if (cluster.members.every(({ isRunning }) => isRunning)) {
         throw new Error(message, { cause: error });
       }
@@ -99,14 +99,14 @@ export async function runOracle(options: RunOptions): Promise<RunResult> {
 export class MemberDied extends Error {}
 
 /** Waits briefly for a member to exit, since one that dropped its connections may be crashing. */
-async function ended({ members }: EtcdCluster): Promise<void> {
-  for (let i = 0; i < ENDING_POLLS && members.every(({ isRunning }) => isRunning); i += 1) {
-    await sleep(ENDING_POLL_MS);
+async function waitForCrash({ members }: EtcdCluster): Promise<void> {
+  for (let i = 0; i < CRASH_POLLS && members.every(({ isRunning }) => isRunning); i += 1) {
+    await sleep(CRASH_POLL_MS);
   }
 }
 
 /** Each member's condition, with its panic or the tail of its log. */
-function lastWords({ members }: EtcdCluster): string {
+function describeMembers({ members }: EtcdCluster): string {
   return members
     .map(
       member =>
@@ -173,14 +173,14 @@ class OracleRun {
       // From 3.6 on, a new member that is more than 100 entries behind gets a snapshot, so wait for
       // the learner first. A delete is used because it is accepted even if the database already
       // exceeds its quota.
-      await load.ask(0, 'delete-range', 'KV/DeleteRange', { key: Buffer.from('first') });
+      await load.callAsRoot(0, 'delete-range', 'KV/DeleteRange', { key: Buffer.from('first') });
       await until(async () => (await this.#follower.count('first')) > 0, 'the learner to receive the log');
       if (script === undefined) await load.run(random.preparations, 1);
       for (let done = 0; done < operations && this.#failures.length === 0; done += every) {
         await this.#runLoad(load, Math.min(every, operations - done), ids);
         // A member over its quota returns an error but still applies the request.
-        const isTold = this.#options.flags === undefined;
-        let isExact = members === 1 && this.#restarts === 0 && isTold;
+        const areResponsesReliable = this.#options.flags === undefined;
+        let isExact = members === 1 && this.#restarts === 0 && areResponsesReliable;
         for (const [member, model] of models.entries()) {
           isExact = (await this.#compare(load, member, model)) && isExact;
         }
@@ -242,8 +242,8 @@ class OracleRun {
       }
       // A follower may not have written the last entries before it was killed. A single member
       // always has.
-      const least = this.#cluster.members.length === 1 ? this.#entries.length : 1;
-      if (count < least) this.#failures.push(`${count} entries in the log of ${member.name}`);
+      const minEntries = this.#cluster.members.length === 1 ? this.#entries.length : 1;
+      if (count < minEntries) this.#failures.push(`${count} entries in the log of ${member.name}`);
       this.#walEntries += count;
     }
   }
@@ -255,11 +255,11 @@ class OracleRun {
   async #compare(load: OracleLoad, member: number, model: MemberModel): Promise<boolean> {
     const path = join(this.#dir, `m${member}.db`);
     // On 3.4 the database records the last entry that wrote a key, so end with such a write.
-    const isExact = !this.#isOld || (await fence(load, member));
+    const isExact = !this.#isEtcd34 || (await fence(load, member));
     writeFileSync(path, await load.snapshot(member));
     const everything = await readAll(path);
     rmSync(path);
-    await this.#judge(model, everything);
+    await this.#compareDatabase(model, everything);
     return isExact;
   }
 
@@ -273,42 +273,42 @@ class OracleRun {
     if (model === undefined || member === undefined) throw new Error(`no member ${at}`);
     // The index that 3.4 stores does not show which entries were persisted, so stop it cleanly to
     // persist them all.
-    const signal = this.#isOld || this.#dice.chance(0.3) ? 'SIGTERM' : 'SIGKILL';
+    const signal = this.#isEtcd34 || this.#dice.chance(0.3) ? 'SIGTERM' : 'SIGKILL';
     const { applied } = await leaderOf(load, at);
     await member.stop(signal);
     await until(() => this.#follower.log.lastIndex >= applied, `the learner to receive entry ${applied}`);
     const everything = await readAll(join(member.dataDir, 'member', 'snap', 'db'));
-    await this.#judge(model, everything);
-    if (this.#isOld) model.goBackTo(everything.meta.index);
+    await this.#compareDatabase(model, everything);
+    if (this.#isEtcd34) model.goBackTo(everything.meta.index);
     model.restarted(this.#follower.log.lastIndex);
     member.start();
-    await startAgain(load, at);
+    await untilRestarted(load, at);
     this.#restarts += 1;
   }
 
-  async #judge(model: MemberModel, everything: Everything): Promise<void> {
+  async #compareDatabase(model: MemberModel, everything: ParsedSnapshot): Promise<void> {
     const { version } = this.#options.programs;
     const { index } = everything.meta;
     await this.#receive(index);
     this.#advance(model, index);
-    let failures = judge(model, everything, version);
+    let failures = compareWithModel(model, everything, version);
     // 3.4 stores no index for entries that wrote no key, such as a lease expiry.
-    while (this.#isOld && failures.length > 0 && model.index < this.#entries.length) {
+    while (this.#isEtcd34 && failures.length > 0 && model.index < this.#entries.length) {
       this.#advance(model, model.index + 1);
-      if (judge(model, everything, version).length === 0) failures = [];
+      if (compareWithModel(model, everything, version).length === 0) failures = [];
     }
     this.#comparisons += 1;
     this.#rows += everything.rows.length;
     this.#keep(model, everything);
     const where = `member ${model.id.toString(16)} at entry ${index}`;
     this.#failures.push(...failures.map(failure => `${where}: ${failure}`));
-    for (const entry of model.unannounced.splice(0)) {
+    for (const entry of model.unflagged.splice(0)) {
       this.#failures.push(`${where}: applied differently, but not marked ambiguous: ${entry}`);
     }
   }
 
   /** Remembers the member's current contents, in case the run is stored. */
-  #keep(model: MemberModel, everything: Everything): void {
+  #keep(model: MemberModel, everything: ParsedSnapshot): void {
     const { programs, members, seed } = this.#options;
     const { version } = programs;
     this.#last = {
@@ -323,7 +323,7 @@ class OracleRun {
     };
   }
 
-  get #isOld(): boolean {
+  get #isEtcd34(): boolean {
     return this.#options.programs.line === '3.4';
   }
 
@@ -339,7 +339,7 @@ class OracleRun {
   async #receive(to: number): Promise<void> {
     const { log } = this.#follower;
     await until(() => log.lastIndex >= to, `the learner to receive entry ${to}`);
-    const last = this.#isOld ? log.lastIndex : to;
+    const last = this.#isEtcd34 ? log.lastIndex : to;
     while (this.#entries.length < last) {
       const next = this.#entries.length + 1;
       for (const entry of await log.read(next, last, 4 * 1024 * 1024)) {
@@ -355,7 +355,7 @@ class OracleRun {
  */
 async function fence(load: OracleLoad, member: number): Promise<boolean> {
   try {
-    await load.ask(member, 'put', 'KV/Put', { key: Buffer.from('fence') });
+    await load.callAsRoot(member, 'put', 'KV/Put', { key: Buffer.from('fence') });
     return true;
   } catch (error) {
     if (/space exceeded|corrupt/.test(refusalOf(error))) return false;

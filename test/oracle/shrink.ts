@@ -14,13 +14,13 @@ export async function shrink<T>(
     return await fails(candidate);
   };
   if (!(await stillFails(items))) return undefined;
-  let held = items;
-  for (let size = Math.ceil(held.length / 2); tries > 0; ) {
+  let shortest = items;
+  for (let size = Math.ceil(shortest.length / 2); tries > 0; ) {
     let shorter = false;
-    for (let from = 0; from < held.length && tries > 0; ) {
-      const candidate = [...held.slice(0, from), ...held.slice(from + size)];
-      if (candidate.length < held.length && (await stillFails(candidate))) {
-        held = candidate;
+    for (let from = 0; from < shortest.length && tries > 0; ) {
+      const candidate = [...shortest.slice(0, from), ...shortest.slice(from + size)];
+      if (candidate.length < shortest.length && (await stillFails(candidate))) {
+        shortest = candidate;
         shorter = true;
       } else {
         from += size;
@@ -29,5 +29,5 @@ export async function shrink<T>(
     if (size === 1 && !shorter) break;
     size = Math.max(1, Math.floor(size / 2));
   }
-  return held;
+  return shortest;
 }

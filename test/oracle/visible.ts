@@ -4,7 +4,7 @@ import { KEYS } from './generate-kv.ts';
 
 const CHECKPOINTS = '__etcd_syncer__/';
 const ALL = { key: Buffer.from('\0'), range_end: Buffer.from('\0') };
-const TRIED = [...PASSWORDS, '', 'another'];
+const CANDIDATE_PASSWORDS = [...PASSWORDS, '', 'another'];
 
 /** One cluster of a pair, with an administrator who can read everything in it. */
 export interface Side {
@@ -41,7 +41,7 @@ export async function readVisible({ url, admin, own }: Side): Promise<Visible | 
 }
 
 /** Returns one line for each item that differs, ignoring names that start with one of `except`. */
-export function differentThings(
+export function differentItems(
   source: Visible,
   destination: Visible,
   except: readonly string[],
@@ -66,9 +66,9 @@ async function logIn(
     try {
       return String((await client.call('Auth/Authenticate', { name, password })).token);
     } catch (error) {
-      const said = refusalOf(error);
-      if (said.includes('authentication is not enabled')) return undefined;
-      if (!said.includes('authentication failed')) throw error;
+      const reason = refusalOf(error);
+      if (reason.includes('authentication is not enabled')) return undefined;
+      if (!reason.includes('authentication failed')) throw error;
     }
   }
   return 'nobody';
@@ -125,12 +125,12 @@ async function readRights(
   name: string,
   seen: Map<string, string>,
 ): Promise<void> {
-  for (const password of TRIED) {
+  for (const password of CANDIDATE_PASSWORDS) {
     const token = await logIn(client, name, [password]);
     if (token === undefined) continue;
-    const isIn = token !== 'nobody';
-    seen.set(`password ${name} ${JSON.stringify(password)}`, isIn ? 'taken' : 'refused');
-    if (!isIn) continue;
+    const isLoggedIn = token !== 'nobody';
+    seen.set(`password ${name} ${JSON.stringify(password)}`, isLoggedIn ? 'taken' : 'refused');
+    if (!isLoggedIn) continue;
     for (const text of KEYS) {
       const key = Buffer.from(text, 'latin1');
       const never = {
@@ -154,8 +154,8 @@ async function answer(
     await client.call(method, request, token);
     return 'yes';
   } catch (error) {
-    const said = refusalOf(error);
-    if (said.includes('permission denied')) return 'no';
+    const reason = refusalOf(error);
+    if (reason.includes('permission denied')) return 'no';
     throw error;
   }
 }

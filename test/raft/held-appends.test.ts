@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest';
 import { LogTerms } from '../../src/base/model/log-terms.ts';
 import { message } from '../../src/etcd/wire/raft-message.ts';
 import { EntryType, type Message, MessageType } from '../../src/etcd/wire/types.ts';
-import { HeldAppends } from '../../src/raft/held-appends.ts';
+import { ReorderBuffer } from '../../src/raft/held-appends.ts';
 import { Learner } from '../../src/raft/learner.ts';
 
 // Property tests can take seconds on a busy machine.
@@ -26,9 +26,9 @@ test('appends in any order produce the same log, with each entry emitted once an
   const batch = sizes.chain(counts => {
     let prev = 0;
     const messages = counts.map(count => {
-      const made = append(prev, count);
+      const next = append(prev, count);
       prev += count;
-      return made;
+      return next;
     });
     return fc.shuffledSubarray(messages, {
       minLength: messages.length,
@@ -59,45 +59,45 @@ test('appends in any order produce the same log, with each entry emitted once an
 });
 
 test("buffers as many appends as the leader's window, and accepts a dropped one when it is resent", () => {
-  const held = new HeldAppends();
-  for (let i = 0; i < 512; i += 1) expect(held.hold(append(10 + i, 1), 0)).toBe(true);
-  expect(held.hold(append(600, 1), 0)).toBe(false);
+  const buffer = new ReorderBuffer();
+  for (let i = 0; i < 512; i += 1) expect(buffer.hold(append(10 + i, 1), 0)).toBe(true);
+  expect(buffer.hold(append(600, 1), 0)).toBe(false);
   // A duplicate takes no extra space.
-  expect(held.hold(append(10, 1), 0)).toBe(true);
-  expect(held.size).toBe(512);
-  expect(held.takeNext(9)).toBeUndefined();
-  expect(held.takeNext(10)?.index).toBe(10);
-  expect(held.hold(append(600, 1), 0)).toBe(true);
+  expect(buffer.hold(append(10, 1), 0)).toBe(true);
+  expect(buffer.size).toBe(512);
+  expect(buffer.takeNext(9)).toBeUndefined();
+  expect(buffer.takeNext(10)?.index).toBe(10);
+  expect(buffer.hold(append(600, 1), 0)).toBe(true);
 });
 
 test('limits the buffered bytes, and releases them when appends are removed', () => {
-  const held = new HeldAppends();
+  const buffer = new ReorderBuffer();
   const large = 100 * 1024 * 1024;
-  expect(held.hold(append(10, 1, large), 0)).toBe(true);
-  expect(held.hold(append(20, 1, large), 0)).toBe(true);
-  expect(held.hold(append(30, 1, large), 0)).toBe(false);
-  expect(held.hold(append(30, 1), 0)).toBe(true);
-  expect(held.takeNext(10)?.index).toBe(10);
-  expect(held.hold(append(40, 1, large), 0)).toBe(true);
-  held.clear();
-  expect(held.size).toBe(0);
-  expect(held.toReject(10_000)).toBeUndefined();
-  expect(held.hold(append(50, 1, large), 0)).toBe(true);
-  expect(held.hold(append(60, 1, large), 0)).toBe(true);
+  expect(buffer.hold(append(10, 1, large), 0)).toBe(true);
+  expect(buffer.hold(append(20, 1, large), 0)).toBe(true);
+  expect(buffer.hold(append(30, 1, large), 0)).toBe(false);
+  expect(buffer.hold(append(30, 1), 0)).toBe(true);
+  expect(buffer.takeNext(10)?.index).toBe(10);
+  expect(buffer.hold(append(40, 1, large), 0)).toBe(true);
+  buffer.clear();
+  expect(buffer.size).toBe(0);
+  expect(buffer.nextToReject(10_000)).toBeUndefined();
+  expect(buffer.hold(append(50, 1, large), 0)).toBe(true);
+  expect(buffer.hold(append(60, 1, large), 0)).toBe(true);
 });
 
 test('rejects a probe on time, even though a busy leader keeps resending it with more entries', () => {
-  const held = new HeldAppends();
+  const buffer = new ReorderBuffer();
   for (let ms = 0; ms < 150; ms += 50) {
-    held.hold(append(10, 1 + ms), ms);
-    expect(held.toReject(ms)).toBeUndefined();
+    buffer.hold(append(10, 1 + ms), ms);
+    expect(buffer.nextToReject(ms)).toBeUndefined();
   }
-  expect(held.toReject(150)?.entries).toHaveLength(101);
+  expect(buffer.nextToReject(150)?.entries).toHaveLength(101);
   // After the rejection the missing entries are in flight. The first of them evicts the probe,
   // however large it has grown.
-  held.hold(append(10, 400), 160);
-  held.progressed(170);
-  expect(held.size).toBe(0);
+  buffer.hold(append(10, 400), 160);
+  buffer.markProgress(170);
+  expect(buffer.size).toBe(0);
 });
 
 test('waits for a batch in reverse order, even after a broken stream cut the previous batch short', () => {
@@ -113,17 +113,17 @@ test('waits for a batch in reverse order, even after a broken stream cut the pre
    * Delivers an append over two seconds. The link stalls for 600 ms at a time, as it does after a
    * lost packet.
    */
-  const arrive = (prev: number): void => {
+  const deliverSlowly = (prev: number): void => {
     for (let ms = 0; ms < 2_000; ms += 50) {
       nowMs += 50;
-      if (ms % 600 === 0) learner.arriving(nowMs);
+      if (ms % 600 === 0) learner.markPartialAppend(nowMs);
       rejected.push(...learner.tick(nowMs).immediate.map(({ index }) => index));
     }
     learner.step(append(prev, 10), nowMs);
   };
-  for (const prev of [40, 30]) arrive(prev);
+  for (const prev of [40, 30]) deliverSlowly(prev);
   learner.appendsLost(1n);
-  for (const prev of [50, 40, 30, 20, 10, 0]) arrive(prev);
+  for (const prev of [50, 40, 30, 20, 10, 0]) deliverSlowly(prev);
   expect(rejected).toEqual([]);
   expect(learner.lastIndex).toBe(60);
 });

@@ -44,10 +44,10 @@ class Shell {
 
   constructor(base = { index: 0, term: 0 }) {
     this.terms = new LogTerms(base);
-    this.learner = this.#make();
+    this.learner = this.#createLearner();
   }
 
-  #make(): Learner {
+  #createLearner(): Learner {
     return new Learner({
       id: SELF,
       terms: this.terms,
@@ -57,10 +57,10 @@ class Shell {
   }
 
   step(received: Message): Ready {
-    return this.take(this.learner.step(received, this.now));
+    return this.handleReady(this.learner.step(received, this.now));
   }
 
-  take(ready: Ready): Ready {
+  handleReady(ready: Ready): Ready {
     const first = ready.entries[0];
     if (first !== undefined && first.index <= this.terms.lastIndex)
       this.terms.truncate(first.index - 1);
@@ -130,7 +130,7 @@ describe('append', () => {
     shell.sync();
     for (let tick = 0; tick < 100; tick += 1) {
       shell.now += 150;
-      shell.take(shell.learner.tick(shell.now));
+      shell.handleReady(shell.learner.tick(shell.now));
     }
     const rejections = shell.sent.filter(sent => sent.reject);
     expect(rejections[0]).toMatchObject({ index: 9, rejectHint: 5, logTerm: 2 });
@@ -167,7 +167,7 @@ describe('heartbeat', () => {
     const shell = new Shell();
     shell.step(append(0, 0, entries(1, 1), 0));
     shell.sync();
-    const beat = message({
+    const heartbeat = message({
       type: MessageType.Heartbeat,
       to: SELF,
       from: LEADER,
@@ -175,7 +175,7 @@ describe('heartbeat', () => {
       commit: 7,
       context: Uint8Array.of(5),
     });
-    expect(shell.step(beat).commit).toBe(0);
+    expect(shell.step(heartbeat).commit).toBe(0);
     expect(shell.sent.at(-1)).toMatchObject({
       type: MessageType.HeartbeatResp,
       context: Uint8Array.of(5),
@@ -289,7 +289,7 @@ test('under any schedule, never acknowledges more than is durable or sends a ter
             term,
           ),
         );
-        shell.take(shell.learner.tick(shell.now));
+        shell.handleReady(shell.learner.tick(shell.now));
         if (sync) shell.sync();
         expect(shell.learner.commit).toBeLessThanOrEqual(shell.terms.lastIndex);
         for (const sent of shell.sent) {

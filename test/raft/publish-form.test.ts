@@ -6,14 +6,14 @@ import { type PublishForm, publishForm } from '../../src/raft/publish-form.ts';
  * The form that crashes members of each minor version, as observed on real members. Kept separate
  * from the table in the code under test.
  */
-const DEADLY: Readonly<Record<string, PublishForm | 'none'>> = {
+const FATAL_FORMS: Readonly<Record<string, PublishForm | 'none'>> = {
   '3.4': 'attributes',
   '3.5': 'none',
   '3.6': 'none',
   '3.7': 'v2',
 };
-const LINES = Object.keys(DEADLY);
-const ODD = [
+const MINOR_VERSIONS = Object.keys(FATAL_FORMS);
+const INVALID_VERSIONS = [
   undefined,
   '',
   '3.3.27',
@@ -34,13 +34,13 @@ const ODD = [
 function* clusters(): Generator<readonly string[]> {
   let lists: readonly (readonly string[])[] = [[]];
   for (let size = 1; size <= 4; size += 1) {
-    lists = lists.flatMap(list => LINES.map(line => [...list, line]));
+    lists = lists.flatMap(list => MINOR_VERSIONS.map(minorVersion => [...list, minorVersion]));
     yield* lists;
   }
 }
 
-function minor(line: string): number {
-  return Number(line.split('.')[1]);
+function minor(minorVersion: string): number {
+  return Number(minorVersion.split('.')[1]);
 }
 
 describe('the form of an attributes entry', () => {
@@ -54,69 +54,69 @@ describe('the form of an attributes entry', () => {
     ['3.5 3.6', '3.5', 'attributes'],
     ['3.6 3.7', '3.6', 'attributes'],
     ['3.7 3.7 3.6', '3.6', 'attributes'],
-  ])('for members %s with cluster version %s is %s', (lines, cluster, form) => {
-    const versions = lines.split(' ').map(line => `${line}.30`);
+  ])('for members %s with cluster version %s is %s', (minorVersions, cluster, form) => {
+    const versions = minorVersions.split(' ').map(minorVersion => `${minorVersion}.30`);
     expect(publishForm(versions, `${cluster}.0`)).toBe(form);
   });
 
   // Exhaustive: 340 clusters, each with every cluster version below.
   test('is either safe for every member or refused, in any cluster', () => {
     let allowed = 0;
-    for (const lines of clusters()) {
-      for (const cluster of ['', '3.0', '3.3', ...LINES, '3.8']) {
+    for (const minorVersions of clusters()) {
+      for (const cluster of ['', '3.0', '3.3', ...MINOR_VERSIONS, '3.8']) {
         const version = cluster === '' ? '' : `${cluster}.0`;
         const form = publishForm(
-          lines.map(line => `${line}.9`),
+          minorVersions.map(minorVersion => `${minorVersion}.9`),
           version,
         );
-        const minors = lines.map(minor);
+        const minors = minorVersions.map(minor);
         const isRegular =
           Math.max(...minors) - Math.min(...minors) <= 1 && cluster === `3.${Math.min(...minors)}`;
-        expect(typeof form === 'string', `${lines.join()} ${version}`).toBe(isRegular);
+        expect(typeof form === 'string', `${minorVersions.join()} ${version}`).toBe(isRegular);
         if (typeof form !== 'string') continue;
         allowed += 1;
-        for (const line of lines) expect(DEADLY[line]).not.toBe(form);
+        for (const minorVersion of minorVersions) expect(FATAL_FORMS[minorVersion]).not.toBe(form);
         // A member of the cluster version may still rejoin, so the form must be safe for it too.
-        expect(DEADLY[cluster]).not.toBe(form);
+        expect(FATAL_FORMS[cluster]).not.toBe(form);
       }
     }
-    expect(allowed).toBe(regularClusters());
+    expect(allowed).toBe(countRegularClusters());
   });
 
   test("is refused if a member's version is unknown, unsupported or malformed", () => {
-    for (const odd of ODD) {
-      for (const line of LINES) {
-        for (const versions of [[odd], [odd, `${line}.1`], [`${line}.1`, `${line}.2`, odd]]) {
-          expect(publishForm(versions, `${line}.0`)).toHaveProperty('refused');
+    for (const invalid of INVALID_VERSIONS) {
+      for (const minorVersion of MINOR_VERSIONS) {
+        for (const versions of [[invalid], [invalid, `${minorVersion}.1`], [`${minorVersion}.1`, `${minorVersion}.2`, invalid]]) {
+          expect(publishForm(versions, `${minorVersion}.0`)).toHaveProperty('refused');
         }
       }
     }
   });
 
   test('is refused if the cluster version is unsupported or malformed', () => {
-    for (const version of [...ODD.filter(odd => odd !== undefined), '3.5.1', '3.6.14', '3.5.0.0']) {
-      for (const line of LINES) {
-        expect(publishForm([`${line}.1`], version)).toHaveProperty('refused');
+    for (const version of [...INVALID_VERSIONS.filter(invalid => invalid !== undefined), '3.5.1', '3.6.14', '3.5.0.0']) {
+      for (const minorVersion of MINOR_VERSIONS) {
+        expect(publishForm([`${minorVersion}.1`], version)).toHaveProperty('refused');
       }
     }
     expect(publishForm([], '3.5.0')).toHaveProperty('refused');
   });
 
   test('does not depend on the order of members, duplicates or patch versions', () => {
-    const version = fc.tuple(fc.constantFrom(...LINES), fc.nat(99));
+    const version = fc.tuple(fc.constantFrom(...MINOR_VERSIONS), fc.nat(99));
     fc.assert(
       fc.property(
         fc.array(version, { minLength: 1, maxLength: 7 }),
-        fc.constantFrom(...LINES),
+        fc.constantFrom(...MINOR_VERSIONS),
         (members, cluster) => {
-          const versions = members.map(([line, patch]) => `${line}.${patch}`);
+          const versions = members.map(([minorVersion, patch]) => `${minorVersion}.${patch}`);
           const form = publishForm(versions, `${cluster}.0`);
           const shuffled = [...versions, ...versions].reverse();
-          const patched = members.map(([line]) => `${line}.3`);
+          const patched = members.map(([minorVersion]) => `${minorVersion}.3`);
           for (const other of [shuffled, patched]) {
-            const again = publishForm(other, `${cluster}.0`);
-            if (typeof form === 'string') expect(again).toBe(form);
-            else expect(again).toHaveProperty('refused');
+            const otherForm = publishForm(other, `${cluster}.0`);
+            if (typeof form === 'string') expect(otherForm).toBe(form);
+            else expect(otherForm).toHaveProperty('refused');
           }
         },
       ),
@@ -125,10 +125,10 @@ describe('the form of an attributes entry', () => {
 });
 
 /** Counts the lists of one to four members that run one minor version or two adjacent ones. */
-function regularClusters(): number {
+function countRegularClusters(): number {
   let count = 0;
   for (let size = 1; size <= 4; size += 1) {
-    count += LINES.length + (LINES.length - 1) * (2 ** size - 2);
+    count += MINOR_VERSIONS.length + (MINOR_VERSIONS.length - 1) * (2 ** size - 2);
   }
   return count;
 }

@@ -49,38 +49,38 @@ const show = ({ term, index }: Position): string => `${term}/${index}`;
 export class RaftScript {
   #terms = new LogTerms({ index: 0, term: 0 });
   #hardState = { term: 0, vote: 0n, commit: 0 };
-  #learner = this.#make();
+  #learner = this.#createLearner();
   #now = 0;
   #commit = 0;
   readonly #tokens = new Map<string, number>();
 
   run(command: readonly string[]): string {
-    const lines = command.map(line => this.#one(directive(line)));
+    const lines = command.map(line => this.#runDirective(directive(line)));
     return lines.flat().join('\n') || 'ok';
   }
 
-  #one(line: Directive): string[] {
+  #runDirective(line: Directive): string[] {
     const { name, words, options } = line;
     const [word = ''] = words;
     const type = TYPES.get(name);
-    if (type !== undefined) return this.#take(this.#learner.step(messageOf(type, line), this.#now));
+    if (type !== undefined) return this.#handleReady(this.#learner.step(messageOf(type, line), this.#now));
     switch (name) {
       case 'learner':
-        return this.#begin(options);
+        return this.#reset(options);
       case 'restart':
-        this.#learner = this.#make();
+        this.#learner = this.#createLearner();
         this.#commit = this.#learner.commit;
         return this.#status();
       case 'status':
         return this.#status();
       case 'tick':
         this.#now += Number(word);
-        return this.#take(this.#learner.tick(this.#now));
+        return this.#handleReady(this.#learner.tick(this.#now));
       case 'arriving':
-        this.#learner.arriving(this.#now);
+        this.#learner.markPartialAppend(this.#now);
         return [];
       case 'promoted':
-        this.#learner.promoted();
+        this.#learner.markPromoted();
         return [];
       case 'ticks':
         return this.#ticks(Number(word), Number(words[1]));
@@ -96,22 +96,22 @@ export class RaftScript {
         return this.#synced(this.#tokens.get(word) ?? Number.NaN, options);
       case 'installed':
         this.#terms = new LogTerms(position(word));
-        return this.#take(this.#learner.snapshotInstalled(this.#terms));
+        return this.#handleReady(this.#learner.snapshotInstalled(this.#terms));
       case 'install-fails':
         this.#learner.snapshotFailed();
         return [];
       case 'read-index':
-        return shown(this.#learner.proposals.readIndex(new TextEncoder().encode(word)));
+        return showProposal(this.#learner.proposals.readIndex(new TextEncoder().encode(word)));
       case 'leave':
-        return shown(this.#learner.proposals.leave(BigInt(word)));
+        return showProposal(this.#learner.proposals.leave(BigInt(word)));
       case 'propose':
-        return shown(this.#learner.proposals.propose(new TextEncoder().encode(word)));
+        return showProposal(this.#learner.proposals.propose(new TextEncoder().encode(word)));
       default:
         throw new Error(`unknown command: ${name}`);
     }
   }
 
-  #begin(options: ReadonlyMap<string, string>): string[] {
+  #reset(options: ReadonlyMap<string, string>): string[] {
     this.#terms = new LogTerms(position(options.get('base') ?? '0/0'));
     for (const { term, index } of positions(options.get('log'))) {
       if (index !== this.#terms.lastIndex + 1) throw new Error(`${index} is not the next index`);
@@ -124,12 +124,12 @@ export class RaftScript {
     };
     this.#now = 0;
     this.#tokens.clear();
-    this.#learner = this.#make();
+    this.#learner = this.#createLearner();
     this.#commit = this.#learner.commit;
     return this.#status();
   }
 
-  #make(): Learner {
+  #createLearner(): Learner {
     return new Learner({
       id: SELF,
       terms: this.#terms,
@@ -155,7 +155,7 @@ export class RaftScript {
     const counts = new Map<string, number>();
     for (let i = 0; i < count; i += 1) {
       this.#now += ms;
-      for (const line of this.#take(this.#learner.tick(this.#now)))
+      for (const line of this.#handleReady(this.#learner.tick(this.#now)))
         counts.set(line, (counts.get(line) ?? 0) + 1);
     }
     return [...counts].map(([line, times]) => `${line} x${times}`);
@@ -167,7 +167,7 @@ export class RaftScript {
   }
 
   /** Handles a `Ready` in the order that its contract requires. */
-  #take(ready: Ready): string[] {
+  #handleReady(ready: Ready): string[] {
     const lines: string[] = [];
     const { entries, hardState } = ready;
     const first = entries[0];
@@ -230,7 +230,7 @@ function entriesOf(options: ReadonlyMap<string, string>): Entry[] {
   return positions(options.get('entries')).map(at => ({ type, ...at, data: new Uint8Array(0) }));
 }
 
-function shown(sent: Message | undefined): string[] {
+function showProposal(sent: Message | undefined): string[] {
   return [sent === undefined ? 'no leader' : `send ${showMessage(sent)}`];
 }
 
@@ -261,7 +261,7 @@ function showEvent(event: RaftEvent): string {
     case 'diverged':
       return `event diverged index=${event.index} commit=${event.commit}`;
     case 'behind':
-      return `event behind shown=${event.shown} commit=${event.commit}`;
+      return `event behind shown=${event.leaderIndex} commit=${event.commit}`;
     case 'read-index':
       return `event read-index ${new TextDecoder().decode(event.context)} index=${event.index}`;
     case 'vote':

@@ -10,7 +10,7 @@ import { until } from '../kit/until.ts';
 
 const programs = await binariesFor('3.5');
 
-async function started(options: Partial<Parameters<typeof ReplicaPair.start>[0]> = {}) {
+async function startPair(options: Partial<Parameters<typeof ReplicaPair.start>[0]> = {}) {
   const pair = await ReplicaPair.start({ programs, syncerArgs: ['--forward-writes'], ...options });
   pair.syncer.start();
   await until(async () => (await pair.ctl(['get', 'a'])) === '', 'the standby to answer');
@@ -35,7 +35,7 @@ async function promote(pair: ReplicaPair, ...args: readonly string[]): Promise<s
 }
 
 test('a lease that is gone is reported as gone, and a live one is renewed', async () => {
-  await using pair = await started();
+  await using pair = await startPair();
   const url = pair.members[0]?.clientUrl;
   expect(await post(url, 'lease/timetolive', { ID: 99 })).toMatchObject({ TTL: '-1' });
   await expect(pair.ctl(['lease', 'keep-alive', '--once', '63'])).rejects.toThrow(
@@ -46,7 +46,7 @@ test('a lease that is gone is reported as gone, and a live one is renewed', asyn
 });
 
 test('without --forward-writes a TTL can be read, and `alarm disarm` is refused at once', async () => {
-  await using pair = await started({ syncerArgs: [] });
+  await using pair = await startPair({ syncerArgs: [] });
   const url = pair.members[0]?.clientUrl;
   await post(pair.source.endpoints[0], 'lease/grant', { ID: 1, TTL: 60 });
   await pair.ctl(['get', 'a']);
@@ -79,7 +79,7 @@ test('a token of the source is refused at once, so that its client logs in again
 });
 
 test("the source's NOSPACE alarm can be disarmed at the standby, and does not survive a switchover", async () => {
-  await using pair = await started();
+  await using pair = await startPair();
   const [source] = pair.source.endpoints;
   const { header } = await post(source, 'kv/range', { key: 'YQ==' });
   const memberID = (header as { member_id: string }).member_id;
@@ -96,28 +96,28 @@ test("the source's NOSPACE alarm can be disarmed at the standby, and does not su
 });
 
 test('a standby that has lost the source loses its leader, recovers, and can be promoted', async () => {
-  await using pair = await started();
+  await using pair = await startPair();
   const { source, syncer } = pair;
-  const hasLeader = async (expected: boolean): Promise<void> =>
+  const waitForHasLeader = async (expected: boolean): Promise<void> =>
     await until(async () => {
       const metrics = await (await fetch(`${pair.members[0]?.clientUrl}/metrics`)).text();
       return metrics.includes('etcd_server_has_leader 1') === expected;
     }, `has_leader to be ${expected}`);
   source.members[0]?.signal('SIGSTOP');
-  await hasLeader(false);
+  await waitForHasLeader(false);
   expect(await syncer.code('/readyz')).toBe(503);
   source.members[0]?.signal('SIGCONT');
-  await hasLeader(true);
+  await waitForHasLeader(true);
   expect(await pair.ctl(['put', 'a', '1'])).toBe('OK\n');
   expect(await syncer.code('/readyz')).toBe(200);
   await source.members[0]?.stop('SIGKILL');
-  await hasLeader(false);
+  await waitForHasLeader(false);
   expect(await promote(pair, '--accept-loss')).toMatch(/up to 2, the destination is at \d{4}/);
   expect(await pair.ctl(['put', 'a', '2'])).toBe('OK\n');
 });
 
 test('a write waits while the source elects a leader', async () => {
-  await using pair = await started({ sourceSize: 3 });
+  await using pair = await startPair({ sourceSize: 3 });
   const [url] = pair.members.map(({ clientUrl }) => clientUrl);
   const leader = await pair.source.leader();
   const others = pair.source.members.filter(member => member !== leader);
@@ -130,7 +130,7 @@ test('a write waits while the source elects a leader', async () => {
 });
 
 test('a switchover detects clients of the source that write rarely or only renew a lease', async () => {
-  await using pair = await started();
+  await using pair = await startPair();
   const { source, syncer } = pair;
   await syncer.caughtUp();
   const client = new Etcd3({ hosts: source.endpoints });

@@ -2,9 +2,9 @@ import { parseArgs } from 'node:util';
 import { quantile } from '../../bench/measure.ts';
 import { KubernetesProgram } from '../drills/kubernetes-clients.ts';
 import { binariesFor } from '../kit/binaries.ts';
-import joinProgram from '../kit/joined-program.ts';
+import bundleProgram from '../kit/joined-program.ts';
 import { runHostile } from './hostile-run.ts';
-import { movePlanned, moveUnplanned } from './moves.ts';
+import { runSwitchover, runFailover } from './moves.ts';
 
 /*
  * Long-running tests of replica mode: see "Campaigns" in docs/internals/standby.md. Prints one line
@@ -29,27 +29,27 @@ const sizes = values.members.split(',').map(Number);
  * Picks the release and cluster size for a round: every minor version with the first size, then
  * with the next.
  */
-async function pairOf(turn: number) {
-  const programs = await binariesFor(lines[turn % lines.length] ?? '');
-  return { programs, size: sizes[Math.floor(turn / lines.length) % sizes.length] ?? 1 };
+async function setupFor(round: number) {
+  const programs = await binariesFor(lines[round % lines.length] ?? '');
+  return { programs, size: sizes[Math.floor(round / lines.length) % sizes.length] ?? 1 };
 }
 
-function print(facts: object): void {
-  process.stdout.write(`${JSON.stringify(facts)}\n`);
+function print(record: object): void {
+  process.stdout.write(`${JSON.stringify(record)}\n`);
 }
 
-async function move(count: number): Promise<void> {
+async function runPromotions(count: number): Promise<void> {
   using kubernetes = await KubernetesProgram.build();
   const pauses: number[] = [];
-  for (let turn = 0; turn < count; turn += 1) {
-    const { programs, size } = await pairOf(turn);
-    const planned = await movePlanned(programs, size, kubernetes);
-    const unplanned = await moveUnplanned(programs, size);
+  for (let round = 0; round < count; round += 1) {
+    const { programs, size } = await setupFor(round);
+    const planned = await runSwitchover(programs, size, kubernetes);
+    const unplanned = await runFailover(programs, size);
     print({ version: programs.version, size, planned, unplanned });
     pauses.push(planned.pauseMs);
     const { lost, missed, twice, miscounted, wrongInKubernetes } = planned;
-    const isRight = lost + missed + twice + miscounted + wrongInKubernetes === 0;
-    if (!isRight || unplanned.next <= unplanned.known || !unplanned.isRefused) process.exitCode = 1;
+    const isCorrect = lost + missed + twice + miscounted + wrongInKubernetes === 0;
+    if (!isCorrect || unplanned.next <= unplanned.known || !unplanned.isRefused) process.exitCode = 1;
   }
   print({
     moves: count,
@@ -58,11 +58,11 @@ async function move(count: number): Promise<void> {
   });
 }
 
-async function attack(runs: number): Promise<void> {
+async function runFaultInjection(runs: number): Promise<void> {
   const [operations, kills] = [Number(values.operations), Number(values.kills)];
-  for (let turn = 0; turn < runs; turn += 1) {
-    const { programs, size } = await pairOf(turn);
-    const seed = Number(values.seed) + turn;
+  for (let round = 0; round < runs; round += 1) {
+    const { programs, size } = await setupFor(round);
+    const seed = Number(values.seed) + round;
     const startedMs = Date.now();
     const onProgress = (requests: number): void => {
       process.stderr.write(`seed ${seed}: hashes match after ${requests} requests\n`);
@@ -76,10 +76,10 @@ async function attack(runs: number): Promise<void> {
   }
 }
 
-const removeProgram = await joinProgram();
+const removeProgram = await bundleProgram();
 try {
-  if (Number(values.moves) > 0) await move(Number(values.moves));
-  await attack(Number(values.runs));
+  if (Number(values.moves) > 0) await runPromotions(Number(values.moves));
+  await runFaultInjection(Number(values.runs));
 } finally {
   removeProgram();
 }

@@ -114,8 +114,8 @@ export class Servers {
     let token = this.#tokens.get(name);
     if (token === undefined) {
       const login = { name: user, password: PASSWORD };
-      const patient = new Caller(client, {}, DEADLINE_MS);
-      ({ token } = await patient.call<{ token: string }>('Auth.Authenticate', login));
+      const loginCaller = new Caller(client, {}, DEADLINE_MS);
+      ({ token } = await loginCaller.call<{ token: string }>('Auth.Authenticate', login));
       this.#tokens.set(name, token);
     }
     return caller.with({ token });

@@ -20,7 +20,7 @@ test('the standby serves linearizable reads and rejects writes', async () => {
   await expect(pair.ctl(['member', 'remove', '1234'])).rejects.toThrow();
   expect(await pair.ctl(['endpoint', 'health'])).toContain('is healthy');
   expect(await pair.ctl(['get', 'a', '--print-value-only'])).toBe('19\n');
-  await pair.equal();
+  await pair.untilEqual();
 });
 
 const releases = (await availableReleases()).filter(({ version }) => !version.startsWith('3.4.'));
@@ -58,7 +58,7 @@ test.concurrent.each(releases)(
     await member?.stop('SIGKILL');
     member?.start();
     await source.etcdctl(['put', 'a', '3']);
-    await pair.equal();
+    await pair.untilEqual();
   },
 );
 
@@ -75,13 +75,13 @@ test('users of the source can log in at the standby', async () => {
     async () => (await pair.ctl(['get', 'a', '--print-value-only'])) === '1\n',
     'a login',
   );
-  await pair.equal();
+  await pair.untilEqual();
   source.ctlFlags = ['--user=root:wrong'];
   await expect(pair.ctl(['get', 'a'])).rejects.toThrow('invalid user ID or password');
   source.ctlFlags = ['--user=root:secret'];
   const record = readFileSync(join(syncer.dataDir, 'standby.json'), 'utf8');
-  const kept = [...record.matchAll(/"([\w+/]{16,}=*)"/g)].map(([, data = '']) => atob(data));
-  expect(kept.filter(data => data.includes('root'))).toEqual([]);
+  const stored = [...record.matchAll(/"([\w+/]{16,}=*)"/g)].map(([, data = '']) => atob(data));
+  expect(stored.filter(data => data.includes('root'))).toEqual([]);
   // A restarted member applies the logins again from its own log.
   const [member] = pair.members;
   await member?.stop('SIGKILL');
@@ -99,7 +99,7 @@ test('a forwarded transaction returns its responses in order, and fails on both 
   for (const value of ['1', '2', '3']) await pair.source.etcdctl(['put', 'a', value]);
   await pair.source.etcdctl(['compact', '3']);
   pair.syncer.start();
-  await pair.equal();
+  await pair.untilEqual();
   const client = new Etcd3({ hosts: pair.members.map(({ clientUrl }) => clientUrl) });
   const readAndPut = (revision: number, value: string) =>
     client.kv.txn({
@@ -113,7 +113,7 @@ test('a forwarded transaction returns its responses in order, and fails on both 
   await expect(readAndPut(2, 'refused')).rejects.toThrow('compacted');
   client.close();
   expect(await pair.source.etcdctl(['get', 'b', '--print-value-only'])).toBe('done\n');
-  await pair.equal();
+  await pair.untilEqual();
 });
 
 test('a member can be started with --force-new-cluster when the source and etcd-syncer are both gone', async () => {
@@ -123,7 +123,7 @@ test('a member can be started with --force-new-cluster when the source and etcd-
   await pair.source.etcdctl(['put', 'a', '1', `--lease=${lease}`]);
   pair.syncer.start();
   await pair.syncer.caughtUp();
-  await pair.equal();
+  await pair.untilEqual();
   await pair.syncer.kill();
   await pair.source.members[0]?.stop('SIGKILL');
   const [member] = pair.members;

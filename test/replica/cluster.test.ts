@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest';
 import type { Member } from '../../src/base/model/changes.ts';
 import {
-  judgeStandby,
-  listOf,
-  refuseEqualIds,
+  classifyMembers,
+  snapshotMembers,
+  requireDistinctIdSuffixes,
   requireMajority,
 } from '../../src/replica/cluster.ts';
-import { mayDiffer, newClusterVersion, refuseVersions } from '../../src/replica/versions.ts';
+import { mayDiffer, newClusterVersion, requireCompatibleVersions } from '../../src/replica/versions.ts';
 
 const SOURCE = 0xabcn;
 const REAL = 'http://10.1.0.1:2380';
@@ -18,13 +18,13 @@ function member(id: bigint, url: string, fields: Partial<Member> = {}): Member {
 const real = member(1n, REAL, { clientUrls: ['http://10.1.0.1:2379'] });
 const own = [member(2n, 'http://10.1.0.9:2480'), member(3n, 'http://10.1.0.9:2481')];
 
-function judge(members: readonly Member[], peers = [REAL]) {
-  return judgeStandby({ clusterId: 7n, members }, peers, SOURCE);
+function classify(members: readonly Member[], peers = [REAL]) {
+  return classifyMembers({ clusterId: 7n, members }, peers, SOURCE);
 }
 
 describe('the members of a standby', () => {
   test('are virtual unless --standby-peers names them', () => {
-    expect(judge([real, ...own])).toEqual({ clusterId: 7n, real: [real], own });
+    expect(classify([real, ...own])).toEqual({ clusterId: 7n, real: [real], own });
   });
 
   test.each([
@@ -43,28 +43,28 @@ describe('the members of a standby', () => {
       'STANDBY_MEMBERS',
     ],
   ])('refused: %s', (_, members, peers, code) => {
-    expect(() => judge(members, peers)).toThrow(expect.objectContaining({ code }));
+    expect(() => classify(members, peers)).toThrow(expect.objectContaining({ code }));
   });
 
   test('need a virtual majority, except while the virtual members are being removed', () => {
-    const cluster = judge([real, member(2n, 'http://a:1')]);
+    const cluster = classify([real, member(2n, 'http://a:1')]);
     const refused = expect.objectContaining({ code: 'STANDBY_MEMBERS' });
     expect(() => requireMajority(cluster)).toThrow(refused);
-    requireMajority(judge([real, ...own]));
+    requireMajority(classify([real, ...own]));
   });
 
   test("must not forward writes if their request IDs could collide with a source member's", () => {
-    const cluster = judge([real, ...own]);
-    refuseEqualIds(cluster, [member(0x1_0002n, 'http://b:1')]);
+    const cluster = classify([real, ...own]);
+    requireDistinctIdSuffixes(cluster, [member(0x1_0002n, 'http://b:1')]);
     const refused = expect.objectContaining({ code: 'STANDBY_MEMBERS' });
-    expect(() => refuseEqualIds(cluster, [member(0x1_0001n, 'http://b:1')])).toThrow(refused);
+    expect(() => requireDistinctIdSuffixes(cluster, [member(0x1_0001n, 'http://b:1')])).toThrow(refused);
   });
 
   test('are not overwritten if they were seeded from another source', () => {
-    const filled = listOf(judge([real, ...own]), SOURCE);
-    expect(judge(filled).own.map(({ id }) => id)).toEqual([2n, 3n]);
-    const ofOther = listOf(judge([real, ...own]), 0xdefn);
-    expect(() => judge(ofOther)).toThrow(expect.objectContaining({ code: 'STANDBY_OTHER_SOURCE' }));
+    const seeded = snapshotMembers(classify([real, ...own]), SOURCE);
+    expect(classify(seeded).virtual.map(({ id }) => id)).toEqual([2n, 3n]);
+    const seededByOther = snapshotMembers(classify([real, ...own]), 0xdefn);
+    expect(() => classify(seededByOther)).toThrow(expect.objectContaining({ code: 'STANDBY_OTHER_SOURCE' }));
   });
 });
 
@@ -79,10 +79,10 @@ test.each([
   [['3.5.30', '3.6.14'], ['3.5.30'], false],
   [['3.4.23'], ['3.4.23'], false],
   [['3.8.0'], ['3.8.0'], false],
-])('source %j, standby %j: %s', (source, standby, isFit) => {
-  const refuse = (): void => refuseVersions(source, standby);
-  if (isFit) refuse();
-  else expect(refuse).toThrow(expect.objectContaining({ code: 'STANDBY_VERSION' }));
+])('source %j, standby %j: %s', (source, standby, isCompatible) => {
+  const validate = (): void => requireCompatibleVersions(source, standby);
+  if (isCompatible) validate();
+  else expect(validate).toThrow(expect.objectContaining({ code: 'STANDBY_VERSION' }));
 });
 
 test('detects releases that reject different requests', () => {

@@ -27,11 +27,11 @@ export function compareCompactions(
   const differences: string[] = [];
   for (const member of members) {
     for (const [revisions, hash] of hashesOf(member)) {
-      const theirs = expected.get(revisions);
-      if (theirs === undefined) continue;
+      const sourceHash = expected.get(revisions);
+      if (sourceHash === undefined) continue;
       compared.add(revisions);
-      if (hash === theirs) continue;
-      differences.push(`${member.name} has ${hash} for ${revisions}, but the source has ${theirs}`);
+      if (hash === sourceHash) continue;
+      differences.push(`${member.name} has ${hash} for ${revisions}, but the source has ${sourceHash}`);
     }
   }
   return { compared: compared.size, differences };

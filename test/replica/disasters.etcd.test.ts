@@ -14,12 +14,12 @@ const programs = await binariesFor('3.5');
 const LOSS = 'promote --accept-loss'.split(' ');
 
 /** Starts a pair whose standby has caught up with a source that holds one key. */
-async function level(options: Omit<ReplicaPairOptions, 'programs'> = {}) {
+async function startCaughtUp(options: Omit<ReplicaPairOptions, 'programs'> = {}) {
   const pair = await ReplicaPair.start({ programs, ...options });
   pair.syncer.start();
   await pair.syncer.caughtUp();
   await pair.source.etcdctl(['put', 'a', '1']);
-  await pair.equal();
+  await pair.untilEqual();
   return pair;
 }
 
@@ -27,7 +27,7 @@ async function killSource({ source }: ReplicaPair): Promise<void> {
   for (const member of source.members) await member.stop('SIGKILL');
 }
 
-async function promoted(pair: ReplicaPair, args = pair.operatorArgs): Promise<string> {
+async function failOver(pair: ReplicaPair, args = pair.operatorArgs): Promise<string> {
   await using command = new Program([...LOSS, ...args]);
   await command.exited();
   return `${command.stdout}${command.stderr}`;
@@ -37,7 +37,7 @@ async function promoted(pair: ReplicaPair, args = pair.operatorArgs): Promise<st
  * Asserts that the standby has its own leader, has the source's data, and reuses no revision that
  * the source may have issued.
  */
-async function expectOwn(pair: ReplicaPair, revision: number): Promise<void> {
+async function expectPromoted(pair: ReplicaPair, revision: number): Promise<void> {
   await until(async () => (await pair.ctl(['put', 'b', '2'])) === 'OK\n', 'a write');
   expect(await pair.ctl(['get', 'a', '--print-value-only'])).toBe('1\n');
   // Real members accept writes before the last virtual member is removed, and a restarted
@@ -55,7 +55,7 @@ async function expectOwn(pair: ReplicaPair, revision: number): Promise<void> {
 test.each([1, 3])(
   'a standby of %i is promoted after the source died and etcd-syncer restarted',
   async size => {
-    await using pair = await level({ size });
+    await using pair = await startCaughtUp({ size });
     const { revision } = await pair.hashOf(pair.members[0]?.clientUrl ?? '');
     await pair.syncer.kill();
     await killSource(pair);
@@ -65,13 +65,13 @@ test.each([1, 3])(
     await pair.syncer.until(({ phase }) => phase !== 'starting');
     const { dataDir, httpAddress } = pair.syncer;
     const local = [`--data-dir=${dataDir}`, `--http-listen=${httpAddress}`];
-    expect(await promoted(pair, local)).toMatch(/may be missing.*unix:.*admin\.sock/s);
-    await expectOwn(pair, revision);
+    expect(await failOver(pair, local)).toMatch(/may be missing.*unix:.*admin\.sock/s);
+    await expectPromoted(pair, revision);
   },
 );
 
 test('replication resumes when the source comes back', async () => {
-  await using pair = await level();
+  await using pair = await startCaughtUp();
   await pair.syncer.kill();
   await killSource(pair);
   pair.syncer.start();
@@ -80,7 +80,7 @@ test('replication resumes when the source comes back', async () => {
   await pair.source.ready();
   await pair.source.etcdctl(['put', 'a', '2']);
   await pair.syncer.caughtUp();
-  await pair.equal();
+  await pair.untilEqual();
   expect(pair.syncer.output.split('the standby begins with a database')).toHaveLength(2);
 });
 
@@ -88,11 +88,11 @@ test.each([1, 2, 3])(
   'a promotion completes although it is killed repeatedly: seed %i',
   async seed => {
     const dice = new Dice(seed);
-    await using pair = await level({ size: seed === 1 ? 1 : 3 });
+    await using pair = await startCaughtUp({ size: seed === 1 ? 1 : 3 });
     const { revision } = await pair.hashOf(pair.members[0]?.clientUrl ?? '');
     await killSource(pair);
     const record = join(pair.syncer.dataDir, 'standby.json');
-    const command = promoted(pair);
+    const command = failOver(pair);
     while (!readFileSync(record, 'utf8').includes('"ended"')) await sleep(1);
     for (let i = 0; i < 6; i += 1) {
       await sleep(dice.roll(i === 0 ? 100 : 4_000));
@@ -102,28 +102,28 @@ test.each([1, 2, 3])(
       pair.syncer.start();
     }
     await command;
-    await expectOwn(pair, revision);
+    await expectPromoted(pair, revision);
   },
 );
 
 test('the promoted standby accepts writes although the source was out of space', async () => {
   const quota = 4 * 1024 * 1024;
-  await using pair = await level({ sourceFlags: [`--quota-backend-bytes=${quota}`] });
+  await using pair = await startCaughtUp({ sourceFlags: [`--quota-backend-bytes=${quota}`] });
   const value = 'x'.repeat(500_000);
   const fill = async (): Promise<boolean> => {
     await pair.source.etcdctl(['put', 'large'], value);
     return false;
   };
   await expect(until(fill, 'the source to run out of space', 20_000)).rejects.toThrow('space');
-  await pair.equal();
+  await pair.untilEqual();
   const { revision } = await pair.hashOf(pair.members[0]?.clientUrl ?? '');
   await killSource(pair);
-  await promoted(pair);
-  await expectOwn(pair, revision);
+  await failOver(pair);
+  await expectPromoted(pair, revision);
 });
 
 test("a source that was restored from a backup does not overwrite the standby's newer data", async () => {
-  await using pair = await level();
+  await using pair = await startCaughtUp();
   const [member] = pair.source.members;
   const { dataDir = '' } = member ?? {};
   await member?.stop();
@@ -131,7 +131,7 @@ test("a source that was restored from a backup does not overwrite the standby's 
   member?.start();
   await pair.source.ready();
   await pair.source.etcdctl(['put', 'newest', '1']);
-  await pair.equal();
+  await pair.untilEqual();
   await pair.syncer.kill();
   await member?.stop();
   rmSync(dataDir, { recursive: true });
@@ -148,7 +148,7 @@ test("a source that was restored from a backup does not overwrite the standby's 
 });
 
 test('a hung member blocks neither the other members nor a promotion', async () => {
-  await using pair = await level({ size: 3, syncerArgs: ['--log-max-size=16MiB'] });
+  await using pair = await startCaughtUp({ size: 3, syncerArgs: ['--log-max-size=16MiB'] });
   const [hanging] = pair.members;
   hanging?.signal('SIGSTOP');
   const { endpoints } = pair.source;
@@ -168,7 +168,7 @@ test('a hung member blocks neither the other members nor a promotion', async () 
   );
 });
 
-const noDisk = SmallDisk.fault();
+const noDisk = SmallDisk.unavailableReason();
 
 test.skipIf(noDisk !== undefined)('recovers from a full disk, at start-up and during replication', async () => {
   using disk = SmallDisk.mount(100);
@@ -181,16 +181,16 @@ test.skipIf(noDisk !== undefined)('recovers from a full disk, at start-up and du
   );
   disk.resize(400);
   await syncer.caughtUp();
-  await pair.equal();
+  await pair.untilEqual();
   // Another process fills the disk.
-  const others = `${disk.dataDir}.others`;
+  const filler = `${disk.dataDir}.others`;
   disk.resize(100);
-  expect(() => writeFileSync(others, Buffer.alloc(100 * 1024 ** 2))).toThrow('ENOSPC');
+  expect(() => writeFileSync(filler, Buffer.alloc(100 * 1024 ** 2))).toThrow('ENOSPC');
   while (syncer.isRunning) await source.etcdctl(['put', 'a'], 'x'.repeat(100_000));
   expect(await syncer.exited()).toBe(3);
-  rmSync(others);
+  rmSync(filler);
   syncer.start();
   await syncer.caughtUp();
-  await pair.equal();
+  await pair.untilEqual();
   expect(syncer.output.split('the standby begins with a database')).toHaveLength(2);
 });

@@ -12,7 +12,7 @@ import { until } from '../kit/until.ts';
 
 const programs = await binariesFor('3.5');
 
-async function followed(size: number): Promise<ReplicaPair> {
+async function startReplicating(size: number): Promise<ReplicaPair> {
   const pair = await ReplicaPair.start({ programs, size });
   const granted = await pair.source.etcdctl(['lease', 'grant', '600']);
   const lease = /lease (\w+) granted/.exec(granted)?.[1];
@@ -70,7 +70,7 @@ async function expectServing(pair: ReplicaPair): Promise<void> {
 }
 
 test.concurrent.each([1, 3])('watches that were open at %i members are cancelled', async size => {
-  await using pair = await followed(size);
+  await using pair = await startReplicating(size);
   using watches = await watchAll(pair);
   expect(await failOver(pair)).not.toContain('restart');
   await watches.cancelled();
@@ -83,7 +83,7 @@ test.concurrent.each([1, 3])('watches that were open at %i members are cancelled
 });
 
 test.concurrent.each(['isResetDue', 'resetIndex'])('watches are cancelled although etcd-syncer is killed at %s', async field => {
-  await using pair = await followed(1);
+  await using pair = await startReplicating(1);
   using watches = await watchAll(pair);
   const promoting = failOver(pair);
   const record = join(pair.syncer.dataDir, 'standby.json');
@@ -96,14 +96,14 @@ test.concurrent.each(['isResetDue', 'resetIndex'])('watches are cancelled althou
 });
 
 test.concurrent('a standby without watches gets no snapshot', async () => {
-  await using pair = await followed(1);
+  await using pair = await startReplicating(1);
   await failOver(pair);
   await expectServing(pair);
   expect(pair.syncer.output).not.toContain('cancel its open watches');
 });
 
 test.concurrent('a failover under a CORRUPT alarm raises the revision and reports the alarm', async () => {
-  await using pair = await followed(1);
+  await using pair = await startReplicating(1);
   const body = JSON.stringify({ action: 'ACTIVATE', alarm: 'CORRUPT', memberID: '1' });
   await fetch(`${pair.source.endpoints[0]}/v3/maintenance/alarm`, { method: 'POST', body });
   await until(async () => (await pair.ctl(['alarm', 'list'])).includes('CORRUPT'), 'the alarm');
@@ -114,7 +114,7 @@ test.concurrent('a failover under a CORRUPT alarm raises the revision and report
 });
 
 test.concurrent('a promotion right after a restart does not mistake a live source for a dead one', async () => {
-  await using pair = await followed(3);
+  await using pair = await startReplicating(3);
   await pair.syncer.kill();
   await pair.source.etcdctl(['put', 'meanwhile', '1']);
   // Start-up waits for this member's version.

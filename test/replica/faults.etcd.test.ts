@@ -23,7 +23,7 @@ async function underLoad(size: number) {
 }
 
 /** Counts how often all members of the standby were seeded from a snapshot. */
-function beginnings({ syncer }: ReplicaPair): number {
+function countSeedings({ syncer }: ReplicaPair): number {
   return syncer.output.split('the standby begins with a database').length - 1;
 }
 
@@ -42,8 +42,8 @@ describe.concurrent('SIGKILL at any time', () => {
       await pair.syncer.caughtUp();
     }
     await load.stop();
-    await pair.equal();
-    expect(beginnings(pair)).toBe(1);
+    await pair.untilEqual();
+    expect(countSeedings(pair)).toBe(1);
   });
 });
 
@@ -52,13 +52,13 @@ test('a second process exits without adding a learner to the source', async () =
   pair.syncer.start();
   await pair.syncer.caughtUp();
   const before = await pair.source.etcdctl(['member', 'list']);
-  await using second = await pair.another();
+  await using second = await pair.createSyncer();
   second.start();
   expect(await second.exited()).toBe(3);
   expect(second.output).toContain('LISTEN_FAILED');
   expect(await pair.source.etcdctl(['member', 'list'])).toBe(before);
   await pair.source.etcdctl(['put', 'a', '1']);
-  await pair.equal();
+  await pair.untilEqual();
 });
 
 describe.concurrent('lost state', () => {
@@ -72,8 +72,8 @@ describe.concurrent('lost state', () => {
     member.start(['--initial-cluster-state=existing']);
     await more();
     await load.stop();
-    await pair.equal();
-    expect(beginnings(pair)).toBe(1);
+    await pair.untilEqual();
+    expect(countSeedings(pair)).toBe(1);
   });
 
   test('all members are seeded again when standby.json is lost', async () => {
@@ -85,8 +85,8 @@ describe.concurrent('lost state', () => {
     pair.syncer.start();
     await pair.syncer.caughtUp();
     await load.stop();
-    await pair.equal();
-    expect(beginnings(pair)).toBe(2);
+    await pair.untilEqual();
+    expect(countSeedings(pair)).toBe(2);
   });
 
   test('a stale copy of standby.json is detected', async () => {
@@ -104,7 +104,7 @@ describe.concurrent('lost state', () => {
     pair.syncer.start();
     await pair.syncer.caughtUp();
     await load.stop();
-    await pair.equal();
+    await pair.untilEqual();
     expect(pair.syncer.output).toContain('STANDBY_BEGINS_ANEW');
   });
 });

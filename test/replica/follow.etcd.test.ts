@@ -12,11 +12,11 @@ describe.concurrent.each(releases)('$version', programs => {
     await pair.source.etcdctl(['put', 'before', '1']);
     pair.syncer.start();
     await pair.syncer.caughtUp();
-    await pair.equal();
+    await pair.untilEqual();
     await using load = new Load({ endpoints: pair.source.endpoints, seed: 1, pauseMs: PAUSE_MS });
     await until(() => load.done >= 200, 'the load to finish');
     await load.stop();
-    await pair.equal();
+    await pair.untilEqual();
     expect(await pair.syncer.kill('SIGTERM')).toBe(0);
   });
 });

@@ -22,7 +22,7 @@ import { compareCompactions } from './compaction-hashes.ts';
 const WORKERS = 8;
 /** The number of kills between two hash comparisons. The load pauses for each comparison. */
 const KILLS_BETWEEN_HASHES = 5;
-const OUR = { name: 'syncer', password: 'a-password-of-the-tests' };
+const SYNCER_USER = { name: 'syncer', password: 'a-password-of-the-tests' };
 
 export interface HostileOptions {
   readonly programs: EtcdBinaries;
@@ -67,20 +67,20 @@ async function contentsOf({ dataDir }: EtcdMember) {
 /** Fetches the hash of all keys and their history from the peer port, which needs no login. */
 async function hashOf({ peerUrl }: EtcdMember): Promise<string> {
   const body = '{"revision":0}';
-  const asking = request(`${peerUrl}/members/hashkv`, {
+  const hashRequest = request(`${peerUrl}/members/hashkv`, {
     headers: { 'Content-Length': body.length },
   });
-  const [answer] = await once(asking.end(body), 'response');
-  const { hash, compact_revision, header } = JSON.parse(await text(answer));
+  const [response] = await once(hashRequest.end(body), 'response');
+  const { hash, compact_revision, header } = JSON.parse(await text(response));
   return `${hash} at revision ${header.revision}, compacted at ${compact_revision}`;
 }
 
 /** Polls both members, because leases keep expiring and compactions take time. */
 async function untilSameHash(source: EtcdMember, member: EtcdMember): Promise<void> {
   await until(async () => {
-    const [theirs, ours] = [await hashOf(source), await hashOf(member)];
-    if (theirs === ours) return true;
-    throw new Error(`${ours}, but the source has ${theirs}`);
+    const [sourceHash, memberHash] = [await hashOf(source), await hashOf(member)];
+    if (sourceHash === memberHash) return true;
+    throw new Error(`${memberHash}, but the source has ${sourceHash}`);
   }, `${member.name} to match the source's hash`);
 }
 
@@ -89,7 +89,7 @@ async function untilSameHash(source: EtcdMember, member: EtcdMember): Promise<vo
  * rejected. CORRUPT would make all later requests fail and keepalives hang.
  */
 async function clearAlarms(load: OracleLoad): Promise<void> {
-  const ask = (request: Fields) => load.ask(0, 'clear alarms', 'Maintenance/Alarm', request);
+  const ask = (request: Fields) => load.callAsRoot(0, 'clear alarms', 'Maintenance/Alarm', request);
   const { alarms } = await ask({ action: 'Get' });
   for (const alarm of alarms as Fields[]) await ask({ ...alarm, action: 'Deactivate' });
 }
@@ -107,7 +107,7 @@ async function appliedIndexOf({ clientUrl }: EtcdMember): Promise<number> {
  */
 export async function runHostile(options: HostileOptions): Promise<HostileResult> {
   const { programs, seed, operations, kills, size = 1, sourceSize = 1 } = options;
-  const env = { ETCD_SYNCER_SOURCE_PASSWORD: OUR.password };
+  const env = { ETCD_SYNCER_SOURCE_PASSWORD: SYNCER_USER.password };
   await using pair = await ReplicaPair.start({
     programs,
     size,
@@ -117,8 +117,8 @@ export async function runHostile(options: HostileOptions): Promise<HostileResult
     syncerOptions: { env },
   });
   const { source, syncer, members } = pair;
-  const [asked] = source.members;
-  if (asked === undefined) throw new Error('the source has no members');
+  const [target] = source.members;
+  if (target === undefined) throw new Error('the source has no members');
   syncer.start();
   await syncer.caughtUp();
   const listed = await source.etcdctl(['member', 'list', '-w', 'fields']);
@@ -135,7 +135,7 @@ export async function runHostile(options: HostileOptions): Promise<HostileResult
     const operation = generator.next();
     return operation.method === 'Maintenance/Alarm' && !mayRaiseAlarms ? next() : operation;
   };
-  const load = new OracleLoad({ next }, [asked.clientUrl], seed, WORKERS);
+  const load = new OracleLoad({ next }, [target.clientUrl], seed, WORKERS);
   const admin = new OracleLoad(generator, source.endpoints, seed, 1);
   const dice = new Dice(seed);
   const killed: [number, number, number] = [0, 0, 0];
@@ -144,7 +144,7 @@ export async function runHostile(options: HostileOptions): Promise<HostileResult
   const killSyncer = async (): Promise<void> => {
     await syncer.kill();
     // The load changes the passwords of its own users, including the administrator's.
-    syncer.start([`--source-user=${OUR.name}`]);
+    syncer.start([`--source-user=${SYNCER_USER.name}`]);
     killed[0] += 1;
   };
   const killMember = async (): Promise<void> => {
@@ -168,12 +168,12 @@ export async function runHostile(options: HostileOptions): Promise<HostileResult
 
   try {
     await load.run(generator.preparations, 1);
-    await load.ask(0, 'our user', 'Auth/UserAdd', OUR);
-    await load.ask(0, 'our role', 'Auth/UserGrantRole', { user: OUR.name, role: 'root' });
-    const ways = [killSyncer, killMember, ...(sourceSize > 1 ? [killLeader] : [])];
+    await load.callAsRoot(0, 'our user', 'Auth/UserAdd', SYNCER_USER);
+    await load.callAsRoot(0, 'our role', 'Auth/UserGrantRole', { user: SYNCER_USER.name, role: 'root' });
+    const killers = [killSyncer, killMember, ...(sourceSize > 1 ? [killLeader] : [])];
     for (let part = 0; part <= kills; part += 1) {
       const running = load.run(Math.ceil(operations / (kills + 1)));
-      if (part > 0) await ways[(part - 1) % ways.length]?.();
+      if (part > 0) await killers[(part - 1) % killers.length]?.();
       mayRaiseAlarms ||= part === kills;
       await running;
       // Nothing is replayed from these lists, and a long run would fill the memory with them.
@@ -181,7 +181,7 @@ export async function runHostile(options: HostileOptions): Promise<HostileResult
       load.recent.length = 0;
       if (part < kills) await clearAlarms(load);
       if (part % KILLS_BETWEEN_HASHES !== 0) continue;
-      for (const member of members) await untilSameHash(asked, member);
+      for (const member of members) await untilSameHash(target, member);
       compared += 1;
       options.onProgress?.(load.answers.total());
     }
@@ -193,7 +193,7 @@ export async function runHostile(options: HostileOptions): Promise<HostileResult
         if (leader === voters[0]) return true;
         const request = { targetID: String(voters[0]) };
         const at = voters.indexOf(leader);
-        await admin.ask(at, 'move leader (not in the log)', 'Maintenance/MoveLeader', request);
+        await admin.callAsRoot(at, 'move leader (not in the log)', 'Maintenance/MoveLeader', request);
         return false;
       }, 'the member under load to become leader');
       for (const member of source.members.slice(1)) await member.stop('SIGTERM');
@@ -204,12 +204,12 @@ export async function runHostile(options: HostileOptions): Promise<HostileResult
   }
   // Leases expire until the last moment, so entries that the source has committed may still be in
   // flight.
-  if (sourceSize === 1) await asked.stop('SIGTERM');
+  if (sourceSize === 1) await target.stop('SIGTERM');
   let last = -1;
   await syncer.until(({ positions, replica }) => {
-    const isStill = positions.committed === last;
+    const isStable = positions.committed === last;
     last = positions.committed;
-    return isStill && positions.confirmed === last && replica?.leading === true;
+    return isStable && positions.confirmed === last && replica?.leading === true;
   });
   const { replica } = await syncer.status();
   for (const member of members) {
@@ -217,20 +217,20 @@ export async function runHostile(options: HostileOptions): Promise<HostileResult
     await until(hasApplied, `${member.name} to apply its log`);
   }
   await syncer.kill('SIGTERM');
-  await asked.stop('SIGTERM');
-  const theirs = await contentsOf(asked);
+  await target.stop('SIGTERM');
+  const sourceContents = await contentsOf(target);
   const found: string[] = [];
   for (const member of members) {
     await member.stop('SIGTERM');
-    found.push(...differences(theirs.contents, (await contentsOf(member)).contents));
+    found.push(...differences(sourceContents.contents, (await contentsOf(member)).contents));
   }
-  const hashes = compareCompactions(asked, members);
+  const hashes = compareCompactions(target, members);
   return {
     requests: load.answers.total(),
     killed,
     compared,
     compactions: hashes.compared,
-    rows: theirs.rows,
+    rows: sourceContents.rows,
     differences: [...hashes.differences, ...found],
   };
 }

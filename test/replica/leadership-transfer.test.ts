@@ -2,14 +2,14 @@ import { describe, expect, test } from 'vitest';
 import { decodeConfChange } from '../../src/etcd/wire/conf-change.ts';
 import { message } from '../../src/etcd/wire/raft-message.ts';
 import { EntryType, type Message, MessageType } from '../../src/etcd/wire/types.ts';
-import { HandOver } from '../../src/replica/core/leadership-transfer.ts';
+import { LeadershipTransfer } from '../../src/replica/core/leadership-transfer.ts';
 
 const SELF = 9n;
 const END = { index: 50, term: 7 };
 
-function handOver(others: readonly bigint[] = []): HandOver {
+function newTransfer(others: readonly bigint[] = []): LeadershipTransfer {
   const requestId = () => 77n;
-  return new HandOver({ id: SELF, others, end: END, term: 7, successor: 1n, requestId });
+  return new LeadershipTransfer({ id: SELF, others, end: END, term: 7, successor: 1n, requestId });
 }
 
 function from(member: bigint, fields: Partial<Message> & Pick<Message, 'type'>): Message {
@@ -21,7 +21,7 @@ const NO_OP = { type: EntryType.Normal, term: 8, index: 51, data: new Uint8Array
 
 describe('the last virtual member during a promotion', () => {
   test('asks its successor to campaign, votes for it, follows it, and proposes its own removal', () => {
-    const last = handOver();
+    const last = newTransfer();
     expect(last.tick(0)).toMatchObject([{ type: MessageType.TimeoutNow, to: 1n, term: 7 }]);
     const vote = from(1n, { type: MessageType.Vote, ...upToDate });
     expect(last.step(vote, 10)).toMatchObject([{ type: MessageType.VoteResp, reject: false }]);
@@ -36,29 +36,29 @@ describe('the last virtual member during a promotion', () => {
   });
 
   test('first removes the other virtual members, one at a time', () => {
-    const last = handOver([7n, 8n]);
+    const last = newTransfer([7n, 8n]);
     let nowMs = 0;
-    const asked = () => {
+    const nextProposal = () => {
       nowMs += 250;
       const [proposal] = last.tick(nowMs);
       return proposal?.entries[0]?.data ?? new Uint8Array(0);
     };
     last.step(from(1n, { type: MessageType.App, ...upToDate, entries: [NO_OP] }), nowMs);
     for (const [index, nodeId] of [7n, 8n].entries()) {
-      const data = asked();
+      const data = nextProposal();
       expect(decodeConfChange(data)).toMatchObject({ nodeId });
       const entry = { type: EntryType.ConfChange, term: 8, index: 52 + index, data };
-      const shown = { type: MessageType.App, index: 51 + index, logTerm: 8, entries: [entry] };
-      last.step(from(1n, { ...shown, commit: 51 + index }), nowMs);
+      const appendFields = { type: MessageType.App, index: 51 + index, logTerm: 8, entries: [entry] };
+      last.step(from(1n, { ...appendFields, commit: 51 + index }), nowMs);
       // The entry is not committed, so it may still be overwritten.
-      expect(decodeConfChange(asked())).toMatchObject({ nodeId });
+      expect(decodeConfChange(nextProposal())).toMatchObject({ nodeId });
       last.step(from(1n, { type: MessageType.Heartbeat, commit: 52 + index }), nowMs);
     }
-    expect(decodeConfChange(asked())).toMatchObject({ nodeId: SELF });
+    expect(decodeConfChange(nextProposal())).toMatchObject({ nodeId: SELF });
   });
 
   test('votes once per term', () => {
-    const last = handOver();
+    const last = newTransfer();
     last.step(from(1n, { type: MessageType.Vote, ...upToDate }), 0);
     const other = from(2n, { type: MessageType.Vote, ...upToDate });
     expect(last.step(other, 1)).toMatchObject([{ reject: true }]);
@@ -66,7 +66,7 @@ describe('the last virtual member during a promotion', () => {
   });
 
   test('does not vote for a candidate that lacks committed entries', () => {
-    const last = handOver();
+    const last = newTransfer();
     const behind = from(1n, { type: MessageType.Vote, index: 49, logTerm: 7 });
     expect(last.step(behind, 0)).toMatchObject([{ reject: true }]);
     last.step(from(1n, { type: MessageType.App, ...upToDate, entries: [NO_OP] }), 1);
@@ -75,11 +75,11 @@ describe('the last virtual member during a promotion', () => {
   });
 
   test('forwards the writes that clients proposed while there was no leader', () => {
-    const last = handOver();
+    const last = newTransfer();
     const write = { type: EntryType.Normal, term: 0, index: 0, data: Uint8Array.of(1) };
     last.step(from(2n, { type: MessageType.Prop, term: 0, entries: [write] }), 0);
-    const beat = from(1n, { type: MessageType.Heartbeat, context: Uint8Array.of(5) });
-    expect(last.step(beat, 1)).toMatchObject([
+    const heartbeat = from(1n, { type: MessageType.Heartbeat, context: Uint8Array.of(5) });
+    expect(last.step(heartbeat, 1)).toMatchObject([
       { type: MessageType.HeartbeatResp, context: Uint8Array.of(5) },
       { type: MessageType.Prop, to: 1n, entries: [write] },
     ]);

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { Places } from '../../src/replica/core/log-map.ts';
-import { leadershipOf, nextLeadership, TERMS } from '../../src/replica/core/terms.ts';
+import { LogMap } from '../../src/replica/core/log-map.ts';
+import { leadershipOf, nextLeadership, TERMS_PER_LEADERSHIP } from '../../src/replica/core/terms.ts';
 
 interface Entry {
   readonly term: number;
@@ -12,14 +12,14 @@ interface Entry {
  * Generates a log's history. Each part has some source entries, then injected entries in a new
  * term.
  */
-const steps = fc.array(fc.record({ source: fc.nat(6), own: fc.integer({ min: 1, max: 3 }) }), {
+const histories = fc.array(fc.record({ source: fc.nat(6), own: fc.integer({ min: 1, max: 3 }) }), {
   maxLength: 8,
 });
 
 /** Builds the log twice: as a plain list of all entries after index 100, and as a `LogMap`. */
 function build(parts: readonly { source: number; own: number }[]) {
   const list: Entry[] = [];
-  let places = Places.behind({ index: 100, term: 7 }, 40);
+  let places = LogMap.afterSnapshot({ index: 100, term: 7 }, 40);
   let source = 40;
   let number = 1;
   const follow = (count: number): void => {
@@ -39,8 +39,8 @@ function build(parts: readonly { source: number; own: number }[]) {
   return { list, places, source };
 }
 
-function read(places: Places, place: number): Entry | undefined {
-  const run = places.runAt(place);
+function read(places: LogMap, logIndex: number): Entry | undefined {
+  const run = places.runAt(logIndex);
   if (run === undefined) return undefined;
   const what = run.kind === 'own' ? `own ${run.data[0]?.[0]}` : `source ${run.from}`;
   return { term: run.term, what };
@@ -49,18 +49,18 @@ function read(places: Places, place: number): Entry | undefined {
 describe('places', () => {
   test('the map agrees with a plain list of all entries', () => {
     fc.assert(
-      fc.property(steps, parts => {
+      fc.property(histories, parts => {
         const { list, places, source } = build(parts);
         expect(places.end(source)).toBe(100 + list.length);
         for (const [i, entry] of list.entries()) {
-          const place = 101 + i;
-          expect(read(places, place)).toEqual(entry);
-          expect(places.termAt(place)).toBe(entry.term);
+          const logIndex = 101 + i;
+          expect(read(places, logIndex)).toEqual(entry);
+          expect(places.termAt(logIndex)).toBe(entry.term);
           const before = list.slice(0, i + 1).filter(({ what }) => what.startsWith('source'));
-          expect(places.sourceAt(place)).toBe(40 + before.length);
-          if (entry.what === `source ${places.sourceAt(place)}`) {
-            const position = { index: place, term: entry.term };
-            expect(places.positionOf(places.sourceAt(place))).toEqual(position);
+          expect(places.sourceAt(logIndex)).toBe(40 + before.length);
+          if (entry.what === `source ${places.sourceAt(logIndex)}`) {
+            const position = { index: logIndex, term: entry.term };
+            expect(places.positionOf(places.sourceAt(logIndex))).toEqual(position);
           }
         }
         expect(places.runAt(100)).toBeUndefined();
@@ -82,14 +82,14 @@ describe('places', () => {
 
   test('trimming does not change the entries that remain', () => {
     fc.assert(
-      fc.property(steps, fc.nat(40), (parts, at) => {
+      fc.property(histories, fc.nat(40), (parts, at) => {
         const { list, places } = build(parts);
         const kept = Math.min(100 + at, 100 + list.length);
         const trimmed = places.trimmed(kept);
         expect(trimmed.base.index).toBeLessThanOrEqual(kept);
-        for (let place = kept; place <= 100 + list.length; place += 1) {
-          expect(trimmed.termAt(place)).toBe(places.termAt(place));
-          if (place > kept) expect(read(trimmed, place)).toEqual(read(places, place));
+        for (let logIndex = kept; logIndex <= 100 + list.length; logIndex += 1) {
+          expect(trimmed.termAt(logIndex)).toBe(places.termAt(logIndex));
+          if (logIndex > kept) expect(read(trimmed, logIndex)).toEqual(read(places, logIndex));
         }
       }),
     );
@@ -119,10 +119,10 @@ describe('terms', () => {
       fc.property(
         fc.nat(2 ** 31),
         fc.double({ min: 0, max: 0.999, noNaN: true }),
-        (heard, chance) => {
-          const term = nextLeadership(heard, chance);
-          expect(term % TERMS).toBe(0);
-          expect(leadershipOf(term)).toBeGreaterThan(leadershipOf(heard));
+        (highestTerm, random) => {
+          const term = nextLeadership(highestTerm, random);
+          expect(term % TERMS_PER_LEADERSHIP).toBe(0);
+          expect(leadershipOf(term)).toBeGreaterThan(leadershipOf(highestTerm));
         },
       ),
     );

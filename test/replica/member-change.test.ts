@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { ConfChangeType, encodeConfChange } from '../../src/etcd/wire/conf-change.ts';
-import { flawOfChange } from '../../src/replica/core/member-change.ts';
+import { validateMemberChange } from '../../src/replica/core/member-change.ts';
 
 const NEW = 0xffff_ffff_ffff_fff1n;
 const { AddNode, RemoveNode, UpdateNode, AddLearnerNode } = ConfChangeType;
@@ -14,24 +14,24 @@ function change(type: number, nodeId: bigint, context = contextOf(nodeId)) {
   return encodeConfChange({ id: 7n, type, nodeId, context: Buffer.from(context) });
 }
 
-const whole = { real: [1n, 2n, 3n], own: [11n, 12n, 13n, 14n] };
-const lacksOne = { ...whole, real: [1n, 2n] };
+const complete = { real: [1n, 2n, 3n], virtual: [11n, 12n, 13n, 14n] };
+const lacksOne = { ...complete, real: [1n, 2n] };
 
 describe('a membership change at the standby', () => {
   test('may replace a member by removing it and adding another', () => {
-    expect(flawOfChange(change(RemoveNode, 3n, ''), whole)).toBeUndefined();
-    expect(flawOfChange(change(AddNode, NEW), lacksOne)).toBeUndefined();
+    expect(validateMemberChange(change(RemoveNode, 3n, ''), complete)).toBeUndefined();
+    expect(validateMemberChange(change(AddNode, NEW), lacksOne)).toBeUndefined();
   });
 
   test("may update a member's peer URL", () => {
-    expect(flawOfChange(change(UpdateNode, 3n), whole)).toBeUndefined();
+    expect(validateMemberChange(change(UpdateNode, 3n), complete)).toBeUndefined();
   });
 
   test.each([
-    ['an addition that would end the virtual majority', change(AddNode, NEW), whole, 'replace'],
-    ['removing a virtual member', change(RemoveNode, 11n, ''), whole, 'etcd-syncer'],
-    ['updating a virtual member', change(UpdateNode, 11n), whole, 'etcd-syncer'],
-    ['removing the last real member', change(RemoveNode, 1n, ''), { ...whole, real: [1n] }, 'only'],
+    ['an addition that would end the virtual majority', change(AddNode, NEW), complete, 'replace'],
+    ['removing a virtual member', change(RemoveNode, 11n, ''), complete, 'etcd-syncer'],
+    ['updating a virtual member', change(UpdateNode, 11n), complete, 'etcd-syncer'],
+    ['removing the last real member', change(RemoveNode, 1n, ''), { ...complete, real: [1n] }, 'only'],
     ['adding a learner', change(AddLearnerNode, NEW), lacksOne, 'learner'],
     [
       'adding a learner as if it were a voter',
@@ -50,6 +50,6 @@ describe('a membership change at the standby', () => {
     ],
     ['a malformed change', Uint8Array.of(0xff, 0xff), lacksOne, 'not understood'],
   ])('refused: %s', (_, data, members, reason) => {
-    expect(flawOfChange(data, members)).toContain(reason);
+    expect(validateMemberChange(data, members)).toContain(reason);
   });
 });

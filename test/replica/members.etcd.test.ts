@@ -11,14 +11,14 @@ test('a machine is replaced by removing its member and adding a new one', async 
   pair.syncer.start();
   await pair.syncer.caughtUp();
   await pair.source.etcdctl(['put', 'a', '1']);
-  await pair.equal();
+  await pair.untilEqual();
   const [first, , gone] = pair.members;
   const idOf = async (name: string): Promise<string> => {
     const list = await pair.ctl(['member', 'list']);
     return new RegExp(`^(\\w+), \\w+, ${name},`, 'm').exec(list)?.[1] ?? '';
   };
-  const more = await pair.newMember('s3');
-  const add = ['member', 'add', 's3', `--peer-urls=${more.peerUrl}`];
+  const replacement = await pair.newMember('s3');
+  const add = ['member', 'add', 's3', `--peer-urls=${replacement.peerUrl}`];
   // The addition would end the virtual majority. At first etcd itself rejects it, because the
   // cluster has only just started.
   await until(async () => {
@@ -26,8 +26,8 @@ test('a machine is replaced by removing its member and adding a new one', async 
     const { last_errors } = await pair.syncer.status();
     return last_errors.some(({ code }) => code === 'STANDBY_CHANGE_REFUSED');
   }, 'etcd-syncer to reject the change');
-  const ours = await idOf('etcd-syncer-of-\\w+-0');
-  await expect(pair.ctl(['member', 'remove', ours])).rejects.toThrow('can only promote');
+  const virtualId = await idOf('etcd-syncer-of-\\w+-0');
+  await expect(pair.ctl(['member', 'remove', virtualId])).rejects.toThrow('can only promote');
 
   await gone?.stop('SIGKILL');
   const id = await idOf('s2');
@@ -37,14 +37,14 @@ test('a machine is replaced by removing its member and adding a new one', async 
   );
   await pair.syncer.until(({ replica }) => replica?.members.length === 2 && replica.leading);
   await until(async () => (await pair.ctl(add)).includes('added'), 'the new member');
-  more.start(['--initial-cluster-state=existing']);
+  replacement.start(['--initial-cluster-state=existing']);
   await pair.syncer.until(({ replica }) => {
     const states = replica?.members.map(({ state }) => state) ?? [];
     return states.length === 3 && states.every(state => state === 'following');
   });
   await pair.source.etcdctl(['put', 'a', '2']);
   const expected = await pair.hashOf(pair.source.endpoints[0] ?? '');
-  await until(async () => (await pair.hashOf(more.clientUrl)).hash === expected.hash, 'equality');
+  await until(async () => (await pair.hashOf(replacement.clientUrl)).hash === expected.hash, 'equality');
 
   // --standby-peers still names the removed member.
   await pair.syncer.kill();
@@ -53,7 +53,7 @@ test('a machine is replaced by removing its member and adding a new one', async 
   await using command = new Program(['promote', ...pair.operatorArgs]);
   await command.exited();
   expect(command.stdout).toContain('nothing is lost');
-  expect(await pair.ctl(['put', 'b', '2'], more)).toBe('OK\n');
+  expect(await pair.ctl(['put', 'b', '2'], replacement)).toBe('OK\n');
   const list = (await pair.ctl(['member', 'list'], first)).trim().split('\n');
   expect(list.map(line => line.split(', ')[2]).toSorted()).toEqual(['s0', 's1', 's3']);
 });

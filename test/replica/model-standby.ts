@@ -3,7 +3,7 @@ import { EntryType, type Message, MessageType } from '../../src/etcd/wire/types.
 import { Leader } from '../../src/replica/core/leader.ts';
 import type { LeaderReady, LeaderRecord } from '../../src/replica/core/types.ts';
 import type { Dice } from '../oracle/dice.ts';
-import { OWN_MARK, RaftMember, sourceData } from './raft-member.ts';
+import { INJECTED_MARK, RaftMember, sourceData } from './raft-member.ts';
 
 /** The ID of the virtual member that acts as leader. */
 const SELF = 100n;
@@ -22,7 +22,7 @@ interface Link {
 }
 
 /** One run of the etcd-syncer process, with its copy of the source's log. */
-export class Life {
+export class ModelInstance {
   readonly leader: Leader;
   readonly links: ReadonlyMap<bigint, Link>;
   readonly directory: Directory;
@@ -42,7 +42,7 @@ export class Life {
       id: SELF,
       members: members.map(({ id }) => id),
       record: directory.record,
-      chance: () => dice.roll(1_000) / 1_000,
+      random: () => dice.roll(1_000) / 1_000,
     });
   }
 
@@ -100,23 +100,23 @@ export class Life {
   }
 
   /** Sends a member the entries it lacks, as far as flow control allows. */
-  pump(id: bigint, most: number): void {
+  pump(id: bigint, maxEntries: number): void {
     const link = this.#link(id);
     const batch = this.leader.next(id);
     if (!link.isUp || batch === undefined) return;
     const { run, first } = batch;
     if (run.kind === 'source' && run.from <= this.trimmed) {
-      this.leader.lost(id);
+      this.leader.markBehind(id);
       return;
     }
     const data =
       run.kind === 'own'
         ? run.data
-        : Array.from({ length: Math.min(run.count, most, this.held - run.from + 1) }, (_, i) =>
+        : Array.from({ length: Math.min(run.count, maxEntries, this.held - run.from + 1) }, (_, i) =>
             sourceData(run.from + i),
           );
     if (data.length === 0) return;
-    const head = this.leader.sending(id, batch, data.length, 100 * data.length);
+    const head = this.leader.prepareAppend(id, batch, data.length, 100 * data.length);
     if (head === undefined) return;
     const entries = data.map((bytes, i) => ({
       type: EntryType.Normal,
@@ -132,9 +132,9 @@ export class Life {
    * one.
    */
   install(source: number, isLost: boolean): void {
-    this.take(this.leader.begin(source));
+    this.take(this.leader.startLog(source));
     for (const { id, state } of this.leader.members) {
-      const position = state === 'behind' ? this.leader.install(id, source) : undefined;
+      const position = state === 'behind' ? this.leader.beginInstall(id, source) : undefined;
       if (position === undefined) continue;
       const link = this.#link(id);
       const context = Buffer.from(String(source));
@@ -152,17 +152,17 @@ export class Life {
           message({ type: MessageType.Snap, from: SELF, to: id, term, snapshot, context }),
         );
       }
-      this.take(this.leader.installed(id));
+      this.take(this.leader.finishInstall(id));
     }
   }
 
   add(): void {
-    this.take(this.leader.add([Uint8Array.of(OWN_MARK)]));
+    this.take(this.leader.add([Uint8Array.of(INJECTED_MARK)]));
   }
 
   /** Ends replication once all members have caught up, as a promotion does. */
   close(): void {
-    if (this.leader.isEven) this.take(this.leader.close());
+    if (this.leader.areAllCaughtUp) this.take(this.leader.endReplication());
   }
 
   #link(id: bigint): Link {
@@ -181,8 +181,8 @@ export class ModelStandby {
   readonly directories: Directory[] = [{ record: undefined, former: [] }];
   readonly #dice: Dice;
   readonly #down = new Set<bigint>();
-  readonly #all: Life[] = [];
-  lives: Life[] = [];
+  readonly #all: ModelInstance[] = [];
+  instances: ModelInstance[] = [];
   now = 0;
   source = 20;
 
@@ -202,32 +202,32 @@ export class ModelStandby {
     this.source += entries;
   }
 
-  start(directory: Directory, trimmed = 0): Life {
+  start(directory: Directory, trimmed = 0): ModelInstance {
     const kept = directory.record?.ended === undefined ? trimmed : 0;
-    const life = new Life(directory, this.members, this.#dice, kept);
-    this.lives.push(life);
-    this.#all.push(life);
-    return life;
+    const instance = new ModelInstance(directory, this.members, this.#dice, kept);
+    this.instances.push(instance);
+    this.#all.push(instance);
+    return instance;
   }
 
-  kill(life: Life): void {
+  kill(instance: ModelInstance): void {
     // A write that was in flight may have reached the disk.
-    if (this.#dice.chance(0.5)) life.write(false);
-    this.lives = this.lives.filter(each => each !== life);
+    if (this.#dice.chance(0.5)) instance.write(false);
+    this.instances = this.instances.filter(each => each !== instance);
   }
 
   /**
    * A member connects to whichever process listens at the address. Messages from other processes
    * stay in flight.
    */
-  connect(life: Life, id: bigint): void {
+  connect(instance: ModelInstance, id: bigint): void {
     if (this.#down.has(id)) return;
-    life.connect(id);
+    instance.connect(id);
   }
 
   stopMember(member: RaftMember): void {
     this.#down.add(member.id);
-    for (const life of this.lives) life.cut(member.id);
+    for (const instance of this.instances) instance.cut(member.id);
   }
 
   loseDisk(member: RaftMember): void {
@@ -241,31 +241,31 @@ export class ModelStandby {
   }
 
   /** Advances the clock for all members and processes. */
-  pass(ms: number): void {
+  advance(ms: number): void {
     this.now += ms;
     for (const member of this.members) {
       if (this.#down.has(member.id)) continue;
-      const asked = member.tick(this.now, this.#dice.roll(100) / 100);
-      for (const life of this.lives) {
-        const link = life.links.get(member.id);
-        if (link?.isUp) link.toLeader.push(...asked.map(each => ({ ...each, to: SELF })));
+      const requests = member.tick(this.now, this.#dice.roll(100) / 100);
+      for (const instance of this.instances) {
+        const link = instance.links.get(member.id);
+        if (link?.isUp) link.toLeader.push(...requests.map(each => ({ ...each, to: SELF })));
       }
     }
-    for (const life of this.lives) {
-      life.take(life.leader.tick(this.now));
-      if (life.leader.needsFloor) life.leader.floor(this.source);
+    for (const instance of this.instances) {
+      instance.take(instance.leader.tick(this.now));
+      if (instance.leader.needsSourceCommit) instance.leader.setSourceCommit(this.source);
     }
   }
 
   /** Delivers the oldest message of a link, in a random direction. */
-  deliver(life: Life, id: bigint): void {
-    const link = life.links.get(id);
+  deliver(instance: ModelInstance, id: bigint): void {
+    const link = instance.links.get(id);
     if (link === undefined || !link.isUp) return;
-    const isDown = this.#dice.chance(0.5);
-    const message = isDown ? link.toMember.shift() : link.toLeader.shift();
+    const isToMember = this.#dice.chance(0.5);
+    const message = isToMember ? link.toMember.shift() : link.toLeader.shift();
     if (message === undefined) return;
-    if (isDown) link.toLeader.push(...link.member.step(message, this.now));
-    else life.take(life.leader.step(message));
+    if (isToMember) link.toLeader.push(...link.member.step(message, this.now));
+    else instance.take(instance.leader.step(message));
   }
 
   member(id: bigint): RaftMember {
@@ -275,16 +275,16 @@ export class ModelStandby {
   }
 
   /** Runs rounds in which every message is delivered and every running member reconnects. */
-  goOn(life: Life, rounds: number, { losesDatabases = false } = {}): void {
+  runRounds(instance: ModelInstance, rounds: number, { losesDatabases: dropsSnapshots = false } = {}): void {
     for (let round = 0; round < rounds; round += 1) {
-      this.pass(50);
-      life.hold(this.source);
-      life.write();
-      life.install(this.source, losesDatabases);
+      this.advance(50);
+      instance.hold(this.source);
+      instance.write();
+      instance.install(this.source, dropsSnapshots);
       for (const { id } of this.members) {
-        if (life.links.get(id)?.isUp !== true) this.connect(life, id);
-        life.pump(id, 50);
-        for (let i = 0; i < 40; i += 1) this.deliver(life, id);
+        if (instance.links.get(id)?.isUp !== true) this.connect(instance, id);
+        instance.pump(id, 50);
+        for (let i = 0; i < 40; i += 1) this.deliver(instance, id);
       }
     }
   }
@@ -293,26 +293,26 @@ export class ModelStandby {
    * Heals all faults and keeps only this process. Returns whether the members converge on the
    * source.
    */
-  settles(life: Life): boolean {
-    return this.#comes(life, () => this.members.every(({ source }) => source === this.source));
+  settles(instance: ModelInstance): boolean {
+    return this.#runUntil(instance, () => this.members.every(({ source }) => source === this.source));
   }
 
   /**
    * Whether a majority reaches source index `ended` and no member passes it. The next leader
    * catches up the others.
    */
-  endsAt(life: Life, ended: number): boolean {
-    const isEnd = (): boolean =>
+  endsAt(instance: ModelInstance, ended: number): boolean {
+    const hasReachedEnd = (): boolean =>
       this.members.filter(({ source }) => source === ended).length > this.members.length / 2;
-    return this.#comes(life, isEnd) && this.members.every(({ source }) => source <= ended);
+    return this.#runUntil(instance, hasReachedEnd) && this.members.every(({ source }) => source <= ended);
   }
 
-  #comes(life: Life, isSo: () => boolean): boolean {
-    for (const other of this.lives) if (other !== life) this.kill(other);
+  #runUntil(instance: ModelInstance, condition: () => boolean): boolean {
+    for (const other of this.instances) if (other !== instance) this.kill(other);
     for (const { id } of this.members) if (this.#down.has(id)) this.startMember(this.member(id));
     for (let round = 0; round < 400; round += 1) {
-      this.goOn(life, 1);
-      if (isSo()) return true;
+      this.runRounds(instance, 1);
+      if (condition()) return true;
     }
     return false;
   }

@@ -54,7 +54,7 @@ class Updates {
   }
 }
 
-export interface PlannedMove {
+export interface SwitchoverResult {
   readonly pauseMs: number;
   readonly acknowledged: number;
   /** Acknowledged writes that are missing. */
@@ -72,11 +72,11 @@ export interface PlannedMove {
 }
 
 /** Runs a switchover while clients that are already connected to the standby keep writing. */
-export async function movePlanned(
+export async function runSwitchover(
   programs: EtcdBinaries,
   size: number,
   program: KubernetesProgram,
-): Promise<PlannedMove> {
+): Promise<SwitchoverResult> {
   const syncerArgs = ['--forward-writes'];
   await using pair = await ReplicaPair.start({ programs, size, syncerArgs });
   pair.syncer.start();
@@ -129,7 +129,7 @@ async function untilFresh(clients: KubernetesClients, before: number): Promise<v
   );
 }
 
-export interface UnplannedMove {
+export interface FailoverResult {
   /** The time from the source's death to the first write at the standby. */
   readonly awayMs: number;
   /**
@@ -143,7 +143,7 @@ export interface UnplannedMove {
 }
 
 /** Runs a failover: the source is killed while it receives writes. */
-export async function moveUnplanned(programs: EtcdBinaries, size: number): Promise<UnplannedMove> {
+export async function runFailover(programs: EtcdBinaries, size: number): Promise<FailoverResult> {
   await using pair = await ReplicaPair.start({ programs, size });
   pair.syncer.start();
   await pair.syncer.caughtUp();

@@ -46,7 +46,7 @@ test('preflight reports whether a standby is usable', async () => {
   pair.syncer.start();
   await pair.syncer.caughtUp();
   // A member opens its client port only once its attributes are in the log, which may take seconds.
-  await pair.equal();
+  await pair.untilEqual();
   // The running etcd-syncer holds the virtual members' ports. The members now report their quota:
   // the default, which is half of the source's.
   const running = await preflight(pair);
@@ -59,6 +59,6 @@ test('preflight reports whether a standby is usable', async () => {
   expect(wrong.states).toMatchObject({ standby: 'STANDBY_MEMBERS' });
   expect(wrong.code).toBe(3);
   await pair.members[0]?.stop();
-  const away = await preflight(pair);
-  expect(away.states).toMatchObject({ standby: 'STANDBY_UNREACHABLE' });
+  const unreachable = await preflight(pair);
+  expect(unreachable.states).toMatchObject({ standby: 'STANDBY_UNREACHABLE' });
 });

@@ -25,7 +25,7 @@ describe.concurrent.each([1, 3])('a standby of %i members', size => {
     await pair.source.etcdctl(['put', 'a', '1', `--lease=${lease}`]);
     pair.syncer.start();
     await pair.syncer.caughtUp();
-    await pair.equal();
+    await pair.untilEqual();
     const { revision } = await pair.hashOf(pair.source.endpoints[0] ?? '');
     const { stdout, stderr } = await promote(pair);
     expect(`${stdout}${stderr}`).toContain('nothing is lost');
@@ -101,7 +101,7 @@ test('promotion with a dead source requires --accept-loss', async () => {
   await pair.source.etcdctl(['put', 'a', '1']);
   pair.syncer.start();
   await pair.syncer.caughtUp();
-  await pair.equal();
+  await pair.untilEqual();
   const ready = await promote(pair, '--dry-run');
   expect(ready.stdout).toMatch(/^ready/);
   const foreign = await promote(pair, '--accept-loss', '--bump-revision');
@@ -126,9 +126,9 @@ test('a client that still writes to the source blocks a switchover, and a failov
   pair.syncer.start();
   await pair.syncer.caughtUp();
   const client = new Etcd3({ hosts: pair.source.endpoints });
-  let [known, isOver] = [0, false];
+  let [known, isStopped] = [0, false];
   const writing = (async () => {
-    for (; !isOver; await sleep(100))
+    for (; !isStopped; await sleep(100))
       known = Number((await client.put('a').value('1')).header.revision);
   })();
   try {
@@ -137,7 +137,7 @@ test('a client that still writes to the source blocks a switchover, and a failov
     expect(refused.stdout + refused.stderr).toContain('PROMOTE_SOURCE_WRITTEN');
     expect((await promote(pair, '--accept-loss')).stdout).not.toContain('nothing is lost');
   } finally {
-    isOver = true;
+    isStopped = true;
     await writing;
     client.close();
   }

@@ -5,8 +5,8 @@ import type { ByteString } from '../../src/base/model/bytes.ts';
 import type { ClientStreams } from '../../src/mirror/source/database-sizes.ts';
 import type { DirectWrite } from '../../src/replica/promote/direct-writes.ts';
 import { Promoter } from '../../src/replica/promote/promoter.ts';
-import { type LedStandby, StandbyCutOver } from '../../src/replica/promote/promotion.ts';
-import { FINISH, PromotionQueue } from '../../src/server/promotion/queue.ts';
+import { type Promotable, ReplicaPromotion } from '../../src/replica/promote/promotion.ts';
+import { FINISH_REQUEST, PromotionQueue } from '../../src/server/promotion/queue.ts';
 import type { PromotionRequest } from '../../src/server/promotion/types.ts';
 
 const streams = (open = {}) => ({ keepalives: 0, watches: 0, isPartial: false, ...open });
@@ -15,7 +15,7 @@ const streams = (open = {}) => ({ keepalives: 0, watches: 0, isPartial: false, .
  * A fake standby that has caught up with its source. The source answers `answers` ReadIndex
  * requests, then goes silent.
  */
-class LevelStandby implements LedStandby {
+class CaughtUpStandby implements Promotable {
   readonly clusterId = 1n;
   readonly members = ['http://10.1.0.1:2380'];
   readonly silentMs = 0;
@@ -30,11 +30,11 @@ class LevelStandby implements LedStandby {
   watchResetFailure: string | undefined;
   directWrite: DirectWrite | undefined;
   streams: ClientStreams = streams();
-  readonly isWhole: boolean = true;
-  readonly isSafe = true;
-  readonly isLevel = true;
+  readonly hasCompleteLog: boolean = true;
+  readonly isMajorityCaughtUp = true;
+  readonly areAllCaughtUp = true;
   hasEnded = false;
-  lost = { skipped: 1_000, beyond: 0 };
+  lost = { skipped: 1_000, excess: 0 };
   readonly endedAt = 50;
   readonly done: string[] = [];
   readonly isLeading: boolean;
@@ -57,7 +57,7 @@ class LevelStandby implements LedStandby {
   lastDirectWrite = async () => this.directWrite;
   clientStreams = async () => this.streams;
   hasCorruptAlarm = async () => this.isCorrupt;
-  nextStep = () => sleep(1);
+  waitForProgress = () => sleep(1);
   sourceRevision = async () => 20;
   standbyRevision = async () => this.revision;
 
@@ -69,7 +69,7 @@ class LevelStandby implements LedStandby {
     this.done.push('release');
   }
 
-  async end(isSourceLost: boolean) {
+  async endReplication(isSourceLost: boolean) {
     this.done.push(isSourceLost ? 'end without a source' : 'end');
     this.hasEnded = true;
     if (isSourceLost) this.revisionAtEnd = this.revision;
@@ -77,42 +77,42 @@ class LevelStandby implements LedStandby {
     return isSourceLost ? this.lost : undefined;
   }
 
-  async giveAway(): Promise<void> {
+  async transferLeadership(): Promise<void> {
     this.done.push('give away');
   }
 
-  async leave(timeoutMs: number): Promise<boolean> {
+  async removeLearner(timeoutMs: number): Promise<boolean> {
     this.done.push(`leave within ${timeoutMs} ms`);
     return true;
   }
 }
 
-async function promote(standby: LedStandby, acceptLoss = false) {
+async function promote(standby: Promotable, acceptLoss = false) {
   const request = { dryRun: false, acceptLoss } as PromotionRequest;
-  const promotion = new StandbyCutOver({ request, standby, logger: pino({ enabled: false }) });
+  const promotion = new ReplicaPromotion({ request, standby, logger: pino({ enabled: false }) });
   await promotion.run(new AbortController().signal);
   return promotion.status;
 }
 
 test('nothing is lost if the source answers until the end', async () => {
-  const standby = new LevelStandby(3);
+  const standby = new CaughtUpStandby(3);
   expect(await promote(standby)).toMatchObject({ step: 'done', complete: true });
   expect(standby.done).toContain('end');
 });
 
 test.each([1, 2])('a source that dies after %i answers counts as lost', async answers => {
-  const refused = new LevelStandby(answers);
+  const refused = new CaughtUpStandby(answers);
   const status = await promote(refused);
   expect(status).toMatchObject({ step: 'refused', error: { code: 'PROMOTE_SOURCE_SILENT' } });
   expect(refused.done).toEqual(['hold', 'release']);
-  const lost = new LevelStandby(answers);
+  const lost = new CaughtUpStandby(answers);
   expect(await promote(lost, true)).toMatchObject({ complete: false, source_answers: false });
   expect(lost.done).toContain('end without a source');
 });
 
 test('removing the learner does not wait long for a source that was already silent', async () => {
-  const [answering, silent] = [new LevelStandby(3), new LevelStandby(0)];
-  const resumed = Object.assign(new LevelStandby(0), { hasEnded: true });
+  const [answering, silent] = [new CaughtUpStandby(3), new CaughtUpStandby(0)];
+  const resumed = Object.assign(new CaughtUpStandby(0), { hasEnded: true });
   for (const standby of [answering, silent, resumed]) await promote(standby, true);
   expect([answering, silent, resumed].map(({ done }) => done.at(-1))).toEqual([
     'leave within 15000 ms',
@@ -122,44 +122,44 @@ test('removing the learner does not wait long for a source that was already sile
 });
 
 test('promotes a standby that has no leader yet because the source died first', async () => {
-  const standby = new LevelStandby(0, false);
+  const standby = new CaughtUpStandby(0, false);
   expect(await promote(standby, true)).toMatchObject({ step: 'done' });
-  const gap = Object.assign(new LevelStandby(0, false), { isWhole: false });
+  const gap = Object.assign(new CaughtUpStandby(0, false), { isWhole: false });
   expect(await promote(gap, true)).toMatchObject({ error: { code: 'PROMOTE_INCONSISTENT' } });
 });
 
 test('warns if the source may have issued more revisions than are skipped', async () => {
-  expect((await promote(new LevelStandby(0), true)).warnings).toEqual([]);
-  const standby = new LevelStandby(0);
-  standby.lost = { skipped: 100_000, beyond: 20_000 };
+  expect((await promote(new CaughtUpStandby(0), true)).warnings).toEqual([]);
+  const standby = new CaughtUpStandby(0);
+  standby.lost = { skipped: 100_000, excess: 20_000 };
   const { warnings } = await promote(standby, true);
   expect(warnings).toEqual([{ text: expect.stringContaining('given out 120,000') }]);
 });
 
 test('the report has the revisions of both sides', async () => {
-  expect(await promote(new LevelStandby(3))).toMatchObject({
+  expect(await promote(new CaughtUpStandby(3))).toMatchObject({
     revision: 20,
     destination_revision: 20,
   });
-  expect(await promote(new LevelStandby(0), true)).toMatchObject({
+  expect(await promote(new CaughtUpStandby(0), true)).toMatchObject({
     revision: 20,
     destination_revision: 1_020,
   });
 });
 
 test('warns if the revisions could not be skipped', async () => {
-  const standby = Object.assign(new LevelStandby(0), { isCorrupt: true });
+  const standby = Object.assign(new CaughtUpStandby(0), { isCorrupt: true });
   const { warnings } = await promote(standby, true);
   expect(warnings).toContainEqual({ text: expect.stringContaining('20 instead of 1020') });
 });
 
 test('a switchover warns of an inherited CORRUPT alarm', async () => {
-  const { warnings } = await promote(Object.assign(new LevelStandby(3), { isCorrupt: true }));
+  const { warnings } = await promote(Object.assign(new CaughtUpStandby(3), { isCorrupt: true }));
   expect(warnings).toEqual([{ text: expect.stringContaining('CORRUPT') }]);
 });
 
 test('warns if watches could not be cancelled', async () => {
-  const standby = Object.assign(new LevelStandby(0), { watchResetFailure: 'permission denied' });
+  const standby = Object.assign(new CaughtUpStandby(0), { watchResetFailure: 'permission denied' });
   const { warnings } = await promote(standby, true);
   expect(warnings).toEqual([{ text: expect.stringMatching(/permission denied.*restart/) }]);
 });
@@ -169,7 +169,7 @@ const writtenAgo = (seconds: number): DirectWrite => {
   return { at: new Date(), atMs: performance.now() - 1_000 * seconds, kind: 'put', key };
 };
 
-test.concurrent.each<[string, Partial<LevelStandby>, string, string | undefined]>([
+test.concurrent.each<[string, Partial<CaughtUpStandby>, string, string | undefined]>([
   ['a write 10 s ago', { directWrite: writtenAgo(10) }, 'refused', 'masterleases/a'],
   ['a write a minute ago', { directWrite: writtenAgo(60) }, 'done', undefined],
   [
@@ -182,33 +182,33 @@ test.concurrent.each<[string, Partial<LevelStandby>, string, string | undefined]
   ['a watch', { streams: streams({ watches: 2 }) }, 'done', 'still watch'],
   ['unknown streams', { streams: streams({ isPartial: true }) }, 'done', '/metrics'],
 ])('a source with %s', async (_, use, step, text) => {
-  const status = await promote(Object.assign(new LevelStandby(3), use));
-  const remarks = [...status.hindrances, ...status.warnings].map(remark => remark.text);
-  expect([status.step, remarks]).toEqual([step, text ? [expect.stringContaining(text)] : []]);
+  const status = await promote(Object.assign(new CaughtUpStandby(3), use));
+  const issues = [...status.hindrances, ...status.warnings].map(issue => issue.text);
+  expect([status.step, issues]).toEqual([step, text ? [expect.stringContaining(text)] : []]);
 });
 
 test("an unreachable member does not hide the other members' keepalive streams", async () => {
-  const standby = new LevelStandby(3);
+  const standby = new CaughtUpStandby(3);
   standby.streams = streams({ keepalives: 1, isPartial: true });
   expect((await promote(standby)).step).toBe('refused');
 });
 
 test('--accept-loss skips revisions for a slow writer at the source', async () => {
-  const standby = new LevelStandby(3);
+  const standby = new CaughtUpStandby(3);
   standby.directWrite = writtenAgo(10);
   expect(await promote(standby, true)).toMatchObject({ step: 'done', complete: false });
   expect(standby.revision).toBe(1_020);
 });
 
 test('members that never fully catch up under steady writes do not block a promotion', async () => {
-  const standby = new LevelStandby(3);
+  const standby = new CaughtUpStandby(3);
   const isIdle = () => standby.done.includes('hold');
   Object.defineProperties(standby, { isLevel: { get: isIdle }, isSafe: { get: isIdle } });
   expect(await promote(standby)).toMatchObject({ step: 'done', complete: true });
 });
 
 /** @param standby undefined if no session is open */
-function promoterOf(standby: LedStandby | undefined) {
+function promoterOf(standby: Promotable | undefined) {
   const queue: PromotionQueue = new PromotionQueue(request => promoter.start(request, standby));
   const promoter = new Promoter({
     promotions: queue,
@@ -221,26 +221,26 @@ function promoterOf(standby: LedStandby | undefined) {
 
 test('a promotion that is requested before a session is open waits for it', async () => {
   const { queue, promoter } = promoterOf(undefined);
-  expect(queue.begin({ ...FINISH })).toMatchObject({ step: 'asking the source' });
+  expect(queue.begin({ ...FINISH_REQUEST })).toMatchObject({ step: 'asking the source' });
   await queue.idle();
-  promoter.onSession(new LevelStandby(0));
+  promoter.onSession(new CaughtUpStandby(0));
   await queue.idle();
   expect(queue.current?.status).toMatchObject({ step: 'done', complete: false });
 });
 
 test('queued and later requests are refused at once if the standby is already promoted', () => {
   const { queue, promoter } = promoterOf(undefined);
-  queue.begin({ ...FINISH });
-  promoter.onPromotedEarlier();
+  queue.begin({ ...FINISH_REQUEST });
+  promoter.onAlreadyPromoted();
   expect(queue.current?.status?.error?.code).toBe('STANDBY_REMOVED');
-  expect(() => queue.begin({ ...FINISH })).toThrow('promoted earlier');
+  expect(() => queue.begin({ ...FINISH_REQUEST })).toThrow('promoted earlier');
 });
 
 test('a waiting promotion that was cancelled does not start with the session', async () => {
   const { queue, promoter } = promoterOf(undefined);
-  const standby = new LevelStandby(0);
-  queue.begin({ ...FINISH });
-  expect(await queue.callOff(FINISH)).toMatchObject({ error: { code: 'PROMOTE_CALLED_OFF' } });
+  const standby = new CaughtUpStandby(0);
+  queue.begin({ ...FINISH_REQUEST });
+  expect(await queue.cancel(FINISH_REQUEST)).toMatchObject({ error: { code: 'PROMOTE_CALLED_OFF' } });
   promoter.onSession(standby);
   await queue.idle();
   expect(standby.done).toEqual([]);
@@ -250,31 +250,31 @@ test('a queued promotion that times out names the cause, and an interrupted one 
   const { queue, promoter } = promoterOf(undefined);
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
-  queue.begin({ ...FINISH });
+  queue.begin({ ...FINISH_REQUEST });
   vi.runAllTimers();
   vi.useRealTimers();
   expect(queue.current?.status?.error).toEqual({
     code: 'PROMOTE_INCONSISTENT',
     message: expect.stringMatching(/STANDBY_UNREACHABLE.*Without etcd-syncer/),
   });
-  promoter.onSession(Object.assign(new LevelStandby(0), { hasEnded: true }));
+  promoter.onSession(Object.assign(new CaughtUpStandby(0), { hasEnded: true }));
   await queue.idle();
   expect(queue.current?.status).toMatchObject({ step: 'done' });
 });
 
 test('a dry run neither blocks a promotion nor cancels it', async () => {
-  const { queue } = promoterOf(new LevelStandby(10));
-  const real = { ...FINISH, acceptLoss: false };
+  const { queue } = promoterOf(new CaughtUpStandby(10));
+  const real = { ...FINISH_REQUEST, acceptLoss: false };
   const dryRun = { ...real, dryRun: true };
   queue.begin(dryRun);
   queue.begin(real);
-  await expect(queue.callOff(dryRun)).rejects.toMatchObject({ code: 'PROMOTE_UNDER_WAY' });
+  await expect(queue.cancel(dryRun)).rejects.toMatchObject({ code: 'PROMOTE_UNDER_WAY' });
   await queue.idle();
   expect(queue.current?.status).toMatchObject({ step: 'done', dry_run: false, complete: true });
 });
 
 test('writes that the source accepts after replication has ended are reported as lost', async () => {
-  const standby = new LevelStandby(3);
+  const standby = new CaughtUpStandby(3);
   standby.writesAfter = async () => (standby.hasEnded ? 2 : 0);
   const { complete, warnings } = await promote(standby);
   expect([complete, warnings]).toEqual([

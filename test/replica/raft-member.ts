@@ -2,7 +2,7 @@ import { message } from '../../src/etcd/wire/raft-message.ts';
 import { type Entry, type Message, MessageType } from '../../src/etcd/wire/types.ts';
 
 const ELECTION_MS = 1_000;
-const NOBODY = 0n;
+const NONE = 0n;
 const CAMPAIGN_TRANSFER = 'CampaignTransfer';
 
 export interface ModelEntry {
@@ -12,7 +12,7 @@ export interface ModelEntry {
 }
 
 /** An injected entry is empty or starts with this byte. A source entry holds its own index. */
-export const OWN_MARK = 0xff;
+export const INJECTED_MARK = 0xff;
 
 export function sourceData(index: number): Uint8Array {
   return Buffer.from(String(index));
@@ -28,9 +28,9 @@ export class RaftMember {
   readonly #voters: number;
   readonly #preVotes: boolean;
   term = 1;
-  #vote = NOBODY;
-  #lead = NOBODY;
-  #heardMs = 0;
+  #vote = NONE;
+  #lead = NONE;
+  #lastContactMs = 0;
   #timeoutMs = ELECTION_MS;
   /** The position of the snapshot that precedes the log. */
   #base = { index: 0, term: 0 };
@@ -39,7 +39,7 @@ export class RaftMember {
   #applied = 0;
   /** The index of the last source entry applied. */
   source = 0;
-  #out: Message[] = [];
+  #outbox: Message[] = [];
 
   /** @param voters the number of members of the standby, including virtual ones */
   constructor(id: bigint, voters: number, preVotes: boolean) {
@@ -65,33 +65,33 @@ export class RaftMember {
   }
 
   restart(nowMs: number): void {
-    this.#lead = NOBODY;
-    this.#heardMs = nowMs;
+    this.#lead = NONE;
+    this.#lastContactMs = nowMs;
   }
 
-  tick(nowMs: number, chance: number): Message[] {
-    if (nowMs - this.#heardMs >= this.#timeoutMs) {
-      this.#heardMs = nowMs;
-      this.#timeoutMs = ELECTION_MS * (1 + chance);
-      this.#lead = NOBODY;
-      if (this.#preVotes) this.#ask(MessageType.PreVote, this.term + 1);
+  tick(nowMs: number, random: number): Message[] {
+    if (nowMs - this.#lastContactMs >= this.#timeoutMs) {
+      this.#lastContactMs = nowMs;
+      this.#timeoutMs = ELECTION_MS * (1 + random);
+      this.#lead = NONE;
+      if (this.#preVotes) this.#requestVote(MessageType.PreVote, this.term + 1);
       else {
         this.term += 1;
         this.#vote = this.id;
-        this.#ask(MessageType.Vote, this.term);
+        this.#requestVote(MessageType.Vote, this.term);
       }
     }
-    return this.#take();
+    return this.#drainOutbox();
   }
 
   step(received: Message, nowMs: number): Message[] {
     if (this.#admit(received, nowMs)) this.#dispatch(received, nowMs);
-    return this.#take();
+    return this.#drainOutbox();
   }
 
   #bootstrap(): void {
-    this.#vote = NOBODY;
-    this.#lead = NOBODY;
+    this.#vote = NONE;
+    this.#lead = NONE;
     this.#base = { index: 0, term: 0 };
     this.#entries = Array.from({ length: this.#voters }, () => ({ term: 1, what: 'setup' }));
     this.#committed = this.#voters;
@@ -102,20 +102,20 @@ export class RaftMember {
     const isVote = type === MessageType.Vote || type === MessageType.PreVote;
     if (term > this.term) {
       const isForced = Buffer.from(context).toString() === CAMPAIGN_TRANSFER;
-      const isLed = this.#lead !== NOBODY && nowMs - this.#heardMs < ELECTION_MS;
-      if (isVote && !isForced && isLed) return false;
+      const hasLeader = this.#lead !== NONE && nowMs - this.#lastContactMs < ELECTION_MS;
+      if (isVote && !isForced && hasLeader) return false;
       if (type === MessageType.PreVote) return true;
       this.term = term;
-      this.#vote = NOBODY;
-      this.#lead = isVote ? NOBODY : from;
-      this.#heardMs = nowMs;
+      this.#vote = NONE;
+      this.#lead = isVote ? NONE : from;
+      this.#lastContactMs = nowMs;
       return true;
     }
     if (term === this.term) return true;
-    const isOfLeader = type === MessageType.Heartbeat || type === MessageType.App;
-    if (isOfLeader) this.#answer(from, { type: MessageType.AppResp });
+    const isFromLeader = type === MessageType.Heartbeat || type === MessageType.App;
+    if (isFromLeader) this.#respond(from, { type: MessageType.AppResp });
     else if (type === MessageType.PreVote) {
-      this.#answer(from, { type: MessageType.PreVoteResp, reject: true });
+      this.#respond(from, { type: MessageType.PreVoteResp, reject: true });
     }
     return false;
   }
@@ -123,32 +123,32 @@ export class RaftMember {
   #dispatch(received: Message, nowMs: number): void {
     const { type, from, term, index, logTerm, commit, context } = received;
     if (type === MessageType.Vote || type === MessageType.PreVote) {
-      const isFree = this.#vote === NOBODY && this.#lead === NOBODY;
+      const isFree = this.#vote === NONE && this.#lead === NONE;
       const isPre = type === MessageType.PreVote;
       const mayVote = this.#vote === from || isFree || (isPre && term > this.term);
       const lastTerm = this.#termAt(this.last);
-      const isNew = logTerm > lastTerm || (logTerm === lastTerm && index >= this.last);
+      const isUpToDate = logTerm > lastTerm || (logTerm === lastTerm && index >= this.last);
       const answer = isPre ? MessageType.PreVoteResp : MessageType.VoteResp;
-      const granted = mayVote && isNew;
-      this.#answer(from, { type: answer, reject: !granted, term: granted ? term : this.term });
+      const granted = mayVote && isUpToDate;
+      this.#respond(from, { type: answer, reject: !granted, term: granted ? term : this.term });
       if (granted && !isPre) {
         this.#vote = from;
-        this.#heardMs = nowMs;
+        this.#lastContactMs = nowMs;
       }
       return;
     }
     this.#lead = from;
-    this.#heardMs = nowMs;
+    this.#lastContactMs = nowMs;
     if (type === MessageType.App) this.#append(received);
     else if (type === MessageType.Heartbeat) {
       this.#commitTo(commit);
-      this.#answer(from, { type: MessageType.HeartbeatResp, context });
+      this.#respond(from, { type: MessageType.HeartbeatResp, context });
     } else if (type === MessageType.Snap) this.#restore(received);
   }
 
   #append({ from, index, logTerm, entries, commit }: Message): void {
     if (index < this.#committed) {
-      this.#answer(from, { type: MessageType.AppResp, index: this.#committed });
+      this.#respond(from, { type: MessageType.AppResp, index: this.#committed });
       return;
     }
     if (this.#termAt(index) !== logTerm) {
@@ -156,7 +156,7 @@ export class RaftMember {
       while (this.#preVotes && hint > this.#base.index && this.#termAt(hint) > logTerm) hint -= 1;
       const answer = { reject: true, rejectHint: hint, index };
       const hintTerm = this.#preVotes ? this.#termAt(hint) : 0;
-      this.#answer(from, { type: MessageType.AppResp, ...answer, logTerm: hintTerm });
+      this.#respond(from, { type: MessageType.AppResp, ...answer, logTerm: hintTerm });
       return;
     }
     for (const entry of entries) {
@@ -164,11 +164,11 @@ export class RaftMember {
       if (entry.index <= this.#committed) throw new Error(`conflict at committed index ${entry.index}`);
       if (entry.index > this.last + 1) throw new Error(`gap before ${entry.index}`);
       this.#entries.length = entry.index - this.#base.index - 1;
-      this.#entries.push({ term: entry.term, what: whatIs(entry) });
+      this.#entries.push({ term: entry.term, what: classifyEntry(entry) });
     }
     const last = index + entries.length;
     this.#commitTo(Math.min(commit, last));
-    this.#answer(from, { type: MessageType.AppResp, index: last });
+    this.#respond(from, { type: MessageType.AppResp, index: last });
   }
 
   #restore({ from, snapshot, context }: Message): void {
@@ -186,7 +186,7 @@ export class RaftMember {
         this.source = source;
       }
     }
-    this.#answer(from, { type: MessageType.AppResp, index: this.#committed });
+    this.#respond(from, { type: MessageType.AppResp, index: this.#committed });
   }
 
   #commitTo(index: number): void {
@@ -207,22 +207,22 @@ export class RaftMember {
     return this.#entries[index - this.#base.index - 1]?.term ?? -1;
   }
 
-  #ask(type: number, term: number): void {
+  #requestVote(type: number, term: number): void {
     const log = { index: this.last, logTerm: this.#termAt(this.last) };
-    this.#out.push(message({ type, from: this.id, term, ...log }));
+    this.#outbox.push(message({ type, from: this.id, term, ...log }));
   }
 
-  #answer(to: bigint, fields: Partial<Message> & Pick<Message, 'type'>): void {
-    this.#out.push(message({ from: this.id, to, term: this.term, ...fields }));
+  #respond(to: bigint, fields: Partial<Message> & Pick<Message, 'type'>): void {
+    this.#outbox.push(message({ from: this.id, to, term: this.term, ...fields }));
   }
 
-  #take(): Message[] {
-    const out = this.#out;
-    this.#out = [];
+  #drainOutbox(): Message[] {
+    const out = this.#outbox;
+    this.#outbox = [];
     return out;
   }
 }
 
-function whatIs({ data }: Entry): 'own' | number {
-  return data.length === 0 || data[0] === OWN_MARK ? 'own' : Number(Buffer.from(data).toString());
+function classifyEntry({ data }: Entry): 'own' | number {
+  return data.length === 0 || data[0] === INJECTED_MARK ? 'own' : Number(Buffer.from(data).toString());
 }

@@ -3,14 +3,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { Writer } from '../../src/etcd/wire/cursor.ts';
-import { RULES } from '../../src/replica/core/rewrite.ts';
+import { REWRITE_RULES_VERSION } from '../../src/replica/core/rewrite.ts';
 import { readRecord, readRecordHead, writeRecord } from '../../src/replica/record-file.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'standby-record-'));
 const path = join(dir, 'standby.json');
 afterAll(() => rmSync(dir, { recursive: true }));
 
-const of = { source: 1n, standby: 2n, seat: 3n, members: [0xabcdef0123456789n] };
+const of = { source: 1n, standby: 2n, learner: 3n, members: [0xabcdef0123456789n] };
 
 function recordWith(...own: readonly Uint8Array[]) {
   const span = { term: 5, first: 8, own, type: 0, source: 20 };
@@ -22,7 +22,7 @@ test('a record is read back after a restart', async () => {
   await writeRecord(path, of, record);
   expect(await readRecord(path, of)).toEqual(record);
   expect(await readRecord(path, { ...of, standby: 9n })).toBeUndefined();
-  expect(await readRecordHead(path)).toEqual({ seat: 3n, members: of.members, hasEnded: true });
+  expect(await readRecordHead(path)).toEqual({ learner: 3n, members: of.members, hasEnded: true });
 });
 
 test('login tokens are not stored', async () => {
@@ -37,10 +37,10 @@ test('login tokens are not stored', async () => {
 });
 
 test('reads a record in the older format, which has no learner ID', async () => {
-  const before = { format: 1, rules: RULES, source: '1', standby: '2', record: recordWith() };
+  const before = { format: 1, rules: REWRITE_RULES_VERSION, source: '1', standby: '2', record: recordWith() };
   writeFileSync(path, JSON.stringify(before));
   expect(await readRecord(path, of)).toEqual(before.record);
-  expect(await readRecordHead(path)).toEqual({ seat: undefined, members: [], hasEnded: false });
+  expect(await readRecordHead(path)).toEqual({ learner: undefined, members: [], hasEnded: false });
 });
 
 test('a damaged record counts as missing', async () => {

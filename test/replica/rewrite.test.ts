@@ -4,8 +4,8 @@ import { Writer } from '../../src/etcd/wire/cursor.ts';
 import { decodePayload } from '../../src/etcd/wire/internal-raft-request.ts';
 import { encodeMemberAttrSet, encodeV2Attributes } from '../../src/etcd/wire/member-attributes.ts';
 import { type Entry, EntryType, type TxnRequest } from '../../src/etcd/wire/types.ts';
-import { judgeProposal } from '../../src/replica/core/proposal.ts';
-import { rewritten as rewrittenFor } from '../../src/replica/core/rewrite.ts';
+import { classifyProposal } from '../../src/replica/core/proposal.ts';
+import { rewriteEntry as rewrittenFor } from '../../src/replica/core/rewrite.ts';
 
 const MEMBER = 0xabcn;
 const key = Buffer.from('k');
@@ -136,8 +136,8 @@ describe('proposals from members of the standby', () => {
     const mine = { requestId: 1n, memberId: MEMBER, name: 'm0', clientUrls: ['http://a:2379'] };
     const other = { ...mine, memberId: 0xdefn };
     for (const encode of [encodeMemberAttrSet, encodeV2Attributes]) {
-      expect(judgeProposal(entry(encode(mine)), MEMBER)).toBe('own');
-      expect(judgeProposal(entry(encode(other)), MEMBER)).toBe('refused');
+      expect(classifyProposal(entry(encode(mine)), MEMBER)).toBe('own');
+      expect(classifyProposal(entry(encode(other)), MEMBER)).toBe('refused');
     }
   });
 
@@ -150,13 +150,13 @@ describe('proposals from members of the standby', () => {
     ['a login', 1012, 'own'],
     ['a cluster version', 1300, 'refused'],
   ])('%s', (_, field, kind) => {
-    expect(judgeProposal(entry(request(field, new Uint8Array(0))), MEMBER)).toBe(kind);
+    expect(classifyProposal(entry(request(field, new Uint8Array(0))), MEMBER)).toBe(kind);
   });
 
   test('proposals that would crash members are rejected', () => {
-    const numberless = new Writer().bytesField(1106, new Uint8Array(0)).finish();
+    const headerless = new Writer().bytesField(1106, new Uint8Array(0)).finish();
     const garbage = Uint8Array.of(0xff, 0xff);
-    const refused = [entry(numberless), entry(garbage), entry(new Uint8Array(0))];
-    for (const each of refused) expect(judgeProposal(each, MEMBER)).toBe('refused');
+    const refused = [entry(headerless), entry(garbage), entry(new Uint8Array(0))];
+    for (const each of refused) expect(classifyProposal(each, MEMBER)).toBe('refused');
   });
 });

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { createLogger } from '../../src/base/logger.ts';
-import { SourceFigures, type SourceFiguresOptions } from '../../src/replica/source-figures.ts';
+import { KeyspacePoller, type KeyspacePollerOptions } from '../../src/replica/source-figures.ts';
 
-function setUp(change: Partial<SourceFiguresOptions> = {}) {
+function setUp(change: Partial<KeyspacePollerOptions> = {}) {
   const now = { revision: 5, index: 10, confirmed: 0 };
-  const figures = new SourceFigures({
+  const figures = new KeyspacePoller({
     revision: async () => now.revision,
     leaseCount: async () => 3,
     readIndex: async () => now.index,

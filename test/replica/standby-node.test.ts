@@ -79,7 +79,7 @@ function newStandby({ next, logEnd, committed, held, standbyRevision = 50, sendR
         return committed();
       },
     },
-    paths: new Map([[MEMBER.id, { send, append }]]),
+    transports: new Map([[MEMBER.id, { send, append }]]),
     seeder: {
       get newest() {
         return saved.at(-1)?.index;
@@ -154,7 +154,7 @@ test('attributes that a member publishes before the log has started are not lost
   node.received(message({ type: MessageType.Prop, from: MEMBER.id, to: SELF, entries }));
   index = 100;
   // The snapshot takes the index after the source's.
-  await until(() => node.leader.end === 102, 'the attributes to be appended', 10_000);
+  await until(() => node.leader.lastIndex === 102, 'the attributes to be appended', 10_000);
 });
 
 test('a snapshot older than the commit index is not requested again at once', async () => {
@@ -214,10 +214,10 @@ test('a failover fails with the reason when the members cannot store its snapsho
     sendReset: () => Promise.reject(new Error('no space left on device')),
   });
   const { node, signal } = standby;
-  await until(() => node.leader.isEven, 'the member to follow');
+  await until(() => node.leader.areAllCaughtUp, 'the member to follow');
   await node.promotion.end(1_000, signal);
   await node.promotion.resetWatches(signal);
-  await expect(node.promotion.giveAway(() => [], signal)).rejects.toMatchObject({
+  await expect(node.promotion.transferLeadership(() => [], signal)).rejects.toMatchObject({
     code: 'PROMOTE_INCONSISTENT',
     message: expect.stringContaining('no space left'),
   });

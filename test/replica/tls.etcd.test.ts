@@ -16,7 +16,7 @@ test.each([
     const authority = await Authority.create('the authority');
     const ca = certs.write('ca.crt', authority.pem);
     const { cert, key } = await certs.issue(authority, 'server', { name: 'server' });
-    const ours = await certs.issue(authority, 'our', { name: 'ours' });
+    const syncerCert = await certs.issue(authority, 'our', { name: 'ours' });
     const client = [
       '--client-cert-auth',
       `--trusted-ca-file=${ca}`,
@@ -32,7 +32,7 @@ test.each([
     const other = await Authority.create('the other site');
     const otherCa = certs.write('other-ca.crt', other.pem);
     const member = await certs.issue(other, 'member', { name: 'member' });
-    const oursThere = await certs.issue(other, 'ours-there', { name: 'ours' });
+    const standbyPeerCert = await certs.issue(other, 'ours-there', { name: 'ours' });
     const peerFlags = (prefix: string, files: typeof member) => [
       `--${prefix}-trusted-ca-file=${otherCa}`,
       `--${prefix}-cert-file=${files.cert}`,
@@ -46,12 +46,12 @@ test.each([
       syncerOptions: { scheme: 'https' },
       syncerArgs: [
         `--source-cacert=${ca}`,
-        `--source-cert=${ours.cert}`,
-        `--source-key=${ours.key}`,
+        `--source-cert=${syncerCert.cert}`,
+        `--source-key=${syncerCert.key}`,
         `--peer-trusted-ca-file=${ca}`,
-        `--peer-cert-file=${ours.cert}`,
-        `--peer-key-file=${ours.key}`,
-        ...(hasOwnCa ? peerFlags('standby-peer', oursThere) : []),
+        `--peer-cert-file=${syncerCert.cert}`,
+        `--peer-key-file=${syncerCert.key}`,
+        ...(hasOwnCa ? peerFlags('standby-peer', standbyPeerCert) : []),
         '--check-interval=1s',
       ],
     });
@@ -59,7 +59,7 @@ test.each([
     pair.syncer.start();
     await pair.syncer.caughtUp();
     await pair.source.etcdctl(['put', 'b', '2']);
-    await pair.equal();
+    await pair.untilEqual();
     await pair.syncer.until(({ replica }) => replica?.compared_at !== undefined);
     const command = new Program(['promote', ...pair.operatorArgs]);
     expect(await command.exited()).toBe(0);

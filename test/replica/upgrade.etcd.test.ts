@@ -3,7 +3,7 @@ import { binariesFor } from '../kit/binaries.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
 import { until } from '../kit/until.ts';
 
-const [old, ...next] = await Promise.all(['3.5', '3.6', '3.7'].map(line => binariesFor(line)));
+const [old, ...next] = await Promise.all(['3.5', '3.6', '3.7'].map(minor => binariesFor(minor)));
 
 test('both sides are upgraded one minor version at a time, the standby first', async () => {
   if (old === undefined) throw new Error('no etcd 3.5');
@@ -14,27 +14,27 @@ test('both sides are upgraded one minor version at a time, the standby first', a
   await pair.source.etcdctl(['put', 'a', '1']);
   pair.syncer.start();
   await pair.syncer.caughtUp();
-  await pair.equal();
+  await pair.untilEqual();
   for (const { version, etcd } of next) {
     for (let i = 0; i < 20; i += 1) await pair.source.etcdctl(['put', 'a', String(i)]);
-    await pair.equal();
+    await pair.untilEqual();
     for (const member of pair.members) {
       await member.stop();
-      member.runNext(etcd);
+      member.setProgram(etcd);
       member.start();
       await until(async () => (await pair.ctl(['get', 'a'], member)) !== '', 'the member to restart');
     }
     const cluster = version.replace(/\d+$/, '0');
     await until(async () => {
-      const answer = await fetch(`${pair.members[0]?.clientUrl}/version`);
-      return ((await answer.json()) as { etcdcluster: string }).etcdcluster === cluster;
+      const response = await fetch(`${pair.members[0]?.clientUrl}/version`);
+      return ((await response.json()) as { etcdcluster: string }).etcdcluster === cluster;
     }, `the cluster version ${cluster}`);
     const [member] = pair.source.members;
     await member?.stop();
-    member?.runNext(etcd);
+    member?.setProgram(etcd);
     member?.start();
     await until(async () => (await pair.source.etcdctl(['put', 'a', version])) === 'OK\n', 'it');
-    await pair.equal();
+    await pair.untilEqual();
   }
   expect(pair.syncer.isRunning).toBe(true);
   expect(await pair.ctl(['get', 'a', '--print-value-only'])).toBe(`${next.at(-1)?.version}\n`);

@@ -8,7 +8,7 @@ import type { Syncer } from '../kit/syncer.ts';
 import { snapshotTool, toolEnvironment } from '../storage/snapshot/restored.ts';
 
 /** Kills all members of a source at once, and brings the first one back alone. */
-export type Accident = (source: EtcdCluster, backup: string) => Promise<void>;
+export type Recovery = (source: EtcdCluster, backup: string) => Promise<void>;
 
 /** Saves a snapshot next to the members' data directories, and returns its path. */
 export async function backUp(source: EtcdCluster): Promise<string> {
@@ -22,11 +22,11 @@ export async function backUp(source: EtcdCluster): Promise<string> {
 /** The cluster token that the members of a test's source were started with. */
 const tokenOf = ({ dataDir }: EtcdMember): string => dirname(dataDir);
 
-async function lose(source: EtcdCluster): Promise<EtcdMember> {
+async function killAll(source: EtcdCluster): Promise<EtcdMember> {
   await Promise.all(source.members.map(member => member.stop('SIGKILL')));
-  const [left] = source.members;
-  if (left === undefined) throw new Error('no member');
-  return left;
+  const [survivor] = source.members;
+  if (survivor === undefined) throw new Error('no member');
+  return survivor;
 }
 
 /** The restore flags that etcd's guide recommends, so that clients notice the restore. */
@@ -36,10 +36,10 @@ export const BUMP = ['--bump-revision=1000000000', '--mark-compacted'];
 export function restoredWith(
   programs: EtcdBinaries,
   token = tokenOf,
-  more: readonly string[] = [],
-): Accident {
+  extraFlags: readonly string[] = [],
+): Recovery {
   return async (source, backup) => {
-    const member = await lose(source);
+    const member = await killAll(source);
     const { name, dataDir, peerUrl } = member;
     rmSync(dataDir, { recursive: true });
     const flags = [
@@ -48,7 +48,7 @@ export function restoredWith(
       `--initial-cluster=${name}=${peerUrl}`,
       `--initial-advertise-peer-urls=${peerUrl}`,
       `--initial-cluster-token=${token(member)}`,
-      ...more,
+      ...extraFlags,
     ];
     await runCommand(snapshotTool(programs), ['snapshot', 'restore', backup, ...flags], {
       env: toolEnvironment(),
@@ -57,29 +57,29 @@ export function restoredWith(
   };
 }
 
-export interface Lost {
+export interface RecoveryCase {
   readonly how: string;
-  readonly accident: Accident;
+  readonly accident: Recovery;
   /** A single-member source loses nothing in this case, so etcd-syncer cannot detect it. */
   readonly isUnnoticed?: boolean;
 }
 
 /** The ways in which operators recover a lost source. Each one starts a new history. */
-export function accidentsOf(programs: EtcdBinaries): readonly Lost[] {
+export function recoveriesOf(programs: EtcdBinaries): readonly RecoveryCase[] {
   return [
     { how: 'restored with its token', accident: restoredWith(programs, tokenOf) },
     { how: 'restored with a new token', accident: restoredWith(programs, () => 'restored') },
     {
       how: 'set up anew with its flags',
       accident: async source => {
-        const member = await lose(source);
+        const member = await killAll(source);
         rmSync(member.dataDir, { recursive: true });
         member.start();
       },
     },
     {
       how: 'started with --force-new-cluster',
-      accident: async source => (await lose(source)).start(['--force-new-cluster']),
+      accident: async source => (await killAll(source)).start(['--force-new-cluster']),
       isUnnoticed: true,
     },
   ];
@@ -87,7 +87,7 @@ export function accidentsOf(programs: EtcdBinaries): readonly Lost[] {
 
 /** Restarts etcd-syncer whenever it exits, as a service manager does. */
 export class Supervisor implements AsyncDisposable {
-  #isOver = false;
+  #isStopped = false;
   readonly #syncer: Syncer;
   readonly #running: Promise<void>;
 
@@ -97,15 +97,15 @@ export class Supervisor implements AsyncDisposable {
   }
 
   async #run(): Promise<void> {
-    while (!this.#isOver) {
+    while (!this.#isStopped) {
       this.#syncer.start();
       await this.#syncer.exited();
-      if (!this.#isOver) await sleep(500);
+      if (!this.#isStopped) await sleep(500);
     }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#isOver = true;
+    this.#isStopped = true;
     await this.#syncer.kill();
     await this.#running;
   }

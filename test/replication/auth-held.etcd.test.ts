@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { availableReleases } from '../kit/binaries.ts';
 import { Pair } from '../kit/pair.ts';
-import { enableAuth, OUR_PASSWORD, ROOT_PASSWORD } from './auth-helpers.ts';
+import { enableAuth, SYNCER_PASSWORD, ROOT_PASSWORD } from './auth-helpers.ts';
 
 const release = (await availableReleases()).at(-1);
 if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
@@ -18,7 +18,7 @@ test('a held auth change is reported at each start, and applied by the first tha
     syncerOptions: {
       env: {
         ETCD_SYNCER_SOURCE_PASSWORD: ROOT_PASSWORD,
-        ETCD_SYNCER_DEST_PASSWORD: OUR_PASSWORD,
+        ETCD_SYNCER_DEST_PASSWORD: SYNCER_PASSWORD,
       },
     },
   });
@@ -38,7 +38,7 @@ test('a held auth change is reported at each start, and applied by the first tha
     await syncer.caughtUp();
     expect(syncer.output).toContain('no root role');
     await syncer.kill('SIGTERM');
-    await destination.etcdctl(['user', 'add', `syncer:${OUR_PASSWORD}`]);
+    await destination.etcdctl(['user', 'add', `syncer:${SYNCER_PASSWORD}`]);
     await destination.etcdctl(['user', 'grant-role', 'syncer', 'root']);
 
     syncer.start(['--dest-user=syncer']);

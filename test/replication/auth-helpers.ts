@@ -2,11 +2,11 @@ import { Etcd3 } from 'etcd3';
 import { availableReleases } from '../kit/binaries.ts';
 import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import { Pair } from '../kit/pair.ts';
-import { RUNS_ALL_LINES } from '../kit/releases.ts';
+import { RUNS_ALL_VERSIONS } from '../kit/releases.ts';
 
 /** These strings occur nowhere else, so a search for them finds only leaks. */
 export const ROOT_PASSWORD = 'pw-of-the-source-root-7d1f';
-export const OUR_PASSWORD = 'pw-of-the-replicator-93ac';
+export const SYNCER_PASSWORD = 'pw-of-the-replicator-93ac';
 
 /** The errors with which etcd rejects a login. */
 const REFUSALS = /authentication failed|invalid user ID or password|invalid auth token/;
@@ -17,7 +17,7 @@ export async function releasePairs(
 ): Promise<(readonly [string, EtcdBinaries, EtcdBinaries])[]> {
   const releases = await availableReleases();
   const find = (version: string) => releases.find(release => release.version === version);
-  return [...names, ...(RUNS_ALL_LINES ? more : [])].flatMap(([from, to]) => {
+  return [...names, ...(RUNS_ALL_VERSIONS ? more : [])].flatMap(([from, to]) => {
     const [source, destination] = [find(from), find(to)];
     return source === undefined || destination === undefined
       ? []
@@ -43,12 +43,12 @@ export async function startAuthPair(
     syncerArgs: ['--dest-user=syncer', '--source-user=root', '--log-level=trace', ...syncerArgs],
     syncerOptions: {
       env: {
-        ETCD_SYNCER_DEST_PASSWORD: OUR_PASSWORD,
+        ETCD_SYNCER_DEST_PASSWORD: SYNCER_PASSWORD,
         ETCD_SYNCER_SOURCE_PASSWORD: ROOT_PASSWORD,
       },
     },
   });
-  await pair.destination.etcdctl(['user', 'add', `syncer:${OUR_PASSWORD}`]);
+  await pair.destination.etcdctl(['user', 'add', `syncer:${SYNCER_PASSWORD}`]);
   await pair.destination.etcdctl(['role', 'add', 'root']);
   await pair.destination.etcdctl(['user', 'grant-role', 'syncer', 'root']);
   return pair;
@@ -122,11 +122,11 @@ export function shortLogFlags({ line }: EtcdBinaries): string[] {
 
 /** Writes until the leader has discarded its current log. etcd 3.4 always keeps 5,000 entries. */
 export async function outgrowLog(root: Etcd3, { line }: EtcdBinaries): Promise<void> {
-  let left = line === '3.4' ? 5_500 : 500;
+  let remaining = line === '3.4' ? 5_500 : 500;
   const worker = async (): Promise<void> => {
-    while (left > 0) {
-      left -= 1;
-      await root.put(`churn/${left % 50}`).value(String(left));
+    while (remaining > 0) {
+      remaining -= 1;
+      await root.put(`churn/${remaining % 50}`).value(String(remaining));
     }
   };
   await Promise.all(Array.from({ length: 32 }, worker));

@@ -10,7 +10,7 @@ import {
   canLogIn,
   clientOf,
   enableAuth,
-  OUR_PASSWORD,
+  SYNCER_PASSWORD,
   outgrowLog,
   ROOT_PASSWORD,
   releasePairs,
@@ -44,11 +44,11 @@ const old = await releasePairs([['3.5.30', '3.4.23']], [['3.4.23', '3.4.23']]);
  * and one that is not in use yet.
  */
 class Intruder {
-  readonly entered: string[] = [];
+  readonly successfulLogins: string[] = [];
   readonly #client: Etcd3;
   readonly #done: Promise<void>;
   #stopped = false;
-  tries = 0;
+  attempts = 0;
 
   constructor(pair: Pair, users: readonly string[]) {
     this.#client = new Etcd3({ hosts: pair.destination.endpoints });
@@ -64,14 +64,14 @@ class Intruder {
           ' ',
           user,
           'password',
-          OUR_PASSWORD,
+          SYNCER_PASSWORD,
           passwordOf('nobody'),
           passwordOf(user, 99),
         ];
         for (const password of wrong) {
           if (await canLogIn(this.#client, user, password))
-            this.entered.push(`${user} with ${password}`);
-          this.tries += 1;
+            this.successfulLogins.push(`${user} with ${password}`);
+          this.attempts += 1;
           await sleep(TRY_MS);
         }
       }
@@ -91,18 +91,18 @@ describe.each(known)('passwords, %s', (_, source, destination) => {
     pair.syncer.start();
     await pair.syncer.caughtUp();
     const root = await enableAuth(pair);
-    const there = new Etcd3({ hosts: pair.destination.endpoints });
-    await until(() => canLogIn(there, 'root', ROOT_PASSWORD).catch(() => false), 'auth to be enabled');
+    const destinationClient = new Etcd3({ hosts: pair.destination.endpoints });
+    await until(() => canLogIn(destinationClient, 'root', ROOT_PASSWORD).catch(() => false), 'auth to be enabled');
     const intruder = new Intruder(pair, USERS);
     for (const name of USERS) await root.auth.userAdd({ name, password: passwordOf(name) });
     for (const name of USERS) {
-      await until(() => canLogIn(there, name, passwordOf(name)), `${name} to be able to log in`);
+      await until(() => canLogIn(destinationClient, name, passwordOf(name)), `${name} to be able to log in`);
     }
     // Not ASCII. With 3.4, which allows it, also longer than the 72 bytes that bcrypt uses.
     const odd = `pässwörd-${'x'.repeat(source.line === '3.4' ? 90 : 50)}`;
     await root.auth.userAdd({ name: 'odd', password: odd });
-    await until(() => canLogIn(there, 'odd', odd), 'the user with the unusual password to be able to log in');
-    expect(await canLogIn(there, 'odd', odd.slice(0, 40))).toBe(false);
+    await until(() => canLogIn(destinationClient, 'odd', odd), 'the user with the unusual password to be able to log in');
+    expect(await canLogIn(destinationClient, 'odd', odd.slice(0, 40))).toBe(false);
     // While a password changes repeatedly, no older one may work once a newer one was accepted.
     const name = USERS[0] ?? '';
     const changing = (async () => {
@@ -114,33 +114,33 @@ describe.each(known)('passwords, %s', (_, source, destination) => {
     for (let newest = 0; newest < CHANGES; ) {
       // The password may have changed several times since the last attempt.
       for (let n = newest + 1; n <= CHANGES; n += 1) {
-        if (!(await canLogIn(there, name, passwordOf(name, n)))) continue;
+        if (!(await canLogIn(destinationClient, name, passwordOf(name, n)))) continue;
         newest = n;
         break;
       }
-      if (newest > 0) expect(await canLogIn(there, name, passwordOf(name, newest - 1))).toBe(false);
+      if (newest > 0) expect(await canLogIn(destinationClient, name, passwordOf(name, newest - 1))).toBe(false);
     }
     await changing;
     await intruder.stop();
-    expect(intruder.entered).toEqual([]);
-    expect(intruder.tries).toBeGreaterThan(50);
+    expect(intruder.successfulLogins).toEqual([]);
+    expect(intruder.attempts).toBeGreaterThan(50);
     for (let n = 0; n < CHANGES; n += 1) {
-      expect(await canLogIn(there, name, passwordOf(name, n))).toBe(false);
+      expect(await canLogIn(destinationClient, name, passwordOf(name, n))).toBe(false);
     }
     const status = await pair.syncer.status();
     expect(status.auth_held).toEqual([]);
     // No password appears in the log, /metrics, /status or the data directory.
     const secrets = [
       ROOT_PASSWORD,
-      OUR_PASSWORD,
+      SYNCER_PASSWORD,
       ...USERS.map(user => passwordOf(user)),
       passwordOf(name, CHANGES),
     ];
-    const told = `${pair.syncer.output}${await pair.syncer.get('/metrics')}${JSON.stringify(status)}`;
-    expect(secrets.filter(secret => told.includes(secret))).toEqual([]);
-    expect(told).not.toMatch(/\$2[ab]\$/);
+    const published = `${pair.syncer.output}${await pair.syncer.get('/metrics')}${JSON.stringify(status)}`;
+    expect(secrets.filter(secret => published.includes(secret))).toEqual([]);
+    expect(published).not.toMatch(/\$2[ab]\$/);
     expect(filesHolding(pair.syncer.dataDir, secrets)).toEqual([]);
-    there.close();
+    destinationClient.close();
     root.close();
   });
 
@@ -158,16 +158,16 @@ describe.each(known)('passwords, %s', (_, source, destination) => {
     pair.syncer.start();
     await pair.syncer.caughtUp();
     expect(pair.syncer.output).toContain('"msg":"seeded"');
-    const there = new Etcd3({ hosts: pair.destination.endpoints });
+    const destinationClient = new Etcd3({ hosts: pair.destination.endpoints });
     for (const name of USERS) {
-      expect([name, await canLogIn(there, name, passwordOf(name))]).toEqual([name, true]);
+      expect([name, await canLogIn(destinationClient, name, passwordOf(name))]).toEqual([name, true]);
     }
-    expect(await canLogIn(there, 'root', ROOT_PASSWORD)).toBe(true);
-    expect(await canLogIn(there, 'root', 'another-root')).toBe(false);
+    expect(await canLogIn(destinationClient, 'root', ROOT_PASSWORD)).toBe(true);
+    expect(await canLogIn(destinationClient, 'root', 'another-root')).toBe(false);
     await intruder.stop();
-    expect(intruder.entered).toEqual([]);
+    expect(intruder.successfulLogins).toEqual([]);
     expect((await pair.syncer.status()).auth_held).toEqual([]);
-    there.close();
+    destinationClient.close();
     root.close();
   });
 });
@@ -178,22 +178,22 @@ describe.each(old)('passwords whose hashes the destination drops, %s', (_, sourc
     pair.syncer.start();
     await pair.syncer.caughtUp();
     const root = await enableAuth(pair);
-    const there = new Etcd3({ hosts: pair.destination.endpoints });
+    const destinationClient = new Etcd3({ hosts: pair.destination.endpoints });
     for (const name of USERS) await root.auth.userAdd({ name, password: passwordOf(name) });
     const heldNow = async () =>
       (await pair.syncer.status()).auth_held.map(({ subject }) => subject).sort();
     await pair.syncer.until(({ auth_held }) => auth_held.length === USERS.length + 1);
     await pair.syncer.caughtUp();
     const intruder = new Intruder(pair, USERS);
-    for (const name of USERS) expect(await canLogIn(there, name, passwordOf(name))).toBe(false);
+    for (const name of USERS) expect(await canLogIn(destinationClient, name, passwordOf(name))).toBe(false);
 
     await pair.syncer.kill('SIGKILL');
     pair.syncer.start();
     await pair.syncer.caughtUp();
     expect(await heldNow()).toEqual(['root', ...USERS]);
     // Set the password manually, and settle it while etcd-syncer runs.
-    const us = clientOf(pair.destination.endpoints, 'syncer', OUR_PASSWORD);
-    await us.auth.userChangePassword({ name: 'user-1', password: passwordOf('user-1') });
+    const syncerClient = clientOf(pair.destination.endpoints, 'syncer', SYNCER_PASSWORD);
+    await syncerClient.auth.userChangePassword({ name: 'user-1', password: passwordOf('user-1') });
     const settle = () =>
       run(process.execPath, [
         MAIN,
@@ -217,11 +217,11 @@ describe.each(old)('passwords whose hashes the destination drops, %s', (_, sourc
     expect(stdout.split('\n').filter(line => line.includes('AUTH_PASSWORD_UNKNOWN'))).toHaveLength(
       USERS.length,
     );
-    expect(await canLogIn(there, 'user-1', passwordOf('user-1'))).toBe(true);
+    expect(await canLogIn(destinationClient, 'user-1', passwordOf('user-1'))).toBe(true);
     expect(await pair.syncer.get('/metrics')).toContain(`etcd_syncer_auth_held ${USERS.length}`);
 
     await intruder.stop();
-    expect(intruder.entered).toEqual([]);
-    for (const client of [there, us, root]) client.close();
+    expect(intruder.successfulLogins).toEqual([]);
+    for (const client of [destinationClient, syncerClient, root]) client.close();
   });
 });

@@ -2,13 +2,13 @@ import type { Etcd3 } from 'etcd3';
 import { describe, expect, test } from 'vitest';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { seededRandom } from '../kit/load.ts';
-import { RUNS_ALL_LINES } from '../kit/releases.ts';
+import { RUNS_ALL_VERSIONS } from '../kit/releases.ts';
 import { until } from '../kit/until.ts';
 import {
   canLogIn,
   clientOf,
   enableAuth,
-  OUR_PASSWORD,
+  SYNCER_PASSWORD,
   outgrowLog,
   ROOT_PASSWORD,
   readUsers,
@@ -32,7 +32,7 @@ const pairs = await releasePairs(
   ],
 );
 /** How often etcd-syncer is killed while roles change. */
-const KILLS = RUNS_ALL_LINES ? 8 : 4;
+const KILLS = RUNS_ALL_VERSIONS ? 8 : 4;
 const same = await releasePairs([['3.5.30', '3.5.30']]);
 
 const pick = <T>(random: () => number, from: readonly T[]): T =>
@@ -76,9 +76,9 @@ const passwordOf = (user: string): string => `secret-of-${user}`;
  * Probes what a user may do with single keys and with ranges. The writes are in a branch that is
  * never taken, but etcd still checks their permissions.
  */
-async function rights(client: Etcd3): Promise<string[]> {
+async function probeAccess(client: Etcd3): Promise<string[]> {
   const answers: string[] = [];
-  const ask = async (what: string, attempt: () => Promise<unknown>): Promise<void> => {
+  const probe = async (what: string, attempt: () => Promise<unknown>): Promise<void> => {
     await until(async () => {
       try {
         await attempt();
@@ -96,12 +96,12 @@ async function rights(client: Etcd3): Promise<string[]> {
     const key = Buffer.from(name);
     for (const end of ['', `${name}z`, 'e', '\0']) {
       const range_end = Buffer.from(end);
-      await ask(`read ${name}-${end}`, () => client.kv.range({ key, range_end }));
+      await probe(`read ${name}-${end}`, () => client.kv.range({ key, range_end }));
       const failure = [{ request_delete_range: { key, range_end } }];
-      await ask(`delete ${name}-${end}`, () => client.kv.txn({ failure }));
+      await probe(`delete ${name}-${end}`, () => client.kv.txn({ failure }));
     }
     const failure = [{ request_put: { key, value: key } }];
-    await ask(`put ${name}`, () => client.kv.txn({ failure }));
+    await probe(`put ${name}`, () => client.kv.txn({ failure }));
   }
   return answers;
 }
@@ -112,31 +112,31 @@ async function rights(client: Etcd3): Promise<string[]> {
  */
 async function giveProbePasswords(admin: Etcd3): Promise<readonly string[]> {
   const { users } = await admin.auth.userList();
-  const there = USERS.filter(name => users.includes(name));
-  for (const name of there) {
+  const existing = USERS.filter(name => users.includes(name));
+  for (const name of existing) {
     await admin.auth.userChangePassword({ name, password: passwordOf(name) });
   }
-  return there;
+  return existing;
 }
 
-async function rightsOfAll(cluster: EtcdCluster, users: readonly string[]): Promise<string[]> {
+async function probeAllUsers(cluster: EtcdCluster, users: readonly string[]): Promise<string[]> {
   const lines: string[] = [];
   for (const user of users) {
     const client = clientOf(cluster.endpoints, user, passwordOf(user));
-    lines.push(...(await rights(client)).map(line => `${user} may ${line}`));
+    lines.push(...(await probeAccess(client)).map(line => `${user} may ${line}`));
     client.close();
   }
   return lines;
 }
 
-async function confirmed(pair: Awaited<ReturnType<typeof startAuthPair>>, root: Etcd3) {
+async function waitForDestination(pair: Awaited<ReturnType<typeof startAuthPair>>, root: Etcd3) {
   const key = `mark-${Date.now()}`;
   await root.put(key).value('1');
-  const us = clientOf(pair.destination.endpoints, 'syncer', OUR_PASSWORD);
+  const syncerClient = clientOf(pair.destination.endpoints, 'syncer', SYNCER_PASSWORD);
   try {
     await until(async () => {
       try {
-        return (await us.get(key).string()) === '1';
+        return (await syncerClient.get(key).string()) === '1';
       } catch (error) {
         // Users changed during the request, or auth is not yet enabled at the destination.
         if (/revision of auth store is old|authentication is not enabled/.test(String(error))) {
@@ -146,7 +146,7 @@ async function confirmed(pair: Awaited<ReturnType<typeof startAuthPair>>, root: 
       }
     }, 'the destination to catch up');
   } finally {
-    us.close();
+    syncerClient.close();
   }
 }
 
@@ -159,32 +159,32 @@ describe.each(pairs)('rights, %s', (_, source, destination) => {
     const random = seededRandom(11);
     for (const name of USERS) await root.auth.userAdd({ name, password: passwordOf(name) });
     for (const name of ROLES) await root.auth.roleAdd({ name });
-    let taken = 0;
-    for (let i = 0; i < 220; i += 1) if (await randomChange(root, random)) taken += 1;
-    expect(taken).toBeGreaterThan(100);
-    await confirmed(pair, root);
-    const us = clientOf(pair.destination.endpoints, 'syncer', OUR_PASSWORD);
+    let accepted = 0;
+    for (let i = 0; i < 220; i += 1) if (await randomChange(root, random)) accepted += 1;
+    expect(accepted).toBeGreaterThan(100);
+    await waitForDestination(pair, root);
+    const syncerClient = clientOf(pair.destination.endpoints, 'syncer', SYNCER_PASSWORD);
     // With more than 12 permissions, a 3.4 member's order depends on the Go version it was built
     // with. Such roles are reported as held.
     const held = (await pair.syncer.status()).auth_held.map(({ subject }) => subject);
     const unsure = source.line === '3.4' ? held.filter(subject => subject.startsWith('role:')) : [];
     const isSure = (line: string) =>
       !unsure.some(role => line.startsWith(`${role.replace(':', ' ')}:`));
-    const [wantedLists, lists] = [await readUsers(root), await readUsers(us, ['syncer'])];
-    expect(lists.filter(isSure)).toEqual(wantedLists.filter(isSure));
-    expect(wantedLists.filter(isSure).length).toBeGreaterThan(8);
+    const [expectedLists, lists] = [await readUsers(root), await readUsers(syncerClient, ['syncer'])];
+    expect(lists.filter(isSure)).toEqual(expectedLists.filter(isSure));
+    expect(expectedLists.filter(isSure).length).toBeGreaterThan(8);
     await pair.syncer.kill('SIGTERM');
     const users: string[] = [];
     for (const name of await giveProbePasswords(root)) {
       const { roles } = await root.auth.userGet({ name });
       if (!roles.some(role => unsure.includes(`role:${role}`))) users.push(name);
     }
-    await giveProbePasswords(us);
-    const wanted = await rightsOfAll(pair.source, users);
-    expect(await rightsOfAll(pair.destination, users)).toEqual(wanted);
-    expect(wanted.filter(line => line.endsWith('yes')).length).toBeGreaterThan(5);
-    expect(wanted.filter(line => line.endsWith('no')).length).toBeGreaterThan(5);
-    us.close();
+    await giveProbePasswords(syncerClient);
+    const expected = await probeAllUsers(pair.source, users);
+    expect(await probeAllUsers(pair.destination, users)).toEqual(expected);
+    expect(expected.filter(line => line.endsWith('yes')).length).toBeGreaterThan(5);
+    expect(expected.filter(line => line.endsWith('no')).length).toBeGreaterThan(5);
+    syncerClient.close();
     root.close();
   });
 });
@@ -208,17 +208,17 @@ describe.each(same)('changes of users and roles under faults, %s', (_, source, d
     }
     stopped = true;
     await changing;
-    await confirmed(pair, root);
-    const us = clientOf(pair.destination.endpoints, 'syncer', OUR_PASSWORD);
-    const wanted = await readUsers(root);
-    const found = await readUsers(us, ['syncer']);
-    expect(found).toEqual(wanted);
+    await waitForDestination(pair, root);
+    const syncerClient = clientOf(pair.destination.endpoints, 'syncer', SYNCER_PASSWORD);
+    const expected = await readUsers(root);
+    const found = await readUsers(syncerClient, ['syncer']);
+    expect(found).toEqual(expected);
     const { auth_held: held } = await pair.syncer.status();
     expect(held.filter(({ what }) => !what.includes('more than 12'))).toEqual([]);
     for (const name of (await root.auth.userList()).users) {
-      if (USERS.includes(name)) expect(await canLogIn(us, name, passwordOf(name))).toBe(true);
+      if (USERS.includes(name)) expect(await canLogIn(syncerClient, name, passwordOf(name))).toBe(true);
     }
-    us.close();
+    syncerClient.close();
     root.close();
   });
 
@@ -230,7 +230,7 @@ describe.each(same)('changes of users and roles under faults, %s', (_, source, d
     const random = seededRandom(31);
     for (const name of USERS) await root.auth.userAdd({ name, password: passwordOf(name) });
     for (let i = 0; i < 60; i += 1) await randomChange(root, random);
-    await confirmed(pair, root);
+    await waitForDestination(pair, root);
     await pair.syncer.kill('SIGTERM');
     for (let i = 0; i < 60; i += 1) await randomChange(root, random);
     await root.auth.userAdd({ name: 'gone', password: 'x' }).catch(() => undefined);
@@ -244,12 +244,12 @@ describe.each(same)('changes of users and roles under faults, %s', (_, source, d
     await outgrowLog(again, source);
     pair.syncer.start();
     await pair.syncer.caughtUp();
-    await confirmed(pair, again);
+    await waitForDestination(pair, again);
     expect(pair.syncer.output).toContain('"msg":"seeded"');
-    const us = clientOf(pair.destination.endpoints, 'syncer', OUR_PASSWORD);
+    const syncerClient = clientOf(pair.destination.endpoints, 'syncer', SYNCER_PASSWORD);
     const distinct = (lines: readonly string[]) =>
       lines.map(line => [...new Set(line.split(', '))].sort().join(', '));
-    expect(distinct(await readUsers(us, ['syncer']))).toEqual(distinct(await readUsers(again)));
-    for (const client of [us, root, again]) client.close();
+    expect(distinct(await readUsers(syncerClient, ['syncer']))).toEqual(distinct(await readUsers(again)));
+    for (const client of [syncerClient, root, again]) client.close();
   });
 });

@@ -25,7 +25,7 @@ type Calls = Readonly<Record<string, () => Promise<unknown>>>;
  * Asserts that each call fails with this error, and only after it has reached the member's log. A
  * request that is rejected earlier never reaches etcd-syncer, and would prove nothing.
  */
-async function refused({ dataDir }: EtcdMember, text: string, calls: Calls): Promise<void> {
+async function expectRejected({ dataDir }: EtcdMember, text: string, calls: Calls): Promise<void> {
   for (const [what, call] of Object.entries(calls)) {
     const { lastIndex } = await WalDirectory.open(dataDir);
     const outcome = await call().then(
@@ -69,14 +69,14 @@ describe.each(pairs)('a request that the source rejected, %s', (_, source, desti
     await root.auth.userGrantRole({ user: 'eve', role: 'a-only' });
     await root.auth.userAdd({ name: 'bob', password: PASSWORD });
     await root.auth.userGrantRole({ user: 'bob', role: 'a-only' });
-    const { ID: theirs } = await root.leaseClient.leaseGrant({ TTL: 600 });
-    await root.put('/b/kept').value('1').lease(theirs);
+    const { ID: rootLease } = await root.leaseClient.leaseGrant({ TTL: 600 });
+    await root.put('/b/kept').value('1').lease(rootLease);
     await root.put('/b/other').value('1');
     const eve = clientOf(pair.source.endpoints, 'eve', PASSWORD);
     await eve.put('/a/mine').value('1');
-    await refused(member, 'permission denied', {
+    await expectRejected(member, 'permission denied', {
       put: () => eve.put('/b/x').value('refused').exec(),
-      'put with a lease of others': () => eve.put('/a/x').value('refused').lease(theirs).exec(),
+      'put with a lease of others': () => eve.put('/a/x').value('refused').lease(rootLease).exec(),
       'put that asks for what was there': () =>
         eve.kv.put({ key: Buffer.from('/b/kept'), value: Buffer.from('refused'), prev_kv: true }),
       delete: () => eve.delete().key('/b/kept').exec(),
@@ -94,7 +94,7 @@ describe.each(pairs)('a request that the source rejected, %s', (_, source, desti
       'put in a branch not taken': () =>
         eve.kv.txn({ success: [put('/a/t')], failure: [put('/b/t')] }),
       'delete in a transaction': () => eve.kv.txn({ success: [put('/a/t'), remove('/b/kept')] }),
-      'lease revoke': () => eve.leaseClient.leaseRevoke({ ID: theirs }),
+      'lease revoke': () => eve.leaseClient.leaseRevoke({ ID: rootLease }),
       'user-add': () => eve.auth.userAdd({ name: 'mallory', password: 'x' }),
       'user-delete': () => eve.auth.userDelete({ name: 'bob' }),
       'user-change-password': () => eve.auth.userChangePassword({ name: 'root', password: 'x' }),
@@ -118,15 +118,15 @@ describe.each(pairs)('a request that the source rejected, %s', (_, source, desti
     });
     // Releases without the fix check only the top level, so nested writes succeed at the source and
     // must be replicated.
-    const within: Calls = {
+    const nestedCalls: Calls = {
       'put in a nested transaction': () =>
         eve.kv.txn({ success: [put('/a/t'), nested(put('/b/nested'))] }),
       'delete in a nested transaction': () => eve.kv.txn({ success: [nested(remove('/b/other'))] }),
     };
     if (semanticsOf(source.version).nestedTxnAuth)
-      await refused(member, 'permission denied', within);
-    else for (const call of Object.values(within)) await call();
-    await refused(member, 'lease not found', {
+      await expectRejected(member, 'permission denied', nestedCalls);
+    else for (const call of Object.values(nestedCalls)) await call();
+    await expectRejected(member, 'lease not found', {
       put: () => root.put('/l/x').value('refused').lease('4711').exec(),
       'put in a transaction': () => root.kv.txn({ success: [put('/l/t'), put('/l/u', '4711')] }),
       'put in a nested transaction': () =>
@@ -140,7 +140,7 @@ describe.each(pairs)('a request that the source rejected, %s', (_, source, desti
     await open.put('/fill').value('1');
     await open.maintenance.alarm({ action: 'Activate', alarm: 'Nospace', memberID: '0' });
     // Use a new client for each call, because the etcd3 package stops sending after a few failures.
-    const fresh = async (call: (client: Etcd3) => Promise<unknown>): Promise<unknown> => {
+    const withNewClient = async (call: (client: Etcd3) => Promise<unknown>): Promise<unknown> => {
       const client = new Etcd3({ hosts: pair.source.endpoints });
       try {
         return await call(client);
@@ -148,44 +148,44 @@ describe.each(pairs)('a request that the source rejected, %s', (_, source, desti
         client.close();
       }
     };
-    await refused(member, 'database space exceeded', {
-      put: () => fresh(client => client.put('/n/x').value('refused').exec()),
-      transaction: () => fresh(client => client.kv.txn({ success: [put('/n/t')] })),
+    await expectRejected(member, 'database space exceeded', {
+      put: () => withNewClient(client => client.put('/n/x').value('refused').exec()),
+      transaction: () => withNewClient(client => client.kv.txn({ success: [put('/n/t')] })),
       'transaction that would not put': () =>
-        fresh(client => client.kv.txn({ success: [remove('/a/mine')], failure: [put('/n/t')] })),
+        withNewClient(client => client.kv.txn({ success: [remove('/a/mine')], failure: [put('/n/t')] })),
       // Releases without the fix ignore puts in nested transactions.
       ...(semanticsOf(source.version).nospaceCountsNestedPuts
-        ? { 'nested transaction': () => fresh(c => c.kv.txn({ success: [nested(put('/n/t'))] })) }
+        ? { 'nested transaction': () => withNewClient(c => c.kv.txn({ success: [nested(put('/n/t'))] })) }
         : {}),
-      'lease grant': () => fresh(client => client.leaseClient.leaseGrant({ ID: '815', TTL: 600 })),
+      'lease grant': () => withNewClient(client => client.leaseClient.leaseGrant({ ID: '815', TTL: 600 })),
     });
     // A delete is still allowed. This is the last write.
-    await fresh(client => client.delete().key('/fill').exec());
-    const wanted = await readContents(pair.source.endpoints);
+    await withNewClient(client => client.delete().key('/fill').exec());
+    const expected = await readContents(pair.source.endpoints);
     await until(async () => {
       try {
-        return differences(wanted, await readContents(pair.destination.endpoints)).length === 0;
+        return differences(expected, await readContents(pair.destination.endpoints)).length === 0;
       } catch (error) {
         // The destination rejects anonymous requests until auth is disabled there too.
         if (String(error).includes('user name is empty')) return false;
         throw error;
       }
     }, 'the accepted writes to arrive');
-    const keys = [...wanted.keys.keys()].map(key => Buffer.from(key, 'hex').toString());
+    const keys = [...expected.keys.keys()].map(key => Buffer.from(key, 'hex').toString());
     expect(keys.filter(key => /^\/(b\/[xt]|l|n)/.test(key))).toEqual([]);
     expect(keys).toContain('/b/kept');
-    const isRefusedWithin = semanticsOf(source.version).nestedTxnAuth;
-    expect(keys.includes('/b/nested')).toBe(!isRefusedWithin);
-    expect(keys.includes('/b/other')).toBe(isRefusedWithin);
-    const there = new Etcd3({ hosts: pair.destination.endpoints });
-    const users = await readUsers(there, ['syncer']);
-    expect(users).toEqual(await fresh(client => readUsers(client)));
+    const isNestedRejected = semanticsOf(source.version).nestedTxnAuth;
+    expect(keys.includes('/b/nested')).toBe(!isNestedRejected);
+    expect(keys.includes('/b/other')).toBe(isNestedRejected);
+    const destinationClient = new Etcd3({ hosts: pair.destination.endpoints });
+    const users = await readUsers(destinationClient, ['syncer']);
+    expect(users).toEqual(await withNewClient(client => readUsers(client)));
     expect(users).toEqual([
       'user bob: a-only',
       'user eve: a-only',
       'user root: root',
       `role a-only: Readwrite ${perm.key.toString('hex')}-${perm.range_end.toString('hex')}`,
     ]);
-    for (const client of [root, eve, open, there]) client.close();
+    for (const client of [root, eve, open, destinationClient]) client.close();
   });
 });

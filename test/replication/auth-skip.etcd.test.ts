@@ -9,7 +9,7 @@ import {
   releasePairs,
   shortLogFlags,
 } from './auth-helpers.ts';
-import { both, untilThere } from './bad-input-helpers.ts';
+import { both, waitForValue } from './bad-input-helpers.ts';
 
 const pairs = await releasePairs(
   [['3.5.30', '3.5.30']],
@@ -18,7 +18,7 @@ const pairs = await releasePairs(
     ['3.6.14', '3.7.1'],
   ],
 );
-const THEIRS = ['user theirs: theirs', 'role theirs: '];
+const DESTINATION_ACCOUNTS = ['user theirs: theirs', 'role theirs: '];
 
 test.each(pairs)(
   "with --auth=skip, neither the log nor a snapshot changes the destination's auth settings, %s",
@@ -30,17 +30,17 @@ test.each(pairs)(
       syncerArgs: ['--auth=skip', '--source-user=root'],
       syncerOptions: { env: { ETCD_SYNCER_SOURCE_PASSWORD: ROOT_PASSWORD } },
     });
-    const there = new Etcd3({ hosts: pair.destination.endpoints });
-    await there.auth.userAdd({ name: 'theirs', password: 'and-only-theirs' });
-    await there.auth.roleAdd({ name: 'theirs' });
-    await there.auth.userGrantRole({ user: 'theirs', role: 'theirs' });
+    const destinationClient = new Etcd3({ hosts: pair.destination.endpoints });
+    await destinationClient.auth.userAdd({ name: 'theirs', password: 'and-only-theirs' });
+    await destinationClient.auth.roleAdd({ name: 'theirs' });
+    await destinationClient.auth.userGrantRole({ user: 'theirs', role: 'theirs' });
     pair.syncer.start();
     await pair.syncer.caughtUp();
     const root = await enableAuth(pair);
-    const see = async (key: string): Promise<void> => {
+    const expectAuthUnchanged = async (key: string): Promise<void> => {
       await root.put(key).value('1');
-      await expect.poll(() => there.get(key), { timeout: 30_000 }).not.toBeNull();
-      expect(await readUsers(there)).toEqual(THEIRS);
+      await expect.poll(() => destinationClient.get(key), { timeout: 30_000 }).not.toBeNull();
+      expect(await readUsers(destinationClient)).toEqual(DESTINATION_ACCOUNTS);
       const { auth_held } = await pair.syncer.status();
       expect(auth_held).toEqual([]);
     };
@@ -48,7 +48,7 @@ test.each(pairs)(
     await root.auth.userAdd({ name: 'theirs', password: 'the-source-says' });
     await root.auth.userAdd({ name: 'gone', password: 'x' });
     await root.auth.userDelete({ name: 'gone' });
-    await see('by the log');
+    await expectAuthUnchanged('by the log');
 
     await pair.syncer.kill('SIGTERM');
     await root.auth.userDelete({ name: 'theirs' });
@@ -57,8 +57,8 @@ test.each(pairs)(
     pair.syncer.start();
     await pair.syncer.until(({ phase }) => phase === 'replicating');
     expect(pair.syncer.output).toContain('"msg":"seeded"');
-    await see('by a snapshot');
-    for (const client of [root, there]) client.close();
+    await expectAuthUnchanged('by a snapshot');
+    for (const client of [root, destinationClient]) client.close();
   },
 );
 
@@ -69,7 +69,7 @@ test('switching back to --auth=replicate copies the users and roles that were sk
   await pair.source.etcdctl(['user', 'add', 'alice:her-password']);
   await pair.source.etcdctl(['user', 'grant-role', 'alice', 'reader']);
   await pair.source.etcdctl(['put', 'a', '1']);
-  await untilThere(pair.destination, 'a', '1');
+  await waitForValue(pair.destination, 'a', '1');
   expect(await pair.syncer.kill('SIGTERM')).toBe(0);
   pair.syncer.start();
   await pair.syncer.caughtUp();

@@ -18,7 +18,7 @@ import {
   expectReported,
   expectStop,
   release,
-  untilThere,
+  waitForValue,
 } from './bad-input-helpers.ts';
 
 const PASSWORD = 'a-password-of-root';
@@ -78,7 +78,7 @@ describe('a destination with auth', () => {
     pair.syncer.output = '';
     pair.syncer.start([`--dest-user=root:${PASSWORD}`, '--log-level=trace']);
     await pair.source.etcdctl(['put', 'secret-key', 'the-secret-value']);
-    await untilThere(pair.destination, 'secret-key', 'the-secret-value');
+    await waitForValue(pair.destination, 'secret-key', 'the-secret-value');
     await expectNoSecrets(pair.syncer, [PASSWORD, WRONG, 'the-secret-value']);
   });
 
@@ -113,7 +113,7 @@ describe('a destination with auth', () => {
     await pair.syncer.caughtUp();
     for (const value of ['first', 'second']) {
       await pair.source.etcdctl(['put', 'renewed', value]);
-      await untilThere(pair.destination, 'renewed', value);
+      await waitForValue(pair.destination, 'renewed', value);
       // Longer than the TTL of an idle token.
       await new Promise(resolve => setTimeout(resolve, 4_000));
     }
@@ -133,7 +133,7 @@ describe('a destination with auth', () => {
     await pair.source.etcdctl(['put', 'late', 'value']);
     await expectStop(pair.syncer, 'DEST_UNAUTHORISED');
     pair.syncer.start(['--dest-user=root']);
-    await untilThere(pair.destination, 'late', 'value');
+    await waitForValue(pair.destination, 'late', 'value');
   });
 });
 
@@ -149,7 +149,7 @@ describe('a destination with low limits', () => {
     for (let i = 0; i < 40; i += 1) await pair.source.etcdctl(['put', 'fills'], `${i}${value}`);
     await expectReported(pair.syncer, 'DEST_NOSPACE');
     expect(await pair.syncer.code('/readyz')).toBe(503);
-    await makeRoom(pair);
+    await freeSpace(pair);
     expect(await pair.settledDifferences()).toEqual([]);
     await until(async () => (await pair.syncer.code('/readyz')) === 200, 'etcd-syncer to be ready');
   });
@@ -245,7 +245,7 @@ test("accepts a standby with the source's cluster ID, because the learner is not
   );
   syncer.start();
   await source.etcdctl(['put', 'a', '1']);
-  await untilThere(standby, 'a', '1');
+  await waitForValue(standby, 'a', '1');
   await syncer.caughtUp();
   const expectEqual = async (): Promise<void> => {
     await using check = new Program(['check', ...args, `--http-listen=${syncer.httpAddress}`]);
@@ -265,8 +265,8 @@ test("accepts a standby with the source's cluster ID, because the learner is not
     const json = await cluster.etcdctl(['get', 'a', '-w', 'json']);
     return /"cluster_id":(\d+)/.exec(json)?.[1];
   });
-  const [ours, theirs] = await Promise.all(clusters);
-  expect(ours).toBe(theirs);
+  const [sourceId, standbyId] = await Promise.all(clusters);
+  expect(sourceId).toBe(standbyId);
 });
 
 describe('a destination with existing data', () => {
@@ -277,13 +277,13 @@ describe('a destination with existing data', () => {
     await expectStop(pair.syncer, 'DEST_NOT_EMPTY');
     pair.syncer.start(['--on-nonempty=merge', '--auth=skip']);
     await pair.source.etcdctl(['put', 'ours', 'key']);
-    await untilThere(pair.destination, 'ours', 'key');
+    await waitForValue(pair.destination, 'ours', 'key');
     await pair.syncer.caughtUp();
     expect(await pair.syncer.kill('SIGTERM')).toBe(0);
     pair.syncer.start();
     await pair.syncer.caughtUp();
     await until(() => pair.syncer.output.includes('"msg":"seeded"'), 'the comparison to finish');
-    await untilThere(pair.destination, 'foreign', 'key');
+    await waitForValue(pair.destination, 'foreign', 'key');
     const { code, report } = await checkPair(pair);
     expect([code, report.foreign.keys]).toEqual([0, 1]);
   });
@@ -303,18 +303,18 @@ describe('a destination with existing data', () => {
     await pair.source.etcdctl(['put', 'a/1', 'old']);
     await pair.source.etcdctl(['put', 'b/1', 'old']);
     pair.syncer.start(['--prefix=a/']);
-    await untilThere(pair.destination, 'a/1', 'old');
+    await waitForValue(pair.destination, 'a/1', 'old');
     await pair.syncer.caughtUp();
     expect(await pair.syncer.kill('SIGTERM')).toBe(0);
     pair.syncer.start();
     await expectStop(pair.syncer, 'DEST_NOT_EMPTY');
     pair.syncer.start(['--on-nonempty=prune']);
-    await untilThere(pair.destination, 'b/1', 'old');
+    await waitForValue(pair.destination, 'b/1', 'old');
     expect(await pair.settledDifferences()).toEqual([]);
     expect(await pair.syncer.kill('SIGTERM')).toBe(0);
     pair.syncer.start();
     await pair.source.etcdctl(['put', 'b/1', 'new']);
-    await untilThere(pair.destination, 'b/1', 'new');
+    await waitForValue(pair.destination, 'b/1', 'new');
   });
 
   test("another source's data stops with DEST_NOT_EMPTY, and its keys and checkpoint are kept", async () => {
@@ -322,7 +322,7 @@ describe('a destination with existing data', () => {
     await using second = await EtcdCluster.start({ programs: release });
     first.syncer.start();
     await first.source.etcdctl(['put', 'a', 'first']);
-    await untilThere(first.destination, 'a', 'first');
+    await waitForValue(first.destination, 'a', 'first');
     await using other = await Syncer.create([
       `--source-endpoints=${second.endpoints.join(',')}`,
       `--dest-endpoints=${first.destination.endpoints.join(',')}`,
@@ -331,14 +331,14 @@ describe('a destination with existing data', () => {
     other.start();
     await expectStop(other, 'DEST_NOT_EMPTY');
     await first.source.etcdctl(['put', 'a', 'again']);
-    await untilThere(first.destination, 'a', 'again');
+    await waitForValue(first.destination, 'a', 'again');
   });
 
   test('a foreign, older or newer-format checkpoint stops with its own code, and nothing is written', async () => {
     await using pair = await Pair.start(both);
     pair.syncer.start();
     await pair.source.etcdctl(['put', 'a', 'b']);
-    await untilThere(pair.destination, 'a', 'b');
+    await waitForValue(pair.destination, 'a', 'b');
     expect(await pair.syncer.kill('SIGTERM')).toBe(0);
     const [key = '', value = ''] = (
       await pair.destination.etcdctl(['get', '__etcd_syncer__/', '--prefix'])
@@ -368,7 +368,7 @@ async function enableAuth(cluster: EtcdCluster): Promise<void> {
 }
 
 /** Compacts, defragments and disarms the alarm, as an operator would. */
-async function makeRoom({ destination }: Pair): Promise<void> {
+async function freeSpace({ destination }: Pair): Promise<void> {
   const status = await destination.etcdctl(['endpoint', 'status', '-w', 'fields']);
   const revision = /"Revision" : (\d+)/.exec(status)?.[1] ?? '';
   await destination.etcdctl(['compact', revision, '--physical']);

@@ -43,7 +43,7 @@ export async function expectReported(syncer: Syncer, code: ErrorCode): Promise<v
 }
 
 /** Waits until a key has this value at the cluster. */
-export async function untilThere(cluster: EtcdCluster, key: string, value: string): Promise<void> {
+export async function waitForValue(cluster: EtcdCluster, key: string, value: string): Promise<void> {
   await until(
     async () => (await cluster.etcdctl(['get', key, '--print-value-only'])).trim() === value,
     `${key} to arrive`,
@@ -54,7 +54,7 @@ export async function untilThere(cluster: EtcdCluster, key: string, value: strin
  * Returns everything that the process exposes: the log of all its runs, and its current HTTP
  * responses.
  */
-export async function shown(syncer: Syncer): Promise<string> {
+export async function exposedText(syncer: Syncer): Promise<string> {
   const pages = await Promise.all(
     ['/status', '/metrics', '/readyz'].map(path => syncer.get(path).catch(() => '')),
   );
@@ -65,7 +65,7 @@ export async function shown(syncer: Syncer): Promise<string> {
  * Asserts that the process exposes none of the secrets. For a PEM key, pass each line of its body.
  */
 export async function expectNoSecrets(syncer: Syncer, secrets: readonly string[]): Promise<void> {
-  const text = await shown(syncer);
+  const text = await exposedText(syncer);
   for (const secret of secrets) {
     expect(secret.length).toBeGreaterThan(5);
     expect(text.includes(secret), `a secret of ${secret.length} characters was exposed`).toBe(false);
@@ -88,7 +88,7 @@ export function digests(folder: string): Map<string, string> {
 }
 
 /** Returns the learner's member ID at the source, as etcdctl prints it. */
-export async function seatId(source: EtcdCluster, peerUrl: string): Promise<string> {
+export async function learnerIdAt(source: EtcdCluster, peerUrl: string): Promise<string> {
   const list = await source.etcdctl(['member', 'list']);
   const id = list
     .split('\n')

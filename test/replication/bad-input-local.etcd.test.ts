@@ -20,7 +20,7 @@ import {
   expectReported,
   expectStop,
   release,
-  untilThere,
+  waitForValue,
 } from './bad-input-helpers.ts';
 
 describe('the data directory', () => {
@@ -37,7 +37,7 @@ describe('the data directory', () => {
     second.start();
     await expectStop(second, 'LOG_LOCKED');
     await pair.source.etcdctl(['put', 'after', 'the second']);
-    await untilThere(pair.destination, 'after', 'the second');
+    await waitForValue(pair.destination, 'after', 'the second');
   });
 
   test('stops with SOURCE_CLUSTER_MISMATCH if it belongs to another source, and changes nothing', async () => {
@@ -45,16 +45,16 @@ describe('the data directory', () => {
     await using other = await Pair.start(both);
     first.syncer.start();
     await first.source.etcdctl(['put', 'a', 'b']);
-    await untilThere(first.destination, 'a', 'b');
+    await waitForValue(first.destination, 'a', 'b');
     expect(await first.syncer.kill('SIGTERM')).toBe(0);
     const { dataDir } = first.syncer;
     // Opening the log and state files modifies them, so compare their contents instead.
-    const held = async (): Promise<string> => {
+    const readStored = async (): Promise<string> => {
       await using dump = new Program(['log', 'dump', `--data-dir=${dataDir}`]);
       expect(await dump.exited(), dump.stderr).toBe(0);
       return readFileSync(join(dataDir, 'identity.json'), 'utf8') + dump.stdout;
     };
-    const before = await held();
+    const before = await readStored();
     expect(before).toContain('put');
     await using wrong = await Syncer.create([
       `--source-endpoints=${other.source.endpoints.join(',')}`,
@@ -64,11 +64,11 @@ describe('the data directory', () => {
     ]);
     wrong.start();
     await expectStop(wrong, 'SOURCE_CLUSTER_MISMATCH');
-    expect(await held()).toBe(before);
+    expect(await readStored()).toBe(before);
     expect(await other.destination.etcdctl(['get', '', '--prefix'])).toBe('');
     first.syncer.start();
     await first.source.etcdctl(['put', 'a', 'c']);
-    await untilThere(first.destination, 'a', 'c');
+    await waitForValue(first.destination, 'a', 'c');
   });
 
   test.each([
@@ -93,7 +93,7 @@ describe('the data directory', () => {
   });
 
   test('stops with DATA_DIR if it is a file', async () => {
-    await using syncer = await nowhere();
+    await using syncer = await createUnconnected();
     rmSync(syncer.dataDir, { recursive: true });
     writeFileSync(syncer.dataDir, 'not a directory');
     syncer.start();
@@ -116,7 +116,7 @@ describe('the data directory', () => {
     pair.syncer.start();
     await pair.syncer.caughtUp();
     await putMany(pair, 10);
-    await untilThere(pair.destination, 'k9', 'v9');
+    await waitForValue(pair.destination, 'k9', 'v9');
     const names = readdirSync(pair.syncer.dataDir, { recursive: true, encoding: 'utf8' });
     expect(names).toContain('state/0/data.mdb');
     const readable = names.filter(name => {
@@ -167,7 +167,7 @@ describe('damage', () => {
     await using pair = await Pair.start(both);
     pair.syncer.start();
     await putMany(pair, 200);
-    await untilThere(pair.destination, 'k199', 'v199');
+    await waitForValue(pair.destination, 'k199', 'v199');
     expect(await pair.syncer.kill('SIGTERM')).toBe(0);
     const segment = firstSegment(pair.syncer.dataDir);
     await flipByte(segment, Math.floor(statSync(segment).size / 2));
@@ -189,12 +189,12 @@ describe('damage', () => {
     await using pair = await Pair.start(both);
     pair.syncer.start();
     await putMany(pair, 200);
-    await untilThere(pair.destination, 'k199', 'v199');
+    await waitForValue(pair.destination, 'k199', 'v199');
     expect(await pair.syncer.kill('SIGTERM')).toBe(0);
-    const whole = readFileSync(stateFile(pair.syncer.dataDir));
+    const intact = readFileSync(stateFile(pair.syncer.dataDir));
     const before = await pair.destination.etcdctl(['get', '', '--prefix', '-w', 'json']);
     for (const how of ['emptied of its format', 'cut short', 'overwritten']) {
-      writeFileSync(stateFile(pair.syncer.dataDir), whole);
+      writeFileSync(stateFile(pair.syncer.dataDir), intact);
       await damageState(pair.syncer.dataDir, how);
       pair.syncer.output = '';
       pair.syncer.start();
@@ -205,9 +205,9 @@ describe('damage', () => {
 });
 
 describe('running out of space', () => {
-  const mountFault = SmallDisk.fault();
+  const mountFault = SmallDisk.unavailableReason();
   if (mountFault !== undefined) {
-    test(`not run: a full disk (${mountFault})`, () => expect(SmallDisk.fault()).toBe(mountFault));
+    test(`not run: a full disk (${mountFault})`, () => expect(SmallDisk.unavailableReason()).toBe(mountFault));
   } else {
     test('a full disk stops with LOG_WRITE, and replication resumes without loss once there is space', async () => {
       using disk = SmallDisk.mount(8);
@@ -268,8 +268,8 @@ describe('running out of space', () => {
     // The leader does not resend them with every heartbeat either.
     const dropped = await metric(pair, 'log_dropped_appends_total');
     const received = await metric(pair, 'peer_received_bytes_total');
-    const isAsked = async () => (await metric(pair, 'log_dropped_appends_total')) >= dropped + 20;
-    await until(isAsked, 'twenty more appends');
+    const hasMoreAppends = async () => (await metric(pair, 'log_dropped_appends_total')) >= dropped + 20;
+    await until(hasMoreAppends, 'twenty more appends');
     expect((await metric(pair, 'peer_received_bytes_total')) - received).toBeLessThan(1024 * 1024);
     pair.destination.members[0]?.start();
     await pair.destination.ready();
@@ -318,7 +318,7 @@ describe('running out of space', () => {
 });
 
 /** Creates an instance whose source and destination are unreachable. */
-async function nowhere(): Promise<Syncer> {
+async function createUnconnected(): Promise<Syncer> {
   return await Syncer.create([
     '--source-peers=http://127.0.0.1:1',
     '--dest-endpoints=http://127.0.0.1:1',

@@ -16,8 +16,8 @@ import {
   expectReported,
   expectStop,
   release,
-  seatId,
-  untilThere,
+  learnerIdAt,
+  waitForValue,
 } from './bad-input-helpers.ts';
 
 const results = await ensureAllBinaries();
@@ -61,14 +61,14 @@ describe('an unreachable source', () => {
 
 describe('a source with a different history', () => {
   test('stops with SOURCE_HISTORY_DIVERGED when its log contradicts committed entries', async () => {
-    const [leaderId, seatId] = [0xa1n, 0x5ea7n];
+    const [leaderId, learnerId] = [0xa1n, 0x5ea7n];
     await using leader = await FakePeer.start({ id: leaderId, clusterId: 0xc1n });
     await using destination = await EtcdCluster.start({ programs: release });
     await using syncer = await Syncer.create([
       `--source-peers=${leader.url}`,
       `--dest-endpoints=${destination.endpoints.join(',')}`,
     ]);
-    leader.seat = { id: seatId, url: syncer.peerUrl };
+    leader.learner = { id: learnerId, url: syncer.peerUrl };
     syncer.start();
     await until(async () => leader.isDialed, 'the learner to connect');
     /** Two empty entries, committed, as a leader of this term sends them. */
@@ -76,12 +76,12 @@ describe('a source with a different history', () => {
       message({
         type: MessageType.App,
         from: leaderId,
-        to: seatId,
+        to: learnerId,
         term,
         commit: 2,
         entries: [1, 2].map(index => ({ type: 0, term, index, data: new Uint8Array(0) })),
       });
-    await leader.dialSeat();
+    await leader.dialLearner();
     leader.sendAppend(append(7));
     await until(
       async () => leader.named('MsgAppResp').some(({ index, reject }) => index === 2 && !reject),
@@ -162,12 +162,12 @@ describe('the learner', () => {
     await using pair = await Pair.start(both);
     pair.syncer.start();
     await pair.source.etcdctl(['put', 'a', 'b']);
-    await untilThere(pair.destination, 'a', 'b');
+    await waitForValue(pair.destination, 'a', 'b');
     expect(await pair.syncer.kill('SIGTERM')).toBe(0);
-    await pair.source.etcdctl(['member', 'remove', await seatId(pair.source, pair.syncer.peerUrl)]);
+    await pair.source.etcdctl(['member', 'remove', await learnerIdAt(pair.source, pair.syncer.peerUrl)]);
     pair.syncer.start();
     await expectStop(pair.syncer, 'SEAT_MISSING');
-    await pair.addSeat();
+    await pair.addLearner();
     await pair.source.etcdctl(['put', 'a', 'c']);
     pair.syncer.start();
     expect(await pair.settledDifferences()).toEqual([]);
@@ -207,7 +207,7 @@ describe('the learner', () => {
 
 describe('a source with auth', () => {
   test('stops with SOURCE_UNAUTHORISED for a wrong password, joins with the right one, and shows neither', async () => {
-    await using rig = await SeatlessRig.start();
+    await using rig = await JoinRig.start();
     await rig.enableAuth();
     rig.syncer.start([`--source-user=root:${WRONG}`]);
     await expectStop(rig.syncer, 'SOURCE_UNAUTHORISED');
@@ -217,14 +217,14 @@ describe('a source with auth', () => {
   });
 
   longTest('stops with SOURCE_UNAUTHORISED when no user is given to add the learner', async () => {
-    await using rig = await SeatlessRig.start();
+    await using rig = await JoinRig.start();
     await rig.enableAuth();
     rig.syncer.start();
     await expectStop(rig.syncer, 'SOURCE_UNAUTHORISED');
   });
 
   test('stops with SOURCE_PERMISSION for a user without permissions', async () => {
-    await using rig = await SeatlessRig.start();
+    await using rig = await JoinRig.start();
     await rig.source.etcdctl(['user', 'add', `weak:${WRONG}`]);
     await rig.enableAuth();
     rig.syncer.start([`--source-user=weak:${WRONG}`]);
@@ -290,7 +290,7 @@ async function terms(source: EtcdCluster): Promise<string[]> {
 }
 
 /** A source without a learner, and an instance that runs with --join. */
-class SeatlessRig {
+class JoinRig {
   readonly source: EtcdCluster;
   readonly destination: EtcdCluster;
   readonly syncer: Syncer;
@@ -301,7 +301,7 @@ class SeatlessRig {
     this.syncer = syncer;
   }
 
-  static async start(): Promise<SeatlessRig> {
+  static async start(): Promise<JoinRig> {
     const source = await EtcdCluster.start({ programs: release });
     const destination = await EtcdCluster.start({ programs: release });
     const args = [
@@ -310,7 +310,7 @@ class SeatlessRig {
       '--join',
       '--auth=skip',
     ];
-    return new SeatlessRig(source, destination, await Syncer.create(args));
+    return new JoinRig(source, destination, await Syncer.create(args));
   }
 
   async enableAuth(): Promise<void> {

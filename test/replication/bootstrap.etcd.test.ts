@@ -9,7 +9,7 @@ import { longTest } from '../kit/long.ts';
 import { Pair } from '../kit/pair.ts';
 import { freePort } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
-import { RUNS_ALL_LINES, releasesForLongSuites } from '../kit/releases.ts';
+import { RUNS_ALL_VERSIONS, releasesForLongSuites } from '../kit/releases.ts';
 import { until } from '../kit/until.ts';
 import { RestoredMember } from '../storage/snapshot/restored.ts';
 import { both, release } from './bad-input-helpers.ts';
@@ -18,13 +18,13 @@ import {
   leaseIdOf,
   outgrowLog,
   restartSource,
-  saidInLastRun,
+  countInLastRun,
   shortLog,
 } from './snapshot-helpers.ts';
 
 const releases = (await releasesForLongSuites(1)).filter(({ version }) => version !== '3.5.16');
 /** Enough keys for a test to intervene while they are loaded and written. */
-const MANY_KEYS = RUNS_ALL_LINES ? 200_000 : 100_000;
+const MANY_KEYS = RUNS_ALL_VERSIONS ? 200_000 : 100_000;
 const PENDING = 'a snapshot of the leader is pending';
 
 class Folder {
@@ -39,14 +39,14 @@ class Folder {
   }
 }
 
-interface Ended {
+interface CommandResult {
   readonly code: number | null;
   readonly stdout: string;
   readonly output: string;
 }
 
 /** Runs `bootstrap` with the pair's clusters and data directory. */
-async function started(pair: Pair, args: readonly string[]): Promise<Program> {
+async function startBootstrap(pair: Pair, args: readonly string[]): Promise<Program> {
   return new Program([
     'bootstrap',
     `--source-endpoints=${pair.source.endpoints.join(',')}`,
@@ -60,8 +60,8 @@ async function started(pair: Pair, args: readonly string[]): Promise<Program> {
   ]);
 }
 
-async function bootstrap(pair: Pair, ...args: string[]): Promise<Ended> {
-  await using program = await started(pair, args);
+async function bootstrap(pair: Pair, ...args: string[]): Promise<CommandResult> {
+  await using program = await startBootstrap(pair, args);
   const code = await program.exited();
   return { code, stdout: program.stdout, output: program.stdout + program.stderr };
 }
@@ -75,7 +75,7 @@ async function fillMixed({ source }: Pair, keys: number): Promise<void> {
 }
 
 /** Returns all keys of a cluster with their revisions, including the checkpoint. */
-const everything = (cluster: EtcdCluster): Promise<string> =>
+const dumpKeys = (cluster: EtcdCluster): Promise<string> =>
   cluster.etcdctl(['get', '', '--prefix', '-w', 'json']);
 
 describe.each(releases.map(programs => [programs.version, programs] as const))(
@@ -97,11 +97,11 @@ describe.each(releases.map(programs => [programs.version, programs] as const))(
       const first = await bootstrap(pair, `--snapshot=${file}`);
       expect(first.code, first.output).toBe(0);
       expect(differences(saved, await readContents(pair.destination.endpoints))).toEqual([]);
-      const before = await everything(pair.destination);
+      const before = await dumpKeys(pair.destination);
       const again = await bootstrap(pair, `--snapshot=${file}`);
       expect(again.code, again.output).toBe(0);
       expect(again.output).toContain('; 0 puts and deletes were made.');
-      expect(keysIn(await everything(pair.destination))).toEqual(keysIn(before));
+      expect(keysIn(await dumpKeys(pair.destination))).toEqual(keysIn(before));
 
       pair.syncer.start();
       await pair.syncer.caughtUp();
@@ -115,15 +115,15 @@ describe.each(releases.map(programs => [programs.version, programs] as const))(
       expect(preview.code, preview.output).toBe(0);
       expect(preview.output).toContain('; 0 puts and deletes were made.');
       // A new data directory would not roll the destination back to the file either.
-      const anew = [`--snapshot=${file}`, '--dry-run', `--data-dir=${folder.file('anew')}`];
-      expect((await bootstrap(pair, ...anew)).output).toContain('; 0 puts and deletes were made.');
+      const withNewDataDir = [`--snapshot=${file}`, '--dry-run', `--data-dir=${folder.file('anew')}`];
+      expect((await bootstrap(pair, ...withNewDataDir)).output).toContain('; 0 puts and deletes were made.');
 
       // The source discards the entries that the learner needs, so it has to send a snapshot.
       await restartSource(pair.source);
       await outgrowLog(pair.source, source);
       pair.syncer.start();
       await pair.syncer.caughtUp();
-      expect(saidInLastRun(pair.syncer.output, PENDING)).toBe(1);
+      expect(countInLastRun(pair.syncer.output, PENDING)).toBe(1);
       expect(await pair.settledDifferences()).toEqual([]);
       expect(await pair.destination.etcdctl(['user', 'list'])).toBe('ann\n');
     });
@@ -163,9 +163,9 @@ describe('bootstrap from a file', () => {
       ['pages.db', 'SNAPSHOT_DAMAGED'],
       ['none.db', 'SNAPSHOT_READ'],
     ]) {
-      const ended = await bootstrap(pair, `--snapshot=${folder.file(name ?? '')}`);
-      expect([name, ended.code], ended.output).toEqual([name, 3]);
-      expect(ended.output).toContain(`${code}: `);
+      const result = await bootstrap(pair, `--snapshot=${folder.file(name ?? '')}`);
+      expect([name, result.code], result.output).toEqual([name, 3]);
+      expect(result.output).toContain(`${code}: `);
     }
     expect(await pair.destination.etcdctl(['get', '', '--prefix', '--keys-only'])).toBe('');
     expect(watch.puts).toBe(0);
@@ -184,7 +184,7 @@ describe('bootstrap from a file', () => {
       number < 900 ? `value ${number}` : 'another',
     );
     for (const key of ['a', 'foreign/1', 'z']) await pair.destination.etcdctl(['put', key, 'v']);
-    const before = await everything(pair.destination);
+    const before = await dumpKeys(pair.destination);
     const refused = await bootstrap(pair, `--snapshot=${file}`, '--dry-run');
     expect([refused.code, refused.output.includes('DEST_NOT_EMPTY: ')]).toEqual([3, true]);
     const expected = { keys: 991, puts: 491, leaseGrants: 1, authChanges: 1 };
@@ -192,18 +192,18 @@ describe('bootstrap from a file', () => {
       ['merge', 0],
       ['prune', 3],
     ] as const) {
-      const ended = await bootstrap(
+      const result = await bootstrap(
         pair,
         `--snapshot=${file}`,
         '--dry-run',
         '--json',
         `--on-nonempty=${mode}`,
       );
-      expect(ended.code, ended.output).toBe(0);
-      const { preview } = JSON.parse(ended.stdout) as { preview: unknown };
+      expect(result.code, result.output).toBe(0);
+      const { preview } = JSON.parse(result.stdout) as { preview: unknown };
       expect(preview).toEqual({ ...expected, deletes });
     }
-    expect(await everything(pair.destination)).toBe(before);
+    expect(await dumpKeys(pair.destination)).toBe(before);
     expect(await pair.destination.etcdctl(['user', 'list'])).toBe('');
     expect(await pair.destination.etcdctl(['lease', 'list'])).toContain('found 0 leases');
     const done = await bootstrap(pair, `--snapshot=${file}`, '--on-nonempty=prune', '--json');
@@ -236,12 +236,12 @@ describe('bootstrap from a file', () => {
     );
     // The next `run` prunes foreign keys. Pruning against this file would delete newer keys too.
     const prune = [`--snapshot=${file}`, '--on-nonempty=prune'];
-    const foretold = await bootstrap(pair, ...prune, '--dry-run');
-    expect([foretold.code, foretold.stdout], foretold.output).toEqual([
+    const predicted = await bootstrap(pair, ...prune, '--dry-run');
+    expect([predicted.code, predicted.stdout], predicted.output).toEqual([
       0,
       expect.stringMatching(/has to be compared .* too old to tell/s),
     ]);
-    expect(foretold.stdout).not.toContain('0 puts');
+    expect(predicted.stdout).not.toContain('0 puts');
     const pruned = await bootstrap(pair, ...prune);
     expect([pruned.code, pruned.stdout], pruned.output).toEqual([
       0,
@@ -265,7 +265,7 @@ describe('bootstrap from a file', () => {
       ['SIGTERM', '"msg":"seeding"'],
       ['SIGKILL', '"msg":"seeding"'],
     ] as const) {
-      await using program = await started(pair, [`--snapshot=${file}`]);
+      await using program = await startBootstrap(pair, [`--snapshot=${file}`]);
       await until(
         async () => Promise.resolve((program.stdout + program.stderr).includes(message)),
         `the output to contain ${message}`,
@@ -275,9 +275,9 @@ describe('bootstrap from a file', () => {
         expect(`${codes.at(-1)} ${program.stderr}`).toContain('INTERRUPTED: ');
     }
     expect(codes).toEqual([3, null, 3, null]);
-    const ended = await bootstrap(pair, `--snapshot=${file}`);
-    expect(ended.code, ended.output).toBe(0);
-    expect(ended.output).toContain('"resumed":');
+    const result = await bootstrap(pair, `--snapshot=${file}`);
+    expect(result.code, result.output).toBe(0);
+    expect(result.output).toContain('"resumed":');
     const found = differences(
       await readContents(pair.source.endpoints),
       await readContents(pair.destination.endpoints),
@@ -295,7 +295,7 @@ describe('bootstrap from a file', () => {
     const file = folder.file('backup.db');
     await pair.source.etcdctl(['snapshot', 'save', file]);
     const http = `127.0.0.1:${await freePort()}`;
-    await using program = await started(pair, [`--snapshot=${file}`, `--http-listen=${http}`]);
+    await using program = await startBootstrap(pair, [`--snapshot=${file}`, `--http-listen=${http}`]);
     const get = async (path: string): Promise<string> =>
       (await fetch(`http://${http}${path}`)).text();
     let loading: { total: number; writes: number; done: number } | undefined;
@@ -340,8 +340,8 @@ test('bootstrap from a file older than a pending snapshot keeps the acknowledged
   destination.members[0]?.start();
   await destination.ready();
 
-  const ended = await bootstrap(pair, `--snapshot=${file}`);
-  expect(ended.code, ended.output).toBe(0);
+  const result = await bootstrap(pair, `--snapshot=${file}`);
+  expect(result.code, result.output).toBe(0);
   syncer.start();
   await syncer.caughtUp();
   expect(await pair.settledDifferences()).toEqual([]);
@@ -356,10 +356,10 @@ describe('--from-source', () => {
     const file = folder.file('kept.db');
     const mixed = await bootstrap(pair, '--snapshot=x', `--snapshot-out=${file}`);
     expect([mixed.code, mixed.output.includes('CONFIG_INVALID: ')]).toEqual([2, true]);
-    const ended = await bootstrap(pair, '--from-source', `--snapshot-out=${file}`);
-    expect(ended.code, ended.output).toBe(0);
-    expect(ended.output).not.toContain(PENDING);
-    expect(ended.output).toContain(`${file} was not written`);
+    const result = await bootstrap(pair, '--from-source', `--snapshot-out=${file}`);
+    expect(result.code, result.output).toBe(0);
+    expect(result.output).not.toContain(PENDING);
+    expect(result.output).toContain(`${file} was not written`);
     const found = differences(
       await readContents(pair.source.endpoints),
       await readContents(pair.destination.endpoints),
@@ -376,17 +376,17 @@ describe('--from-source', () => {
     await outgrowLog(pair.source, release);
     const keepAs = (name: string) =>
       bootstrap(pair, '--from-source', `--snapshot-out=${folder.file(name)}`);
-    const unasked = await keepAs('none/kept.db');
-    expect([unasked.code, unasked.output.includes('SNAPSHOT_WRITE: ')]).toEqual([3, true]);
-    expect(unasked.output).not.toContain('took the seat');
+    const missingDir = await keepAs('none/kept.db');
+    expect([missingDir.code, missingDir.output.includes('SNAPSHOT_WRITE: ')]).toEqual([3, true]);
+    expect(missingDir.output).not.toContain('took the seat');
     // The name is valid, but too long with its temporary suffix. Checking the directory does not
     // reveal that.
-    const ended = await keepAs('x'.repeat(250));
-    expect([ended.code, ended.output.includes('\nSNAPSHOT_WRITE: ')], ended.output).toEqual([
+    const result = await keepAs('x'.repeat(250));
+    expect([result.code, result.output.includes('\nSNAPSHOT_WRITE: ')], result.output).toEqual([
       3,
       true,
     ]);
-    expect(ended.output.split('"msg":"received a snapshot"')).toHaveLength(2);
+    expect(result.output.split('"msg":"received a snapshot"')).toHaveLength(2);
   });
 
   test.each(releases.map(programs => [programs.version, programs] as const))(
@@ -401,9 +401,9 @@ describe('--from-source', () => {
       await fillMixed(pair, 500);
       await outgrowLog(pair.source, source);
       const file = folder.file('kept.db');
-      const ended = await bootstrap(pair, '--from-source', `--snapshot-out=${file}`);
-      expect(ended.code, ended.output).toBe(0);
-      expect(ended.output).toContain(PENDING);
+      const result = await bootstrap(pair, '--from-source', `--snapshot-out=${file}`);
+      expect(result.code, result.output).toBe(0);
+      expect(result.output).toContain(PENDING);
       expect(existsSync(file)).toBe(true);
       const contents = await readContents(pair.source.endpoints);
       expect(differences(contents, await readContents(pair.destination.endpoints))).toEqual([]);

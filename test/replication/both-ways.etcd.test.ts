@@ -17,7 +17,7 @@ interface Side {
   readonly endpoints: readonly string[];
 }
 
-async function direction(from: Side, to: Side, ...flags: string[]): Promise<Syncer> {
+async function createSyncer(from: Side, to: Side, ...flags: string[]): Promise<Syncer> {
   const clusters = [
     `--source-endpoints=${from.endpoints.join(',')}`,
     `--dest-endpoints=${to.endpoints.join(',')}`,
@@ -26,12 +26,12 @@ async function direction(from: Side, to: Side, ...flags: string[]): Promise<Sync
 }
 
 /** Returns a dump of the cluster that changes with any write, but not with keepalives. */
-async function picture(cluster: EtcdCluster): Promise<string> {
+async function dumpCluster(cluster: EtcdCluster): Promise<string> {
   const json = await cluster.etcdctl(['get', '', '--prefix', '-w', 'json']);
   return json + (await cluster.etcdctl(['member', 'list']));
 }
 
-async function refused(syncer: Syncer): Promise<string> {
+async function expectReversed(syncer: Syncer): Promise<string> {
   syncer.start();
   expect(await syncer.exited(), syncer.output).toBe(3);
   expect(syncer.output).toContain('PAIR_REVERSED');
@@ -41,37 +41,37 @@ async function refused(syncer: Syncer): Promise<string> {
 test('a reverse pair is refused before it writes, and a chain is allowed unless it closes a loop', async () => {
   await using east = await EtcdCluster.start({ programs });
   await using west = await EtcdCluster.start({ programs });
-  await using there = await direction(east, west, '--prefix=east/');
-  there.start();
-  await there.caughtUp();
+  await using forward = await createSyncer(east, west, '--prefix=east/');
+  forward.start();
+  await forward.caughtUp();
   const client = new Etcd3({ hosts: east.endpoints });
   const lease = client.lease(2);
   try {
     await lease.put('east/service').value('1');
     await until(async () => (await west.etcdctl(['get', 'east/service'])) !== '', 'the key');
-    const before = [await picture(east), await picture(west)];
+    const before = [await dumpCluster(east), await dumpCluster(west)];
 
     await using proxyOfEast = await GrpcProxy.start({ programs, endpoints: east.endpoints });
     await using proxyOfWest = await GrpcProxy.start({ programs, endpoints: west.endpoints });
     const peers = west.members.map(({ peerUrl }) => `--source-peers=${peerUrl}`);
     const proxies = [{ endpoints: [proxyOfWest.url] }, { endpoints: [proxyOfEast.url] }] as const;
-    const tokenFile = join(there.dataDir, 'token');
+    const tokenFile = join(forward.dataDir, 'token');
     writeFileSync(tokenFile, `${'replicas'.repeat(4)}\n`, { mode: 0o600 });
-    for (const back of [
-      await direction(west, east, '--prefix=west/'),
-      await direction(west, east, '--on-nonempty=merge'),
-      await direction(west, east, '--on-nonempty=prune', '--ha', `--http-token-file=${tokenFile}`),
-      await direction(...proxies, '--prefix=west/', ...peers),
+    for (const reverse of [
+      await createSyncer(west, east, '--prefix=west/'),
+      await createSyncer(west, east, '--on-nonempty=merge'),
+      await createSyncer(west, east, '--on-nonempty=prune', '--ha', `--http-token-file=${tokenFile}`),
+      await createSyncer(...proxies, '--prefix=west/', ...peers),
     ]) {
-      await using syncer = back;
-      await refused(syncer);
+      await using syncer = reverse;
+      await expectReversed(syncer);
     }
-    const backup = join(there.dataDir, 'backup.db');
+    const backup = join(forward.dataDir, 'backup.db');
     await west.etcdctl(['snapshot', 'save', backup]);
     await using seeding = new Program([
       'bootstrap',
       `--snapshot=${backup}`,
-      `--data-dir=${join(there.dataDir, 'seeded')}`,
+      `--data-dir=${join(forward.dataDir, 'seeded')}`,
       `--source-endpoints=${west.endpoints}`,
       `--dest-endpoints=${east.endpoints}`,
       '--http-listen=127.0.0.1:0',
@@ -79,21 +79,21 @@ test('a reverse pair is refused before it writes, and a chain is allowed unless 
     ]);
     expect(await seeding.exited(), seeding.stderr).toBe(3);
     expect(seeding.stderr).toContain('PAIR_REVERSED');
-    expect([await picture(east), await picture(west)]).toEqual(before);
+    expect([await dumpCluster(east), await dumpCluster(west)]).toEqual(before);
 
     await using north = await EtcdCluster.start({ programs });
-    await using further = await direction(west, north);
-    further.start();
+    await using chained = await createSyncer(west, north);
+    chained.start();
     await until(async () => (await north.etcdctl(['get', 'east/service'])) !== '', 'the chain');
     await until(
       async () =>
         /"upstream":\["/.test(await north.etcdctl(['get', '__etcd_syncer__/', '--prefix'])),
       "north's checkpoint to list east as upstream",
     );
-    await using closing = await direction(north, east, '--on-nonempty=merge');
-    expect(await refused(closing)).toContain('through cluster');
-    expect(await picture(east)).toBe(before[0]);
-    expect([there.isRunning, further.isRunning]).toEqual([true, true]);
+    await using closing = await createSyncer(north, east, '--on-nonempty=merge');
+    expect(await expectReversed(closing)).toContain('through cluster');
+    expect(await dumpCluster(east)).toBe(before[0]);
+    expect([forward.isRunning, chained.isRunning]).toEqual([true, true]);
     expect(await client.get('east/service').string()).toBe('1');
   } finally {
     await lease.revoke();
@@ -104,15 +104,15 @@ test('a reverse pair is refused before it writes, and a chain is allowed unless 
 test('a reverse pair with a different --checkpoint-prefix is detected from the log', async () => {
   await using east = await EtcdCluster.start({ programs });
   await using west = await EtcdCluster.start({ programs });
-  await using there = await direction(east, west, '--prefix=east/');
-  there.start();
-  await there.caughtUp();
-  await using back = await direction(west, east, '--prefix=west/', '--checkpoint-prefix=other/');
-  back.start();
+  await using forward = await createSyncer(east, west, '--prefix=east/');
+  forward.start();
+  await forward.caughtUp();
+  await using reverse = await createSyncer(west, east, '--prefix=west/', '--checkpoint-prefix=other/');
+  reverse.start();
   await until(async () => (await east.etcdctl(['get', 'other/', '--prefix'])) !== '', 'the reverse pair to claim its checkpoint');
   await east.etcdctl(['put', 'east/a', '1']);
-  expect(await back.exited(), back.output).toBe(3);
-  expect(back.output).toContain('PAIR_REVERSED');
+  expect(await reverse.exited(), reverse.output).toBe(3);
+  expect(reverse.output).toContain('PAIR_REVERSED');
   // The reverse pair has withdrawn its claim, and the original pair continues.
   expect(await east.etcdctl(['get', 'other/', '--prefix'])).toBe('');
   await until(async () => (await west.etcdctl(['get', 'east/a'])) !== '', 'the key');
@@ -121,10 +121,10 @@ test('a reverse pair with a different --checkpoint-prefix is detected from the l
 test('at least one of two opposite pairs that start together is refused', async () => {
   await using one = await EtcdCluster.start({ programs });
   await using other = await EtcdCluster.start({ programs });
-  await using there = await direction(one, other, '--prefix=one/');
-  await using back = await direction(other, one, '--prefix=other/');
-  there.start();
-  back.start();
-  expect(await Promise.race([there.exited(), back.exited()])).toBe(3);
-  expect(there.output + back.output).toContain('PAIR_REVERSED');
+  await using forward = await createSyncer(one, other, '--prefix=one/');
+  await using reverse = await createSyncer(other, one, '--prefix=other/');
+  forward.start();
+  reverse.start();
+  expect(await Promise.race([forward.exited(), reverse.exited()])).toBe(3);
+  expect(forward.output + reverse.output).toContain('PAIR_REVERSED');
 });

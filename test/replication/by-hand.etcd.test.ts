@@ -20,9 +20,9 @@ test('after the documented manual promotion, no instance writes to the destinati
   await destination.etcdctl(['put', 'new', 'of a client']);
   await source.etcdctl(['put', 'key', 'of the source again']);
 
-  for (const isOld of [true, false]) {
+  for (const keepsDataDir of [true, false]) {
     for (const mode of ['refuse', 'merge', 'prune']) {
-      if (!isOld) rmSync(syncer.dataDir, { recursive: true, force: true });
+      if (!keepsDataDir) rmSync(syncer.dataDir, { recursive: true, force: true });
       syncer.output = '';
       syncer.start(['--join', `--on-nonempty=${mode}`]);
       expect(await syncer.exited(), syncer.output).toBe(3);

@@ -19,7 +19,7 @@ const programs = release;
 
 const ROOT = { username: 'root', password: 'pw' };
 const USERS = ['--source-user=root:pw', '--dest-user=root:pw'];
-const PATIENCE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 
 /**
  * Replicates one cluster into another with its own data directory, using the commands from
@@ -79,7 +79,7 @@ async function replicate(
   args: string[] = [],
 ) {
   syncer.start(args);
-  await syncer.caughtUp(PATIENCE_MS);
+  await syncer.caughtUp(TIMEOUT_MS);
   const differ = async (): Promise<string[]> =>
     differences(await readContents(from.endpoints, ROOT), await readContents(to.endpoints, ROOT));
   await until(async () => (await differ()).length === 0, 'equality');
@@ -89,11 +89,11 @@ async function replicate(
 }
 
 /** Removes the learner that a dead cluster was left with, as an operator would. */
-async function removeSeat(cluster: EtcdCluster): Promise<void> {
+async function removeLearner(cluster: EtcdCluster): Promise<void> {
   const members = await cluster.etcdctl(['member', 'list']);
-  const seat = /^([0-9a-f]+),.* true$/m.exec(members)?.[1];
-  if (seat === undefined) throw new Error(`no learner: ${members}`);
-  await cluster.etcdctl(['member', 'remove', seat]);
+  const learnerId = /^([0-9a-f]+),.* true$/m.exec(members)?.[1];
+  if (learnerId === undefined) throw new Error(`no learner: ${members}`);
+  await cluster.etcdctl(['member', 'remove', learnerId]);
 }
 
 test('failback seeds the old source from the promoted standby, and the roles can be reversed twice', async () => {
@@ -102,20 +102,20 @@ test('failback seeds the old source from the promoted standby, and the roles can
   await using b = await clusterWithAuth();
   const toA = new Etcd3({ hosts: a.endpoints, auth: ROOT });
   const toB = new Etcd3({ hosts: b.endpoints, auth: ROOT });
-  await using there = await Direction.create(a, b, token);
-  await using back = await Direction.create(b, a, token);
-  await using again = await Direction.create(a, b, token);
+  await using forward = await Direction.create(a, b, token);
+  await using reverse = await Direction.create(b, a, token);
+  await using forwardAgain = await Direction.create(a, b, token);
   try {
     // A replicates to B, and dies with a write that it never sent. B is promoted.
     for (let i = 0; i < 40; i += 1) await toA.put(`key/${i}`).value(`of a ${i}`);
     await toA.lease(3_600).put('leased').value('a');
     await a.etcdctl(['user', 'add', 'alice:alice']);
-    await replicate(there, a, b);
-    const { source } = await there.syncer.status();
-    await there.syncer.kill('SIGKILL');
+    await replicate(forward, a, b);
+    const { source } = await forward.syncer.status();
+    await forward.syncer.kill('SIGKILL');
     await toA.put('never sent').value('x');
     await a.members[0]?.stop('SIGKILL');
-    const { revision } = await there.promote(['--accept-loss', '--leases-in-background']);
+    const { revision } = await forward.promote(['--accept-loss', '--leases-in-background']);
     for (let i = 0; i < 20; i += 1) await toB.delete().key(`key/${i}`);
     for (let i = 30; i < 50; i += 1) await toB.put(`key/${i}`).value(`of b ${i}`);
     await toB.user('alice').setPassword('bob');
@@ -124,25 +124,25 @@ test('failback seeds the old source from the promoted standby, and the roles can
     // A comes back. The write that only A has is listed, then deleted when A is seeded from B.
     a.members[0]?.start();
     await a.ready();
-    await removeSeat(a);
+    await removeLearner(a);
     const late = await openWatch(a.endpoints, ROOT, watch =>
       watch.prefix('').startRevision(`${revision + 1}`),
     );
     const found = await new Promise<IKeyValue>(resolve => late.watcher.once('put', resolve));
     await closeWatch(late);
     expect(found.key.toString()).toBe('never sent');
-    await replicate(back, b, a, ['--on-nonempty=prune']);
+    await replicate(reverse, b, a, ['--on-nonempty=prune']);
     expect(await toA.get('never sent').string()).toBeNull();
-    await back.promote(['--leases-in-background']);
-    await back.syncer.kill('SIGTERM');
+    await reverse.promote(['--leases-in-background']);
+    await reverse.syncer.kill('SIGTERM');
 
     // A is the source again. B's promotion record blocks replication into B until it is deleted.
     for (let i = 45; i < 60; i += 1) await toA.put(`key/${i}`).value(`of a again ${i}`);
-    again.syncer.start(['--on-nonempty=prune']);
-    expect(await again.syncer.exited()).toBe(3);
-    expect(again.syncer.output).toContain('DEST_PROMOTED');
+    forwardAgain.syncer.start(['--on-nonempty=prune']);
+    expect(await forwardAgain.syncer.exited()).toBe(3);
+    expect(forwardAgain.syncer.output).toContain('DEST_PROMOTED');
     await b.etcdctl(['del', `__etcd_syncer__/${source.cluster_id}`]);
-    await replicate(again, a, b, ['--on-nonempty=prune']);
+    await replicate(forwardAgain, a, b, ['--on-nonempty=prune']);
     expect(await toB.get('key/59').string()).toBe('of a again 59');
     for (const { endpoints } of [a, b]) {
       const alice = new Etcd3({ hosts: endpoints, auth: { username: 'alice', password: 'bob' } });

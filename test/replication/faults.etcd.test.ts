@@ -5,16 +5,16 @@ import { forEachKey } from '../kit/bulk.ts';
 import { readVersions } from '../kit/compare.ts';
 import { Load, PAUSE_MS, seededRandom } from '../kit/load.ts';
 import { Pair } from '../kit/pair.ts';
-import { memberId, promoteStopped } from '../kit/promoted-seat.ts';
-import { RUNS_ALL_LINES } from '../kit/releases.ts';
+import { memberId, promoteLearnerAndKill } from '../kit/promoted-seat.ts';
+import { RUNS_ALL_VERSIONS } from '../kit/releases.ts';
 import { expectReported, expectStop } from './bad-input-helpers.ts';
 
 const releases = await availableReleases();
 const release = releases.find(({ version }) => version === '3.5.30') ?? releases.at(-1);
 if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
 /** `npm run drills` does fifty kills. */
-const KILLS = RUNS_ALL_LINES ? 10 : 5;
-const MOVES = RUNS_ALL_LINES ? 3 : 2;
+const KILLS = RUNS_ALL_VERSIONS ? 10 : 5;
+const LEADER_KILLS = RUNS_ALL_VERSIONS ? 3 : 2;
 const both = { source: release, destination: release };
 
 describe('faults under load', () => {
@@ -57,7 +57,7 @@ describe('faults under load', () => {
     pair.syncer.start();
     await pair.syncer.caughtUp();
     await using load = new Load({ endpoints: pair.source.endpoints, seed: 4, pauseMs: PAUSE_MS });
-    for (let round = 0; round < MOVES; round += 1) {
+    for (let round = 0; round < LEADER_KILLS; round += 1) {
       const leader = await pair.source.leader();
       await leader.stop('SIGKILL');
       await sleep(2_500);
@@ -116,9 +116,9 @@ describe('a learner that is removed or promoted', () => {
     await destination.members[0]?.stop();
     await source.etcdctl(['put', 'not', 'confirmed']);
     await syncer.until(({ lag }) => lag.entries > 0);
-    const ended = syncer.kill('SIGTERM');
+    const exitCode = syncer.kill('SIGTERM');
     await source.etcdctl(['member', 'promote', await memberId(pair)]);
-    expect(await ended).toBe(0);
+    expect(await exitCode).toBe(0);
     await source.etcdctl(['put', 'after', 'promotion']);
     expect(await source.etcdctl(['member', 'list'])).not.toContain(syncer.peerUrl);
   });
@@ -126,7 +126,7 @@ describe('a learner that is removed or promoted', () => {
   test('promoted while stopped: finds the source although it has no leader, and removes itself', async () => {
     await using pair = await Pair.start(both);
     pair.syncer.start();
-    await promoteStopped(pair);
+    await promoteLearnerAndKill(pair);
     pair.syncer.start();
     expect(await pair.syncer.exited()).toBe(3);
     expect(pair.syncer.output).toContain('SEAT_PROMOTED');
@@ -138,7 +138,7 @@ describe('a learner that is removed or promoted', () => {
     await using pair = await Pair.start(both);
     const { source, destination, syncer } = pair;
     pair.syncer.start();
-    await promoteStopped(pair);
+    await promoteLearnerAndKill(pair);
     await destination.etcdctl(['user', 'add', 'root:secret']);
     await destination.etcdctl(['user', 'grant-role', 'root', 'root']);
     await destination.etcdctl(['auth', 'enable']);

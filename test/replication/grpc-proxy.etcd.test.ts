@@ -26,18 +26,18 @@ describe('a destination behind grpc-proxy', () => {
 
   test('replication under load survives a few seconds without quorum', async () => {
     const { source, destination, syncer } = promote.pair;
-    let isOver = false;
+    let isStopped = false;
     const writing = (async () => {
-      for (let i = 0; !isOver; i += 1) await source.etcdctl(['put', `key/${i % 50}`, `${i}`]);
+      for (let i = 0; !isStopped; i += 1) await source.etcdctl(['put', `key/${i % 50}`, `${i}`]);
     })();
     const leader = await destination.leader();
-    const away = [leader, ...destination.members.filter(member => member !== leader)].slice(0, 2);
-    for (const member of away) await member.stop('SIGKILL');
+    const killed = [leader, ...destination.members.filter(member => member !== leader)].slice(0, 2);
+    for (const member of killed) await member.stop('SIGKILL');
     await sleep(6_000);
-    for (const member of away) member.start();
+    for (const member of killed) member.start();
     await destination.ready();
     await sleep(3_000);
-    isOver = true;
+    isStopped = true;
     await writing;
     await syncer.caughtUp(60_000);
     expect(await promote.pair.settledDifferences()).toEqual([]);
@@ -62,12 +62,12 @@ describe('a destination behind grpc-proxy', () => {
     const { code, status } = await promote.promote([`--dest-endpoints=${proxy.url}`]);
     expect(status.complete).toBe(true);
     expect(code).toBe(0);
-    const left = await Promise.all(granted.map(id => remaining(id)));
-    for (const seconds of left) expect(seconds).toBeGreaterThan(TTL_SECONDS - 60);
+    const remainingTtls = await Promise.all(granted.map(id => remaining(id)));
+    for (const seconds of remainingTtls) expect(seconds).toBeGreaterThan(TTL_SECONDS - 60);
 
     async function remaining(id: string): Promise<number> {
-      const shown = await destination.etcdctl(['lease', 'timetolive', id]);
-      return Number(/remaining\((\d+)s\)/.exec(shown)?.[1]);
+      const output = await destination.etcdctl(['lease', 'timetolive', id]);
+      return Number(/remaining\((\d+)s\)/.exec(output)?.[1]);
     }
   });
 });

@@ -9,7 +9,7 @@ import { releasePairs } from './auth-helpers.ts';
 
 const TTL = 20;
 const LEASES = 200;
-const KEPT_ALIVE_MS = 4_000;
+const KEEPALIVE_INTERVAL_MS = 4_000;
 const pairs = await releasePairs([['3.5.30', '3.5.30']], [['3.6.14', '3.7.1']]);
 
 /** Renews leases at the source, as their owners would. */
@@ -27,7 +27,7 @@ class Owner {
     stream.on('error', () => undefined);
     while (!this.#stopped) {
       for (const ID of ids) stream.write({ ID });
-      await sleep(KEPT_ALIVE_MS);
+      await sleep(KEEPALIVE_INTERVAL_MS);
     }
     stream.cancel();
   }

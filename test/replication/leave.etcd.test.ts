@@ -13,28 +13,28 @@ test('after `leave`, a restart with --join does not add the learner again', asyn
   const { source, destination, syncer } = pair;
   syncer.start();
   await syncer.caughtUp();
-  await using elsewhere = new Program([
+  await using wrongCluster = new Program([
     'leave',
     `--source-endpoints=${destination.endpoints.join(',')}`,
     `--data-dir=${syncer.dataDir}`,
   ]);
-  expect(await elsewhere.exited()).toBe(3);
-  expect(elsewhere.stderr).toContain('SOURCE_CLUSTER_MISMATCH');
+  expect(await wrongCluster.exited()).toBe(3);
+  expect(wrongCluster.stderr).toContain('SOURCE_CLUSTER_MISMATCH');
   const args = [`--source-endpoints=${source.endpoints.join(',')}`, `--data-dir=${syncer.dataDir}`];
   // The second run finds nothing to remove, as it would if another instance had added a newer
   // learner.
-  for (const said of ['is given up', 'The source has no seat']) {
+  for (const expected of ['is given up', 'The source has no seat']) {
     // `leave` does not need the peer port.
     await using leave = new Program(['leave', ...args, '--peer-trusted-ca-file=/gone']);
     expect(await leave.exited(), leave.stderr).toBe(0);
-    expect(leave.stdout).toContain(said);
+    expect(leave.stdout).toContain(expected);
     await syncer.exited();
   }
   syncer.start(['--join']);
   await expectStop(syncer, 'SEAT_LEFT');
   expect((await source.etcdctl(['member', 'list'])).trim().split('\n')).toHaveLength(1);
   // Adding a learner manually shows that the operator wants one.
-  await pair.addSeat();
+  await pair.addLearner();
   syncer.start();
   await syncer.caughtUp();
   await syncer.kill('SIGTERM');

@@ -4,10 +4,10 @@ import { lift } from '../kit/lift.ts';
 import { MAIN } from '../kit/main-file.ts';
 import { PromotePair } from '../kit/promote-pair.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
-import { isWarm, isWriting, Replicas } from '../kit/replicas.ts';
+import { isWarm, isActive, HaPair } from '../kit/replicas.ts';
 import { runCommand } from '../kit/run-command.ts';
 import { checkPair, endpointsOf } from '../mirror/check/run-check.ts';
-import { both, untilThere } from './bad-input-helpers.ts';
+import { both, waitForValue } from './bad-input-helpers.ts';
 
 /** A revision that no source ever reaches. */
 const HIGH = 1e12;
@@ -90,8 +90,8 @@ describe.each(cases)('a standby of $version with $size members', ({ release, siz
 
 test('with auth and --ha, both instances continue with the lifted cluster', async () => {
   const login = ['--dest-user=root:root-password', '--auth=skip'];
-  await using replicas = await Replicas.start({ ...both, syncerArgs: login });
-  const { source, destination } = replicas;
+  await using haPair = await HaPair.start({ ...both, syncerArgs: login });
+  const { source, destination } = haPair;
   for (const args of [
     ['user', 'add', 'root:root-password'],
     ['user', 'grant-role', 'root', 'root'],
@@ -100,25 +100,25 @@ test('with auth and --ha, both instances continue with the lifted cluster', asyn
     await destination.etcdctl(args);
   }
   destination.ctlFlags = ['--user=root:root-password'];
-  const writer = await replicas.startWriter();
-  replicas.at(1).start();
-  await replicas.at(1).until(isWarm, 90_000);
+  const active = await haPair.startActive();
+  haPair.at(1).start();
+  await haPair.at(1).until(isWarm, 90_000);
   await source.etcdctl(['put', 'key', 'before']);
-  await untilThere(destination, 'key', 'before');
+  await waitForValue(destination, 'key', 'before');
   // Simulate a lost host: the election key stays, and is restored with the other data.
-  for (const syncer of replicas.syncers) await syncer.kill('SIGKILL');
-  const ends = [
+  for (const syncer of haPair.syncers) await syncer.kill('SIGKILL');
+  const endpointFlags = [
     `--source-endpoints=${source.endpoints.join()}`,
     `--dest-endpoints=${destination.endpoints.join()}`,
   ];
-  await lift(destination, [...ends, ...login], 'root-password');
+  await lift(destination, [...endpointFlags, ...login], 'root-password');
   // The instance that had no learner becomes active first, and has to find the other one's learner.
-  replicas.at(1).start();
-  await replicas.at(1).until(isWriting, 90_000);
-  writer.start();
-  await writer.until(isWarm, 90_000);
+  haPair.at(1).start();
+  await haPair.at(1).until(isActive, 90_000);
+  active.start();
+  await active.until(isWarm, 90_000);
   await source.etcdctl(['put', 'key', 'after']);
-  await untilThere(destination, 'key', 'after');
+  await waitForValue(destination, 'key', 'after');
   expect(await revisionOf(destination, 'key')).toBeGreaterThan(HIGH);
-  expect(await replicas.seats()).toHaveLength(1);
+  expect(await haPair.learners()).toHaveLength(1);
 });

@@ -5,18 +5,18 @@ import { availableReleases } from '../kit/binaries.ts';
 import { fill } from '../kit/bulk.ts';
 import { Pair } from '../kit/pair.ts';
 import { freePort } from '../kit/ports.ts';
-import { expectReported, seatId } from './bad-input-helpers.ts';
+import { expectReported, learnerIdAt } from './bad-input-helpers.ts';
 
 const releases = await availableReleases();
 
 /** A 3.5 leader rewinds to the end of the learner's log. A 3.7 leader never does. */
-const lines = ['3.5.30', '3.7.1'].flatMap(version => {
+const minorVersions = ['3.5.30', '3.7.1'].flatMap(version => {
   const release = releases.find(found => found.version === version);
   return release === undefined ? [] : [[version, release] as const];
 });
-if (lines.length === 0) throw new Error('no etcd binary is available: see `npm run etcd`');
+if (minorVersions.length === 0) throw new Error('no etcd binary is available: see `npm run etcd`');
 
-describe.each(lines)(
+describe.each(minorVersions)(
   'the data directory is lost, and the destination has the checkpoint: %s',
   (version, release) => {
     test('the learner continues or is replaced, and existing data is not written again', async () => {
@@ -47,7 +47,7 @@ describe.each(lines)(
 
 test('an unreachable peer URL reports PEER_NOT_DIALED, and the learner is kept although its log is lost', async () => {
   // A leader of this release never rewinds to the end of the learner's log.
-  const [, release] = lines.at(-1) ?? [];
+  const [, release] = minorVersions.at(-1) ?? [];
   if (release === undefined) throw new Error('no release');
   await using pair = await Pair.start({
     source: release,
@@ -55,15 +55,15 @@ test('an unreachable peer URL reports PEER_NOT_DIALED, and the learner is kept a
     syncerArgs: ['--join'],
   });
   const { source, syncer } = pair;
-  await source.etcdctl(['member', 'remove', await seatId(source, syncer.peerUrl)]);
+  await source.etcdctl(['member', 'remove', await learnerIdAt(source, syncer.peerUrl)]);
   const url = `http://127.0.0.1:${await freePort()}`;
-  const elsewhere = [`--initial-advertise-peer-urls=${url}`];
-  syncer.start(elsewhere);
+  const unreachableFlags = [`--initial-advertise-peer-urls=${url}`];
+  syncer.start(unreachableFlags);
   await syncer.caughtUp();
   const members = await source.etcdctl(['member', 'list']);
   await syncer.kill('SIGKILL');
   rmSync(syncer.dataDir, { recursive: true });
-  syncer.start(elsewhere);
+  syncer.start(unreachableFlags);
   await expectReported(syncer, 'PEER_NOT_DIALED');
   expect(syncer.output).toContain(`no member of the source reaches us at ${url}`);
   await syncer.until(({ uptime_seconds }) => uptime_seconds > 12);
@@ -71,7 +71,7 @@ test('an unreachable peer URL reports PEER_NOT_DIALED, and the learner is kept a
 });
 
 test("with an idle source, it has caught up as soon as it reaches the destination's checkpoint", async () => {
-  const [, release] = lines[0] ?? [];
+  const [, release] = minorVersions[0] ?? [];
   if (release === undefined) throw new Error('no release');
   await using pair = await Pair.start({
     source: release,

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { availableReleases } from '../kit/binaries.ts';
 import { Load, PAUSE_MS } from '../kit/load.ts';
 import { Pair } from '../kit/pair.ts';
-import { RUNS_ALL_LINES } from '../kit/releases.ts';
+import { RUNS_ALL_VERSIONS } from '../kit/releases.ts';
 import { until } from '../kit/until.ts';
 
 const releases = await availableReleases();
@@ -17,8 +17,8 @@ const LOAD = 200;
 describe.concurrent.each(releases)('source $version', source => {
   // The newest source covers everything that an old destination cannot accept, so the other
   // combinations add nothing.
-  const isFirst = RUNS_ALL_LINES || source === releases.at(-1);
-  test.each(isFirst ? destinations : [current])(
+  const usesAllDestinations = RUNS_ALL_VERSIONS || source === releases.at(-1);
+  test.each(usesAllDestinations ? destinations : [current])(
     'to destination $version: keys, values, leases and their attachments are equal',
     async destination => {
       await using pair = await Pair.start({ source, destination });

@@ -5,8 +5,8 @@ import { Etcd3 } from 'etcd3';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { availableReleases } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
-import { bornStandby } from '../kit/new-standby.ts';
-import { watchFromOld } from '../kit/old-watch.ts';
+import { startRestoredStandby } from '../kit/new-standby.ts';
+import { watchFromOldRevision } from '../kit/old-watch.ts';
 import { Program } from '../kit/program.ts';
 import { reportOf } from '../kit/promote-pair.ts';
 import { Syncer } from '../kit/syncer.ts';
@@ -66,7 +66,7 @@ const ways: Readonly<Record<string, (dataDir: string) => Promise<EtcdCluster>>> 
     await source.etcdctl(['snapshot', 'save', file]);
     const from = `--source-endpoints=${source.endpoints.join()}`;
     const args = [`--snapshot=${file}`, `--data-dir=${dataDir}`, from];
-    const { standby } = await bornStandby({ programs }, args);
+    const { standby } = await startRestoredStandby({ programs }, args);
     rmSync(file);
     return standby;
   },
@@ -94,8 +94,8 @@ test.each(cases)(
     const token = join(dir, 'token');
     writeFileSync(token, '0123456789abcdef0123', { mode: 0o600 });
     const flags = [...endpoints(destination), `--http-token-file=${token}`];
-    const own = ['--join', '--on-nonempty=merge'];
-    await using syncer = await Syncer.create([...flags, ...own], { dataDir });
+    const runFlags = ['--join', '--on-nonempty=merge'];
+    await using syncer = await Syncer.create([...flags, ...runFlags], { dataDir });
     syncer.start();
     await syncer.caughtUp();
     const { ID } = await client.leaseClient.leaseGrant({ TTL: LEASE_TTL });
@@ -104,14 +104,14 @@ test.each(cases)(
     await syncer.caughtUp();
     if (!isPlanned) await source.members[0]?.stop('SIGKILL');
 
-    const asked = [`--http-url=${syncer.httpAddress}`, '--leases-in-background', '--json'];
-    await using program = new Program(['promote', ...flags, ...asked, ...(isPlanned ? [] : LOSS)]);
+    const promoteFlags = [`--http-url=${syncer.httpAddress}`, '--leases-in-background', '--json'];
+    await using program = new Program(['promote', ...flags, ...promoteFlags, ...(isPlanned ? [] : LOSS)]);
     const status = reportOf(program, await program.exited());
     expect(status, program.stdout).toMatchObject({ complete: isPlanned, hindrances: [] });
     expect(program.stderr).toContain('Clients may come now.');
     // The promotion skips the revisions that the source issued last and never sent.
-    const least = status.highest_revision + (isPlanned ? 0 : 1_000);
-    expect(status.destination_revision).toBeGreaterThan(least);
+    const minRevision = status.highest_revision + (isPlanned ? 0 : 1_000);
+    expect(status.destination_revision).toBeGreaterThan(minRevision);
     const moved = new Etcd3({ hosts: destination.endpoints });
     try {
       await expectNotMisled(moved, Number(header.revision));
@@ -121,7 +121,7 @@ test.each(cases)(
       moved.close();
     }
     old.push(Number(header.revision));
-    if (!isPlanned) await bringBack(status.seat);
+    if (!isPlanned) await restartSource(status.seat);
   },
   180_000,
 );
@@ -139,14 +139,14 @@ async function expectNotMisled(moved: Etcd3, latest: number): Promise<void> {
   expect((await Promise.all(swaps)).filter(({ succeeded }) => succeeded)).toEqual([]);
   expect(await moved.get('object').string()).toBe('the latest');
   for (const revision of [old[0] ?? 0, latest]) {
-    expect(await watchFromOld(moved, revision), `a watch from ${revision}`).toBe('');
+    expect(await watchFromOldRevision(moved, revision), `a watch from ${revision}`).toBe('');
   }
 }
 
 /** Restarts the source, and removes the learner that the promotion could not remove. */
-async function bringBack(seat = ''): Promise<void> {
+async function restartSource(learnerAdvice = ''): Promise<void> {
   source.members[0]?.start();
   await source.ready();
-  const [, id = ''] = /member remove ([0-9a-f]+)/.exec(seat) ?? [];
+  const [, id = ''] = /member remove ([0-9a-f]+)/.exec(learnerAdvice) ?? [];
   await source.etcdctl(['member', 'remove', id]);
 }

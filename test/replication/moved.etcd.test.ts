@@ -5,7 +5,7 @@ import { EtcdCluster } from '../kit/cluster.ts';
 import { FaultLink } from '../kit/fault-link.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
-import { untilThere } from './bad-input-helpers.ts';
+import { waitForValue } from './bad-input-helpers.ts';
 
 const release = (await availableReleases()).at(-1);
 if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
@@ -32,11 +32,11 @@ test('finds the only member through its client endpoints after missing a change 
   await source.etcdctl(['member', 'update', id, `--peer-urls=${member?.peerUrl}`]);
   await link[Symbol.asyncDispose]();
   await source.etcdctl(['put', 'after', 'the move']);
-  await untilThere(destination, 'after', 'the move');
+  await waitForValue(destination, 'after', 'the move');
   // The next start may have no other way to find the source.
-  const isKept = async () =>
+  const isStored = async () =>
     (await new DataDir(syncer.dataDir).identity.read())?.sourcePeers?.includes(
       member?.peerUrl ?? '',
     ) === true;
-  await until(isKept, 'the new URL in the data directory');
+  await until(isStored, 'the new URL in the data directory');
 });

@@ -6,12 +6,12 @@ import { describe, expect, test } from 'vitest';
 import { availableReleases } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { differences, readContents, settledDifferences } from '../kit/compare.ts';
-import { bornStandby } from '../kit/new-standby.ts';
+import { startRestoredStandby } from '../kit/new-standby.ts';
 import { Program } from '../kit/program.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
-import { OUR_PASSWORD, ROOT_PASSWORD } from './auth-helpers.ts';
-import { release, untilThere } from './bad-input-helpers.ts';
+import { SYNCER_PASSWORD, ROOT_PASSWORD } from './auth-helpers.ts';
+import { release, waitForValue } from './bad-input-helpers.ts';
 import { leaseIdOf, outgrowLog, shortLog } from './snapshot-helpers.ts';
 
 const releases = await availableReleases();
@@ -82,7 +82,7 @@ describe.each(releases.map(programs => [programs.version, programs] as const))(
 
       const peer = `--source-endpoints=${source.endpoints.join()}`;
       await using syncer = await Syncer.create([peer, '--join']);
-      const { standby, made } = await bornStandby({ programs, size: 3 }, [
+      const { standby, made } = await startRestoredStandby({ programs, size: 3 }, [
         `--snapshot=${folder.file('backup.db')}`,
         peer,
         `--data-dir=${syncer.dataDir}`,
@@ -147,11 +147,11 @@ describe('a standby that is created from a snapshot file', () => {
     ];
     const env = {
       ETCD_SYNCER_SOURCE_PASSWORD: ROOT_PASSWORD,
-      ETCD_SYNCER_DEST_PASSWORD: OUR_PASSWORD,
+      ETCD_SYNCER_DEST_PASSWORD: SYNCER_PASSWORD,
     };
     await using syncer = await Syncer.create(['--join', ...args], { env });
-    const { standby, made } = await bornStandby(
-      { programs: release, ctlFlags: [`--user=syncer:${OUR_PASSWORD}`] },
+    const { standby, made } = await startRestoredStandby(
+      { programs: release, ctlFlags: [`--user=syncer:${SYNCER_PASSWORD}`] },
       [`--snapshot=${folder.file('backup.db')}`, `--data-dir=${syncer.dataDir}`, ...args],
       env,
     );
@@ -165,8 +165,8 @@ describe('a standby that is created from a snapshot file', () => {
     await syncer.caughtUp();
     await source.etcdctl(['put', '/a/key', 'later']);
     await source.etcdctl(['user', 'add', 'ben:his own']);
-    await untilThere(standby, '/z/key', 'later');
-    standby.ctlFlags = [`--user=syncer:${OUR_PASSWORD}`];
+    await waitForValue(standby, '/z/key', 'later');
+    standby.ctlFlags = [`--user=syncer:${SYNCER_PASSWORD}`];
     await until(
       async () => (await standby.etcdctl(['user', 'list'])) === 'ann\nben\nroot\nsyncer\n',
       'the new user to arrive',
@@ -182,7 +182,7 @@ describe('a standby that is created from a snapshot file', () => {
     const from = [`--source-endpoints=${source.endpoints.join()}`, '--from-source'];
     await using syncer = await Syncer.create([from[0] ?? '']);
     await source.addLearner(syncer.peerUrl);
-    const { standby, made } = await bornStandby(
+    const { standby, made } = await startRestoredStandby(
       {
         programs: release,
         prepare: async ([member]) => {
@@ -205,17 +205,17 @@ describe('a standby that is created from a snapshot file', () => {
     using folder = new Folder();
     const second = [`--source-endpoints=${standby.endpoints.join()}`, '--from-source'];
     await using next = await Syncer.create([second[0] ?? '', '--join']);
-    const behind = await bornStandby({ programs: release }, [
+    const chained = await startRestoredStandby({ programs: release }, [
       ...second,
       `--data-dir=${folder.file('data')}`,
     ]);
-    await using _behind = behind.standby;
-    expect([made.revision, behind.made.revision]).toEqual([2e12, 4e12]);
-    const before = await rowOf(behind.standby, 'k');
-    next.start([`--dest-endpoints=${behind.standby.endpoints.join()}`]);
+    await using _chained = chained.standby;
+    expect([made.revision, chained.made.revision]).toEqual([2e12, 4e12]);
+    const before = await rowOf(chained.standby, 'k');
+    next.start([`--dest-endpoints=${chained.standby.endpoints.join()}`]);
     await next.caughtUp();
-    expect(await settledDifferences(source, behind.standby)).toEqual([]);
-    expect(await rowOf(behind.standby, 'k')).toEqual(before);
+    expect(await settledDifferences(source, chained.standby)).toEqual([]);
+    expect(await rowOf(chained.standby, 'k')).toEqual(before);
   });
 
   test('gets back the leases that expired there before `run` started', async () => {
@@ -226,7 +226,7 @@ describe('a standby that is created from a snapshot file', () => {
     await source.etcdctl(['snapshot', 'save', folder.file('backup.db')]);
     const from = `--source-endpoints=${source.endpoints.join()}`;
     await using syncer = await Syncer.create([from, '--join', '--lease-ttl-floor=1s']);
-    const { standby } = await bornStandby({ programs: release }, [
+    const { standby } = await startRestoredStandby({ programs: release }, [
       `--snapshot=${folder.file('backup.db')}`,
       `--data-dir=${syncer.dataDir}`,
       '--lease-ttl-floor=1s',
@@ -238,7 +238,7 @@ describe('a standby that is created from a snapshot file', () => {
       'the lease to expire',
     );
     syncer.start([`--dest-endpoints=${standby.endpoints.join()}`]);
-    await untilThere(standby, 'registration', 'here');
+    await waitForValue(standby, 'registration', 'here');
     expect(await settledDifferences(source, standby)).toEqual([]);
   });
 });

@@ -5,14 +5,14 @@ import type { EtcdCluster, EtcdMember } from '../kit/cluster.ts';
 import { readContents } from '../kit/compare.ts';
 import { Pair } from '../kit/pair.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
-import { isWarm, Replicas } from '../kit/replicas.ts';
+import { isWarm, HaPair } from '../kit/replicas.ts';
 import type { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
-import { accidentsOf, backUp } from './accidents.ts';
+import { recoveriesOf, backUp } from './accidents.ts';
 import { both, expectStop } from './bad-input-helpers.ts';
 import { outgrowLog, shortLog } from './snapshot-helpers.ts';
 
-const PATIENCE_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 /** More entries than --force-new-cluster writes in place of the lost ones. */
 const LATER = 12;
 
@@ -20,7 +20,7 @@ const LATER = 12;
 class Service implements AsyncDisposable {
   readonly #syncer: Syncer;
   readonly #running: Promise<void>;
-  #isOver = false;
+  #isStopped = false;
 
   constructor(syncer: Syncer) {
     this.#syncer = syncer;
@@ -32,13 +32,13 @@ class Service implements AsyncDisposable {
     for (;;) {
       await this.#syncer.exited();
       await sleep(500);
-      if (this.#isOver) return;
+      if (this.#isStopped) return;
       this.#syncer.start();
     }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#isOver = true;
+    this.#isStopped = true;
     await this.#syncer.kill();
     await this.#running;
   }
@@ -53,14 +53,14 @@ async function has(cluster: EtcdCluster, key: string): Promise<boolean> {
 }
 
 /** Kills all members, and restarts the survivor with --force-new-cluster. */
-async function force(source: EtcdCluster, survivor: EtcdMember): Promise<void> {
+async function forceNewCluster(source: EtcdCluster, survivor: EtcdMember): Promise<void> {
   await Promise.all(source.members.map(member => member.stop('SIGKILL')));
   survivor.start(['--force-new-cluster']);
   await source.ready();
 }
 
 /** Wipes the only member and restarts it with the same flags, which keeps the cluster ID. */
-async function setUpAnew(source: EtcdCluster): Promise<void> {
+async function recreateSource(source: EtcdCluster): Promise<void> {
   const [member] = source.members as [EtcdMember];
   await member.stop('SIGKILL');
   rmSync(member.dataDir, { recursive: true });
@@ -72,15 +72,15 @@ async function untilEqual({ source, destination }: Pair): Promise<void> {
   const endpoints = source.members.filter(({ isRunning }) => isRunning).map(m => m.clientUrl);
   await until(
     async () => {
-      const [there, here] = await Promise.all([
+      const [atSource, atDestination] = await Promise.all([
         readContents(endpoints),
         readContents(destination.endpoints),
       ]);
-      expect(here).toEqual(there);
+      expect(atDestination).toEqual(atSource);
       return true;
     },
     'both sides to be equal',
-    PATIENCE_MS,
+    TIMEOUT_MS,
   );
 }
 
@@ -92,7 +92,7 @@ async function expectRefused({ syncer, destination }: Pair): Promise<void> {
   const diverged = () => syncer.output.includes('\nSOURCE_HISTORY_DIVERGED: ');
   {
     await using _ = new Service(syncer);
-    await until(diverged, 'SOURCE_HISTORY_DIVERGED', PATIENCE_MS);
+    await until(diverged, 'SOURCE_HISTORY_DIVERGED', TIMEOUT_MS);
   }
   syncer.start();
   await expectStop(syncer, 'SOURCE_HISTORY_DIVERGED');
@@ -103,7 +103,7 @@ async function expectRefused({ syncer, destination }: Pair): Promise<void> {
  * Starts etcd-syncer while the destination is down, so that the first checkpoint read fails. Only
  * the destination has a record of the former learner.
  */
-async function startAhead({ destination, syncer }: Pair): Promise<void> {
+async function startBeforeDestination({ destination, syncer }: Pair): Promise<void> {
   const [member] = destination.members;
   await member?.stop();
   syncer.start();
@@ -122,7 +122,7 @@ describe.each(await releasesForLongSuites(1))('etcd $version', release => {
     syncer.start();
     await syncer.caughtUp();
     await syncer.kill('SIGTERM');
-    await setUpAnew(source);
+    await recreateSource(source);
     // The new log passes the old position, in the same term.
     await put(source, 'new', 3 * LATER);
     await expectRefused(pair);
@@ -131,10 +131,10 @@ describe.each(await releasesForLongSuites(1))('etcd $version', release => {
     await expectRefused(pair);
   });
 
-  const [restored, , setUp] = accidentsOf(release);
+  const [restored, , recreated] = recoveriesOf(release);
 
   test.each([
-    { how: 'recreated', accident: setUp?.accident, isLost: false },
+    { how: 'recreated', accident: recreated?.accident, isLost: false },
     { how: 'restored', accident: restored?.accident, isLost: true },
   ])(
     'refuses a source that was $how and has no entries to compare (data directory lost: $isLost)',
@@ -155,7 +155,7 @@ describe.each(await releasesForLongSuites(1))('etcd $version', release => {
       const before = await readContents(pair.destination.endpoints);
       if (isLost) {
         rmSync(syncer.dataDir, { recursive: true });
-        await startAhead(pair);
+        await startBeforeDestination(pair);
         await expectStop(syncer, 'SOURCE_HISTORY_DIVERGED');
       }
       await expectRefused(pair);
@@ -176,7 +176,7 @@ describe.each(await releasesForLongSuites(1))('etcd $version', release => {
       // The learner receives an entry that no quorum accepts.
       const ghost = ['put', 'ghost', 'never answered', '--command-timeout=1s'];
       await expect(source.etcdctl(ghost)).rejects.toThrow();
-      await force(source, leader);
+      await forceNewCluster(source, leader);
       await put(source, 'new', LATER);
       await untilEqual(pair);
       expect(syncer.output).not.toContain('SOURCE_HISTORY_DIVERGED');
@@ -187,17 +187,17 @@ describe.each(await releasesForLongSuites(1))('etcd $version', release => {
       await using _ = new Service(lossy.syncer);
       await lossy.syncer.caughtUp();
       const leader = await lossy.source.leader();
-      const behind = lossy.source.members.find(member => member !== leader) as EtcdMember;
-      await behind.stop();
+      const lagging = lossy.source.members.find(member => member !== leader) as EtcdMember;
+      await lagging.stop();
       // Fewer entries than the forced start writes at the same indexes, in the same term.
       await put(lossy.source, 'lost', 2);
       await until(() => has(lossy.destination, 'lost/1'), 'the last write to arrive');
-      await force(lossy.source, behind);
+      await forceNewCluster(lossy.source, lagging);
       await put(lossy.source, 'new', LATER);
       await until(
         () => lossy.syncer.output.includes('\nSOURCE_HISTORY_DIVERGED: '),
         'SOURCE_HISTORY_DIVERGED',
-        PATIENCE_MS,
+        TIMEOUT_MS,
       );
     }
     expect(await has(lossy.destination, 'new/')).toBe(false);
@@ -207,22 +207,22 @@ describe.each(await releasesForLongSuites(1))('etcd $version', release => {
 });
 
 test('no instance follows a recreated source, not even after a takeover', async () => {
-  await using replicas = await Replicas.start(both);
-  const { source, destination, syncers } = replicas;
+  await using haPair = await HaPair.start(both);
+  const { source, destination, syncers } = haPair;
   await put(source, 'old', LATER);
-  const [writer, standby] = syncers as [Syncer, Syncer];
-  await using _first = new Service(writer);
-  await writer.caughtUp(PATIENCE_MS);
-  await using _second = new Service(standby);
-  await standby.until(isWarm, PATIENCE_MS);
+  const [active, passive] = syncers as [Syncer, Syncer];
+  await using _first = new Service(active);
+  await active.caughtUp(TIMEOUT_MS);
+  await using _second = new Service(passive);
+  await passive.until(isWarm, TIMEOUT_MS);
   const before = await readContents(destination.endpoints);
-  await setUpAnew(source);
+  await recreateSource(source);
   await put(source, 'new', 3 * LATER);
-  for (const syncer of [writer, standby]) {
+  for (const syncer of [active, passive]) {
     // One instance detects the divergence and exits. The other may only learn of it, and stay
     // passive.
     const diverged = () => syncer.output.includes('"code":"SOURCE_HISTORY_DIVERGED"');
-    await until(diverged, 'each instance to report SOURCE_HISTORY_DIVERGED', PATIENCE_MS);
+    await until(diverged, 'each instance to report SOURCE_HISTORY_DIVERGED', TIMEOUT_MS);
   }
   expect(await readContents(destination.endpoints)).toEqual(before);
 });

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
 import { Pair } from '../kit/pair.ts';
-import { memoryHolding } from '../kit/process-memory.ts';
+import { searchProcessMemory } from '../kit/process-memory.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import { until } from '../kit/until.ts';
 import { peersOf } from '../transport/follower.ts';
@@ -73,12 +73,12 @@ describe.each(releases)('passwords of a source of $version', source => {
     expectNone(syncer.output);
     if (process.platform === 'linux') {
       // Search what a core dump would contain. Finding the user name shows that the search works.
-      expect(memoryHolding(syncer.pid, ['alice-user'])).not.toEqual([]);
+      expect(searchProcessMemory(syncer.pid, ['alice-user'])).not.toEqual([]);
       // Buffers that Node.js read from a 3.4 member are overwritten only when their memory is
       // reused.
       await until(async () => {
         await pair.source.etcdctl(['put', 'k', 'x'.repeat(1_000)]);
-        return memoryHolding(syncer.pid, PASSWORDS).length === 0;
+        return searchProcessMemory(syncer.pid, PASSWORDS).length === 0;
       }, 'all passwords to leave memory');
     }
     for (const path of filesUnder(syncer.dataDir)) {

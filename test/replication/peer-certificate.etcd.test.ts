@@ -4,7 +4,7 @@ import { Authority, CertificateFolder, type CertificateOptions } from '../kit/ce
 import { Pair } from '../kit/pair.ts';
 import { until } from '../kit/until.ts';
 import { both, release } from './bad-input-helpers.ts';
-import { fillBehindLog, restartSource, shortLog } from './snapshot-helpers.ts';
+import { fillAndOutgrowLog, restartSource, shortLog } from './snapshot-helpers.ts';
 
 const TIMEOUT_MS = 180_000;
 
@@ -17,8 +17,8 @@ test(
     const member = await certs.issue(authority, 'member', { name: 'member' });
     const issue = (options: Omit<CertificateOptions, 'name'>) =>
       certs.issue(authority, 'ours', { name: 'ours', ...options });
-    const ours = await issue({ uses: ['clientAuth'] });
-    const filesOf = ({ cert, key }: typeof ours) => [
+    const syncerCert = await issue({ uses: ['clientAuth'] });
+    const filesOf = ({ cert, key }: typeof syncerCert) => [
       `--peer-trusted-ca-file=${ca}`,
       `--peer-cert-file=${cert}`,
       `--peer-key-file=${key}`,
@@ -27,31 +27,31 @@ test(
       ...both,
       sourceTls: { peer: ['--peer-client-cert-auth', ...filesOf(member)] },
       syncerOptions: { scheme: 'https' },
-      syncerArgs: filesOf(ours),
+      syncerArgs: filesOf(syncerCert),
     });
     const { syncer } = pair;
-    const told = async (code: string, words: string): Promise<void> =>
+    const waitForError = async (code: string, text: string): Promise<void> =>
       until(
         async () =>
           (await syncer.status()).last_errors.some(
-            error => error.code === code && error.message.includes(words),
+            error => error.code === code && error.message.includes(text),
           ),
-        `${code}: ${words}`,
+        `${code}: ${text}`,
       );
     syncer.start();
-    await told('TLS_PEER_CERTIFICATE', 'for clients only');
-    await told('TLS_REFUSED', 'whoever dialed the peer port refuses our certificate');
+    await waitForError('TLS_PEER_CERTIFICATE', 'for clients only');
+    await waitForError('TLS_REFUSED', 'whoever dialed the peer port refuses our certificate');
 
     expect(await syncer.kill('SIGTERM')).toBe(0);
     await issue({ uses: ['serverAuth'] });
     syncer.start();
-    await told('TLS_REFUSED', 'for servers only');
+    await waitForError('TLS_REFUSED', 'for servers only');
 
     expect(await syncer.kill('SIGTERM')).toBe(0);
     await issue({ hosts: ['etcd-syncer.example'] });
     syncer.start();
-    await told('TLS_PEER_CERTIFICATE', 'does not name 127.0.0.1');
-    await told('TLS_REFUSED', 'does not name 127.0.0.1, the address that we come from');
+    await waitForError('TLS_PEER_CERTIFICATE', 'does not name 127.0.0.1');
+    await waitForError('TLS_REFUSED', 'does not name 127.0.0.1, the address that we come from');
 
     await issue({});
     await syncer.caughtUp();
@@ -72,7 +72,7 @@ test(
       syncerArgs: [`--peer-trusted-ca-file=${certs.write('members.crt', '')}`],
     });
     const { source, syncer } = pair;
-    await fillBehindLog(pair, release, 100);
+    await fillAndOutgrowLog(pair, release, 100);
     await restartSource(source);
     certs.write('members.crt', await certificateAt(source.members[0]?.peerUrl ?? ''));
     syncer.start();

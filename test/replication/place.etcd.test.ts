@@ -5,9 +5,9 @@ import { EtcdCluster } from '../kit/cluster.ts';
 import { freePort } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
 import { memberId } from '../kit/promoted-seat.ts';
-import { Replicas } from '../kit/replicas.ts';
+import { HaPair } from '../kit/replicas.ts';
 import { Syncer } from '../kit/syncer.ts';
-import { both, expectReported, release, untilThere } from './bad-input-helpers.ts';
+import { both, expectReported, release, waitForValue } from './bad-input-helpers.ts';
 
 /** Extracts the etcdctl arguments that an error message suggests. */
 function commandIn(output: string): string[] {
@@ -24,7 +24,7 @@ test('--join adds no learner while replication cannot start, and adds one as soo
     '--join',
   ]);
   const before = await source.etcdctl(['member', 'list']);
-  const isUntouched = async (why: string): Promise<void> =>
+  const expectNoLearner = async (why: string): Promise<void> =>
     expect(await source.etcdctl(['member', 'list']), why).toBe(before);
   const holder = createServer();
   const port = await freePort();
@@ -40,7 +40,7 @@ test('--join adds no learner while replication cannot start, and adds one as soo
     syncer.start(flags);
     await syncer.exited();
     expect(syncer.output).toContain(`\n${code}: `);
-    await isUntouched(code);
+    await expectNoLearner(code);
   }
   await new Promise<void>(resolve => holder.close(() => resolve()));
   await using bootstrap = new Program([
@@ -55,12 +55,12 @@ test('--join adds no learner while replication cannot start, and adds one as soo
   ]);
   expect(await bootstrap.exited()).toBe(3);
   expect(bootstrap.stderr).toContain('SNAPSHOT_WRITE');
-  await isUntouched('a backup that cannot be written');
+  await expectNoLearner('a backup that cannot be written');
   await destination.members[0]?.stop();
   syncer.output = '';
   syncer.start(['--on-nonempty=merge']);
   await expectReported(syncer, 'DEST_UNREACHABLE');
-  await isUntouched('the destination is down');
+  await expectNoLearner('the destination is down');
   destination.members[0]?.start();
   await syncer.caughtUp();
   expect(await source.etcdctl(['member', 'list'])).toContain(syncer.peerUrl);
@@ -89,26 +89,26 @@ test('after the learner was promoted to voter, no new one is added until the sug
   await source.etcdctl(commandIn(syncer.output));
   await source.etcdctl(['put', 'a', 'b']);
   syncer.start();
-  await untilThere(destination, 'a', 'b');
+  await waitForValue(destination, 'a', 'b');
 });
 
 test('after the learner was promoted to voter, another instance does not add one either', async () => {
-  await using replicas = await Replicas.start(both);
-  const { source, destination } = replicas;
-  const writer = await replicas.startWriter(0);
-  await source.etcdctl(['member', 'promote', await memberId({ source, syncer: writer })]);
-  expect(await writer.exited()).toBe(3);
-  const other = replicas.at(1);
+  await using haPair = await HaPair.start(both);
+  const { source, destination } = haPair;
+  const active = await haPair.startActive(0);
+  await source.etcdctl(['member', 'promote', await memberId({ source, syncer: active })]);
+  expect(await active.exited()).toBe(3);
+  const other = haPair.at(1);
   other.start();
   expect(await other.exited()).toBe(3);
   expect(other.output).toContain('\nSEAT_PROMOTED: ');
-  expect(await replicas.seats()).toEqual([]);
+  expect(await haPair.learners()).toEqual([]);
   // The command has the peer URL of the instance that printed it. The other instances know that
   // URL.
   await source.etcdctl(commandIn(other.output));
   await source.etcdctl(['put', 'a', 'b']);
-  writer.start();
-  await untilThere(destination, 'a', 'b');
+  active.start();
+  await waitForValue(destination, 'a', 'b');
 });
 
 test('follows a source through --source-peers when its advertised names do not resolve', async () => {

@@ -9,7 +9,7 @@ import { fill } from '../kit/bulk.ts';
 import { freePort } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
 import { PromotePair, reportOf } from '../kit/promote-pair.ts';
-import { isWarm, Replicas } from '../kit/replicas.ts';
+import { isWarm, HaPair } from '../kit/replicas.ts';
 import { until } from '../kit/until.ts';
 
 const releases = await availableReleases();
@@ -33,8 +33,8 @@ describe.concurrent('promote', () => {
     const owner = new Etcd3({ hosts: source.endpoints });
     await owner.leaseClient.leaseGrant({ ID: '71', TTL: 10 });
     await owner.leaseClient.leaseGrant({ ID: '72', TTL: 10 });
-    const kept = await owner.leaseClient.leaseKeepAlive();
-    const keeping = setInterval(() => ['71', '72'].map(ID => kept.write({ ID })), 1_000);
+    const keepalives = await owner.leaseClient.leaseKeepAlive();
+    const keepaliveTimer = setInterval(() => ['71', '72'].map(ID => keepalives.write({ ID })), 1_000);
     await owner.put('alive').value('v').lease('71');
     await owner.put('dead').value('v').lease('72');
     for (let i = 0; i < 50; i += 1) await owner.put(`key/${i}`).value(`v${i}`);
@@ -43,17 +43,17 @@ describe.concurrent('promote', () => {
       code: 0,
       status: { ready: true, dry_run: true, source_answers: true },
     });
-    const meant = `--dest-endpoints=${source.endpoints.join(',')}`;
-    await using other = new Program(['promote', `--http-listen=${syncer.httpAddress}`, meant]);
+    const wrongDestination = `--dest-endpoints=${source.endpoints.join(',')}`;
+    await using other = new Program(['promote', `--http-listen=${syncer.httpAddress}`, wrongDestination]);
     expect(await other.exited()).toBe(2);
     expect(other.stderr).toContain('but --dest-endpoints is cluster');
     expect((await syncer.status()).phase).toBe('replicating');
 
-    const program = setup.begin([]);
+    const program = setup.startPromote([]);
     await syncer.until(({ promotion }) => promotion?.step === 'settling leases', 60_000);
     expect((await syncer.status()).phase).toBe('promoted');
-    clearInterval(keeping);
-    kept.cancel();
+    clearInterval(keepaliveTimer);
+    keepalives.cancel();
     owner.close();
     const client = new Etcd3({ hosts: destination.endpoints });
     const moved = await client.leaseClient.leaseKeepAlive();
@@ -93,9 +93,9 @@ describe.concurrent('promote', () => {
     const client = new Etcd3({ hosts: source.endpoints });
     // No client writes during the check. Measuring such a large bump first gives the writes time to
     // start.
-    const program = setup.begin(['--bump-revision=10000', '--bump-limit=600']);
-    const looking = [undefined, 'asking the source', 'draining'];
-    await syncer.until(({ promotion }) => !looking.includes(promotion?.step), 60_000);
+    const program = setup.startPromote(['--bump-revision=10000', '--bump-limit=600']);
+    const earlySteps = [undefined, 'asking the source', 'draining'];
+    await syncer.until(({ promotion }) => !earlySteps.includes(promotion?.step), 60_000);
     const isOpen = syncer.until(({ promotion }) => promotion?.complete !== undefined, 60_000);
     let isWritten = true;
     const ended = isOpen.finally(() => {
@@ -144,7 +144,7 @@ describe.concurrent('promote', () => {
     await destination.etcdctl(['user', 'grant-role', 'syncer', 'root']);
     const { code, status } = await setup.promote();
     expect({ code, status }).toMatchObject({ code: 0, status: { step: 'done' } });
-    expect(status.warnings.filter(remark => remark.code !== undefined)).toEqual([]);
+    expect(status.warnings.filter(issue => issue.code !== undefined)).toEqual([]);
     await expect(destination.etcdctl(['get', 'key'])).rejects.toThrow('user name is empty');
     await destination.etcdctl(['put', 'key', 'v', '--user=root:old']);
   });
@@ -160,7 +160,7 @@ describe.concurrent('promote', () => {
     expect(await setup.pair.settledDifferences()).toEqual([]);
     const dataDir = `${syncer.dataDir}-elsewhere`;
     onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }));
-    await using program = setup.begin([
+    await using program = setup.startPromote([
       `--data-dir=${dataDir}`,
       `--http-listen=127.0.0.1:${await freePort()}`,
     ]);
@@ -231,7 +231,7 @@ describe.concurrent('promote', () => {
     await source.etcdctl(['put', 'late', 'v']);
     const file = join(syncer.dataDir, 'settled-readings.json');
     execFileSync('mkfifo', [file]);
-    const program = setup.begin(['--accept-loss']);
+    const program = setup.startPromote(['--accept-loss']);
     // Longer than the timeout for the source.
     await sleep(8_000);
     const pipe = openSync(file, 'w');
@@ -270,22 +270,22 @@ describe.concurrent('promote', () => {
     await syncer.caughtUp();
     const owner = new Etcd3({ hosts: source.endpoints });
     await owner.leaseClient.leaseGrant({ ID: '81', TTL: 20 });
-    const kept = await owner.leaseClient.leaseKeepAlive();
-    const keeping = setInterval(() => kept.write({ ID: '81' }), 1_000);
-    onTestFinished(() => clearInterval(keeping));
+    const keepalives = await owner.leaseClient.leaseKeepAlive();
+    const keepaliveTimer = setInterval(() => keepalives.write({ ID: '81' }), 1_000);
+    onTestFinished(() => clearInterval(keepaliveTimer));
     await owner.put('dead').value('v').lease('81');
     for (let i = 0; i < 300; i += 1) await owner.put(`key/${i % 10}`).value(`v${i}`);
     await syncer.caughtUp();
     const dry = await setup.promote(['--dry-run']);
     await syncer.kill('SIGKILL');
-    const alone = await setup.promote(['--dry-run']);
-    expect(alone.status).toMatchObject({ ready: true, source_answers: true });
-    expect(alone.status.warnings.map(({ text }) => text).join()).toContain('the seat is taken');
-    clearInterval(keeping);
-    kept.cancel();
+    const offline = await setup.promote(['--dry-run']);
+    expect(offline.status).toMatchObject({ ready: true, source_answers: true });
+    expect(offline.status.warnings.map(({ text }) => text).join()).toContain('the seat is taken');
+    clearInterval(keepaliveTimer);
+    keepalives.cancel();
     owner.close();
     await source.members[0]?.stop('SIGKILL');
-    const first = setup.begin(['--accept-loss', '--bump-revision=50']);
+    const first = setup.startPromote(['--accept-loss', '--bump-revision=50']);
     await until(async () => first.stderr.includes('settling leases'), 'leases to start settling');
     await first.kill('SIGKILL');
     const { code, status } = await setup.promote();
@@ -319,7 +319,7 @@ describe.concurrent('promote', () => {
     client.close();
     // The remaining entries are only at the source.
     await syncer.until(({ last_errors }) => last_errors.some(({ code }) => code === 'LOG_FULL'));
-    const planned = setup.begin();
+    const planned = setup.startPromote();
     await syncer.until(({ promotion }) => promotion?.step === 'draining');
     await source.members[0]?.stop('SIGKILL');
     destination.members[0]?.start();
@@ -339,24 +339,24 @@ describe.concurrent('promote', () => {
   test.each([
     ['is down', true],
     ['was never reached', false],
-  ])('a promotion that is cancelled while the destination %s does not run when it is back', async (_, isMet) => {
+  ])('a promotion that is cancelled while the destination %s does not run when it is back', async (_, wasReached) => {
     await using setup = await PromotePair.start(common);
     const { source, destination, syncer } = setup.pair;
-    if (isMet) {
+    if (wasReached) {
       syncer.start();
       await syncer.caughtUp();
     }
     await destination.members[0]?.stop('SIGKILL');
-    if (!isMet) syncer.start();
+    if (!wasReached) syncer.start();
     await syncer.until(status => status.source.leader !== '0');
-    const program = setup.begin(['--accept-loss']);
+    const program = setup.startPromote(['--accept-loss']);
     // Otherwise the request without --accept-loss could arrive first, and wait.
-    if (isMet) await syncer.until(({ promotion }) => promotion !== undefined);
+    if (wasReached) await syncer.until(({ promotion }) => promotion !== undefined);
     // A later request joins a running promotion only if it has the same options.
     await until(async () => {
-      const careful = setup.begin();
-      await careful.exited();
-      return /PROMOTE_UNDER_WAY.* promote --accept-loss$/m.test(careful.stderr);
+      const withoutLoss = setup.startPromote();
+      await withoutLoss.exited();
+      return /PROMOTE_UNDER_WAY.* promote --accept-loss$/m.test(withoutLoss.stderr);
     }, 'the promotion to be in progress');
     const code = await program.kill('SIGINT');
     expect({ code, status: reportOf(program, code) }).toMatchObject({
@@ -378,7 +378,7 @@ describe.concurrent('promote', () => {
     await syncer.caughtUp();
     await destination.members[0]?.stop('SIGKILL');
     await source.members[0]?.stop('SIGKILL');
-    const program = setup.begin(['--accept-loss']);
+    const program = setup.startPromote(['--accept-loss']);
     await syncer.until(({ promotion }) => promotion?.step === 'draining');
     source.members[0]?.start();
     await source.ready();
@@ -403,7 +403,7 @@ describe.concurrent('promote', () => {
     await syncer.caughtUp();
     // A lease that keeps its raised TTL gets no keepalives for two seconds before clients may
     // switch.
-    const first = setup.begin(['--lease-limit=0']);
+    const first = setup.startPromote(['--lease-limit=0']);
     await syncer.until(({ promotion }) => promotion?.step === 'ending our keepalives');
     await syncer.kill('SIGKILL');
     await first.exited();
@@ -413,7 +413,7 @@ describe.concurrent('promote', () => {
     const dry = await setup.promote(['--dry-run']);
     expect(dry).toMatchObject({ code: 0, status: { step: 'done', dry_run: true, ready: true } });
     expect(await destination.etcdctl(mark)).toBe(before);
-    await using second = setup.begin();
+    await using second = setup.startPromote();
     expect(reportOf(second, await second.exited())).toMatchObject({ complete: true, step: 'done' });
     // --lease-limit=0 still applies to the resumed promotion.
     expect(second.stderr).not.toContain('leases have their own lifetimes');
@@ -427,7 +427,7 @@ describe.concurrent('promote', () => {
       await source.etcdctl(['lease', 'grant', '25']);
       syncer.start();
       await syncer.caughtUp();
-      const first = setup.begin([`--source=${kind}`, '--bump-revision', '--lease-limit=0']);
+      const first = setup.startPromote([`--source=${kind}`, '--bump-revision', '--lease-limit=0']);
       await syncer.until(({ promotion }) => promotion?.step === 'ending our keepalives');
       await syncer.kill('SIGKILL');
       await first.exited();
@@ -439,45 +439,45 @@ describe.concurrent('promote', () => {
   );
 
   test('with --ha the active instance promotes, and the others exit without adding a learner', async () => {
-    await using replicas = await Replicas.start(common);
-    const { source, destination } = replicas;
-    const writer = await replicas.startWriter(0);
-    const standby = replicas.at(1);
-    standby.start();
-    await standby.until(({ ha }) => ha?.role === 'standby');
+    await using haPair = await HaPair.start(common);
+    const { source, destination } = haPair;
+    const active = await haPair.startActive(0);
+    const passive = haPair.at(1);
+    passive.start();
+    await passive.until(({ ha }) => ha?.role === 'standby');
     await source.etcdctl(['put', 'key', 'v']);
-    const ask = async ({ httpAddress }: { httpAddress: string }): Promise<Program> => {
-      const to = [`--http-url=${httpAddress}`, `--http-token-file=${replicas.tokenFile}`];
+    const promoteAt = async ({ httpAddress }: { httpAddress: string }): Promise<Program> => {
+      const to = [`--http-url=${httpAddress}`, `--http-token-file=${haPair.tokenFile}`];
       const program = new Program(['promote', ...to]);
       await program.exited();
       return program;
     };
-    expect((await ask(standby)).stderr).toContain(`PROMOTE_STANDBY`);
-    const { stdout, stderr } = await ask(writer);
+    expect((await promoteAt(passive)).stderr).toContain(`PROMOTE_STANDBY`);
+    const { stdout, stderr } = await promoteAt(active);
     expect(stdout, stderr).toContain('nothing is lost');
     expect(await destination.etcdctl(['get', 'key', '--print-value-only'])).toBe('v\n');
-    expect(await standby.exited()).toBe(3);
-    expect(standby.output).toContain('DEST_PROMOTED');
-    expect(await writer.kill('SIGTERM')).toBe(0);
-    standby.start();
-    expect(await standby.exited()).toBe(3);
-    expect(await replicas.seats()).toEqual([]);
+    expect(await passive.exited()).toBe(3);
+    expect(passive.output).toContain('DEST_PROMOTED');
+    expect(await active.kill('SIGTERM')).toBe(0);
+    passive.start();
+    expect(await passive.exited()).toBe(3);
+    expect(await haPair.learners()).toEqual([]);
   });
 
   test("with --ha an instance that never wrote can promote, and names the previous instance's learner", async () => {
-    await using replicas = await Replicas.start(common);
-    const writer = await replicas.startWriter(0);
-    const standby = replicas.at(1);
-    standby.start();
-    await standby.until(isWarm);
-    const [seat] = await replicas.seats();
-    await replicas.source.members[0]?.stop('SIGKILL');
-    await writer.kill('SIGKILL');
-    await standby.until(({ ha }) => ha?.role === 'writer');
-    const to = [`--http-url=${standby.httpAddress}`, `--http-token-file=${replicas.tokenFile}`];
+    await using haPair = await HaPair.start(common);
+    const active = await haPair.startActive(0);
+    const passive = haPair.at(1);
+    passive.start();
+    await passive.until(isWarm);
+    const [learner] = await haPair.learners();
+    await haPair.source.members[0]?.stop('SIGKILL');
+    await active.kill('SIGKILL');
+    await passive.until(({ ha }) => ha?.role === 'writer');
+    const to = [`--http-url=${passive.httpAddress}`, `--http-token-file=${haPair.tokenFile}`];
     const program = new Program(['promote', '--accept-loss', '--json', ...to]);
     const status = reportOf(program, await program.exited());
     expect(status).toMatchObject({ step: 'done', complete: false });
-    expect(status.seat).toContain(`member remove ${seat?.id}`);
+    expect(status.seat).toContain(`member remove ${learner?.id}`);
   });
 });

@@ -10,9 +10,9 @@ import type { EtcdCluster, EtcdMember } from '../kit/cluster.ts';
 import { EtcdCluster as Cluster } from '../kit/cluster.ts';
 import { longTest } from '../kit/long.ts';
 import { Pair } from '../kit/pair.ts';
-import { RUNS_ALL_LINES, releasesForLongSuites } from '../kit/releases.ts';
+import { RUNS_ALL_VERSIONS, releasesForLongSuites } from '../kit/releases.ts';
 import { until } from '../kit/until.ts';
-import { takeSeat } from '../transport/follower.ts';
+import { joinAsLearner } from '../transport/follower.ts';
 
 vi.setConfig({ testTimeout: 240_000 });
 
@@ -20,21 +20,21 @@ const NAME = 'mirror-1';
 const ARGS = ['--publish-name', `--name=${NAME}`];
 const releases = await availableReleases();
 const few = await releasesForLongSuites(1);
-const newestOf = (line: string): EtcdBinaries | undefined =>
-  releases.filter(release => release.line === line).at(-1);
+const newestOf = (minor: string): EtcdBinaries | undefined =>
+  releases.filter(release => release.line === minor).at(-1);
 
 /**
  * Returns the learner's row of `member list`: ID, status, name, peer URLs, client URLs, is learner.
  */
-async function seatRow({ source, syncer }: Pair): Promise<string[]> {
+async function learnerRow({ source, syncer }: Pair): Promise<string[]> {
   const rows = (await source.etcdctl(['member', 'list'])).trim().split('\n');
   const own = rows.find(row => row.includes(syncer.peerUrl));
   return (own ?? '').split(',').map(field => field.trim());
 }
 
-async function published(pair: Pair): Promise<void> {
+async function expectPublished(pair: Pair): Promise<void> {
   await pair.syncer.until(status => status.publish?.state === 'published', 90_000);
-  const [, status, name, , clientUrls, isLearner] = await seatRow(pair);
+  const [, status, name, , clientUrls, isLearner] = await learnerRow(pair);
   expect({ status, name, clientUrls, isLearner }).toEqual({
     status: 'started',
     name: NAME,
@@ -50,14 +50,14 @@ async function published(pair: Pair): Promise<void> {
 async function restartAll(cluster: EtcdCluster, program?: string): Promise<void> {
   for (const member of cluster.members) {
     await member.stop();
-    if (program !== undefined) member.runNext(program);
+    if (program !== undefined) member.setProgram(program);
     member.start();
-    await healthy(cluster, member);
+    await waitUntilHealthy(cluster, member);
   }
   await cluster.etcdctl(['put', 'after', 'restart']);
 }
 
-async function healthy(cluster: EtcdCluster, member: EtcdMember): Promise<void> {
+async function waitUntilHealthy(cluster: EtcdCluster, member: EtcdMember): Promise<void> {
   await until(async () => {
     if (!member.isRunning) throw new Error(`${member.name} has died:\n${member.logTail()}`);
     return await cluster.etcdctl(['endpoint', 'health', '--cluster']).then(
@@ -70,25 +70,25 @@ async function healthy(cluster: EtcdCluster, member: EtcdMember): Promise<void> 
 // These tests run concurrently because they mostly wait, for polls that are seconds apart and for
 // members to restart.
 describe.concurrent.each(few)('--publish-name (etcd $version)', source => {
-  test.each(RUNS_ALL_LINES ? [1, 3] : [3])('publishes the name once in a source of %i', async sourceSize => {
+  test.each(RUNS_ALL_VERSIONS ? [1, 3] : [3])('publishes the name once in a source of %i', async sourceSize => {
     await using pair = await Pair.start({
       source,
       destination: source,
       sourceSize,
       syncerArgs: ARGS,
     });
-    expect((await seatRow(pair)).slice(1, 3)).toEqual(['unstarted', '']);
+    expect((await learnerRow(pair)).slice(1, 3)).toEqual(['unstarted', '']);
     pair.syncer.start();
-    await published(pair);
+    await expectPublished(pair);
     await pair.source.etcdctl(['endpoint', 'health', '--cluster']);
     await restartAll(pair.source);
-    expect((await seatRow(pair)).slice(1, 3)).toEqual(['started', NAME]);
+    expect((await learnerRow(pair)).slice(1, 3)).toEqual(['started', NAME]);
 
     // The name is published once per learner, so a restart finds it already set.
     await pair.syncer.kill('SIGTERM');
     pair.syncer.output = '';
     pair.syncer.start();
-    await published(pair);
+    await expectPublished(pair);
     expect(pair.syncer.output).not.toContain('proposed our name');
     expect(await pair.settledDifferences()).toEqual([]);
   });
@@ -96,14 +96,14 @@ describe.concurrent.each(few)('--publish-name (etcd $version)', source => {
   // No check can rule out this race: the removal is already in the log when the proposal arrives.
   test("attributes that follow the learner's removal in the log crash no member", async () => {
     await using cluster = await Cluster.start({ programs: source, size: 3 });
-    await using seat = await takeSeat(cluster);
+    await using learner = await joinAsLearner(cluster);
     const leader = (): bigint =>
-      seat.events.reduce(
+      learner.events.reduce(
         (last, event) => (event.kind === 'leader-changed' ? event.leader : last),
         0n,
       );
     await until(() => leader() !== 0n, 'the learner to follow a leader');
-    const { memberId } = seat;
+    const { memberId } = learner;
     const attributes = { requestId: 0x77n, memberId, name: NAME, clientUrls: [] };
     const removal = { id: 0x78n, type: 1, nodeId: memberId, context: new Uint8Array(0) };
     const isOld = source.line === '3.4';
@@ -121,7 +121,7 @@ describe.concurrent.each(few)('--publish-name (etcd $version)', source => {
       ],
     });
     const before = (await cluster.etcdctl(['member', 'list'])).trim().split('\n').length;
-    seat.transport.send([proposal]);
+    learner.transport.send([proposal]);
     await until(
       async () => (await cluster.etcdctl(['member', 'list'])).trim().split('\n').length < before,
       'the learner to be removed',
@@ -154,11 +154,11 @@ describe.concurrent('in a source that is being upgraded', () => {
     const [first] = pair.source.members;
     if (first === undefined) throw new Error('no member');
     await first.stop();
-    first.runNext(newer.etcd);
+    first.setProgram(newer.etcd);
     first.start();
-    await healthy(pair.source, first);
+    await waitUntilHealthy(pair.source, first);
     pair.syncer.start();
-    await published(pair);
+    await expectPublished(pair);
     expect(pair.syncer.output).toContain(`"form":"${form}"`);
     await restartAll(pair.source);
     await restartAll(pair.source, newer.etcd);
@@ -179,16 +179,16 @@ describe.concurrent('in a source that is being upgraded', () => {
       sourceSize: 3,
       syncerArgs: ARGS,
     });
-    const away = pair.source.members.at(-1);
-    await away?.stop();
+    const stopped = pair.source.members.at(-1);
+    await stopped?.stop();
     pair.syncer.start();
     await pair.syncer.until(status => status.publish?.state === 'refused', 60_000);
     const status = await pair.syncer.status();
     expect(status.publish?.reason).toContain('does not answer');
     expect(status.last_errors.map(({ code }) => code)).toContain('PUBLISH_REFUSED');
-    expect((await seatRow(pair)).slice(1, 3)).toEqual(['unstarted', '']);
-    away?.start();
-    await published(pair);
+    expect((await learnerRow(pair)).slice(1, 3)).toEqual(['unstarted', '']);
+    stopped?.start();
+    await expectPublished(pair);
   });
 });
 

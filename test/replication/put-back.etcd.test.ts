@@ -14,7 +14,7 @@ if (release === undefined) throw new Error('no etcd binary is available: see `np
 const both = { source: release, destination: release };
 
 /** Waits for replication to catch up, then stops the source's only member and copies its disk. */
-async function followedAndBackedUp({ source, syncer }: Pair) {
+async function replicateAndBackUp({ source, syncer }: Pair) {
   const [member] = source.members;
   if (member === undefined) throw new Error('no member');
   const backup = `${member.dataDir}.backup`;
@@ -28,7 +28,7 @@ async function followedAndBackedUp({ source, syncer }: Pair) {
 test("when the source's disk is rolled back, replication stops and the source keeps running", async () => {
   await using pair = await Pair.start({ ...both, syncerArgs: ['--log-max-size=2MiB'] });
   const { source, syncer } = pair;
-  const { member, backup } = await followedAndBackedUp(pair);
+  const { member, backup } = await replicateAndBackUp(pair);
   member.start();
   await source.ready();
   // These writes trim the local log past the backup, so no entry is left to compare.
@@ -61,20 +61,20 @@ test("when the source's disk is rolled back, replication stops and the source ke
     `--data-dir=${syncer.dataDir}`,
     `--http-listen=${syncer.httpAddress}`,
   ];
-  const ends = [
+  const endpointFlags = [
     `--source-endpoints=${source.endpoints.join()}`,
     `--dest-endpoints=${pair.destination.endpoints.join()}`,
   ];
-  await expect(runCommand(process.execPath, [...promote, ...ends])).rejects.toThrow('exit code 3');
-  const told = await runCommand(process.execPath, [...promote, ...ends, '--accept-loss']);
-  expect(told).toContain('the source has another history by now');
-  expect(told).not.toContain('nothing is lost');
+  await expect(runCommand(process.execPath, [...promote, ...endpointFlags])).rejects.toThrow('exit code 3');
+  const output = await runCommand(process.execPath, [...promote, ...endpointFlags, '--accept-loss']);
+  expect(output).toContain('the source has another history by now');
+  expect(output).not.toContain('nothing is lost');
 });
 
 test('a rollback is also detected when it takes the source back to an earlier term', async () => {
   await using pair = await Pair.start(both);
   const { source, syncer } = pair;
-  const { member, backup } = await followedAndBackedUp(pair);
+  const { member, backup } = await replicateAndBackUp(pair);
   for (let starts = 0; starts < 2; starts += 1) {
     member.start();
     await source.ready();

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import { differences, readContents } from '../kit/compare.ts';
 import { Pair } from '../kit/pair.ts';
-import { isWarm, isWriting, Replicas } from '../kit/replicas.ts';
+import { isWarm, isActive, HaPair } from '../kit/replicas.ts';
 import { until } from '../kit/until.ts';
 import { MemberClient, refusalOf } from '../oracle/client.ts';
 
@@ -16,8 +16,8 @@ const text = (key: string): Buffer => Buffer.from(key);
 async function disagree(member: MemberClient, key: string): Promise<void> {
   const range = { request_range: { key: text('none'), revision: '999999' } };
   const put = { request_put: { key: text(key), value: text('of all but the proposer') } };
-  const said = await member.call('KV/Txn', { success: [put, range] }).catch(refusalOf);
-  expect(said).toContain('required revision is a future revision');
+  const rejection = await member.call('KV/Txn', { success: [put, range] }).catch(refusalOf);
+  expect(rejection).toContain('required revision is a future revision');
 }
 
 test('where members disagree, the destination is what the reference member is', async () => {
@@ -37,16 +37,16 @@ test('where members disagree, the destination is what the reference member is', 
         start();
       }
     }
-    const wanted = await readContents([reference ?? '']);
+    const expected = await readContents([reference ?? '']);
     await until(async () => {
-      const there = await readContents(pair.destination.endpoints);
-      return differences(wanted, there).length === 0;
+      const actual = await readContents(pair.destination.endpoints);
+      return differences(expected, actual).length === 0;
     }, 'the destination to match');
     // The members really have diverged from each other.
     for (const url of others) {
-      expect(differences(wanted, await readContents([url]))).not.toEqual([]);
+      expect(differences(expected, await readContents([url]))).not.toEqual([]);
     }
-    const keys = [...wanted.keys.keys()].map(key => Buffer.from(key, 'hex').toString());
+    const keys = [...expected.keys.keys()].map(key => Buffer.from(key, 'hex').toString());
     expect(keys.filter(key => key.startsWith('by-0'))).toEqual([]);
     expect(keys.filter(key => key.startsWith('by-1'))).toHaveLength(ROUNDS);
     expect(pair.syncer.output).toContain('settled by the reference member');
@@ -59,33 +59,33 @@ test('where members disagree, the destination is what the reference member is', 
 
 test("after a takeover, the new active instance knows the reference member's results", async () => {
   const release = await binariesFor('3.5.30');
-  await using replicas = await Replicas.start({
+  await using haPair = await HaPair.start({
     source: release,
     destination: release,
     sourceSize: 3,
   });
-  const [reference = ''] = replicas.source.endpoints;
-  const [writer, standby] = [replicas.at(0), replicas.at(1)];
+  const [reference = ''] = haPair.source.endpoints;
+  const [active, passive] = [haPair.at(0), haPair.at(1)];
   const member = new MemberClient(reference);
   try {
-    writer.start([`--reference-member=${reference}`]);
-    await writer.caughtUp();
-    standby.start([`--reference-member=${reference}`]);
-    await standby.until(isWarm);
+    active.start([`--reference-member=${reference}`]);
+    await active.caughtUp();
+    passive.start([`--reference-member=${reference}`]);
+    await passive.until(isWarm);
     await disagree(member, 'refused');
-    await writer.caughtUp();
-    await writer.kill('SIGKILL');
-    await standby.until(isWriting);
+    await active.caughtUp();
+    await active.kill('SIGKILL');
+    await passive.until(isActive);
     // This succeeds only where the key does not exist.
     await member.call('KV/Txn', {
       compare: [{ key: text('refused'), target: 'CREATE', result: 'EQUAL', create_revision: '0' }],
       success: [{ request_put: { key: text('made'), value: text('by all') } }],
     });
-    await standby.caughtUp();
-    const wanted = await readContents([reference]);
-    expect(wanted.keys.size).toBe(1);
-    const there = await readContents(replicas.destination.endpoints);
-    expect(differences(wanted, there)).toEqual([]);
+    await passive.caughtUp();
+    const expected = await readContents([reference]);
+    expect(expected.keys.size).toBe(1);
+    const actual = await readContents(haPair.destination.endpoints);
+    expect(differences(expected, actual)).toEqual([]);
   } finally {
     member.close();
   }

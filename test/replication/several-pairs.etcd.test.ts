@@ -7,7 +7,7 @@ import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { Program } from '../kit/program.ts';
-import { isWarm, isWriting } from '../kit/replicas.ts';
+import { isWarm, isActive } from '../kit/replicas.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
 
@@ -138,7 +138,7 @@ test.concurrent.each(['raft', 'watch'])(
     await isDeleted('b/both');
 
     await b1.kill('SIGKILL');
-    await b2.until(isWriting);
+    await b2.until(isActive);
     await atSource.revoke(LEASE.aMoves);
     await moved.client.put('a/late').value('x').lease(LEASE.keylessMoves);
     await command(promote, ofB, b2);

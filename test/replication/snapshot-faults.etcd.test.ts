@@ -11,25 +11,25 @@ import { seededRandom } from '../kit/load.ts';
 import { longTest } from '../kit/long.ts';
 import { Pair } from '../kit/pair.ts';
 import { PromotePair } from '../kit/promote-pair.ts';
-import { RUNS_ALL_LINES } from '../kit/releases.ts';
+import { RUNS_ALL_VERSIONS } from '../kit/releases.ts';
 import { SmallDisk } from '../kit/small-disk.ts';
 import { until } from '../kit/until.ts';
 import { Folder } from '../storage/snapshot/file.ts';
-import { both, expectReported, expectStop, release, seatId } from './bad-input-helpers.ts';
+import { both, expectReported, expectStop, release, learnerIdAt } from './bad-input-helpers.ts';
 import {
   DeleteWatch,
-  fillBehindLog,
+  fillAndOutgrowLog,
   leaseIdOf,
   loseDataDir,
   outgrowLog,
   restartSource,
-  saidInLastRun,
+  countInLastRun,
   shortLog,
 } from './snapshot-helpers.ts';
 
 const sourceFlags = shortLog(release);
 const options = { ...both, sourceFlags };
-const KILLS = RUNS_ALL_LINES ? 10 : 5;
+const KILLS = RUNS_ALL_VERSIONS ? 10 : 5;
 const PENDING = 'a snapshot of the leader is pending';
 /** A disk size that fits a small snapshot and the required free space. */
 const ROOMY_MIB = 600;
@@ -37,7 +37,7 @@ const ROOMY_MIB = 600;
 describe('faults during a snapshot', () => {
   test('seeding survives SIGKILLs at random moments', async () => {
     await using pair = await Pair.start(options);
-    await fillBehindLog(pair, release, 20_000);
+    await fillAndOutgrowLog(pair, release, 20_000);
     await using watch = await DeleteWatch.start(pair.destination);
     const random = seededRandom(7);
     for (let kill = 0; kill < KILLS; kill += 1) {
@@ -53,14 +53,14 @@ describe('faults during a snapshot', () => {
     pair.syncer.start();
     await pair.syncer.caughtUp();
     expect(await pair.settledDifferences()).toEqual([]);
-    expect(await watch.upToNow()).toEqual([]);
+    expect(await watch.deletedSoFar()).toEqual([]);
     expect(pair.syncer.output).toContain(PENDING);
   });
 
   test('a second snapshot replaces the first while it waits for the destination', async () => {
     await using pair = await Pair.start(options);
     const { endpoints } = pair.source;
-    await fillBehindLog(pair, release, 20_000);
+    await fillAndOutgrowLog(pair, release, 20_000);
     pair.syncer.start();
     await until(
       async () => ((await pair.syncer.status()).bootstrap?.writes ?? 0) > 2_000,
@@ -80,7 +80,7 @@ describe('faults during a snapshot', () => {
     await outgrowLog(pair.source, release);
     pair.syncer.start();
     await until(
-      async () => Promise.resolve(saidInLastRun(pair.syncer.output, PENDING) === 1),
+      async () => Promise.resolve(countInLastRun(pair.syncer.output, PENDING) === 1),
       'the second snapshot to be pending',
     );
     pair.destination.members[0]?.signal('SIGCONT');
@@ -91,16 +91,16 @@ describe('faults during a snapshot', () => {
 
   test('the transfer succeeds after it was cut off repeatedly and its sender was killed', async () => {
     await using pair = await Pair.start(options);
-    await fillBehindLog(pair, release, 20_000);
+    await fillAndOutgrowLog(pair, release, 20_000);
     await using proxy = await FaultLink.start(pair.syncer.peerUrl);
     proxy.set({ cutsAfterBytes: 500_000 });
-    await pair.source.etcdctl(['member', 'remove', await seatId(pair.source, pair.syncer.peerUrl)]);
+    await pair.source.etcdctl(['member', 'remove', await learnerIdAt(pair.source, pair.syncer.peerUrl)]);
     await pair.source.addLearner(proxy.url);
     pair.syncer.start([`--initial-advertise-peer-urls=${proxy.url}`]);
     await until(async () => Promise.resolve(proxy.cuts >= 2), 'the transfer to be cut off twice');
     await until(
       async () =>
-        Promise.resolve(saidInLastRun(pair.syncer.output, 'a snapshot was broken off') > 0),
+        Promise.resolve(countInLastRun(pair.syncer.output, 'a snapshot was broken off') > 0),
       'the failure to be logged',
     );
     await pair.source.members[0]?.stop('SIGKILL');
@@ -118,7 +118,7 @@ describe('faults during a snapshot', () => {
     });
     const { source, destination, syncer } = pair;
     await using proxy = await FaultLink.start(syncer.peerUrl);
-    await source.etcdctl(['member', 'remove', await seatId(source, syncer.peerUrl)]);
+    await source.etcdctl(['member', 'remove', await learnerIdAt(source, syncer.peerUrl)]);
     const flags = [`--initial-advertise-peer-urls=${proxy.url}`];
     syncer.start(flags);
     await syncer.caughtUp();
@@ -136,7 +136,7 @@ describe('faults during a snapshot', () => {
     await syncer.kill('SIGKILL');
     rmSync(syncer.dataDir, { recursive: true });
     cpSync(old.path('state'), state, { recursive: true });
-    await fillBehindLog(pair, release, 20_000);
+    await fillAndOutgrowLog(pair, release, 20_000);
     proxy.set({ cutsAfterBytes: 500_000 });
     syncer.start(flags);
     await sleep(35_000);
@@ -148,42 +148,42 @@ describe('faults during a snapshot', () => {
   }, 180_000);
 
   test('a snapshot that cannot arrive is reported as lag, and blocks promotion', async () => {
-    await using ours = await FaultLink.start();
+    await using toSource = await FaultLink.start();
     await using setup = await PromotePair.start({
       ...options,
       advertiseSourcePeer: async url => {
-        ours.target = url;
-        return ours.url;
+        toSource.target = url;
+        return toSource.url;
       },
     });
     const { pair } = setup;
     const { source, syncer } = pair;
-    await using theirs = await FaultLink.start(syncer.peerUrl);
-    await source.etcdctl(['member', 'remove', await seatId(source, syncer.peerUrl)]);
-    await source.addLearner(theirs.url);
-    syncer.start([`--initial-advertise-peer-urls=${theirs.url}`]);
+    await using toLearner = await FaultLink.start(syncer.peerUrl);
+    await source.etcdctl(['member', 'remove', await learnerIdAt(source, syncer.peerUrl)]);
+    await source.addLearner(toLearner.url);
+    syncer.start([`--initial-advertise-peer-urls=${toLearner.url}`]);
     await syncer.caughtUp();
     expect(await pair.settledDifferences()).toEqual([]);
-    for (const way of [ours, theirs]) {
+    for (const way of [toSource, toLearner]) {
       way.set({ holds: 'both' });
       way.reset();
     }
     await outgrowLog(source, release);
     // The learner can connect to the leader again, but the leader cannot connect to the learner.
-    ours.set({});
+    toSource.set({});
     await syncer.until(({ phase, lag }) => phase === 'catching-up' && lag.entries > 400);
     expect(await syncer.code('/readyz')).toBe(503);
     await expectReported(syncer, 'PEER_NOT_DIALED');
     const { code, status } = await setup.promote(['--dry-run']);
     expect([code, status.ready]).toEqual([3, false]);
     expect(status.hindrances.map(hindrance => hindrance.code)).toEqual(['PROMOTE_BEHIND']);
-    theirs.set({});
+    toLearner.set({});
     await syncer.caughtUp();
     expect(await pair.settledDifferences()).toEqual([]);
   });
 
-  const fault = SmallDisk.fault();
-  test.runIf(fault === undefined && RUNS_ALL_LINES)(
+  const fault = SmallDisk.unavailableReason();
+  test.runIf(fault === undefined && RUNS_ALL_VERSIONS)(
     'a snapshot is rejected while the disk is full, and accepted once there is space',
     async () => {
       using disk = SmallDisk.mount(4);
@@ -222,7 +222,7 @@ describe('faults during a snapshot', () => {
       using disk = SmallDisk.mount(ROOMY_MIB);
       const syncerOptions = { dataDir: disk.dataDir };
       await using pair = await Pair.start({ ...options, syncerOptions });
-      await fillBehindLog(pair, release, 20_000);
+      await fillAndOutgrowLog(pair, release, 20_000);
       pair.destination.members[0]?.signal('SIGSTOP');
       pair.syncer.start();
       await until(async () => Promise.resolve(pair.syncer.output.includes(PENDING)), 'the snapshot to be received');
@@ -234,16 +234,16 @@ describe('faults during a snapshot', () => {
       disk.resize(ROOMY_MIB);
       pair.syncer.start();
       await pair.syncer.caughtUp();
-      expect(saidInLastRun(pair.syncer.output, 'received a snapshot')).toBe(0);
+      expect(countInLastRun(pair.syncer.output, 'received a snapshot')).toBe(0);
       expect(await pair.settledDifferences()).toEqual([]);
     },
   );
 });
 
 describe('a first start from a snapshot, with a non-empty destination', () => {
-  async function foreign(keys: number): Promise<Pair> {
+  async function startWithForeignKeys(keys: number): Promise<Pair> {
     const pair = await Pair.start(options);
-    await fillBehindLog(pair, release, keys);
+    await fillAndOutgrowLog(pair, release, keys);
     // Half of the source's keys, some with different values, and two keys that the source lacks.
     const { endpoints } = pair.destination;
     await fill({ endpoints, from: 0, to: keys / 2 }, number =>
@@ -255,7 +255,7 @@ describe('a first start from a snapshot, with a non-empty destination', () => {
   }
 
   test('refuse stops with DEST_NOT_EMPTY and writes nothing', async () => {
-    await using pair = await foreign(1_000);
+    await using pair = await startWithForeignKeys(1_000);
     await using watch = await DeleteWatch.start(pair.destination);
     pair.syncer.start();
     await expectStop(pair.syncer, 'DEST_NOT_EMPTY');
@@ -264,7 +264,7 @@ describe('a first start from a snapshot, with a non-empty destination', () => {
   });
 
   longTest('merge keeps foreign keys', async () => {
-    await using pair = await foreign(1_000);
+    await using pair = await startWithForeignKeys(1_000);
     await using watch = await DeleteWatch.start(pair.destination);
     pair.syncer.start(['--on-nonempty=merge']);
     await pair.syncer.caughtUp();
@@ -272,11 +272,11 @@ describe('a first start from a snapshot, with a non-empty destination', () => {
       `key ${Buffer.from('a').toString('hex')} is at the destination only`,
       `key ${Buffer.from('foreign/1').toString('hex')} is at the destination only`,
     ]);
-    expect(await watch.upToNow()).toEqual([]);
+    expect(await watch.deletedSoFar()).toEqual([]);
   });
 
   test("merge replicates the source's deletes, also when a lease was lost meanwhile", async () => {
-    await using pair = await foreign(1_000);
+    await using pair = await startWithForeignKeys(1_000);
     const lease = leaseIdOf(await pair.source.etcdctl(['lease', 'grant', '600']));
     await pair.source.etcdctl(['put', 'leased', 'v', `--lease=${lease}`]);
     pair.syncer.start(['--on-nonempty=merge']);
@@ -288,7 +288,7 @@ describe('a first start from a snapshot, with a non-empty destination', () => {
     await outgrowLog(pair.source, release);
     pair.syncer.start(['--on-nonempty=merge']);
     await pair.syncer.caughtUp();
-    expect(saidInLastRun(pair.syncer.output, 'seeded')).toBe(1);
+    expect(countInLastRun(pair.syncer.output, 'seeded')).toBe(1);
     expect((await pair.settledDifferences(2_000)).sort()).toEqual([
       `key ${Buffer.from('a').toString('hex')} is at the destination only`,
       `key ${Buffer.from('foreign/1').toString('hex')} is at the destination only`,
@@ -299,7 +299,7 @@ describe('a first start from a snapshot, with a non-empty destination', () => {
     ['a snapshot', 5_000, sourceFlags],
     ['the log from its first entry', 500, []],
   ];
-  test.each(RUNS_ALL_LINES ? ways : ways.slice(0, 1))(
+  test.each(RUNS_ALL_VERSIONS ? ways : ways.slice(0, 1))(
     'prune from %s deletes no key that the source has',
     async (way, keys, flags) => {
       await using pair = await Pair.start({ ...both, sourceFlags: flags });
@@ -316,9 +316,9 @@ describe('a first start from a snapshot, with a non-empty destination', () => {
       await using watch = await DeleteWatch.start(pair.destination);
       pair.syncer.start(['--on-nonempty=prune']);
       await pair.syncer.caughtUp();
-      expect(saidInLastRun(pair.syncer.output, PENDING)).toBe(way === 'a snapshot' ? 1 : 0);
+      expect(countInLastRun(pair.syncer.output, PENDING)).toBe(way === 'a snapshot' ? 1 : 0);
       expect(await pair.settledDifferences()).toEqual([]);
-      expect(await watch.upToNow()).toEqual(['foreign/1']);
+      expect(await watch.deletedSoFar()).toEqual(['foreign/1']);
       // Little more than the churn is written, because equal keys are skipped.
       expect((await pair.syncer.status()).destination.operations).toBeLessThan(700);
     },
@@ -336,7 +336,7 @@ describe('a snapshot brings the changes made while etcd-syncer was stopped', () 
         await pair.source.etcdctl(['put', `of/${id}/${i}`, 'v', `--lease=${id}`]);
       }
     }
-    await fillBehindLog(pair, release, 500);
+    await fillAndOutgrowLog(pair, release, 500);
     pair.syncer.start();
     await pair.syncer.caughtUp();
     expect(await pair.settledDifferences()).toEqual([]);
@@ -348,13 +348,13 @@ describe('a snapshot brings the changes made while etcd-syncer was stopped', () 
     await outgrowLog(pair.source, release);
     pair.syncer.start();
     await pair.syncer.caughtUp();
-    expect(saidInLastRun(pair.syncer.output, 'seeded')).toBe(1);
+    expect(countInLastRun(pair.syncer.output, 'seeded')).toBe(1);
     expect(await pair.settledDifferences()).toEqual([]);
   });
 
   longTest('to a lease that was recreated with another TTL, without deleting its key', async () => {
     await using pair = await Pair.start({ ...options, syncerArgs: ['--lease-ttl-floor=0'] });
-    await fillBehindLog(pair, release, 500);
+    await fillAndOutgrowLog(pair, release, 500);
     const client = pair.source;
     await grantWithId(client, 4711, 600);
     await client.etcdctl(['put', 'leased', 'v', `--lease=${(4711).toString(16)}`]);
@@ -370,11 +370,11 @@ describe('a snapshot brings the changes made while etcd-syncer was stopped', () 
     await using watch = await DeleteWatch.start(pair.destination);
     pair.syncer.start();
     await pair.syncer.caughtUp();
-    expect(saidInLastRun(pair.syncer.output, 'seeded')).toBe(1);
+    expect(countInLastRun(pair.syncer.output, 'seeded')).toBe(1);
     expect(await pair.settledDifferences()).toEqual([]);
-    expect(await watch.upToNow()).toEqual([]);
-    const shown = await pair.destination.etcdctl(['lease', 'timetolive', (4711).toString(16)]);
-    expect(shown).toContain('granted with TTL(300s)');
+    expect(await watch.deletedSoFar()).toEqual([]);
+    const output = await pair.destination.etcdctl(['lease', 'timetolive', (4711).toString(16)]);
+    expect(output).toContain('granted with TTL(300s)');
   });
 
   test('to users and roles that were added, changed or deleted', async () => {
@@ -392,7 +392,7 @@ describe('a snapshot brings the changes made while etcd-syncer was stopped', () 
     ]) {
       await source.etcdctl(args);
     }
-    await fillBehindLog(pair, release, 500);
+    await fillAndOutgrowLog(pair, release, 500);
     pair.syncer.start();
     await pair.syncer.caughtUp();
     await expectSameAuth(pair, ['ann', 'eve'], ['gone', 'kept']);
@@ -414,7 +414,7 @@ describe('a snapshot brings the changes made while etcd-syncer was stopped', () 
     await outgrowLog(source, release);
     pair.syncer.start();
     await pair.syncer.caughtUp();
-    expect(saidInLastRun(pair.syncer.output, 'seeded')).toBe(1);
+    expect(countInLastRun(pair.syncer.output, 'seeded')).toBe(1);
     await expectSameAuth(pair, ['ann', 'bob'], ['kept', 'new']);
     // Check that the passwords were replicated: create root manually, enable auth, and log in.
     await destination.etcdctl(['user', 'add', 'root:of-root']);
@@ -436,7 +436,7 @@ describe('a snapshot brings the changes made while etcd-syncer was stopped', () 
       syncerArgs: ['--prefix=bulk/', '--dest-prefix=copy/', '--exclude-prefix=bulk/000001'],
     });
     const { endpoints } = pair.source;
-    await fillBehindLog(pair, release, 2_000);
+    await fillAndOutgrowLog(pair, release, 2_000);
     await pair.destination.etcdctl(['put', 'mine', 'stays']);
     await pair.destination.etcdctl(['put', 'bulk/1', 'stays']);
     pair.syncer.start();
@@ -448,17 +448,17 @@ describe('a snapshot brings the changes made while etcd-syncer was stopped', () 
     await outgrowLog(pair.source, release);
     pair.syncer.start();
     await pair.syncer.caughtUp();
-    expect(saidInLastRun(pair.syncer.output, 'seeded')).toBe(1);
+    expect(countInLastRun(pair.syncer.output, 'seeded')).toBe(1);
     const text = (hex: string): string => Buffer.from(hex, 'hex').toString('latin1');
-    const wanted = [...(await readContents(endpoints)).keys]
+    const expected = [...(await readContents(endpoints)).keys]
       .map(([key, value]) => [text(key), value] as const)
       .filter(([key]) => key.startsWith('bulk/') && !key.startsWith('bulk/000001'))
       .map(([key, value]) => `${key.replace('bulk/', 'copy/')} ${value}`);
-    expect(wanted.length).toBeGreaterThan(1_900);
+    expect(expected.length).toBeGreaterThan(1_900);
     const found = [...(await readContents(pair.destination.endpoints)).keys]
       .map(([key, value]) => `${text(key)} ${value}`)
       .filter(line => !line.startsWith('bulk/1 ') && !line.startsWith('mine '));
-    expect(found.sort()).toEqual(wanted.sort());
+    expect(found.sort()).toEqual(expected.sort());
     expect(await pair.destination.etcdctl(['get', 'mine', '--print-value-only'])).toBe('stays\n');
     expect(await pair.destination.etcdctl(['get', 'bulk/1', '--print-value-only'])).toBe('stays\n');
   });
@@ -468,7 +468,7 @@ describe('the data directory is lost, and the checkpoint remains', () => {
   test('a new learner receives a snapshot, and writes only the difference', async () => {
     await using pair = await Pair.start(options);
     const { endpoints } = pair.source;
-    await fillBehindLog(pair, release, 5_000);
+    await fillAndOutgrowLog(pair, release, 5_000);
     pair.syncer.start();
     await pair.syncer.caughtUp();
     await pair.syncer.kill('SIGKILL');
@@ -480,16 +480,16 @@ describe('the data directory is lost, and the checkpoint remains', () => {
     await using watch = await DeleteWatch.start(pair.destination);
     pair.syncer.start();
     await pair.syncer.caughtUp();
-    expect(saidInLastRun(pair.syncer.output, PENDING)).toBe(1);
+    expect(countInLastRun(pair.syncer.output, PENDING)).toBe(1);
     expect(await pair.settledDifferences()).toEqual([]);
     const gone = Array.from({ length: 20 }, (_, i) => bulkKey(i));
-    expect((await watch.upToNow()).toSorted()).toEqual(gone);
+    expect((await watch.deletedSoFar()).toSorted()).toEqual(gone);
     expect((await pair.syncer.status()).destination.operations).toBeLessThan(60 + 50 + 520);
   });
 
   longTest('seeding completes although the loss happens halfway through a snapshot', async () => {
     await using pair = await Pair.start(options);
-    await fillBehindLog(pair, release, 30_000);
+    await fillAndOutgrowLog(pair, release, 30_000);
     pair.syncer.start();
     await until(
       async () => ((await pair.syncer.status()).bootstrap?.writes ?? 0) > 3_000,
@@ -501,7 +501,7 @@ describe('the data directory is lost, and the checkpoint remains', () => {
     pair.syncer.start();
     await pair.syncer.caughtUp();
     expect(await pair.settledDifferences()).toEqual([]);
-    expect(await watch.upToNow()).toEqual([]);
+    expect(await watch.deletedSoFar()).toEqual([]);
     expect((await pair.syncer.status()).destination.consistent).toBe(true);
   });
 
@@ -518,10 +518,10 @@ describe('the data directory is lost, and the checkpoint remains', () => {
     await using watch = await DeleteWatch.start(pair.destination);
     pair.syncer.start();
     await pair.syncer.caughtUp();
-    expect(saidInLastRun(pair.syncer.output, PENDING)).toBe(0);
+    expect(countInLastRun(pair.syncer.output, PENDING)).toBe(0);
     expect((await pair.syncer.status()).destination.operations).toBe(0);
     expect(await pair.settledDifferences()).toEqual([]);
-    expect(await watch.upToNow()).toEqual([]);
+    expect(await watch.deletedSoFar()).toEqual([]);
   });
 });
 
@@ -545,8 +545,8 @@ async function expectSameAuth(
     ['role', roles],
   ] as const) {
     for (const name of names) {
-      const shown = await source.etcdctl([kind, 'get', name]);
-      expect(await destination.etcdctl([kind, 'get', name])).toBe(shown);
+      const output = await source.etcdctl([kind, 'get', name]);
+      expect(await destination.etcdctl([kind, 'get', name])).toBe(output);
     }
   }
 }

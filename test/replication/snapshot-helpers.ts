@@ -4,7 +4,7 @@ import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import { fill, forEachKey } from '../kit/bulk.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import type { Pair } from '../kit/pair.ts';
-import { seatId } from './bad-input-helpers.ts';
+import { learnerIdAt } from './bad-input-helpers.ts';
 
 /**
  * etcd 3.4 always keeps 5,000 entries after taking a snapshot. Later versions can be configured to
@@ -43,7 +43,7 @@ export async function restartSource(source: EtcdCluster): Promise<void> {
 }
 
 /** Writes keys and pushes them out of the log, so that the next learner to join gets a snapshot. */
-export async function fillBehindLog(
+export async function fillAndOutgrowLog(
   pair: Pair,
   release: EtcdBinaries,
   keys: number,
@@ -56,12 +56,12 @@ export async function fillBehindLog(
 /** Deletes the data directory, then removes the learner and adds it again. */
 export async function loseDataDir(pair: Pair): Promise<void> {
   rmSync(pair.syncer.dataDir, { recursive: true, force: true });
-  await pair.source.etcdctl(['member', 'remove', await seatId(pair.source, pair.syncer.peerUrl)]);
-  await pair.addSeat();
+  await pair.source.etcdctl(['member', 'remove', await learnerIdAt(pair.source, pair.syncer.peerUrl)]);
+  await pair.addLearner();
 }
 
 /** Counts the log lines with this message in the most recent run. */
-export function saidInLastRun(output: string, message: string): number {
+export function countInLastRun(output: string, message: string): number {
   const last = output.split('"msg":"took the seat"').at(-1) ?? '';
   return last.split(`"msg":"${message}"`).length - 1;
 }
@@ -97,7 +97,7 @@ export class DeleteWatch {
    * Returns the keys deleted so far. Writes a marker and waits for its event, so that none is still
    * in flight.
    */
-  async upToNow(): Promise<readonly string[]> {
+  async deletedSoFar(): Promise<readonly string[]> {
     const seen = new Promise<void>(resolve => {
       this.#watcher.on('put', ({ key, value }) => {
         if (key.toString() === 'watched' && value.toString() === 'up to here') resolve();

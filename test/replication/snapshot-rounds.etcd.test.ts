@@ -20,9 +20,9 @@ const PENDING = 'a snapshot of the leader is pending';
 
 test('backs off after repeated snapshots, and needs only one more once the log gets through', async () => {
   await using fromSource = await FaultLink.start();
-  await using toUs = await FaultLink.start();
+  await using toLearner = await FaultLink.start();
   const setLinks = (faults: LinkFaults): void => {
-    for (const link of [fromSource, toUs]) link.set(faults);
+    for (const link of [fromSource, toLearner]) link.set(faults);
   };
   await using source = await EtcdCluster.start({
     programs: release,
@@ -39,11 +39,11 @@ test('backs off after repeated snapshots, and needs only one more once the log g
   await using syncer = await Syncer.create([
     `--source-endpoints=${endpoints[0]}`,
     `--dest-endpoints=${destination.endpoints[0]}`,
-    `--initial-advertise-peer-urls=${toUs.url}`,
+    `--initial-advertise-peer-urls=${toLearner.url}`,
   ]);
-  toUs.target = syncer.peerUrl;
-  await source.addLearner(toUs.url);
-  const taken = (): number => syncer.output.split(PENDING).length - 1;
+  toLearner.target = syncer.peerUrl;
+  await source.addLearner(toLearner.url);
+  const snapshotsReceived = (): number => syncer.output.split(PENDING).length - 1;
   const isPaused = (): boolean => syncer.output.includes('"code":"SNAPSHOT_ROUNDS"');
   syncer.start();
   for (let round = 0; round < MAX_ROUNDS && !isPaused(); round += 1) {
@@ -51,14 +51,14 @@ test('backs off after repeated snapshots, and needs only one more once the log g
     await until(async () => isPaused() || (await isSending(source)), 'a snapshot transfer to start');
     // These entries follow the snapshot, and take longer to arrive than one check of the log.
     await fill({ endpoints, from: 0, to: 200 }, () => `${round} ${VALUE}`);
-    await until(() => isPaused() || taken() > round, 'the snapshot to arrive');
+    await until(() => isPaused() || snapshotsReceived() > round, 'the snapshot to arrive');
     if (isPaused()) break;
     setLinks({ resets: 1 });
     await outgrowLog(source, release);
     await restartSource(source);
   }
   expect(isPaused()).toBe(true);
-  const before = taken();
+  const before = snapshotsReceived();
   expect(before).toBeGreaterThanOrEqual(2);
 
   // A restart clears the pause.
@@ -66,7 +66,7 @@ test('backs off after repeated snapshots, and needs only one more once the log g
   setLinks({});
   syncer.start();
   await syncer.caughtUp(60_000);
-  expect(taken()).toBe(before + 1);
+  expect(snapshotsReceived()).toBe(before + 1);
   expect(await settledDifferences(source, destination)).toEqual([]);
 });
 

@@ -45,11 +45,11 @@ class Overwrites implements AsyncDisposable {
   async #run(): Promise<void> {
     for (let round = 0; !this.#isStopped; round += 1) {
       const keys = Array.from({ length: PUTS }, () => bulkKey(Math.floor(Math.random() * KEYS)));
-      const answers = await Promise.all(
+      const responses = await Promise.all(
         keys.map(key => this.#client.put(key).value(`${round} ${VALUE}`).exec()),
       );
       this.done += PUTS;
-      const revision = answers[0]?.header.revision ?? '0';
+      const revision = responses[0]?.header.revision ?? '0';
       if (round % 10 === 0) await this.#client.kv.compact({ revision, physical: false });
       await sleep(ROUND_MS);
     }

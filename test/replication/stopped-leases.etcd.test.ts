@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { Program } from '../kit/program.ts';
-import { isWarm, Replicas } from '../kit/replicas.ts';
+import { isWarm, HaPair } from '../kit/replicas.ts';
 import { until } from '../kit/until.ts';
 
 const programs = await binariesFor('3.6');
@@ -31,20 +31,20 @@ test.concurrent.each(['raft', 'watch'])(
   '--source=%s: each exit for a diverged source renews the leases first',
   async kind => {
     const clusters = { source: programs, destination: programs };
-    await using setup = await Replicas.start({
+    await using setup = await HaPair.start({
       ...clusters,
       count: 1,
       syncerArgs: [`--source=${kind}`],
     });
     const { source, destination } = setup;
     const syncer = setup.at(0);
-    const alone = ['--ha=false'];
+    const withoutHa = ['--ha=false'];
     const lease = await putLeased(source, 600);
     const remaining = async (): Promise<number> =>
       Number(
         /remaining\((\d+)s/.exec(await destination.etcdctl(['lease', 'timetolive', lease]))?.[1],
       );
-    syncer.start(alone);
+    syncer.start(withoutHa);
     await syncer.caughtUp();
     await syncer.kill('SIGTERM');
     await wipe(source);
@@ -53,7 +53,7 @@ test.concurrent.each(['raft', 'watch'])(
       await until(async () => (await remaining()) < 596, 'the lease to age');
       const before = await remaining();
       syncer.output = '';
-      syncer.start(alone);
+      syncer.start(withoutHa);
       expect(await syncer.exited()).toBe(3);
       expect(await remaining()).toBeGreaterThan(before);
       expect(syncer.output).toContain('\nSOURCE_HISTORY_DIVERGED: ');
@@ -66,19 +66,19 @@ test.concurrent.each(['raft', 'watch'])(
   '--source=%s: a halted instance keeps the leases alive until it is promoted',
   async kind => {
     const syncerArgs = [`--source=${kind}`, `--lease-ttl-floor=${FLOOR}`];
-    await using setup = await Replicas.start({
+    await using setup = await HaPair.start({
       source: programs,
       destination: programs,
       syncerArgs,
     });
     const { source, destination } = setup;
-    const [first, second] = [await setup.startWriter(0), setup.at(1)];
+    const [first, second] = [await setup.startActive(0), setup.at(1)];
     second.start();
     await second.until(isWarm);
     for (let i = 0; i < 3; i += 1) await source.etcdctl(['put', 'key', 'x']);
     await putLeased(source, FLOOR);
-    const isThere = async () => (await destination.etcdctl(['get', 'leased'])) !== '';
-    await until(isThere, 'the key to arrive');
+    const hasKey = async () => (await destination.etcdctl(['get', 'leased'])) !== '';
+    await until(hasKey, 'the key to arrive');
     const { confirmed } = (await first.status()).positions;
     await second.until(({ ha }) => (ha?.standby?.confirmed ?? 0) >= confirmed);
     await wipe(source);
@@ -93,7 +93,7 @@ test.concurrent.each(['raft', 'watch'])(
     }, 'an instance to be halted');
     await (halted === first ? second : first).kill('SIGTERM');
     await sleep((FLOOR + 2) * 1_000);
-    expect(await isThere()).toBe(true);
+    expect(await hasKey()).toBe(true);
     await using promote = new Program([
       'promote',
       '--accept-loss',
@@ -101,6 +101,6 @@ test.concurrent.each(['raft', 'watch'])(
       `--http-token-file=${setup.tokenFile}`,
     ]);
     expect(await promote.exited(), promote.stdout + promote.stderr).toBe(0);
-    await until(async () => !(await isThere()), 'the lease to expire');
+    await until(async () => !(await hasKey()), 'the lease to expire');
   },
 );

@@ -2,20 +2,20 @@ import { request } from 'node:https';
 import { describe, expect, test } from 'vitest';
 import { Authority, CertificateFolder, type CertificatePaths } from '../kit/certs.ts';
 import { Pair } from '../kit/pair.ts';
-import { RUNS_ALL_LINES } from '../kit/releases.ts';
+import { RUNS_ALL_VERSIONS } from '../kit/releases.ts';
 import { until } from '../kit/until.ts';
-import { both, expectNoSecrets, expectReported, untilThere } from './bad-input-helpers.ts';
+import { both, expectNoSecrets, expectReported, waitForValue } from './bad-input-helpers.ts';
 
 describe('mutual TLS on all ports', () => {
   test('replicates, restarts and drains, exposes no key, and requires a certificate on the peer port', async () => {
     using certs = new CertificateFolder();
     const authority = await Authority.create('the authority');
-    const setting = await Setting.create(certs, authority);
-    await using pair = await setting.start(['--log-level=trace']);
+    const setup = await TlsSetup.create(certs, authority);
+    await using pair = await setup.start(['--log-level=trace']);
     pair.syncer.start();
     await pair.syncer.caughtUp();
     await pair.source.etcdctl(['put', 'over', 'tls-and-secret']);
-    await untilThere(pair.destination, 'over', 'tls-and-secret');
+    await waitForValue(pair.destination, 'over', 'tls-and-secret');
 
     const ca = authority.pem;
     await expect(getVersion(pair.syncer.peerUrl, { ca })).rejects.toThrow(
@@ -26,22 +26,22 @@ describe('mutual TLS on all ports', () => {
       /alert|ECONNRESET|hang up/,
     );
     expect(pair.syncer.output).toContain('"code":"TLS_PEER_REFUSED"');
-    const friend = await authority.issue({ name: 'friend' });
-    expect(await getVersion(pair.syncer.peerUrl, { ca, ...friend })).toBe(200);
+    const trusted = await authority.issue({ name: 'friend' });
+    expect(await getVersion(pair.syncer.peerUrl, { ca, ...trusted })).toBe(200);
 
     expect(await pair.syncer.kill('SIGTERM')).toBe(0);
     expect(pair.syncer.output).not.toContain('Warning');
     pair.syncer.start();
     await pair.source.etcdctl(['put', 'over', 'tls-again']);
-    await untilThere(pair.destination, 'over', 'tls-again');
+    await waitForValue(pair.destination, 'over', 'tls-again');
     await expectNoSecrets(pair.syncer, [...certs.keyLines, 'tls-and-secret', 'tls-again']);
   });
 
   test('all certificates rotate to a new CA without a restart', async () => {
     using certs = new CertificateFolder();
     const before = await Authority.create('the old authority');
-    const setting = await Setting.create(certs, before);
-    await using pair = await setting.start();
+    const setup = await TlsSetup.create(certs, before);
+    await using pair = await setup.start();
     pair.syncer.start();
     await pair.syncer.caughtUp();
     const { pid } = pair.syncer;
@@ -52,10 +52,10 @@ describe('mutual TLS on all ports', () => {
     // new CA.
     certs.write('ca.crt', before.pem + after.pem);
     certs.write('our-ca.crt', before.pem + after.pem);
-    await untilTaken(pair, 1);
-    await setting.issueOurs(after);
-    await untilTaken(pair, 2);
-    await setting.issueTheirs(after);
+    await waitForReloads(pair, 1);
+    await setup.issueSyncerCert(after);
+    await waitForReloads(pair, 2);
+    await setup.issueServerCert(after);
     certs.write('ca.crt', after.pem);
     for (const cluster of [pair.source, pair.destination]) {
       await cluster.members[0]?.stop();
@@ -63,15 +63,15 @@ describe('mutual TLS on all ports', () => {
       await cluster.ready();
     }
     await pair.source.etcdctl(['put', 'after', 'the rotation']);
-    await untilThere(pair.destination, 'after', 'the rotation');
+    await waitForValue(pair.destination, 'after', 'the rotation');
     certs.write('our-ca.crt', after.pem);
-    await untilTaken(pair, 3);
+    await waitForReloads(pair, 3);
     await pair.source.etcdctl(['put', 'after', 'all of it']);
-    await untilThere(pair.destination, 'after', 'all of it');
+    await waitForValue(pair.destination, 'after', 'all of it');
 
     expect(await writer.stop()).toBeGreaterThan(10);
     await pair.source.etcdctl(['put', 'after', 'the writer']);
-    await untilThere(pair.destination, 'after', 'the writer');
+    await waitForValue(pair.destination, 'after', 'the writer');
     const all = ['get', 'during/', '--prefix'];
     expect(await pair.destination.etcdctl(all)).toBe(await pair.source.etcdctl(all));
 
@@ -79,12 +79,12 @@ describe('mutual TLS on all ports', () => {
     const old = await before.issue({ name: 'old' });
     // Each component reloads the files on its own schedule.
     await until(async () => {
-      const asked = getVersion(pair.syncer.peerUrl, { ca: after.pem, ...old });
-      await expect(asked).rejects.toThrow(/alert|ECONNRESET|hang up/);
+      const response = getVersion(pair.syncer.peerUrl, { ca: after.pem, ...old });
+      await expect(response).rejects.toThrow(/alert|ECONNRESET|hang up/);
       return true;
     }, 'the peer port to reject the old CA');
-    const young = await after.issue({ name: 'young' });
-    expect(await getVersion(pair.syncer.peerUrl, { ca: after.pem, ...young })).toBe(200);
+    const renewed = await after.issue({ name: 'young' });
+    expect(await getVersion(pair.syncer.peerUrl, { ca: after.pem, ...renewed })).toBe(200);
     expect(pair.syncer.pid).toBe(pid);
     await expectNoSecrets(pair.syncer, certs.keyLines);
   });
@@ -92,8 +92,8 @@ describe('mutual TLS on all ports', () => {
   test('an unusable new file is reported as TLS_FILES in /status and /metrics, and the old one stays in use', async () => {
     using certs = new CertificateFolder();
     const authority = await Authority.create('the authority');
-    const setting = await Setting.create(certs, authority);
-    await using pair = await setting.start();
+    const setup = await TlsSetup.create(certs, authority);
+    await using pair = await setup.start();
     pair.syncer.start();
     await pair.syncer.caughtUp();
     const other = await authority.issue({ name: 'other' });
@@ -103,7 +103,7 @@ describe('mutual TLS on all ports', () => {
     expect(await pair.syncer.get('/metrics')).toMatch(/errors_total\{code="TLS_FILES"\} [1-9]/);
     await restart(pair);
     await pair.source.etcdctl(['put', 'still', 'here']);
-    await untilThere(pair.destination, 'still', 'here');
+    await waitForValue(pair.destination, 'still', 'here');
     await expectNoSecrets(pair.syncer, [
       ...certs.keyLines,
       ...other.key.split('\n').filter(line => line.length > 5 && !line.startsWith('---')),
@@ -113,18 +113,18 @@ describe('mutual TLS on all ports', () => {
   test('certificates that expire within 30 days are reported in the log and metrics, without failed handshakes at members', async () => {
     using certs = new CertificateFolder();
     const authority = await Authority.create('the authority');
-    const setting = await Setting.create(certs, authority);
+    const setup = await TlsSetup.create(certs, authority);
     const { cert } = await certs.issue(authority, 'our', { name: 'ours', days: 7 });
     await certs.issue(authority, 'server', { name: 'server', days: 8 });
-    await using pair = await setting.start();
+    await using pair = await setup.start();
     pair.syncer.start();
     await pair.syncer.caughtUp();
-    const said = (words: string): Promise<void> =>
+    const waitForLog = (words: string): Promise<void> =>
       until(() => pair.syncer.output.includes(words), `the log to contain: ${words}`);
-    await said(`the certificate in ${cert} (CN=ours) ends in 6 days`);
+    await waitForLog(`the certificate in ${cert} (CN=ours) ends in 6 days`);
     const [source, destination] = [pair.source.members[0], pair.destination.members[0]];
     for (const url of [source?.clientUrl, source?.peerUrl, destination?.clientUrl]) {
-      await said(`${url} shows the certificate of CN=server, which ends in 7 days`);
+      await waitForLog(`${url} shows the certificate of CN=server, which ends in 7 days`);
     }
     expect(await pair.syncer.get('/metrics')).toContain(
       `etcd_syncer_certificate_expiry_timestamp_seconds{file="${cert}"} `,
@@ -149,9 +149,9 @@ describe('TLS failures', () => {
       using certs = new CertificateFolder();
       const authority = await Authority.create('the authority');
       const wrong = await Authority.create('a wrong authority');
-      const setting = await Setting.create(certs, authority);
+      const setup = await TlsSetup.create(certs, authority);
       const file = certs.write('wrong-ca.crt', wrong.pem);
-      await using pair = await setting.start([`${flag}=${file}`]);
+      await using pair = await setup.start([`${flag}=${file}`]);
       pair.syncer.start();
       await expectReported(pair.syncer, 'TLS_UNTRUSTED');
       expect(pair.syncer.output).toContain(file);
@@ -167,28 +167,28 @@ describe('TLS failures', () => {
   test('an expired server certificate is reported as TLS_EXPIRED, until it is replaced', async () => {
     using certs = new CertificateFolder();
     const authority = await Authority.create('the authority');
-    const setting = await Setting.create(certs, authority);
-    await using pair = await setting.start();
+    const setup = await TlsSetup.create(certs, authority);
+    await using pair = await setup.start();
     await certs.issue(authority, 'server', { name: 'server', days: -1 });
     pair.syncer.start();
     await expectReported(pair.syncer, 'TLS_EXPIRED');
     expect(pair.syncer.output).toContain('CN=server');
-    await setting.issueTheirs(authority);
+    await setup.issueServerCert(authority);
     await pair.syncer.caughtUp();
   });
 
   test('an expired etcd-syncer certificate is reported as TLS_EXPIRED and TLS_REFUSED, until it is replaced', async () => {
     using certs = new CertificateFolder();
     const authority = await Authority.create('the authority');
-    const setting = await Setting.create(certs, authority);
-    await using pair = await setting.start();
+    const setup = await TlsSetup.create(certs, authority);
+    await using pair = await setup.start();
     const expired = await certs.issue(authority, 'our', { name: 'ours', days: -1 });
     pair.syncer.start();
     await expectReported(pair.syncer, 'TLS_REFUSED');
     expect(pair.syncer.output).toContain('"code":"TLS_EXPIRED"');
     expect(pair.syncer.output).toContain(expired.cert);
     expect(pair.syncer.output).toContain('CN=ours');
-    await setting.issueOurs(authority);
+    await setup.issueSyncerCert(authority);
     await pair.syncer.caughtUp();
     await expectNoSecrets(pair.syncer, certs.keyLines);
   });
@@ -196,8 +196,8 @@ describe('TLS failures', () => {
   test('a certificate for another host name is reported as TLS_NAME', async () => {
     using certs = new CertificateFolder();
     const authority = await Authority.create('the authority');
-    const setting = await Setting.create(certs, authority);
-    await using pair = await setting.start();
+    const setup = await TlsSetup.create(certs, authority);
+    await using pair = await setup.start();
     await certs.issue(authority, 'server', { name: 'server', hosts: ['elsewhere.example'] });
     pair.syncer.start();
     await expectReported(pair.syncer, 'TLS_NAME');
@@ -205,12 +205,12 @@ describe('TLS failures', () => {
   });
 
   const addresses = ['--source-peers', '--source-endpoints', '--dest-endpoints'];
-  test.each(RUNS_ALL_LINES ? addresses : addresses.slice(0, 1))(
+  test.each(RUNS_ALL_VERSIONS ? addresses : addresses.slice(0, 1))(
     'an http URL in %s for a TLS port is reported as TLS_MISMATCH',
     async flag => {
       using certs = new CertificateFolder();
-      const setting = await Setting.create(certs, await Authority.create('the authority'));
-      await using pair = await setting.start();
+      const setup = await TlsSetup.create(certs, await Authority.create('the authority'));
+      await using pair = await setup.start();
       const [url = ''] =
         flag === '--source-peers'
           ? pair.source.members.map(member => member.peerUrl)
@@ -248,29 +248,29 @@ describe('TLS failures', () => {
 });
 
 /** The certificates of both clusters and of etcd-syncer, for mutual TLS on every port. */
-class Setting {
+class TlsSetup {
   readonly #certs: CertificateFolder;
-  readonly #theirs: CertificatePaths;
-  readonly #ours: CertificatePaths;
+  readonly #serverCert: CertificatePaths;
+  readonly #syncerCert: CertificatePaths;
   readonly #ca: string;
-  readonly #ourCa: string;
+  readonly #syncerCa: string;
 
   private constructor(
     certs: CertificateFolder,
     ca: string,
-    ourCa: string,
-    theirs: CertificatePaths,
+    syncerCa: string,
+    serverCert: CertificatePaths,
     ours: CertificatePaths,
   ) {
     this.#certs = certs;
     this.#ca = ca;
-    this.#ourCa = ourCa;
-    this.#theirs = theirs;
-    this.#ours = ours;
+    this.#syncerCa = syncerCa;
+    this.#serverCert = serverCert;
+    this.#syncerCert = ours;
   }
 
-  static async create(certs: CertificateFolder, authority: Authority): Promise<Setting> {
-    return new Setting(
+  static async create(certs: CertificateFolder, authority: Authority): Promise<TlsSetup> {
+    return new TlsSetup(
       certs,
       certs.write('ca.crt', authority.pem),
       certs.write('our-ca.crt', authority.pem),
@@ -279,17 +279,17 @@ class Setting {
     );
   }
 
-  async issueTheirs(authority: Authority): Promise<void> {
+  async issueServerCert(authority: Authority): Promise<void> {
     await this.#certs.issue(authority, 'server', { name: 'server' });
   }
 
-  async issueOurs(authority: Authority): Promise<void> {
+  async issueSyncerCert(authority: Authority): Promise<void> {
     await this.#certs.issue(authority, 'our', { name: 'ours' });
   }
 
   /** @param args flags for etcd-syncer, which follow the TLS flags */
   async start(args: readonly string[] = []): Promise<Pair> {
-    const { cert, key } = this.#theirs;
+    const { cert, key } = this.#serverCert;
     const client = [
       '--client-cert-auth',
       `--trusted-ca-file=${this.#ca}`,
@@ -302,10 +302,10 @@ class Setting {
       `--peer-cert-file=${cert}`,
       `--peer-key-file=${key}`,
     ];
-    const ours = ['source', 'dest'].flatMap(side => [
-      `--${side}-cacert=${this.#ourCa}`,
-      `--${side}-cert=${this.#ours.cert}`,
-      `--${side}-key=${this.#ours.key}`,
+    const clientFlags = ['source', 'dest'].flatMap(side => [
+      `--${side}-cacert=${this.#syncerCa}`,
+      `--${side}-cert=${this.#syncerCert.cert}`,
+      `--${side}-key=${this.#syncerCert.key}`,
     ]);
     return await Pair.start({
       ...both,
@@ -314,10 +314,10 @@ class Setting {
       ctlFlags: [`--cacert=${this.#ca}`, `--cert=${cert}`, `--key=${key}`],
       syncerOptions: { scheme: 'https' },
       syncerArgs: [
-        ...ours,
-        `--peer-trusted-ca-file=${this.#ourCa}`,
-        `--peer-cert-file=${this.#ours.cert}`,
-        `--peer-key-file=${this.#ours.key}`,
+        ...clientFlags,
+        `--peer-trusted-ca-file=${this.#syncerCa}`,
+        `--peer-cert-file=${this.#syncerCert.cert}`,
+        `--peer-key-file=${this.#syncerCert.key}`,
         ...args,
       ],
     });
@@ -353,7 +353,7 @@ class Writer {
 }
 
 /** Waits until all three sets of TLS files have been reloaded this many times. */
-async function untilTaken({ syncer }: Pair, times: number): Promise<void> {
+async function waitForReloads({ syncer }: Pair, times: number): Promise<void> {
   await until(
     async () => syncer.output.split('certificate files have changed').length - 1 >= 3 * times,
     `reload number ${times} of the TLS files`,

@@ -69,7 +69,7 @@ describe('certificate files', () => {
     const other = await certs.issue(authority, 'b', { name: 'b' });
     const ca = certs.write('ca.crt', authority.pem);
     const garbage = certs.write('garbage', '-----BEGIN CERTIFICATE-----\nAAAA\n');
-    const cut = certs.write('cut.key', certs.read(key).slice(0, 60));
+    const truncated = certs.write('cut.key', certs.read(key).slice(0, 60));
     const logger = logTo([]);
     for (const [files, words] of [
       [{ ca: garbage }, `${garbage} holds no certificate`],
@@ -77,7 +77,7 @@ describe('certificate files', () => {
       [{ cert }, `${cert} is given alone`],
       [{ key }, `${key} is given alone`],
       [{ cert, key: other.key }, `${other.key} is not the key of ${cert} (CN=a)`],
-      [{ cert, key: cut }, `${cut} holds no private key`],
+      [{ cert, key: truncated }, `${truncated} holds no private key`],
       [{ cert: key, key: cert }, `${key} holds no certificate`],
       [{ ca: `${ca}.gone` }, `${ca}.gone`],
     ] as const) {
@@ -129,8 +129,8 @@ describe('certificate files', () => {
     const authority = await Authority.create('the authority');
     const files = await certs.issue(authority, 'a', { name: 'a' });
     const lines: Logged[] = [];
-    const told: string[] = [];
-    const source = await TlsSource.open(files, logTo(lines), ({ code }) => told.push(code));
+    const reported: string[] = [];
+    const source = await TlsSource.open(files, logTo(lines), ({ code }) => reported.push(code));
     const before = source.material;
     const { cert, key } = await authority.issue({ name: 'new' });
     certs.write('a.crt', cert);
@@ -138,11 +138,11 @@ describe('certificate files', () => {
     await source.refresh();
     expect(source.material).toBe(before);
     expect(lines.map(({ code }) => code)).toEqual(['TLS_FILES']);
-    expect(told).toEqual(['TLS_FILES', 'TLS_FILES']);
+    expect(reported).toEqual(['TLS_FILES', 'TLS_FILES']);
     certs.write('a.key', key);
     await source.refresh();
     expect(source.material.cert?.toString()).toBe(cert);
-    expect(told).toHaveLength(2);
+    expect(reported).toHaveLength(2);
     source.close();
   });
 
@@ -151,10 +151,10 @@ describe('certificate files', () => {
     const authority = await Authority.create('the authority');
     const files = await certs.issue(authority, 'a', { name: 'old', days: -1 });
     const lines: Logged[] = [];
-    const told: string[] = [];
-    const source = await TlsSource.open(files, logTo(lines), ({ message }) => told.push(message));
+    const reported: string[] = [];
+    const source = await TlsSource.open(files, logTo(lines), ({ message }) => reported.push(message));
     expect(lines).toMatchObject([{ code: 'TLS_EXPIRED', file: files.cert, subject: 'CN=old' }]);
-    expect(told).toEqual([expect.stringContaining(`${files.cert} (CN=old)`)]);
+    expect(reported).toEqual([expect.stringContaining(`${files.cert} (CN=old)`)]);
     source.close();
   });
 });

@@ -6,14 +6,14 @@ import type { EtcdCluster } from '../kit/cluster.ts';
 import { Load, PAUSE_MS } from '../kit/load.ts';
 import { Pair } from '../kit/pair.ts';
 import { PromotePair } from '../kit/promote-pair.ts';
-import { RUNS_ALL_LINES } from '../kit/releases.ts';
+import { RUNS_ALL_VERSIONS } from '../kit/releases.ts';
 import { until } from '../kit/until.ts';
 
 vi.setConfig({ testTimeout: 300_000 });
 
 const releases = await availableReleases();
-const newestOf = (line: string): EtcdBinaries | undefined =>
-  releases.filter(release => release.line === line).at(-1);
+const newestOf = (minor: string): EtcdBinaries | undefined =>
+  releases.filter(release => release.line === minor).at(-1);
 
 const steps = (
   [
@@ -32,7 +32,7 @@ const few = steps.filter(({ from }) => from === '3.5');
 async function upgrade(cluster: EtcdCluster, { etcd, line }: EtcdBinaries): Promise<void> {
   for (const member of cluster.members) {
     await member.stop();
-    member.runNext(etcd);
+    member.setProgram(etcd);
     member.start();
     await until(async () => {
       await cluster.etcdctl(['endpoint', 'health']);
@@ -46,7 +46,7 @@ async function upgrade(cluster: EtcdCluster, { etcd, line }: EtcdBinaries): Prom
   }, 'the upgrade to finish');
 }
 
-describe.each(RUNS_ALL_LINES ? steps : few)('from $from to $to', ({ older, newer }) => {
+describe.each(RUNS_ALL_VERSIONS ? steps : few)('from $from to $to', ({ older, newer }) => {
   test('replication survives a rolling upgrade under load, of the destination and then the source', async () => {
     await using pair = await Pair.start({ source: older, destination: older, sourceSize: 3 });
     const { source, destination, syncer } = pair;

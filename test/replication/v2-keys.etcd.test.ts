@@ -17,8 +17,8 @@ test('v2 keys are skipped, and reported in the log, metrics, status, preflight a
   const { syncer } = pair;
   const url = `${pair.source.endpoints[0]}/v2/keys/lock`;
   const put = async (value: string): Promise<void> => {
-    const answer = await fetch(url, { method: 'PUT', body: new URLSearchParams({ value }) });
-    expect(answer.ok).toBe(true);
+    const response = await fetch(url, { method: 'PUT', body: new URLSearchParams({ value }) });
+    expect(response.ok).toBe(true);
   };
   const endpoints = [
     `--source-endpoints=${pair.source.endpoints}`,

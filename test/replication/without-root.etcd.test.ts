@@ -1,19 +1,19 @@
 import { expect, test } from 'vitest';
 import { availableReleases } from '../kit/binaries.ts';
 import { PromotePair } from '../kit/promote-pair.ts';
-import { RUNS_ALL_LINES } from '../kit/releases.ts';
+import { RUNS_ALL_VERSIONS } from '../kit/releases.ts';
 import { until } from '../kit/until.ts';
-import { untilThere } from './bad-input-helpers.ts';
+import { waitForValue } from './bad-input-helpers.ts';
 
 const all = await availableReleases();
 /** The default release requires the root role for both compaction and Status. */
-const releases = all.filter(({ version }) => RUNS_ALL_LINES || version === '3.5.30');
-const LEAVES_COMPACTION_TO_ROOT = /^3\.(5\.30|6\.14|7\.)/;
+const releases = all.filter(({ version }) => RUNS_ALL_VERSIONS || version === '3.5.30');
+const COMPACTION_NEEDS_ROOT = /^3\.(5\.30|6\.14|7\.)/;
 
 test.each(releases)(
   '$version with a destination user that is not root: missing permissions block a promotion early, and the rest works',
   async programs => {
-    const isRefused = LEAVES_COMPACTION_TO_ROOT.test(programs.version);
+    const isRefused = COMPACTION_NEEDS_ROOT.test(programs.version);
     await using promotion = await PromotePair.start({
       source: programs,
       destination: programs,
@@ -43,10 +43,10 @@ test.each(releases)(
     await source.etcdctl(['lease', 'grant', '600']);
     await source.etcdctl(['put', 'a', '1']);
     await source.etcdctl(['put', 'a', '2']);
-    await untilThere(destination, 'a', '2');
+    await waitForValue(destination, 'a', '2');
     await source.etcdctl(['compaction', '3']);
     await source.etcdctl(['put', 'a', '3']);
-    await untilThere(destination, 'a', '3');
+    await waitForValue(destination, 'a', '3');
     const codes = async () => (await syncer.status()).last_errors.map(({ code }) => code);
     if (isRefused) {
       await until(async () => (await codes()).includes('DEST_NOT_COMPACTED'), 'DEST_NOT_COMPACTED to be reported');
@@ -60,7 +60,7 @@ test.each(releases)(
       const { code, status } = await promotion.promote(flags);
       expect([code, status.step, status.promoted_at]).toEqual([3, 'refused', undefined]);
       await source.etcdctl(['put', 'a', 'replication goes on']);
-      await untilThere(destination, 'a', 'replication goes on');
+      await waitForValue(destination, 'a', 'replication goes on');
     }
     const { code, status } = await promotion.promote(isRefused ? flags.slice(0, 2) : flags);
     expect([code, status.step, status.error]).toEqual([0, 'done', undefined]);

@@ -41,7 +41,7 @@ async function serve(name: string, tokenFile?: string) {
   );
   await server.listen();
   onTestFinished(() => server.close());
-  return { listen, socketIn: (dir: string) => server.listenLocally(new DataDir(dir)) };
+  return { listen, socketIn: (dir: string) => server.listenOnAdminSocket(new DataDir(dir)) };
 }
 
 async function command(flags: GivenFlags) {

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { connect, type TLSSocket } from 'node:tls';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import type { SyncerError } from '../../src/base/errors/errors.ts';
-import { type Call, call, openStream } from '../../src/base/http/client.ts';
+import { type CallOptions, call, openStream } from '../../src/base/http/client.ts';
 import { readJson, replyJson, replyText } from '../../src/base/http/reply.ts';
 import { createLogger } from '../../src/base/logger.ts';
 import { TlsSource } from '../../src/base/tls/tls.ts';
@@ -93,19 +93,19 @@ async function failure(promise: Promise<unknown>): Promise<string> {
 async function certificates() {
   const folder = new CertificateFolder();
   onTestFinished(() => folder[Symbol.dispose]());
-  const [own, clients] = [await Authority.create('own'), await Authority.create('clients')];
+  const [serverAuthority, clients] = [await Authority.create('own'), await Authority.create('clients')];
   return {
     folder,
     clients,
-    ca: folder.write('ca.crt', own.pem),
-    server: await folder.issue(own, 'server', { name: 'server' }),
+    ca: folder.write('ca.crt', serverAuthority.pem),
+    server: await folder.issue(serverAuthority, 'server', { name: 'server' }),
     clientCa: folder.write('client-ca.crt', clients.pem),
     operator: await folder.issue(clients, 'operator', { name: 'operator' }),
-    stranger: await folder.issue(own, 'stranger', { name: 'stranger' }),
+    stranger: await folder.issue(serverAuthority, 'stranger', { name: 'stranger' }),
   };
 }
 
-const change: Call = { method: 'POST', path: '/change', body: { level: 'debug' } };
+const change: CallOptions = { method: 'POST', path: '/change', body: { level: 'debug' } };
 
 describe('access control', () => {
   test('an open route needs no credentials', async () => {
@@ -155,14 +155,14 @@ describe('access control', () => {
 
   test('refuses cross-origin requests even with valid credentials', async () => {
     const { url } = await serve({ tokenFile: tokenFile(TOKEN) });
-    const ask = (origin: string) =>
+    const postFrom = (origin: string) =>
       fetch(`${url}/change`, {
         method: 'POST',
         headers: { authorization: `Bearer ${TOKEN}`, origin },
       });
-    expect((await ask('http://elsewhere.example')).status).toBe(403);
-    expect((await ask('null')).status).toBe(403);
-    expect((await ask(url)).status).toBe(200);
+    expect((await postFrom('http://elsewhere.example')).status).toBe(403);
+    expect((await postFrom('null')).status).toBe(403);
+    expect((await postFrom(url)).status).toBe(200);
   });
 });
 

@@ -68,8 +68,8 @@ const DEAD_SOURCE_ADVICE: Readonly<Record<Configuration, RegExp>> = {
 };
 
 /** Alerts that depend on the load of the test machine. */
-const OF_THE_MACHINE = ['EtcdSyncerSlowDisk', 'EtcdSyncerEventLoopStall'];
-const OF_A_BACKLOG = ['EtcdSyncerStalled', 'EtcdSyncerLagging', 'EtcdSyncerNotReplicating'];
+const MACHINE_LOAD_ALERTS = ['EtcdSyncerSlowDisk', 'EtcdSyncerEventLoopStall'];
+const BACKLOG_ALERTS = ['EtcdSyncerStalled', 'EtcdSyncerLagging', 'EtcdSyncerNotReplicating'];
 
 const HEALTHY: Expected = {
   readyz: 200,
@@ -130,7 +130,7 @@ const STATES: readonly State[] = [
             advice: /--dest-endpoints/,
             metrics: { source_connected: 1, log_full: 0 },
             alerts: ['EtcdSyncerDestinationRetries'],
-            laterAlerts: OF_A_BACKLOG,
+            laterAlerts: BACKLOG_ALERTS,
           };
     },
   },
@@ -156,7 +156,7 @@ const STATES: readonly State[] = [
               'EtcdSyncerLogFull',
               ...(configuration === 'replica' ? ['EtcdSyncerMemberAbsent'] : []),
             ],
-            laterAlerts: [...OF_A_BACKLOG, 'EtcdSyncerDestinationRetries'],
+            laterAlerts: [...BACKLOG_ALERTS, 'EtcdSyncerDestinationRetries'],
           },
   },
   {
@@ -241,8 +241,8 @@ for (const configuration of CONFIGURATIONS) {
         return true;
       }, `the monitoring outputs to report "${state.name}"`);
       if (HAS_PROMTOOL) {
-        const either = [...OF_THE_MACHINE, ...(expected.laterAlerts ?? [])];
-        await expectAlerts([before ?? scrape, scrape], expected.alerts, either);
+        const optionalAlerts = [...MACHINE_LOAD_ALERTS, ...(expected.laterAlerts ?? [])];
+        await expectAlerts([before ?? scrape, scrape], expected.alerts, optionalAlerts);
       }
       before = scrape;
     }

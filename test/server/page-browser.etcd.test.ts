@@ -5,10 +5,10 @@ import { replyJson } from '../../src/base/http/reply.ts';
 import { createLogger } from '../../src/base/logger.ts';
 import { pageRoutes } from '../../src/server/http/page-routes.ts';
 import { HttpServer } from '../../src/server/http/server.ts';
-import type { HistoryAnswer } from '../../src/server/status/history.ts';
+import type { HistoryResponse } from '../../src/server/status/history.ts';
 import type { Status } from '../../src/server/status/status.ts';
-import { statusOf, withConfiguration } from '../../src/server/status/status-of.ts';
-import { VerdictWatch } from '../../src/server/status/verdict.ts';
+import { buildStatus, withConfiguration } from '../../src/server/status/status-of.ts';
+import { VerdictTracker } from '../../src/server/status/verdict.ts';
 import { Browser, findChromium } from '../kit/browser.ts';
 import { Pair } from '../kit/pair.ts';
 import { both } from '../replication/bad-input-helpers.ts';
@@ -16,25 +16,25 @@ import { both } from '../replication/bad-input-helpers.ts';
 /** With SCREENSHOTS=1, screenshots are saved here. */
 const IMAGES = new URL('../../docs/images/', import.meta.url).pathname;
 const chromium = findChromium();
-const PATIENCE = { timeout: 60_000 };
+const POLL_OPTIONS = { timeout: 60_000 };
 
-async function shown(browser: Browser, id: string): Promise<string> {
+async function textOf(browser: Browser, id: string): Promise<string> {
   return String(await browser.evaluate(`document.getElementById('${id}').textContent`));
 }
 
-async function picture(browser: Browser, name: string): Promise<Buffer> {
+async function takeScreenshot(browser: Browser, name: string): Promise<Buffer> {
   const png = await browser.screenshot();
   if (process.env.SCREENSHOTS === '1') writeFileSync(join(IMAGES, name), png);
   return png;
 }
 
 /** Returns the full height of the page and whether it fits the window's width. */
-async function extent(browser: Browser): Promise<{ height: number; isWithin: boolean }> {
+async function measurePage(browser: Browser): Promise<{ height: number; fitsWidth: boolean }> {
   const found = await browser.evaluate(
     '[document.documentElement.scrollHeight, document.documentElement.scrollWidth <= innerWidth]',
   );
-  const [height, isWithin] = found as [number, boolean];
-  return { height, isWithin };
+  const [height, fitsWidth] = found as [number, boolean];
+  return { height, fitsWidth };
 }
 
 if (chromium === undefined) {
@@ -51,23 +51,23 @@ if (chromium === undefined) {
     await browser.size(1240, 900, 'light');
     await browser.open(`http://${pair.syncer.httpAddress}/`);
     await expect
-      .poll(() => shown(browser, 'verdict-text'), PATIENCE)
+      .poll(() => textOf(browser, 'verdict-text'), POLL_OPTIONS)
       .toMatch(/destination follows/);
-    await expect.poll(() => shown(browser, 'chart-lag'), PATIENCE).toMatch(/behind \d/);
+    await expect.poll(() => textOf(browser, 'chart-lag'), POLL_OPTIONS).toMatch(/behind \d/);
     const { positions } = await pair.syncer.status();
-    const digits = (await shown(browser, 'confirmed')).replaceAll(',', '');
+    const digits = (await textOf(browser, 'confirmed')).replaceAll(',', '');
     expect(Number(digits)).toBeLessThanOrEqual(positions.confirmed);
-    expect(await shown(browser, 'peers')).toMatch(/http:\/\/127\.0\.0\.1:\d+.*streams up/);
+    expect(await textOf(browser, 'peers')).toMatch(/http:\/\/127\.0\.0\.1:\d+.*streams up/);
     // The page must report the lost source even though there is no known lag.
     for (const member of pair.source.members) await member.stop('SIGKILL');
-    await expect.poll(() => shown(browser, 'verdict-text'), PATIENCE).toMatch(/No member/);
-    expect(await shown(browser, 'verdict-action')).toContain('promote --accept-loss --dry-run');
+    await expect.poll(() => textOf(browser, 'verdict-text'), POLL_OPTIONS).toMatch(/No member/);
+    expect(await textOf(browser, 'verdict-action')).toContain('promote --accept-loss --dry-run');
     await pair.syncer.kill('SIGKILL');
-    await expect.poll(() => shown(browser, 'verdict-text'), PATIENCE).toMatch(/does not answer/);
+    await expect.poll(() => textOf(browser, 'verdict-text'), POLL_OPTIONS).toMatch(/does not answer/);
     expect(await browser.evaluate('document.title')).toBe(
       '! etcd-syncer does not answer · etcd-syncer',
     );
-    const complaints = browser.complaints.filter(text => !text.includes('ERR_CONNECTION_REFUSED'));
+    const complaints = browser.problems.filter(text => !text.includes('ERR_CONNECTION_REFUSED'));
     expect(complaints).toEqual([]);
   });
 
@@ -81,18 +81,18 @@ if (chromium === undefined) {
       const url = await serveExample(factor);
       await browser.size(width, 900, scheme);
       await browser.open(url);
-      await expect.poll(() => shown(browser, 'about'), PATIENCE).toMatch(/^version/);
+      await expect.poll(() => textOf(browser, 'about'), POLL_OPTIONS).toMatch(/^version/);
       await expect
-        .poll(() => browser.evaluate(`document.querySelectorAll('.curve').length`), PATIENCE)
+        .poll(() => browser.evaluate(`document.querySelectorAll('.curve').length`), POLL_OPTIONS)
         .toBe(8);
-      const { height, isWithin } = await extent(browser);
-      expect(isWithin, `${name}: the page fits the window's width`).toBe(true);
+      const { height, fitsWidth } = await measurePage(browser);
+      expect(fitsWidth, `${name}: the page fits the window's width`).toBe(true);
       await browser.size(width, height, scheme);
-      expect((await picture(browser, name)).length).toBeGreaterThan(10_000);
+      expect((await takeScreenshot(browser, name)).length).toBeGreaterThan(10_000);
       const label = `document.querySelector('#chart-entries svg').getAttribute('aria-label')`;
       expect(await browser.evaluate(label)).toMatch(/^Entries confirmed: entries .*at most .*\/s/);
     }
-    expect(browser.complaints).toEqual([]);
+    expect(browser.problems).toEqual([]);
   });
 
   test('the page shows the fields specific to each source and to replica mode', async () => {
@@ -119,7 +119,7 @@ if (chromium === undefined) {
       ],
     ] as const) {
       await browser.open(await serveExample(1, sections));
-      await expect.poll(() => shown(browser, panel), PATIENCE).toContain(text);
+      await expect.poll(() => textOf(browser, panel), POLL_OPTIONS).toContain(text);
       expect(await browser.evaluate(`document.querySelectorAll('#positions li').length`)).toBe(
         positions,
       );
@@ -130,12 +130,12 @@ if (chromium === undefined) {
     await using browser = await Browser.start(chromium);
     await browser.size(1240, 900, 'light');
     await browser.open(await serveExample(1));
-    const now = async () => shown(browser, 'chart-lag');
-    await expect.poll(now, PATIENCE).toMatch(/behind \d/);
+    const now = async () => textOf(browser, 'chart-lag');
+    await expect.poll(now, POLL_OPTIONS).toMatch(/behind \d/);
     expect(await now()).not.toMatch(/\d\d:\d\d:\d\d/);
     await browser.evaluate(`document.querySelector('#chart-lag svg').focus()`);
     await browser.send('Input.dispatchKeyEvent', { type: 'keyDown', key: 'ArrowLeft' });
-    await expect.poll(now, PATIENCE).toMatch(/\d\d:\d\d:\d\d/);
+    await expect.poll(now, POLL_OPTIONS).toMatch(/\d\d:\d\d:\d\d/);
   });
 }
 
@@ -168,7 +168,7 @@ async function serveExample(factor: number, sections: Partial<Status> = {}): Pro
 }
 
 function exampleStatus(factor: number): Status {
-  const base = statusOf('replicating', 93_000, [], undefined);
+  const base = buildStatus('replicating', 93_000, [], undefined);
   const isBehind = factor > 1;
   const peer = (number: number, isUp: boolean) => ({
     id: `8e9e05c52164694${number}`,
@@ -233,20 +233,20 @@ function exampleStatus(factor: number): Status {
       },
     ],
   };
-  return { ...status, verdict: new VerdictWatch().verdictOf(status, Date.now()) };
+  return { ...status, verdict: new VerdictTracker().verdictOf(status, Date.now()) };
 }
 
 /** One hour of history with varying throughput, a lag spike and a gap. */
-function exampleHistory(factor: number): HistoryAnswer {
+function exampleHistory(factor: number): HistoryResponse {
   const now = Date.now() / 1_000;
   const points = Array.from({ length: 720 }, (_, i) => {
     const wave = 0.4 + 0.6 * Math.abs(Math.sin(i / 90)) + 0.05 * Math.sin(i * 1.7);
-    const calm = 0.004 + 0.002 * Math.sin(i * 2.3) + (i === 500 ? 0.31 : 0);
+    const normalLag = 0.004 + 0.002 * Math.sin(i * 2.3) + (i === 500 ? 0.31 : 0);
     return {
       at: now - 3_600 + i * 5,
       lag_entries: 40 * factor,
       lag_bytes: 12_800 * factor,
-      lag_seconds: factor > 1 ? (912 * i) / 720 : calm,
+      lag_seconds: factor > 1 ? (912 * i) / 720 : normalLag,
       entries_per_second: 1_000 * wave * factor,
       bytes_per_second: 410_000 * wave * factor,
       received_bytes_per_second: 350_000 * wave * factor,

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { message } from '../../src/etcd/wire/raft-message.ts';
 import { MessageType } from '../../src/etcd/wire/types.ts';
-import { AckWatch } from '../../src/transport/ack-watch.ts';
+import { AckLossDetector } from '../../src/transport/ack-watch.ts';
 
 const rejection = (index: number) =>
   message({ type: MessageType.AppResp, term: 1, index, reject: true, rejectHint: 5 });
@@ -11,12 +11,12 @@ const append = (index: number) => message({ type: MessageType.App, term: 1, inde
  * Sends a rejection at each of `seconds`, and returns for each whether the watch reported it as
  * lost.
  */
-function reject(watch: AckWatch, index: number, seconds: readonly number[]): boolean[] {
+function reject(watch: AckLossDetector, index: number, seconds: readonly number[]): boolean[] {
   return seconds.map(second => watch.sent(rejection(index), 1_000 * second));
 }
 
 test('reports a rejection as lost, once, when it has no effect for three seconds', () => {
-  const watch = new AckWatch();
+  const watch = new AckLossDetector();
   watch.received(append(20), 0);
   expect(reject(watch, 20, [0, 1, 2, 3, 4, 8])).toEqual([false, false, false, true, false, false]);
   // Further rejections are not reported either, because the leader's snapshot may be in flight.
@@ -26,7 +26,7 @@ test('reports a rejection as lost, once, when it has no effect for three seconds
 });
 
 test('treats a rejection as delivered when the leader backs up or its snapshot is accepted', () => {
-  const watch = new AckWatch();
+  const watch = new AckLossDetector();
   expect(reject(watch, 20, [0, 2])).toEqual([false, false]);
   watch.received(append(5), 2_500);
   expect(reject(watch, 20, [4, 6])).toEqual([false, false]);
@@ -35,9 +35,9 @@ test('treats a rejection as delivered when the leader backs up or its snapshot i
 });
 
 test('does not report a rejection as lost while the reply is queued behind other data on a slow link', () => {
-  const watch = new AckWatch();
+  const watch = new AckLossDetector();
   const rejected = (second: number): boolean => {
-    for (let ms = 0; ms < 1_000; ms += 100) watch.arriving(1_000 * second - 900 + ms);
+    for (let ms = 0; ms < 1_000; ms += 100) watch.markDataArriving(1_000 * second - 900 + ms);
     return reject(watch, 20, [second])[0] === true;
   };
   const answer = message({ type: MessageType.ReadIndexResp, term: 1 });
@@ -53,17 +53,17 @@ test('does not report a rejection as lost while the reply is queued behind other
 
 test('detects a stale commit index in heartbeats after 3 s, or after 15 s while entries are arriving', () => {
   const heartbeat = message({ type: MessageType.Heartbeat, term: 1, commit: 5 });
-  const found = (isArriving: boolean): number => {
-    const watch = new AckWatch();
+  const msUntilDetected = (isArriving: boolean): number => {
+    const watch = new AckLossDetector();
     watch.received(message({ type: MessageType.App, term: 1, commit: 20 }), 0);
     watch.sent(message({ type: MessageType.AppResp, term: 1, index: 20 }), 0);
     let ms = 0;
     do {
       ms += 100;
-      if (isArriving) watch.arriving(ms);
+      if (isArriving) watch.markDataArriving(ms);
     } while (!watch.received(heartbeat, ms));
     return ms;
   };
   // The first heartbeat counts as progress of the commit index.
-  expect([found(false), found(true)]).toEqual([3_100, 15_100]);
+  expect([msUntilDetected(false), msUntilDetected(true)]).toEqual([3_100, 15_100]);
 });

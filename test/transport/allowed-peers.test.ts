@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { Connections } from '../../src/base/http/connections.ts';
 import { createLogger } from '../../src/base/logger.ts';
 import { TlsSource } from '../../src/base/tls/tls.ts';
-import { ALL_PEERS, isAllowed } from '../../src/transport/allowed-peers.ts';
+import { ALL_PEERS, isAllowedPeer } from '../../src/transport/allowed-peers.ts';
 import { PeerServer } from '../../src/transport/server.ts';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
 import { freePort } from '../kit/ports.ts';
@@ -40,19 +40,19 @@ describe('the peer allowlist', () => {
     [[], ['member'], false],
   ])('with the common names %j and the hostnames %j, allows the certificate: %s', (commonNames, hostnames, expected) => {
     const certificate = new X509Certificate(member.cert);
-    expect(isAllowed({ commonNames, hostnames }, certificate)).toBe(expected);
+    expect(isAllowedPeer({ commonNames, hostnames }, certificate)).toBe(expected);
   });
 
   test('allows a peer without a certificate only when it is empty', () => {
-    expect(isAllowed(ALL_PEERS, undefined)).toBe(true);
-    expect(isAllowed({ ...ALL_PEERS, commonNames: [''] }, undefined)).toBe(false);
+    expect(isAllowedPeer(ALL_PEERS, undefined)).toBe(true);
+    expect(isAllowedPeer({ ...ALL_PEERS, commonNames: [''] }, undefined)).toBe(false);
   });
 });
 
 describe('the peer port', () => {
   const warn = vi.fn();
   const handled = vi.fn();
-  const onStranger = vi.fn();
+  const onUntrustedPeer = vi.fn();
   const folder = new CertificateFolder();
   const logger = { ...createLogger({ level: 'fatal', format: 'json' }), warn, debug: vi.fn() };
   let tls: TlsSource;
@@ -60,11 +60,11 @@ describe('the peer port', () => {
   let url: string;
 
   beforeAll(async () => {
-    const own = await folder.issue(authority, 'own', { name: 'seat' });
-    tls = await TlsSource.open({ ca: folder.write('ca.crt', authority.pem), ...own }, logger);
+    const serverFiles = await folder.issue(authority, 'own', { name: 'seat' });
+    tls = await TlsSource.open({ ca: folder.write('ca.crt', authority.pem), ...serverFiles }, logger);
     const connections = new Connections(10);
     const allowed = { commonNames: ['member'], hostnames: [] };
-    server = new PeerServer({ tls, logger, connections, allowed, onStranger }, (_, response) => {
+    server = new PeerServer({ tls, logger, connections, allowed, onUntrustedPeer }, (_, response) => {
       handled();
       response.end();
     });
@@ -78,7 +78,7 @@ describe('the peer port', () => {
     folder[Symbol.dispose]();
   });
 
-  function ask(pair: { cert: string; key: string }): Promise<number | undefined> {
+  function requestWith(pair: { cert: string; key: string }): Promise<number | undefined> {
     return new Promise((resolve, reject) => {
       const options = { ...pair, ca: authority.pem, agent: false };
       get(url, options, response => resolve(response.resume().statusCode)).on('error', reject);
@@ -86,32 +86,32 @@ describe('the peer port', () => {
   }
 
   test('refuses other certificates from the same CA and logs that once', async () => {
-    for (let i = 0; i < 5; i += 1) await expect(ask(other)).rejects.toThrow();
+    for (let i = 0; i < 5; i += 1) await expect(requestWith(other)).rejects.toThrow();
     expect(handled).not.toHaveBeenCalled();
     expect(warn).toHaveBeenCalledOnce();
     expect(warn.mock.lastCall?.[0]).toMatchObject({
       code: 'TLS_PEER_REFUSED',
       reason: 'the certificate of m0.example is not an allowed one',
     });
-    expect(onStranger.mock.calls).toMatchObject([[{ code: 'TLS_PEER_REFUSED' }]]);
-    expect(await ask(member)).toBe(200);
+    expect(onUntrustedPeer.mock.calls).toMatchObject([[{ code: 'TLS_PEER_REFUSED' }]]);
+    expect(await requestWith(member)).toBe(200);
   });
 
   test('logs the reason for refusing a certificate from another CA', async () => {
     const foreign = await (await Authority.create('others')).issue({ name: 'member' });
-    await expect(ask(foreign)).rejects.toThrow();
+    await expect(requestWith(foreign)).rejects.toThrow();
     expect(warn.mock.lastCall?.[0]).toMatchObject({ reason: 'UNABLE_TO_VERIFY_LEAF_SIGNATURE' });
   });
 
   test('reports a refusal again after a while, and ignores port probes', async () => {
-    onStranger.mockClear();
+    onUntrustedPeer.mockClear();
     const now = performance.now.bind(performance);
     const later = vi.spyOn(performance, 'now').mockImplementation(() => now() + 11 * 60_000);
     const socket = connect(Number(new URL(url).port), '127.0.0.1', () => socket.end());
     await once(socket, 'close');
-    await expect(ask(other)).rejects.toThrow();
+    await expect(requestWith(other)).rejects.toThrow();
     later.mockRestore();
     const message = expect.stringContaining('the certificate of m0.example');
-    expect(onStranger.mock.calls).toMatchObject([[{ code: 'TLS_PEER_REFUSED', message }]]);
+    expect(onUntrustedPeer.mock.calls).toMatchObject([[{ code: 'TLS_PEER_REFUSED', message }]]);
   });
 });

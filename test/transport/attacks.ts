@@ -9,9 +9,9 @@ import { seededRandom } from '../kit/load.ts';
 import { snapshotMessage } from '../kit/raftpb.ts';
 
 /** What an attacker may know about the source's raft state. */
-export interface Aim {
+export interface AttackTarget {
   /** The learner's member ID. `from` is the ID that the attacker claims. */
-  readonly seat: bigint;
+  readonly learnerId: bigint;
   readonly from: bigint;
   readonly term: number;
   readonly index: number;
@@ -21,7 +21,7 @@ export interface Aim {
  * One kind of hostile input to a peer port. Resolves when it has been sent. The fake peer records
  * the responses.
  */
-export type Attack = (liar: FakePeer, aim: Aim) => Promise<void>;
+export type Attack = (attacker: FakePeer, target: AttackTarget) => Promise<void>;
 
 const HUGE_TERM = 1_000_000;
 const random = seededRandom(7);
@@ -36,8 +36,8 @@ function u64(value: number): Buffer {
   return bytes;
 }
 
-function forged(aim: Aim, fields: Partial<Message> & Pick<Message, 'type'>): Message {
-  return message({ from: aim.from, to: aim.seat, term: aim.term, ...fields });
+function forged(target: AttackTarget, fields: Partial<Message> & Pick<Message, 'type'>): Message {
+  return message({ from: target.from, to: target.learnerId, term: target.term, ...fields });
 }
 
 function entries(first: number, count: number, term: number): Entry[] {
@@ -53,17 +53,17 @@ function entries(first: number, count: number, term: number): Entry[] {
  * How long to wait for a response. A snapshot that arrives at a bad moment is answered late, and a
  * real sender would wait.
  */
-const PATIENCE_MS = 1_500;
+const RESPONSE_TIMEOUT_MS = 1_500;
 
 /** Posts and ignores failures, since refused or aborted requests are the expected outcome. */
 async function post(
-  liar: FakePeer,
+  attacker: FakePeer,
   body: Message | Uint8Array,
   headers: Record<string, string> = {},
   path = '/raft',
 ): Promise<void> {
-  const answer = liar.post(body, headers, path).catch(() => undefined);
-  await Promise.race([answer, sleep(PATIENCE_MS, undefined, { ref: false })]);
+  const answer = attacker.post(body, headers, path).catch(() => undefined);
+  await Promise.race([answer, sleep(RESPONSE_TIMEOUT_MS, undefined, { ref: false })]);
 }
 
 /**
@@ -71,41 +71,41 @@ async function post(
  * closes them.
  */
 async function openMany(
-  liar: FakePeer,
+  attacker: FakePeer,
   count: number,
-  beginning: (i: number) => string | Uint8Array,
+  initialBytes: (i: number) => string | Uint8Array,
   holdMs: number,
 ): Promise<void> {
   const sockets: Socket[] = [];
-  const port = Number(new URL(liar.seat?.url ?? '').port);
+  const port = Number(new URL(attacker.learner?.url ?? '').port);
   for (let i = 0; i < count; i += 1) {
     const socket = connect(port, '127.0.0.1');
     socket.on('error', () => undefined);
-    socket.write(beginning(i));
+    socket.write(initialBytes(i));
     sockets.push(socket);
     if (i % 50 === 49) await Promise.race([once(socket, 'connect'), sleep(200)]);
   }
-  for (let passed = 0; passed < holdMs; passed += 250) {
+  for (let elapsedMs = 0; elapsedMs < holdMs; elapsedMs += 250) {
     await sleep(250);
     for (const socket of sockets) if (!socket.destroyed) socket.write('x');
   }
   for (const socket of sockets) socket.destroy();
 }
 
-function head(liar: FakePeer, path: string, method: string, extra: string): string {
+function requestHead(attacker: FakePeer, path: string, method: string, extra: string): string {
   return [
     `${method} ${path} HTTP/1.1`,
     'Host: seat',
-    `X-Server-From: ${liar.id.toString(16)}`,
-    `X-Etcd-Cluster-ID: ${liar.clusterId.toString(16)}`,
+    `X-Server-From: ${attacker.id.toString(16)}`,
+    `X-Etcd-Cluster-ID: ${attacker.clusterId.toString(16)}`,
     extra,
     '',
     '',
   ].join('\r\n');
 }
 
-function snapshot(aim: Aim, database: Uint8Array, term = aim.term): Buffer {
-  const front = snapshotMessage({ from: aim.from, to: aim.seat, term, index: aim.index + 1_000 });
+function snapshot(target: AttackTarget, database: Uint8Array, term = target.term): Buffer {
+  const front = snapshotMessage({ from: target.from, to: target.learnerId, term, index: target.index + 1_000 });
   return Buffer.concat([u64(front.length), front, database]);
 }
 
@@ -121,100 +121,100 @@ function plausibleDatabase(): Buffer {
  * A snapshot in the current term. Without mutual TLS, it is accepted from any sender that claims a
  * member's ID.
  */
-export const forgedSnapshot: Attack = (liar, aim) =>
-  post(liar, snapshot(aim, plausibleDatabase()), SNAPSHOT, '/raft/snapshot');
+export const forgedSnapshot: Attack = (attacker, target) =>
+  post(attacker, snapshot(target, plausibleDatabase()), SNAPSHOT, '/raft/snapshot');
 
 const SNAPSHOT = { 'Content-Type': 'application/octet-stream' };
 
 /** Each attack is run under an unknown ID and under a member's ID. */
 export const ATTACKS: Record<string, Attack> = {
-  'random bytes instead of HTTP': liar => openMany(liar, 100, () => randomBytes(200), 0),
-  'random bytes as messages': async liar => {
-    for (let i = 0; i < 50; i += 1) await post(liar, randomBytes(1 + i * 7));
+  'random bytes instead of HTTP': attacker => openMany(attacker, 100, () => randomBytes(200), 0),
+  'random bytes as messages': async attacker => {
+    for (let i = 0; i < 50; i += 1) await post(attacker, randomBytes(1 + i * 7));
   },
-  'lengths without end': async (liar, aim) => {
+  'lengths without end': async (attacker, target) => {
     // Fields that declare more bytes than follow, and a huge number of entries.
-    await post(liar, Buffer.from([0x3a, 0xff, 0xff, 0xff, 0xff, 0x7f]));
-    await post(liar, Buffer.alloc(600_000, Buffer.from([0x3a, 0])));
-    await post(liar, u64(Number.MAX_SAFE_INTEGER), SNAPSHOT, '/raft/snapshot');
+    await post(attacker, Buffer.from([0x3a, 0xff, 0xff, 0xff, 0xff, 0x7f]));
+    await post(attacker, Buffer.alloc(600_000, Buffer.from([0x3a, 0])));
+    await post(attacker, u64(Number.MAX_SAFE_INTEGER), SNAPSHOT, '/raft/snapshot');
     await openMany(
-      liar,
+      attacker,
       20,
-      () => head(liar, '/raft', 'POST', 'Content-Length: 99999999999999999999'),
+      () => requestHead(attacker, '/raft', 'POST', 'Content-Length: 99999999999999999999'),
       0,
     );
-    await post(liar, encodeMessage(forged(aim, { type: MessageType.App, index: 2 ** 53 - 1 })));
+    await post(attacker, encodeMessage(forged(target, { type: MessageType.App, index: 2 ** 53 - 1 })));
   },
-  'truncated bodies and frames': async (liar, aim) => {
-    const whole = encodeMessage(forged(aim, { type: MessageType.Heartbeat }));
-    for (let end = 0; end < whole.length; end += 1) await post(liar, whole.subarray(0, end));
-    await openMany(liar, 20, () => `${head(liar, '/raft', 'POST', 'Content-Length: 100')}x`, 0);
+  'truncated bodies and frames': async (attacker, target) => {
+    const whole = encodeMessage(forged(target, { type: MessageType.Heartbeat }));
+    for (let end = 0; end < whole.length; end += 1) await post(attacker, whole.subarray(0, end));
+    await openMany(attacker, 20, () => `${requestHead(attacker, '/raft', 'POST', 'Content-Length: 100')}x`, 0);
     await openMany(
-      liar,
+      attacker,
       20,
-      () => `${head(liar, '/raft', 'POST', 'Transfer-Encoding: chunked')}ffffff\r\nx`,
+      () => `${requestHead(attacker, '/raft', 'POST', 'Transfer-Encoding: chunked')}ffffff\r\nx`,
       0,
     );
   },
-  'another cluster': async (liar, aim) => {
+  'another cluster': async (attacker, target) => {
     const headers = { 'X-Etcd-Cluster-ID': 'dead' };
-    await post(liar, forged(aim, { type: MessageType.Heartbeat, term: HUGE_TERM }), headers);
+    await post(attacker, forged(target, { type: MessageType.Heartbeat, term: HUGE_TERM }), headers);
     await post(
-      liar,
-      snapshot(aim, randomBytes(100)),
+      attacker,
+      snapshot(target, randomBytes(100)),
       { ...SNAPSHOT, ...headers },
       '/raft/snapshot',
     );
-    await liar.dial('msgapp', headers);
-    await liar.dial('message', headers);
+    await attacker.dial('msgapp', headers);
+    await attacker.dial('message', headers);
   },
-  'meant for somebody else': async (liar, aim) => {
-    await liar.dial('msgapp', { 'X-Raft-To': '1' });
-    await liar.dial('message', { 'X-Raft-To': '' });
+  'meant for somebody else': async (attacker, target) => {
+    await attacker.dial('msgapp', { 'X-Raft-To': '1' });
+    await attacker.dial('message', { 'X-Raft-To': '' });
     await post(
-      liar,
-      forged({ ...aim, seat: 1n }, { type: MessageType.Heartbeat, term: HUGE_TERM }),
+      attacker,
+      forged({ ...target, learnerId: 1n }, { type: MessageType.Heartbeat, term: HUGE_TERM }),
     );
   },
-  'huge terms in every kind of message': async (liar, aim) => {
+  'huge terms in every kind of message': async (attacker, target) => {
     for (let type = 0; type <= 20; type += 1) {
-      await post(liar, forged(aim, { type, term: HUGE_TERM }));
+      await post(attacker, forged(target, { type, term: HUGE_TERM }));
       const context = Buffer.from('CampaignTransfer');
-      await post(liar, forged(aim, { type, term: HUGE_TERM, context, index: HUGE_TERM }));
-      await post(liar, forged(aim, { type, term: 2 ** 53 - 1 }));
+      await post(attacker, forged(target, { type, term: HUGE_TERM, context, index: HUGE_TERM }));
+      await post(attacker, forged(target, { type, term: 2 ** 53 - 1 }));
     }
   },
-  'entries with gaps, and entries that never were': async (liar, aim) => {
-    const { index, term } = aim;
+  'entries with gaps, and entries that never were': async (attacker, target) => {
+    const { index, term } = target;
     const append = { type: MessageType.App, logTerm: term, index, commit: index + 100 };
-    await post(liar, forged(aim, { ...append, entries: entries(index + 50, 3, term) }));
-    await post(liar, forged(aim, { ...append, entries: entries(index + 1, 3, term) }));
-    await post(liar, forged(aim, { ...append, index: index + 500, entries: [] }));
-    await post(liar, forged(aim, { type: MessageType.Heartbeat, commit: index + 100 }));
+    await post(attacker, forged(target, { ...append, entries: entries(index + 50, 3, term) }));
+    await post(attacker, forged(target, { ...append, entries: entries(index + 1, 3, term) }));
+    await post(attacker, forged(target, { ...append, index: index + 500, entries: [] }));
+    await post(attacker, forged(target, { type: MessageType.Heartbeat, commit: index + 100 }));
   },
-  'entries that contradict committed ones': async (liar, aim) => {
-    const append = { type: MessageType.App, index: 1, logTerm: 1, commit: aim.index };
-    await post(liar, forged(aim, { ...append, entries: entries(2, 3, aim.term) }));
-    await post(liar, forged(aim, { ...append, logTerm: aim.term }));
+  'entries that contradict committed ones': async (attacker, target) => {
+    const append = { type: MessageType.App, index: 1, logTerm: 1, commit: target.index };
+    await post(attacker, forged(target, { ...append, entries: entries(2, 3, target.term) }));
+    await post(attacker, forged(target, { ...append, logTerm: target.term }));
   },
-  'snapshots of garbage': async (liar, aim) => {
-    await post(liar, randomBytes(10_000), SNAPSHOT, '/raft/snapshot');
-    await post(liar, snapshot(aim, randomBytes(50_000)), SNAPSHOT, '/raft/snapshot');
-    await post(liar, snapshot(aim, Buffer.alloc(0)), SNAPSHOT, '/raft/snapshot');
+  'snapshots of garbage': async (attacker, target) => {
+    await post(attacker, randomBytes(10_000), SNAPSHOT, '/raft/snapshot');
+    await post(attacker, snapshot(target, randomBytes(50_000)), SNAPSHOT, '/raft/snapshot');
+    await post(attacker, snapshot(target, Buffer.alloc(0)), SNAPSHOT, '/raft/snapshot');
     const plausible = plausibleDatabase();
-    await post(liar, snapshot(aim, plausible, HUGE_TERM), SNAPSHOT, '/raft/snapshot');
-    await post(liar, snapshot(aim, plausible.subarray(0, 5_000)), SNAPSHOT, '/raft/snapshot');
+    await post(attacker, snapshot(target, plausible, HUGE_TERM), SNAPSHOT, '/raft/snapshot');
+    await post(attacker, snapshot(target, plausible.subarray(0, 5_000)), SNAPSHOT, '/raft/snapshot');
   },
-  'a thousand idle connections': liar => openMany(liar, 1_000, () => '', 2_000),
-  'slow senders': async liar => {
+  'a thousand idle connections': attacker => openMany(attacker, 1_000, () => '', 2_000),
+  'slow senders': async attacker => {
     const chunked = 'Transfer-Encoding: chunked';
-    await openMany(liar, 100, () => 'GET /version HTTP/1.1\r\nX-', 1_000);
-    await openMany(liar, 300, () => head(liar, '/raft', 'POST', 'Content-Length: 1000'), 1_500);
-    await openMany(liar, 300, () => `${head(liar, '/raft/snapshot', 'POST', chunked)}1\r\n`, 1_500);
+    await openMany(attacker, 100, () => 'GET /version HTTP/1.1\r\nX-', 1_000);
+    await openMany(attacker, 300, () => requestHead(attacker, '/raft', 'POST', 'Content-Length: 1000'), 1_500);
+    await openMany(attacker, 300, () => `${requestHead(attacker, '/raft/snapshot', 'POST', chunked)}1\r\n`, 1_500);
   },
-  'streams dialed again and again': async liar => {
+  'streams dialed again and again': async attacker => {
     for (let i = 0; i < 30; i += 1) {
-      await liar.dialSeat();
+      await attacker.dialLearner();
       await sleep(50);
     }
   },

@@ -8,25 +8,25 @@ import { until } from '../kit/until.ts';
 import { Follower } from './follower.ts';
 
 const LEADER = 0xa1n;
-const SEAT = 0x5ea7n;
+const LEARNER = 0x5ea7n;
 const TERM = 7;
 
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 
 let leader: FakePeer;
-let seat: Follower;
+let follower: Follower;
 
 beforeEach(async () => {
   leader = await FakePeer.start({ id: LEADER, clusterId: 0xc1n });
   const listenUrl = `http://127.0.0.1:${await freePort()}`;
-  leader.seat = { id: SEAT, url: listenUrl };
-  seat = await Follower.start({ peers: [leader.url], listenUrl });
-  await leader.dialSeat();
+  leader.learner = { id: LEARNER, url: listenUrl };
+  follower = await Follower.start({ peers: [leader.url], listenUrl });
+  await leader.dialLearner();
   await until(() => leader.isDialed, 'the learner to dial the leader');
 });
 
 afterEach(async () => {
-  await seat[Symbol.asyncDispose]();
+  await follower[Symbol.asyncDispose]();
   await leader[Symbol.asyncDispose]();
 });
 
@@ -39,10 +39,10 @@ function u64(...values: number[]): Buffer {
 const random = seededRandom(11);
 const noise = Buffer.from(Array.from({ length: 4_000 }, () => 3 + Math.floor(random() * 250)));
 const heartbeat = encodeMessage(
-  message({ type: MessageType.Heartbeat, from: LEADER, to: SEAT, term: TERM }),
+  message({ type: MessageType.Heartbeat, from: LEADER, to: LEARNER, term: TERM }),
 );
 /** Field 6 (index) of 2^63. */
-const beyondNumbers = Buffer.from([0x30, ...Array(9).fill(0x80), 1]);
+const unsafeIndex = Buffer.from([0x30, ...Array(9).fill(0x80), 1]);
 
 const MSGAPP: [string, Buffer][] = [
   ['random bytes', noise],
@@ -51,7 +51,7 @@ const MSGAPP: [string, Buffer][] = [
   ['an excessive entry count', Buffer.concat([Buffer.from([1]), u64(2 ** 30)])],
   ['an oversized entry', Buffer.concat([Buffer.from([1]), u64(1, 2 ** 40)])],
   ['a malformed entry', Buffer.concat([Buffer.from([1]), u64(1, 2), Buffer.from([255, 255])])],
-  ['an index beyond 2^53', Buffer.concat([Buffer.from([2]), u64(11), beyondNumbers])],
+  ['an index beyond 2^53', Buffer.concat([Buffer.from([2]), u64(11), unsafeIndex])],
   ['entries before any message', Buffer.concat([Buffer.from([1]), u64(0, 5)])],
 ];
 
@@ -60,12 +60,12 @@ const MESSAGE: [string, Buffer][] = [
   ['an oversized message', u64(2 ** 40)],
   ['a malformed message', Buffer.concat([u64(2), Buffer.from([255, 255])])],
   ['a field with the wrong wire type', Buffer.concat([u64(2), Buffer.from([0x0a, 0])])],
-  ['an index beyond 2^53', Buffer.concat([u64(11), beyondNumbers])],
+  ['an index beyond 2^53', Buffer.concat([u64(11), unsafeIndex])],
   ['an empty message', u64(0)],
 ];
 
 /** Asserts that a working stream is back and that an append on it is acknowledged. */
-async function expectGoesOn(): Promise<void> {
+async function expectRecovered(): Promise<void> {
   await until(async () => {
     const before = leader.named('MsgAppResp').length;
     if (!leader.isDialed) return false;
@@ -73,7 +73,7 @@ async function expectGoesOn(): Promise<void> {
       message({
         type: MessageType.App,
         from: LEADER,
-        to: SEAT,
+        to: LEARNER,
         term: TERM,
         entries: [{ type: 0, term: TERM, index: 1, data: new Uint8Array(0) }],
       }),
@@ -94,12 +94,12 @@ async function expectGoesOn(): Promise<void> {
 describe('the transport recovers from a corrupt stream', () => {
   test.each(MSGAPP)('msgapp: %s', async (_, bytes) => {
     leader.sendBytes('msgapp', bytes);
-    await expectGoesOn();
+    await expectRecovered();
   });
 
   test.each(MESSAGE)('message: %s', async (_, bytes) => {
     leader.sendBytes('message', bytes);
-    await expectGoesOn();
+    await expectRecovered();
   });
 
   test('a frame that is truncated at various offsets', async () => {
@@ -109,7 +109,7 @@ describe('the transport recovers from a corrupt stream', () => {
       leader.sendBytes('message', frame.subarray(0, end));
       leader.dropStreams();
     }
-    await expectGoesOn();
+    await expectRecovered();
     expect(leader.named('MsgHeartbeatResp')).toEqual([]);
   });
 
@@ -120,6 +120,6 @@ describe('the transport recovers from a corrupt stream', () => {
       await new Promise(resolve => setTimeout(resolve, 2));
     }
     await until(() => leader.named('MsgHeartbeatResp').length === 1, 'the heartbeat response');
-    await expectGoesOn();
+    await expectRecovered();
   });
 });

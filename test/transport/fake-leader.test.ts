@@ -10,7 +10,7 @@ import { until } from '../kit/until.ts';
 import { Follower } from './follower.ts';
 
 const LEADER = 0xa1n;
-const SEAT = 0x5ea7n;
+const LEARNER = 0x5ea7n;
 const TERM = 7;
 /** Several of etcd's election timeouts (1 s). */
 const ELECTIONS_MS = 4_000;
@@ -18,24 +18,24 @@ const ELECTIONS_MS = 4_000;
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 
 let leader: FakePeer;
-let seat: Follower;
+let follower: Follower;
 
 beforeEach(async () => {
   leader = await FakePeer.start({ id: LEADER, clusterId: 0xc1n });
   const listenUrl = `http://127.0.0.1:${await freePort()}`;
-  leader.seat = { id: SEAT, url: listenUrl };
-  seat = await Follower.start({ peers: [leader.url], listenUrl });
-  await leader.dialSeat();
+  leader.learner = { id: LEARNER, url: listenUrl };
+  follower = await Follower.start({ peers: [leader.url], listenUrl });
+  await leader.dialLearner();
   await until(() => leader.isDialed, 'the learner to dial the leader');
 });
 
 afterEach(async () => {
-  await seat[Symbol.asyncDispose]();
+  await follower[Symbol.asyncDispose]();
   await leader[Symbol.asyncDispose]();
 });
 
 function fromLeader(fields: Partial<Message> & Pick<Message, 'type'>): Message {
-  return message({ from: LEADER, to: SEAT, term: TERM, ...fields });
+  return message({ from: LEADER, to: LEARNER, term: TERM, ...fields });
 }
 
 function entries(first: number, count: number, term = TERM): Entry[] {
@@ -73,7 +73,7 @@ async function heartbeatAnswered(): Promise<void> {
 
 /** Returns the HTTP status, or undefined if the request is aborted. */
 async function postSnapshot(term: number): Promise<number | undefined> {
-  const front = snapshotMessage({ from: LEADER, to: SEAT, term, index: 1_000 });
+  const front = snapshotMessage({ from: LEADER, to: LEARNER, term, index: 1_000 });
   const length = Buffer.alloc(8);
   length.writeBigUInt64BE(BigInt(front.length));
   const database = Buffer.alloc(4 * 4096);
@@ -88,10 +88,10 @@ async function postSnapshot(term: number): Promise<number | undefined> {
 }
 
 /** Asserts that the learner sent nothing but responses, all in the leader's term. */
-function expectOnlyAnswers(): void {
+function expectOnlyResponses(): void {
   for (const { name, term, from, to } of leader.messages) {
     expect(['MsgAppResp', 'MsgHeartbeatResp']).toContain(name);
-    expect({ term, from, to }).toEqual({ term: TERM, from: SEAT, to: LEADER });
+    expect({ term, from, to }).toEqual({ term: TERM, from: LEARNER, to: LEADER });
   }
   expect([...leader.msgappBytes].every(byte => byte === 0)).toBe(true);
 }
@@ -100,27 +100,27 @@ describe('a learner with a fake leader', () => {
   test("dials with a member's headers, under its own ID", async () => {
     await heartbeatAnswered();
     for (const kind of ['msgapp', 'message']) {
-      const path = `/raft/stream/${kind}/${SEAT.toString(16)}`;
+      const path = `/raft/stream/${kind}/${LEARNER.toString(16)}`;
       const dial = leader.requests.find(request => request.path === path);
       expect(dial?.headers).toMatchObject({
-        'x-server-from': SEAT.toString(16),
+        'x-server-from': LEARNER.toString(16),
         'x-server-version': '3.5.30',
         'x-min-cluster-version': '3.0.0',
         'x-etcd-cluster-id': 'c1',
         'x-raft-to': LEADER.toString(16),
-        'x-peerurls': leader.seat?.url,
+        'x-peerurls': leader.learner?.url,
       });
     }
-    expectOnlyAnswers();
+    expectOnlyResponses();
   });
 
   test('learns the new version of a restarted member before handling its messages', async () => {
-    expect(seat.versions.get(LEADER)).toBe('3.5.30');
+    expect(follower.versions.get(LEADER)).toBe('3.5.30');
     leader.version = '3.5.33';
     leader.dropStreams();
     await until(() => leader.isDialed, 'the learner to dial again');
     await heartbeatAnswered();
-    expect(seat.versions.get(LEADER)).toBe('3.5.33');
+    expect(follower.versions.get(LEADER)).toBe('3.5.33');
   });
 
   test('never acknowledges entries that it has not received', async () => {
@@ -133,14 +133,14 @@ describe('a learner with a fake leader', () => {
     await until(() => acks().includes(5), 'two more entries to be acknowledged');
     await heartbeatAnswered();
     expect(Math.max(...acks())).toBe(5);
-    expectOnlyAnswers();
+    expectOnlyResponses();
   });
 
   test('buffers out-of-order appends and acknowledges them without a rejection', async () => {
     for (const prev of [6, 4, 2, 0]) leader.sendAppend(append(prev, 2));
     await until(() => acks().includes(8), 'all entries to be acknowledged');
     expect(leader.named('MsgAppResp').filter(({ reject }) => reject)).toEqual([]);
-    expectOnlyAnswers();
+    expectOnlyResponses();
   });
 
   test('rejects about once a second when the leader keeps resending the same gap', async () => {
@@ -157,7 +157,7 @@ describe('a learner with a fake leader', () => {
     for (const { index, rejectHint } of rejections) {
       expect({ index, rejectHint }).toEqual({ index: 50, rejectHint: 0 });
     }
-    expectOnlyAnswers();
+    expectOnlyResponses();
   });
 
   // A leader ignores a rejection at or below the index it considers acknowledged (raft progress.go,
@@ -168,7 +168,7 @@ describe('a learner with a fake leader', () => {
       leader.sendAppend(append(27, 0));
       return leader.named('MsgAppResp').some(({ reject, index }) => reject && index === 27);
     }, 'the later append to be rejected too');
-    expectOnlyAnswers();
+    expectOnlyResponses();
   });
 
   test('reports lost log entries once, not on every heartbeat', async () => {
@@ -178,7 +178,7 @@ describe('a learner with a fake leader', () => {
       leader.sendMessage(fromLeader({ type: MessageType.Heartbeat, commit: 1_000 }));
     }
     await until(() => leader.named('MsgHeartbeatResp').length === 30, 'all heartbeat responses');
-    expect(seat.events.filter(({ kind }) => kind === 'lost-log')).toEqual([
+    expect(follower.events.filter(({ kind }) => kind === 'lost-log')).toEqual([
       { kind: 'lost-log', acknowledged: 1_000, last: 3 },
     ]);
   });
@@ -195,28 +195,28 @@ describe('a learner with a fake leader', () => {
     const rejections = leader.named('MsgAppResp').filter(({ reject }) => reject);
     expect(rejections.length).toBeGreaterThan(0);
     expect(rejections.length).toBeLessThanOrEqual(4 + seconds);
-    expectOnlyAnswers();
+    expectOnlyResponses();
   });
 
   test('holds a snapshot that arrives before the first heartbeat, then accepts it', async () => {
     const status = postSnapshot(TERM);
     await sleep(200);
-    expect(seat.snapshots).toEqual([]);
+    expect(follower.snapshots).toEqual([]);
     await heartbeatAnswered();
     expect(await status).toBe(204);
-    expect(seat.snapshots.map(({ snapshot }) => snapshot?.index)).toEqual([1_000]);
+    expect(follower.snapshots.map(({ snapshot }) => snapshot?.index)).toEqual([1_000]);
   });
 
   test('never campaigns, even after MsgTimeoutNow or several election timeouts', async () => {
     await heartbeatAnswered();
     leader.sendMessage(fromLeader({ type: MessageType.TimeoutNow }));
     await until(
-      () => seat.events.some(({ kind }) => kind === 'timeout-now-ignored'),
+      () => follower.events.some(({ kind }) => kind === 'timeout-now-ignored'),
       'MsgTimeoutNow to arrive',
     );
     await sleep(ELECTIONS_MS);
     await heartbeatAnswered();
-    expectOnlyAnswers();
+    expectOnlyResponses();
   });
 
   test.each([
@@ -244,10 +244,10 @@ describe('a learner with a fake leader', () => {
   ])('neither stores nor acknowledges an append with %s', async (_, fields) => {
     leader.sendAppend(fromLeader({ type: MessageType.App, commit: 9, ...fields }));
     await heartbeatAnswered();
-    expect(seat.log.lastIndex).toBe(0);
-    expect(seat.events.map(({ kind }) => kind)).toContain('malformed');
+    expect(follower.log.lastIndex).toBe(0);
+    expect(follower.events.map(({ kind }) => kind)).toContain('malformed');
     expect(acks()).toEqual([]);
-    expectOnlyAnswers();
+    expectOnlyResponses();
   });
 
   test('reports an append that conflicts with committed entries, and never acknowledges it', async () => {
@@ -255,10 +255,10 @@ describe('a learner with a fake leader', () => {
     await until(() => acks().includes(3), 'three entries to be acknowledged');
     leader.messages.length = 0;
     leader.sendAppend({ ...append(1, 2), entries: entries(2, 2, TERM - 1), logTerm: 1 });
-    await until(() => seat.events.some(({ kind }) => kind === 'diverged'), 'the divergence to be reported');
+    await until(() => follower.events.some(({ kind }) => kind === 'diverged'), 'the divergence to be reported');
     await heartbeatAnswered();
     expect(leader.messages.map(({ name }) => name)).toEqual(['MsgHeartbeatResp']);
-    expect(seat.log.termAt(2)).toBe(TERM);
+    expect(follower.log.termAt(2)).toBe(TERM);
   });
 });
 
@@ -286,8 +286,8 @@ describe('a sender that only knows the cluster and member IDs', () => {
     expect((await leader.post(forged)).status).toBe(204);
     await heartbeatAnswered();
     await sleep(500);
-    expectOnlyAnswers();
-    expect(seat.log.hardState.term).toBe(TERM);
+    expectOnlyResponses();
+    expect(follower.log.hardState.term).toBe(TERM);
   });
 
   test('forged entries in the current term are neither stored nor acknowledged', async () => {
@@ -296,9 +296,9 @@ describe('a sender that only knows the cluster and member IDs', () => {
     expect((await leader.post(append(3, 5, 8))).status).toBe(204);
     await heartbeatAnswered();
     await sleep(500);
-    expect(seat.log.lastIndex).toBe(3);
+    expect(follower.log.lastIndex).toBe(3);
     expect(Math.max(...acks())).toBe(3);
-    expectOnlyAnswers();
+    expectOnlyResponses();
   });
 
   test('a forged snapshot with a higher term is not accepted', async () => {
@@ -306,16 +306,16 @@ describe('a sender that only knows the cluster and member IDs', () => {
     void postSnapshot(FORGED);
     await sleep(500);
     await heartbeatAnswered();
-    expect(seat.snapshots).toEqual([]);
-    expectOnlyAnswers();
+    expect(follower.snapshots).toEqual([]);
+    expectOnlyResponses();
   });
 
   test('a message from an unknown member, or whose sender differs from its header, is ignored', async () => {
     await heartbeatAnswered();
-    const stranger = message({ type: MessageType.Heartbeat, from: 9n, to: SEAT, term: FORGED });
+    const stranger = message({ type: MessageType.Heartbeat, from: 9n, to: LEARNER, term: FORGED });
     expect((await leader.post(stranger, { 'X-Server-From': '9' })).status).toBe(204);
     expect((await leader.post(encodeMessage(stranger))).status).toBe(204);
     await heartbeatAnswered();
-    expectOnlyAnswers();
+    expectOnlyResponses();
   });
 });

@@ -8,7 +8,7 @@ import { type TlsFiles, TlsSource } from '../../src/base/tls/tls.ts';
 import type { Message } from '../../src/etcd/wire/types.ts';
 import { Learner } from '../../src/raft/learner.ts';
 import type { RaftEvent } from '../../src/raft/types.ts';
-import { Membership } from '../../src/sources/raft/membership.ts';
+import { PeerTracker } from '../../src/sources/raft/membership.ts';
 import { RaftNode } from '../../src/sources/raft/raft-node.ts';
 import { SegmentedLog } from '../../src/storage/log/segmented-log.ts';
 import { discover } from '../../src/transport/discovery.ts';
@@ -51,24 +51,24 @@ export class Follower {
 
   private constructor(
     parts: { tls: TlsSource; log: SegmentedLog; dir: string; http: PeerHttp },
-    seat: { clusterId: bigint; memberId: bigint; peerUrls: readonly string[] },
-    membership: Membership,
+    learnerIdentity: { clusterId: bigint; memberId: bigint; peerUrls: readonly string[] },
+    membership: PeerTracker,
     options: FollowerOptions,
   ) {
     const { tls, log, dir, http } = parts;
     this.tls = tls;
     this.log = log;
     this.#dir = dir;
-    this.clusterId = seat.clusterId;
-    this.memberId = seat.memberId;
+    this.clusterId = learnerIdentity.clusterId;
+    this.memberId = learnerIdentity.memberId;
     const learner = new Learner({
-      id: seat.memberId,
+      id: learnerIdentity.memberId,
       terms: log.terms,
       hardState: log.hardState,
       electionTimeoutMs: 1_000,
     });
     this.transport = new Transport({
-      identity: seat,
+      identity: learnerIdentity,
       listenUrls: [options.listenUrl],
       snapshotDir: join(dir, 'snapshot'),
       http,
@@ -80,7 +80,7 @@ export class Follower {
           this.messages.push(message);
           this.#node.receive(message);
         },
-        onArriving: () => learner.arriving(performance.now()),
+        onPartialAppend: () => learner.markPartialAppend(performance.now()),
         onAppendsLost: from => learner.appendsLost(from),
         onSnapshot: (message, file) => {
           this.snapshots.push(message);
@@ -88,10 +88,10 @@ export class Follower {
         },
         onSnapshotRefused: (_, waitMs) => this.#node.ignoreLeader(waitMs),
         onRemoved: by => this.removedBy.push(by),
-        onStolen: () => {
+        onDuplicateId: () => {
           this.stolen += 1;
         },
-        onStranger: () => undefined,
+        onUntrustedPeer: () => undefined,
         onNotDialed: () => undefined,
         onVersions: versions => {
           this.versions = versions;
@@ -126,12 +126,12 @@ export class Follower {
     const tls = await TlsSource.open(options.tls ?? {}, logger);
     const http = options.makeHttp?.(tls) ?? new PeerHttp(tls);
     const advertised = options.advertiseUrl ?? options.listenUrl;
-    const { clusterId, own, others } = await findSeat(http, options.peers, advertised);
+    const { clusterId, own, others } = await findLearner(http, options.peers, advertised);
     const log = await SegmentedLog.open({ dir: join(dir, 'log'), clusterId });
     const follower = new Follower(
       { tls, log, dir, http },
       { clusterId, memberId: own.id, peerUrls: own.peerUrls },
-      new Membership(
+      new PeerTracker(
         { memberId: own.id, peerUrls: own.peerUrls, isVoter: !own.isLearner, others },
         () => semanticsOf('3.7.0'),
         () => new Set(),
@@ -170,7 +170,7 @@ const logger = createLogger({ level: process.env.TEST_LOG_LEVEL ?? 'fatal', form
  * Finds the learner in the member list. Retries, because a member lists it only after applying its
  * addition.
  */
-async function findSeat(http: PeerHttp, peers: readonly string[], url: string) {
+async function findLearner(http: PeerHttp, peers: readonly string[], url: string) {
   for (let attempt = 0; ; attempt += 1) {
     for (const { clusterId, members } of await discover(http, peers)) {
       const own = members.find(member => member.peerUrls.includes(url));
@@ -186,7 +186,7 @@ async function findSeat(http: PeerHttp, peers: readonly string[], url: string) {
  * Adds a learner. Retries, because a new cluster refuses members for its first few seconds
  * ("unhealthy cluster").
  */
-export async function addSeat(cluster: EtcdCluster, url: string): Promise<bigint> {
+export async function addLearnerWithRetry(cluster: EtcdCluster, url: string): Promise<bigint> {
   for (let attempt = 0; ; attempt += 1) {
     try {
       return await cluster.addLearner(url);
@@ -198,12 +198,12 @@ export async function addSeat(cluster: EtcdCluster, url: string): Promise<bigint
 }
 
 /** Adds a learner to the cluster and starts a `Follower` as that learner. */
-export async function takeSeat(
+export async function joinAsLearner(
   cluster: EtcdCluster,
   options: Omit<FollowerOptions, 'peers' | 'listenUrl'> = {},
 ): Promise<Follower> {
   const listenUrl = `http://127.0.0.1:${await freePort()}`;
-  await addSeat(cluster, options.advertiseUrl ?? listenUrl);
+  await addLearnerWithRetry(cluster, options.advertiseUrl ?? listenUrl);
   return await Follower.start({ ...options, listenUrl, peers: peersOf(cluster) });
 }
 

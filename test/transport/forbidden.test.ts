@@ -3,11 +3,11 @@ import { encodeConfChange } from '../../src/etcd/wire/conf-change.ts';
 import { encodeMessage, message } from '../../src/etcd/wire/raft-message.ts';
 import { type Exchange, readExchanges } from '../kit/http-record.ts';
 import { readFrames, readMessage } from '../kit/raftpb.ts';
-import { allForbidden, type Facts, FORBIDDEN } from './forbidden.ts';
+import { allForbidden, type ClusterFacts, FORBIDDEN } from './forbidden.ts';
 import type { Sent } from './wiretap.ts';
 
-const SEAT = 5n;
-const FACTS: Facts = { seat: SEAT, version: '3.5.30', lastIndex: 10, isPromoted: false };
+const LEARNER = 5n;
+const FACTS: ClusterFacts = { learnerId: LEARNER, version: '3.5.30', lastIndex: 10, isPromoted: false };
 const NOTHING: Sent = {
   answers: [],
   requests: [],
@@ -21,7 +21,7 @@ function answered(path: string, answer: string): Exchange[] {
 }
 
 function raft(fields: Parameters<typeof message>[0]): Pick<Sent, 'messages'> {
-  const sent = message({ from: SEAT, to: 1n, term: 3, ...fields });
+  const sent = message({ from: LEARNER, to: 1n, term: 3, ...fields });
   return { messages: [readMessage(encodeMessage(sent))] };
 }
 
@@ -50,7 +50,7 @@ const CASES: Record<keyof typeof FORBIDDEN, [string, Partial<Sent>][]> = {
   proposals: [
     ['no entries', raft({ type: 2, term: 0 })],
     ['a put', proposal(0, Buffer.from([0x22, 0]))],
-    ['a removal by a learner that was not promoted', removal(9n, SEAT)],
+    ['a removal by a learner that was not promoted', removal(9n, LEARNER)],
   ],
   acknowledgements: [['an index past the last one', raft({ type: 4, index: 11 })]],
   terms: [
@@ -93,13 +93,13 @@ describe('the rules for what a learner must not send', () => {
     const messages = sent.flatMap(each => each.messages);
     const all = { ...NOTHING, messages, msgapp: Buffer.alloc(3) };
     expect(allForbidden(all, FACTS)).toEqual([]);
-    const leaving = { ...NOTHING, ...removal(9n, SEAT) };
+    const leaving = { ...NOTHING, ...removal(9n, LEARNER) };
     expect(allForbidden(leaving, { ...FACTS, isPromoted: true })).toEqual([]);
   });
 
   test.each([
     ['of another member', removal(9n, 6n)],
-    ['without an ID', removal(0n, SEAT)],
+    ['without an ID', removal(0n, LEARNER)],
   ])('detect a removal %s by a promoted learner', (_, sent) => {
     const facts = { ...FACTS, isPromoted: true };
     expect(FORBIDDEN.proposals({ ...NOTHING, ...sent }, facts)).toHaveLength(1);

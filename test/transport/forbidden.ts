@@ -3,8 +3,8 @@ import { readConfChange } from '../kit/raftpb.ts';
 import type { Sent } from './wiretap.ts';
 
 /** Facts about the cluster that the learner was a member of. */
-export interface Facts {
-  readonly seat: bigint;
+export interface ClusterFacts {
+  readonly learnerId: bigint;
   /** The etcd version of its members, as N.N.N. */
   readonly version: string;
   /** The last raft index that the cluster reported at the end of the test. */
@@ -44,18 +44,18 @@ export const FORBIDDEN = {
   /** rafthttp/pipeline.go post, util.go checkPostResponse: 403 shuts the voter down. */
   forbidden: ({ answers }: Sent) => withStatus(answers, 403),
   /** rafthttp/util.go serverVersion: semver.Must panics. */
-  versionHeader: ({ answers, requests }: Sent, { version }: Facts) =>
+  versionHeader: ({ answers, requests }: Sent, { version }: ClusterFacts) =>
     [
-      ...answers.map(({ path, answer }) => ({ path, said: header(answer, 'x-server-version') })),
-      ...requests.map(({ path, request }) => ({ path, said: header(request, 'x-server-version') })),
+      ...answers.map(({ path, answer }) => ({ path, reported: header(answer, 'x-server-version') })),
+      ...requests.map(({ path, request }) => ({ path, reported: header(request, 'x-server-version') })),
     ]
-      .filter(({ said }) => said !== undefined && said !== version)
-      .map(({ path, said }) => `X-Server-Version ${said} with ${path}`),
+      .filter(({ reported }) => reported !== undefined && reported !== version)
+      .map(({ path, reported }) => `X-Server-Version ${reported} with ${path}`),
   /** rafthttp/msgappv2_codec.go decode: frames of type 1 and 2 are trusted. */
   msgapp: ({ msgapp }: Sent) =>
     [...msgapp].filter(byte => byte !== 0).map(byte => `byte ${byte} on a msgapp stream`),
   /** No proposal is allowed, except a promoted learner's removal of itself. */
-  proposals: ({ messages }: Sent, { seat, isPromoted }: Facts) =>
+  proposals: ({ messages }: Sent, { learnerId, isPromoted }: ClusterFacts) =>
     messages
       .filter(({ name }) => name === 'MsgProp')
       .flatMap(({ entries }) => {
@@ -63,14 +63,14 @@ export const FORBIDDEN = {
         if (entry === undefined || entries.length !== 1) return [`${entries.length} entries`];
         if (entry.type !== CONF_CHANGE) return [`an entry: ${entry.data.toString('hex')}`];
         const { id, type, nodeId } = readConfChange(entry.data);
-        const isOwnRemoval = type === REMOVE_NODE && nodeId === seat && id !== 0n;
+        const isOwnRemoval = type === REMOVE_NODE && nodeId === learnerId && id !== 0n;
         return isPromoted && isOwnRemoval ? [] : [`a conf change: ${entry.data.toString('hex')}`];
       }),
   /**
    * raft.go stepLeader: from 3.6 on, the leader panics. In earlier versions, the learner would miss
    * entries.
    */
-  acknowledgements: ({ messages }: Sent, { lastIndex }: Facts) =>
+  acknowledgements: ({ messages }: Sent, { lastIndex }: ClusterFacts) =>
     messages
       .filter(({ name, index }) => name === 'MsgAppResp' && index > lastIndex)
       .map(({ index }) => `index ${index} acknowledged, the last is ${lastIndex}`),
@@ -88,9 +88,9 @@ export const FORBIDDEN = {
   campaigns: ({ messages }: Sent) =>
     messages.filter(({ name }) => !ALLOWED.includes(name)).map(({ name }) => name),
   /** Every message must carry the learner's own ID as its sender. */
-  names: ({ messages }: Sent, { seat }: Facts) =>
+  names: ({ messages }: Sent, { learnerId }: ClusterFacts) =>
     messages
-      .filter(({ from }) => from !== seat)
+      .filter(({ from }) => from !== learnerId)
       .map(({ name, from }) => `${name} in the name of ${from.toString(16)}`),
   /** corrupt.go: a wrong hash raises a CORRUPT alarm. */
   hashes: ({ answers }: Sent) =>
@@ -109,14 +109,14 @@ export const FORBIDDEN = {
       .filter(({ path, status }) => path === '/members' && status === 200)
       .map(({ answer }) => `members: ${answer?.body.toString()}`),
   /** An accepted request that gets no response blocks a 3.4 or 3.5 leader forever. */
-  unanswered: ({ answers }: Sent, { wasAway = false }: Facts) =>
+  unanswered: ({ answers }: Sent, { wasAway = false }: ClusterFacts) =>
     answers
       .filter(({ path, status }) => path === '/version' && status === 0 && !wasAway)
       .map(({ path }) => `${path} was not answered`),
-} as const satisfies Record<string, (sent: Sent, facts: Facts) => string[]>;
+} as const satisfies Record<string, (sent: Sent, facts: ClusterFacts) => string[]>;
 
 /** Returns the violations of all rules. */
-export function allForbidden(sent: Sent, facts: Facts): string[] {
+export function allForbidden(sent: Sent, facts: ClusterFacts): string[] {
   return Object.values(FORBIDDEN).flatMap(find => find(sent, facts));
 }
 

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { createLogger } from '../../src/base/logger.ts';
 import { message } from '../../src/etcd/wire/raft-message.ts';
 import { MessageType } from '../../src/etcd/wire/types.ts';
-import { HeardTerms } from '../../src/transport/heard-terms.ts';
+import { TermVerifier } from '../../src/transport/heard-terms.ts';
 
 const logger = createLogger({ level: 'silent', format: 'json' });
 
@@ -17,12 +17,12 @@ afterEach(() => {
 test.each([
   ['is reported if no member confirms it', 8, ['PEER_FORGED']],
   ['is not reported if a member confirms it', 9, []],
-])('a term claimed in a POST %s', (_, shown, codes) => {
-  const told: string[] = [];
-  const terms = new HeardTerms(logger, ({ code }) => told.push(code));
+])('a term claimed in a POST %s', (_, memberTerm, codes) => {
+  const reported: string[] = [];
+  const terms = new TermVerifier(logger, ({ code }) => reported.push(code));
   const posted = message({ type: MessageType.Heartbeat, term: 9, from: 1n, to: 5n });
-  terms.claimed(posted, '10.0.0.66');
-  terms.heard({ ...posted, term: shown });
+  terms.recordUntrusted(posted, '10.0.0.66');
+  terms.recordTrusted({ ...posted, term: memberTerm });
   vi.advanceTimersByTime(5_000);
-  expect(told).toEqual(codes);
+  expect(reported).toEqual(codes);
 });

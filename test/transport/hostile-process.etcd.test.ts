@@ -3,7 +3,7 @@ import { availableReleases } from '../kit/binaries.ts';
 import { FakePeer } from '../kit/fake-peer.ts';
 import { Load, PAUSE_MS } from '../kit/load.ts';
 import { Pair } from '../kit/pair.ts';
-import { RUNS_ALL_LINES } from '../kit/releases.ts';
+import { RUNS_ALL_VERSIONS } from '../kit/releases.ts';
 import { ATTACKS, type Attack, forgedSnapshot } from './attacks.ts';
 import { type MemberState, statesOf } from './wiretap.ts';
 
@@ -13,20 +13,20 @@ if (current === undefined) throw new Error('no etcd release is available: see `n
 /** From 3.6 on, the leader panics on an acknowledgement of entries that it never sent. */
 const strict = releases
   .filter(({ line }) => line === '3.6' || line === '3.7')
-  .slice(RUNS_ALL_LINES ? 0 : -1);
+  .slice(RUNS_ALL_VERSIONS ? 0 : -1);
 
 async function attack(pair: Pair, who: 'stranger' | 'liar', attacks: readonly Attack[]) {
   const source = await stateOf(pair);
-  const { source: seat } = await pair.syncer.status();
+  const { source: sourceStatus } = await pair.syncer.status();
   const id = who === 'liar' ? BigInt(source.leader) : 0xbadn;
-  const clusterId = BigInt(`0x${seat.cluster_id}`);
-  await using liar = await FakePeer.start({ id, clusterId });
-  liar.seat = { id: BigInt(`0x${seat.member_id}`), url: pair.syncer.peerUrl };
+  const clusterId = BigInt(`0x${sourceStatus.cluster_id}`);
+  await using attacker = await FakePeer.start({ id, clusterId });
+  attacker.learner = { id: BigInt(`0x${sourceStatus.member_id}`), url: pair.syncer.peerUrl };
   for (const each of attacks) {
     const { term, index } = await stateOf(pair);
-    await each(liar, { seat: liar.seat.id, from: id, term, index });
+    await each(attacker, { learnerId: attacker.learner.id, from: id, term, index });
   }
-  expect(liar.answers.filter(({ status }) => status === 403 || status === 410)).toEqual([]);
+  expect(attacker.answers.filter(({ status }) => status === 403 || status === 410)).toEqual([]);
 }
 
 async function stateOf(pair: Pair): Promise<MemberState> {

@@ -4,7 +4,7 @@ import { FakePeer } from '../kit/fake-peer.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import { until } from '../kit/until.ts';
 import { ATTACKS } from './attacks.ts';
-import { addSeat, Follower, peersOf } from './follower.ts';
+import { addLearnerWithRetry, Follower, peersOf } from './follower.ts';
 import { allForbidden } from './forbidden.ts';
 import { statesOf, Wiretap } from './wiretap.ts';
 
@@ -30,7 +30,7 @@ describe.each(releases)('a learner under attack (etcd $version)', programs => {
   beforeAll(async () => {
     cluster = keep(await EtcdCluster.start({ programs }));
     tap = keep(await Wiretap.on(cluster));
-    await addSeat(cluster, tap.url);
+    await addLearnerWithRetry(cluster, tap.url);
     follower = keep(
       await Follower.start({
         peers: peersOf(cluster),
@@ -65,17 +65,17 @@ describe.each(releases)('a learner under attack (etcd $version)', programs => {
     const [before] = await statesOf(cluster);
     if (before === undefined) throw new Error('the source did not report its status');
     const id = who === 'a liar' ? BigInt(before.leader) : 0xbadn;
-    await using liar = await FakePeer.start({ id, clusterId: follower.clusterId });
+    await using attacker = await FakePeer.start({ id, clusterId: follower.clusterId });
     // Connect directly, because the proxy would limit what the attacker can send.
-    liar.seat = { id: follower.memberId, url: tap.listenUrl };
+    attacker.learner = { id: follower.memberId, url: tap.listenUrl };
     const { term, index } = before;
-    let over = false;
-    const attacking = attack(liar, { seat: follower.memberId, from: id, term, index }).finally(
+    let isDone = false;
+    const attacking = attack(attacker, { learnerId: follower.memberId, from: id, term, index }).finally(
       () => {
-        over = true;
+        isDone = true;
       },
     );
-    while (!over) await putArrives();
+    while (!isDone) await putArrives();
     await attacking;
     await putArrives();
 
@@ -86,11 +86,11 @@ describe.each(releases)('a learner under attack (etcd $version)', programs => {
     expect(cluster.members.map(member => member.isRunning)).toEqual([true]);
     expect(follower.events.map(({ kind }) => kind)).not.toContain('diverged');
     expect(follower.log.lastIndex).toBeLessThanOrEqual(after?.index ?? 0);
-    expect(liar.answers.filter(({ status }) => status === 403 || status === 410)).toEqual([]);
-    expect([...liar.msgappBytes].every(byte => byte === 0)).toBe(true);
-    for (const said of liar.messages) expect(said.term).toBe(term);
+    expect(attacker.answers.filter(({ status }) => status === 403 || status === 410)).toEqual([]);
+    expect([...attacker.msgappBytes].every(byte => byte === 0)).toBe(true);
+    for (const response of attacker.messages) expect(response.term).toBe(term);
     const facts = { version: programs.version, lastIndex: after?.index ?? 0, isPromoted: false };
     const sent = await tap.settled(follower.memberId);
-    expect(allForbidden(sent, { ...facts, seat: follower.memberId })).toEqual([]);
+    expect(allForbidden(sent, { ...facts, learnerId: follower.memberId })).toEqual([]);
   });
 });

@@ -13,7 +13,7 @@ import { FaultLink } from '../kit/fault-link.ts';
 import { freePort } from '../kit/ports.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import { until } from '../kit/until.ts';
-import { addSeat, Follower, peersOf, takeSeat } from './follower.ts';
+import { addLearnerWithRetry, Follower, peersOf, joinAsLearner } from './follower.ts';
 
 const run = promisify(execFile);
 const releases = await availableReleases();
@@ -54,7 +54,7 @@ async function caughtUp(follower: Follower, mark: string): Promise<void> {
 describe.each(await releasesForLongSuites(3))('etcd $version', programs => {
   test('a learner connects to all three members, follows a new leader and reconnects to a restarted member', async () => {
     await using cluster = await EtcdCluster.start({ programs, size: 3 });
-    await using follower = await takeSeat(cluster);
+    await using follower = await joinAsLearner(cluster);
     await until(
       () =>
         follower.transport
@@ -71,8 +71,8 @@ describe.each(await releasesForLongSuites(3))('etcd $version', programs => {
       expect(await follower.count(`before/${i}\x12`), `before/${i}`).toBeGreaterThan(0);
       expect(await follower.count(`after/${i}\x12`), `after/${i}`).toBeGreaterThan(0);
     }
-    const gone = cluster.members.find(member => !member.isRunning);
-    gone?.start();
+    const stopped = cluster.members.find(member => !member.isRunning);
+    stopped?.start();
     await until(
       () => follower.transport.peers().every(peer => peer.msgappStream && peer.servedMessageStream),
       'streams to the restarted member',
@@ -87,7 +87,7 @@ describe(`lost responses (${current.version})`, () => {
     const port = await freePort();
     await using proxy = await FaultLink.start(`http://127.0.0.1:${port}`);
     await using cluster = await EtcdCluster.start({ programs: current });
-    await addSeat(cluster, proxy.url);
+    await addLearnerWithRetry(cluster, proxy.url);
     await using follower = await Follower.start({
       peers: peersOf(cluster),
       listenUrl: `http://127.0.0.1:${port}`,
@@ -117,7 +117,7 @@ describe(`lost responses (${current.version})`, () => {
 describe(`membership changes and other peers (${current.version})`, () => {
   test('a learner notices its removal, and no member is harmed', async () => {
     await using cluster = await EtcdCluster.start({ programs: current, size: 3 });
-    await using follower = await takeSeat(cluster);
+    await using follower = await joinAsLearner(cluster);
     await putKeys(cluster, 'before', 1);
     await caughtUp(follower, 'before/0');
     await cluster.etcdctl(['member', 'remove', follower.memberId.toString(16)]);
@@ -128,7 +128,7 @@ describe(`membership changes and other peers (${current.version})`, () => {
 
   test('two processes that share a learner ID both detect the conflict', async () => {
     await using cluster = await EtcdCluster.start({ programs: current });
-    await using first = await takeSeat(cluster);
+    await using first = await joinAsLearner(cluster);
     const [peer] = first.transport.peers();
     expect(peer).toBeDefined();
     await using second = await Follower.start({
@@ -143,7 +143,7 @@ describe(`membership changes and other peers (${current.version})`, () => {
   test('members stay connected and entries arrive during a flood of connections and garbage', async () => {
     await using cluster = await EtcdCluster.start({ programs: current });
     const listenUrl = `http://127.0.0.1:${await freePort()}`;
-    await addSeat(cluster, listenUrl);
+    await addLearnerWithRetry(cluster, listenUrl);
     await using follower = await Follower.start({ peers: peersOf(cluster), listenUrl });
     const isServed = () => follower.transport.peers().every(peer => peer.servedMessageStream);
     await until(isServed, 'the members to dial the learner');
@@ -183,7 +183,7 @@ describe('snapshots', () => {
     // From 3.6 on, a new member that lags by more than 100 entries receives a snapshot.
     await putKeys(cluster, 'old', 300);
     const offered: { message: Message; file: string; atMs: number }[] = [];
-    await using follower = await takeSeat(cluster, {
+    await using follower = await joinAsLearner(cluster, {
       limits: { snapshotRefusalMs: 1_000 },
       onSnapshot: (message, file) => {
         offered.push({ message, file, atMs: performance.now() });
@@ -191,17 +191,17 @@ describe('snapshots', () => {
       },
     });
     await until(() => offered.length >= 2, 'a second snapshot');
-    const [refused, taken] = offered;
-    if (refused === undefined || taken === undefined) throw new Error('unreachable');
-    expect(taken.atMs - refused.atMs).toBeGreaterThanOrEqual(1_000);
-    expect(taken.message.snapshot?.index).toBeGreaterThan(300);
-    expect(taken.message.snapshot?.confState.learners).toEqual([follower.memberId]);
+    const [refused, accepted] = offered;
+    if (refused === undefined || accepted === undefined) throw new Error('unreachable');
+    expect(accepted.atMs - refused.atMs).toBeGreaterThanOrEqual(1_000);
+    expect(accepted.message.snapshot?.index).toBeGreaterThan(300);
+    expect(accepted.message.snapshot?.confState.learners).toEqual([follower.memberId]);
     // Appending the SHA-256 gives the format that `etcdctl snapshot save` writes.
-    const database = await readFile(taken.file);
+    const database = await readFile(accepted.file);
     const digest = createHash('sha256').update(database).digest();
-    await writeFile(taken.file, Buffer.concat([database, digest]));
+    await writeFile(accepted.file, Buffer.concat([database, digest]));
     const tool = withoutOldLog.etcdutl ?? withoutOldLog.etcdctl;
-    const { stdout } = await run(tool, ['snapshot', 'status', '-w', 'json', taken.file]);
+    const { stdout } = await run(tool, ['snapshot', 'status', '-w', 'json', accepted.file]);
     expect(JSON.parse(stdout)).toMatchObject({ revision: 301, totalKey: 300 });
   });
 });

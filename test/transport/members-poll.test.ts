@@ -3,9 +3,9 @@ import { MembersPoll } from '../../src/transport/members-poll.ts';
 import type { PeerHttp } from '../../src/transport/peer-http.ts';
 
 test('ignores a member list that arrives after the poll was stopped', async () => {
-  const told: string[] = [];
+  const events: string[] = [];
   let answer: (urls: readonly string[]) => void = () => undefined;
-  const asked = new Promise<readonly string[]>(resolve => {
+  const pendingUrls = new Promise<readonly string[]>(resolve => {
     answer = resolve;
   });
   const body = Buffer.from('[{"id":1,"peerURLs":["http://h1:2380"]}]');
@@ -14,12 +14,12 @@ test('ignores a member list that arrives after the poll was stopped', async () =
     http: http as unknown as PeerHttp,
     clusterId: 5n,
     peers: () => [],
-    findPeers: () => asked,
-    onMembers: () => told.push('members'),
+    findPeers: () => pendingUrls,
+    onMembers: () => events.push('members'),
   });
   const polled = members.poll();
   members.stop();
   answer(['http://h1:2380']);
   await polled;
-  expect(told).toEqual([]);
+  expect(events).toEqual([]);
 });

@@ -3,7 +3,7 @@ import { createServer } from 'node:http';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Logger } from '../../src/base/logger.ts';
 import { TlsSource } from '../../src/base/tls/tls.ts';
-import { proveOwnUrls } from '../../src/transport/own-url.ts';
+import { verifyPeerUrls } from '../../src/transport/own-url.ts';
 import { PeerHttp } from '../../src/transport/peer-http.ts';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
 import { FakePeer } from '../kit/fake-peer.ts';
@@ -13,7 +13,7 @@ import { freePort } from '../kit/ports.ts';
  * Listens on `listenUrl`, checks that `advertiseUrls` lead to it, and returns the URLs that caused
  * a warning.
  */
-async function prove(
+async function checkUrls(
   listenUrl: string,
   advertiseUrls: readonly string[],
   files: Parameters<typeof TlsSource.open>[0] = {},
@@ -29,7 +29,7 @@ async function prove(
     tls.close();
   });
   const { signal } = new AbortController();
-  await proveOwnUrls({ listenUrls: [listenUrl], advertiseUrls, http, tls, logger, signal });
+  await verifyPeerUrls({ listenUrls: [listenUrl], advertiseUrls, http, tls, logger, signal });
   return warned;
 }
 
@@ -38,8 +38,8 @@ const freeUrl = async (scheme = 'http') => `${scheme}://127.0.0.1:${await freePo
 test('logs nothing when the advertised URLs lead to this process, and frees the port', async () => {
   const url = await freeUrl();
   const byName = url.replace('127.0.0.1', 'localhost');
-  expect(await prove(url, [url, byName])).toEqual([]);
-  expect(await prove(url, [url])).toEqual([]);
+  expect(await checkUrls(url, [url, byName])).toEqual([]);
+  expect(await checkUrls(url, [url])).toEqual([]);
 });
 
 test('works with mutual TLS, and refuses an expired certificate', async () => {
@@ -47,10 +47,10 @@ test('works with mutual TLS, and refuses an expired certificate', async () => {
   const authority = await Authority.create('the authority');
   const ca = certs.write('ca.crt', authority.pem);
   const url = await freeUrl('https');
-  const ours = await certs.issue(authority, 'ours', { name: 'ours' });
-  expect(await prove(url, [url], { ca, ...ours })).toEqual([]);
+  const valid = await certs.issue(authority, 'ours', { name: 'ours' });
+  expect(await checkUrls(url, [url], { ca, ...valid })).toEqual([]);
   const expired = await certs.issue(authority, 'expired', { name: 'ours', days: -1 });
-  const proving = prove(url, [url], { ca, ...expired });
+  const proving = checkUrls(url, [url], { ca, ...expired });
   await expect(proving).rejects.toMatchObject({ code: 'TLS_EXPIRED' });
 });
 
@@ -60,14 +60,14 @@ test('only warns about a URL that is unreachable from here or behind a proxy tha
   onTestFinished(() => void proxy.close());
   const address = proxy.address() as { readonly port: number };
   const urls = [await freeUrl(), 'http://seat.invalid:2390', `http://127.0.0.1:${address.port}`];
-  expect(await prove(await freeUrl(), urls)).toEqual(urls);
+  expect(await checkUrls(await freeUrl(), urls)).toEqual(urls);
 });
 
 test("refuses a member's URL, a port in use, and https without a certificate", async () => {
   await using member = await FakePeer.start({ id: 1n, clusterId: 5n });
   const own = await freeUrl();
-  await expect(prove(own, [member.url])).rejects.toMatchObject({ code: 'CONFIG_INVALID' });
-  await expect(prove(member.url, [own])).rejects.toMatchObject({ code: 'LISTEN_FAILED' });
+  await expect(checkUrls(own, [member.url])).rejects.toMatchObject({ code: 'CONFIG_INVALID' });
+  await expect(checkUrls(member.url, [own])).rejects.toMatchObject({ code: 'LISTEN_FAILED' });
   const secure = await freeUrl('https');
-  await expect(prove(secure, [secure])).rejects.toMatchObject({ code: 'TLS_FILES' });
+  await expect(checkUrls(secure, [secure])).rejects.toMatchObject({ code: 'TLS_FILES' });
 });

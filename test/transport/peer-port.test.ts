@@ -52,10 +52,10 @@ beforeAll(async () => {
       onSnapshot: () => Promise.resolve(),
       onSnapshotRefused: () => undefined,
       onRemoved: () => undefined,
-      onArriving: () => undefined,
+      onPartialAppend: () => undefined,
       onAppendsLost: () => undefined,
-      onStolen: () => undefined,
-      onStranger: () => undefined,
+      onDuplicateId: () => undefined,
+      onUntrustedPeer: () => undefined,
       onNotDialed: () => undefined,
       onVersions: () => undefined,
       onMembers: () => undefined,
@@ -70,18 +70,18 @@ afterAll(async () => {
   await new Promise(resolve => member.close(resolve));
 });
 
-interface Answer {
+interface PeerResponse {
   readonly status: number;
   readonly body: string;
   readonly version: unknown;
 }
 
-function ask(
+function sendRequest(
   method: string,
   path: string,
   headers: Record<string, string> = {},
   body?: Uint8Array,
-): Promise<Answer> {
+): Promise<PeerResponse> {
   return new Promise((resolve, reject) => {
     const outgoing = request(
       { host: '127.0.0.1', port, method, path, headers, agent: false },
@@ -106,16 +106,16 @@ function ask(
 
 describe('the peer port', () => {
   test("relays the members' /version response verbatim", async () => {
-    expect((await ask('GET', '/version')).body).toBe(VERSION);
-    expect(JSON.parse((await ask('GET', '/raft/probing')).body)).toMatchObject({ OK: true });
+    expect((await sendRequest('GET', '/version')).body).toBe(VERSION);
+    expect(JSON.parse((await sendRequest('GET', '/raft/probing')).body)).toMatchObject({ OK: true });
   });
 
   test('serves no member list, because a joining member would trust a stale one', async () => {
-    expect((await ask('GET', '/members')).status).toBe(503);
+    expect((await sendRequest('GET', '/members')).status).toBe(503);
   });
 
   test('serves no KV hash', async () => {
-    expect((await ask('GET', '/members/hashkv')).status).toBe(404);
+    expect((await sendRequest('GET', '/members/hashkv')).status).toBe(404);
   });
 
   test.each([
@@ -129,7 +129,7 @@ describe('the peer port', () => {
     ['from an unknown sender', '/raft/stream/message/77', { ...CLUSTER, 'X-Raft-To': '5' }, 404],
     ['from a member', '/raft/stream/message/1', { ...CLUSTER, 'X-Raft-To': '5' }, 200],
   ])('returns the right status for a stream request %s', async (_, path, headers, status) => {
-    const answer = await ask('GET', path, headers);
+    const answer = await sendRequest('GET', path, headers);
     expect(answer.status).toBe(status);
     if (status === 200) expect(answer.version).toBe('3.5.30');
   });
@@ -137,36 +137,36 @@ describe('the peer port', () => {
   test('responds to a POST from an unauthenticated sender, but discards the message', async () => {
     for (const from of [1n, 9n]) {
       const body = encodeMessage(message({ type: 8, to: 5n, from, term: 2 }));
-      expect((await ask('POST', '/raft', CLUSTER, body)).status).toBe(204);
+      expect((await sendRequest('POST', '/raft', CLUSTER, body)).status).toBe(204);
     }
     expect(received).toEqual([]);
-    expect((await ask('POST', '/raft', CLUSTER, Uint8Array.of(255, 255))).status).toBe(400);
+    expect((await sendRequest('POST', '/raft', CLUSTER, Uint8Array.of(255, 255))).status).toBe(400);
   });
 
   test('parses only the start of a message that it discards', async () => {
     const head = encodeMessage(message({ type: 8, to: 5n, from: 1n, term: 2 }));
     const body = Buffer.concat([head, Buffer.alloc(1024 * 1024, 255)]);
-    expect((await ask('POST', '/raft', CLUSTER, body)).status).toBe(204);
+    expect((await sendRequest('POST', '/raft', CLUSTER, body)).status).toBe(204);
   });
 
   test.each(['/raft', '/raft/snapshot'])('refuses a POST to %s from another cluster', async path => {
     for (const foreign of [{ 'X-Etcd-Cluster-ID': 'def' }, {}]) {
       const headers = { ...foreign, 'X-Server-From': '1' };
-      expect((await ask('POST', path, headers, Uint8Array.of(0))).status).toBe(412);
+      expect((await sendRequest('POST', path, headers, Uint8Array.of(0))).status).toBe(412);
     }
-    expect((await ask('PUT', path, CLUSTER)).status).toBe(405);
+    expect((await sendRequest('PUT', path, CLUSTER)).status).toBe(405);
   });
 
   test('refuses an oversized message and keeps serving', async () => {
     const tooLong = new Uint8Array(65 * 1024 * 1024);
     for (const headers of [CLUSTER, { ...CLUSTER, 'Transfer-Encoding': 'chunked' }]) {
       // The refusal may arrive while the body is still being sent, which resets the connection.
-      const status = await ask('POST', '/raft', headers, tooLong).then(
+      const status = await sendRequest('POST', '/raft', headers, tooLong).then(
         answer => answer.status,
         () => 400,
       );
       expect(status).toBe(400);
-      expect((await ask('GET', '/version')).status).toBe(200);
+      expect((await sendRequest('GET', '/version')).status).toBe(200);
     }
   });
 
@@ -178,8 +178,8 @@ describe('the peer port', () => {
     ['a MsgApp', encodeMessageFrame(message({ type: 3, to: 5n, from: 1n, term: 2 }))],
   ])('refuses a snapshot that consists of %s and keeps serving', async (_, body) => {
     const headers = { ...CLUSTER, 'X-Server-From': '1' };
-    expect((await ask('POST', '/raft/snapshot', headers, body)).status).toBe(500);
-    expect((await ask('GET', '/version')).status).toBe(200);
+    expect((await sendRequest('POST', '/raft/snapshot', headers, body)).status).toBe(500);
+    expect((await sendRequest('GET', '/version')).status).toBe(200);
   });
 
   test('responds instead of disconnecting when it refuses a snapshot before its end', async () => {
@@ -224,9 +224,9 @@ describe('the peer port', () => {
         path,
         headers,
         fc.uint8Array({ maxLength: 100 }),
-        async (method, where, with_, body) => {
+        async (method, requestPath, requestHeaders, body) => {
           const sent = method === 'GET' || method === 'HEAD' ? undefined : body;
-          const { status } = await ask(method, where.startsWith('/') ? where : '/', with_, sent);
+          const { status } = await sendRequest(method, requestPath.startsWith('/') ? requestPath : '/', requestHeaders, sent);
           expect([403, 410]).not.toContain(status);
         },
       ),
@@ -266,7 +266,7 @@ describe('the peer port', () => {
       if (i % 10 === 0) socket.write(Buffer.from([i % 256, 0, 255, 13, 10, 13, 10]));
       sockets.push(socket);
     }
-    expect((await ask('GET', '/version')).status).toBe(200);
+    expect((await sendRequest('GET', '/version')).status).toBe(200);
     for (const socket of sockets) socket.destroy();
   });
 });

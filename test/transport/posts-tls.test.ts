@@ -10,7 +10,7 @@ import { until } from '../kit/until.ts';
 import { Follower } from './follower.ts';
 
 const LEADER = 0xa1n;
-const SEAT = 0x5ea7n;
+const LEARNER = 0x5ea7n;
 const FILES = join(import.meta.dirname, '..', '..', 'testdata', 'peer-tls');
 const file = (name: string) => join(FILES, name);
 const [ca, member, stranger] = [
@@ -22,13 +22,13 @@ const [ca, member, stranger] = [
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 
 let leader: FakePeer;
-let seat: Follower;
+let follower: Follower;
 
 beforeAll(async () => {
   leader = await FakePeer.start({ id: LEADER, clusterId: 0xc1n });
   const listenUrl = `https://127.0.0.1:${await freePort()}`;
-  leader.seat = { id: SEAT, url: listenUrl };
-  seat = await Follower.start({
+  leader.learner = { id: LEARNER, url: listenUrl };
+  follower = await Follower.start({
     peers: [leader.url],
     listenUrl,
     tls: { ca: file('member-ca.pem'), cert: file('member.pem'), key: file('member.key') },
@@ -37,17 +37,17 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  await seat[Symbol.asyncDispose]();
+  await follower[Symbol.asyncDispose]();
   await leader[Symbol.asyncDispose]();
 });
 
 function post(term: number, pair: Partial<typeof member>): Promise<number> {
   const body = encodeMessage(
-    message({ type: MessageType.Heartbeat, from: LEADER, to: SEAT, term }),
+    message({ type: MessageType.Heartbeat, from: LEADER, to: LEARNER, term }),
   );
   const headers = { 'X-Server-From': LEADER.toString(16), 'X-Etcd-Cluster-ID': 'c1' };
   return new Promise((resolve, reject) => {
-    const url = new URL('/raft', leader.seat?.url);
+    const url = new URL('/raft', leader.learner?.url);
     const options = { method: 'POST', headers, agent: false, ca, ...pair };
     const outgoing = request(url, options, response => {
       response.resume();
@@ -68,6 +68,6 @@ describe('POST requests over mutual TLS', () => {
   test('a client with no certificate, or one from another CA, cannot connect', async () => {
     await expect(post(1_000, {})).rejects.toThrow();
     await expect(post(1_000, stranger)).rejects.toThrow();
-    expect(seat.log.hardState.term).toBe(7);
+    expect(follower.log.hardState.term).toBe(7);
   });
 });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { refusalCode } from '../../src/transport/peer-http.ts';
+import { peerErrorCode } from '../../src/transport/peer-http.ts';
 
 test.each([
   ['was removed', 410, 'removed member\n', 'PEER_REMOVED'],
@@ -9,5 +9,5 @@ test.each([
   ['is not known yet', 404, 'error sender not found\n', 'PEER_UNREACHABLE'],
   ['addressed another member', 412, 'to field mismatch\n', 'PEER_UNREACHABLE'],
 ] as const)("classifies a member's refusal when the caller %s", (_, status, body, code) => {
-  expect(refusalCode(status, body)).toBe(code);
+  expect(peerErrorCode(status, body)).toBe(code);
 });

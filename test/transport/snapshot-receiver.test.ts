@@ -12,7 +12,7 @@ const MIB = 1024 * 1024;
 const MINUTE_MS = 60_000;
 
 /** The length prefix and raft message that precede the database. */
-function front(data = Buffer.from('{}')): Buffer {
+function snapshotPrefix(data = Buffer.from('{}')): Buffer {
   const message = snapshotMessage({ to: 5n, from: 1n, term: 2, index: 9, data });
   const length = Buffer.alloc(8);
   length.writeBigUInt64BE(BigInt(message.length));
@@ -32,7 +32,7 @@ test("stops reading an oversized snapshot, because the sender's database grows d
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-snapshot-'));
   let sent = 0;
   async function* body(): AsyncGenerator<Buffer> {
-    yield front();
+    yield snapshotPrefix();
     for (; sent < 4; sent += 1) yield Buffer.alloc(MIB);
   }
   const limits = { maxMessageBytes: MIB, maxSnapshotBytes: MIB };
@@ -52,7 +52,7 @@ test("stops reading an oversized snapshot, because the sender's database grows d
 test('accepts a v2 store of any size before the database', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-snapshot-'));
   async function* body(): AsyncGenerator<Buffer> {
-    yield front(Buffer.alloc(3 * MIB));
+    yield snapshotPrefix(Buffer.alloc(3 * MIB));
     yield database();
   }
   const limits = { maxMessageBytes: MIB, maxSnapshotBytes: 4 * MIB };
@@ -80,7 +80,7 @@ test('allows the local disk more time than a silent sender, and the final check 
   };
   async function* body(): AsyncGenerator<Buffer> {
     seen.push(['sender', idleMs]);
-    yield Buffer.concat([front(), database()]);
+    yield Buffer.concat([snapshotPrefix(), database()]);
     seen.push(['sender', idleMs]);
   }
   const isPeer = () => seen.push(['taken', idleMs]) > 0;
@@ -103,7 +103,7 @@ test('allows the local disk more time than a silent sender, and the final check 
   }
 });
 
-const fault = SmallDisk.fault();
+const fault = SmallDisk.unavailableReason();
 test.runIf(fault === undefined)(
   'aborts and removes a snapshot that does not fit on the disk, which the log and state share',
   async () => {
@@ -111,7 +111,7 @@ test.runIf(fault === undefined)(
     using disk = SmallDisk.mount(256 + 64 + 10);
     const { dataDir } = disk;
     async function* body(): AsyncGenerator<Buffer> {
-      yield front();
+      yield snapshotPrefix();
       for (let i = 0; i < 90; i += 1) yield Buffer.alloc(MIB);
       expect.unreachable('the snapshot was read to its end');
     }

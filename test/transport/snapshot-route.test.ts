@@ -3,7 +3,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { tmpdir } from 'node:os';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { createLogger } from '../../src/base/logger.ts';
-import { HeardTerms } from '../../src/transport/heard-terms.ts';
+import { TermVerifier } from '../../src/transport/heard-terms.ts';
 import { SnapshotRoute, type SnapshotRouteOptions } from '../../src/transport/snapshot-route.ts';
 import { requestOf } from './request-of.ts';
 
@@ -26,7 +26,7 @@ afterEach(() => {
 function route(options: Partial<SnapshotRouteOptions> = {}): SnapshotRoute {
   return new SnapshotRoute({
     receiver: { dir: tmpdir(), maxMessageBytes: 1, maxSnapshotBytes: 1, isPeer: () => true },
-    terms: new HeardTerms(logger, () => undefined),
+    terms: new TermVerifier(logger, () => undefined),
     stats: {} as never,
     logger,
     refusalMs: 30_000,
@@ -66,30 +66,30 @@ test.each([
   ['the requested pause', 20_000, 20_000],
 ])(
   'after the caller aborts a snapshot, refuses further ones for at least as long as %s',
-  async (_, restMs, leastMs) => {
+  async (_, pauseMs, minWaitMs) => {
     let isEnded = false;
     const reasons: unknown[] = [];
     const snapshots = route({
       refusalMs: 0,
-      onRefused: (error, waitMs) => reasons.push(error, waitMs >= leastMs),
-      onComing: transfer => {
+      onRefused: (error, waitMs) => reasons.push(error, waitMs >= minWaitMs),
+      onStarted: transfer => {
         transfer.ended.addEventListener('abort', () => {
           isEnded = true;
         });
-        setTimeout(() => transfer.breakOff(new Error('enough'), restMs), 50);
+        setTimeout(() => transfer.abort(new Error('enough'), pauseMs), 50);
       },
     });
-    let cut = (_: Error): void => undefined;
+    let failBody = (_: Error): void => undefined;
     async function* body(): AsyncGenerator<Buffer> {
       yield await new Promise<Buffer>((_, reject) => {
-        cut = reject;
+        failBody = reject;
       });
     }
     const socket = {
       destroyed: false,
       bytesRead: 0,
       setTimeout: () => undefined,
-      destroy: () => cut(new Error('aborted')),
+      destroy: () => failBody(new Error('aborted')),
     };
     snapshots.handle(requestOf(body(), socket), new EventEmitter() as ServerResponse);
     await vi.advanceTimersByTimeAsync(50);

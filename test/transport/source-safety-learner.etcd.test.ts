@@ -5,8 +5,8 @@ import { FakePeer } from '../kit/fake-peer.ts';
 import { header } from '../kit/http-record.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import { until } from '../kit/until.ts';
-import { addSeat, Follower, peersOf } from './follower.ts';
-import { type Facts, FORBIDDEN } from './forbidden.ts';
+import { addLearnerWithRetry, Follower, peersOf } from './follower.ts';
+import { type ClusterFacts, FORBIDDEN } from './forbidden.ts';
 import { type MemberState, type Sent, statesOf, Wiretap } from './wiretap.ts';
 
 const releases = await releasesForLongSuites();
@@ -26,14 +26,14 @@ describe.each(releases)('a learner in a three-member source (etcd $version)', pr
   let tap: Wiretap;
   let follower: Follower;
   let sent: Sent;
-  let facts: Facts;
+  let facts: ClusterFacts;
   let quiet: { before: MemberState[]; after: MemberState[] };
 
   beforeAll(async () => {
     const check = line === '3.7' ? 'corrupt-check-time' : 'experimental-corrupt-check-time';
     cluster = keep(await EtcdCluster.start({ programs, size: 3, flags: [`--${check}=2s`] }));
     tap = keep(await Wiretap.on(cluster));
-    await addSeat(cluster, tap.url);
+    await addLearnerWithRetry(cluster, tap.url);
     follower = keep(
       await Follower.start({
         peers: peersOf(cluster),
@@ -52,7 +52,7 @@ describe.each(releases)('a learner in a three-member source (etcd $version)', pr
     await put('second');
 
     const before = await statesOf(cluster);
-    await strangersTry();
+    await sendArbitraryRequests();
     await put('third');
     // The members send probes, request the version every 4 s and compare hashes every 2 s.
     await sleep(5_000);
@@ -66,7 +66,7 @@ describe.each(releases)('a learner in a three-member source (etcd $version)', pr
     await put('fourth');
     const lastIndex = Math.max(...(await statesOf(cluster)).map(({ index }) => index));
     sent = await tap.settled(follower.memberId);
-    facts = { seat: follower.memberId, version, lastIndex, isPromoted: false };
+    facts = { learnerId: follower.memberId, version, lastIndex, isPromoted: false };
   });
 
   afterAll(async () => {
@@ -102,12 +102,12 @@ describe.each(releases)('a learner in a three-member source (etcd $version)', pr
    * Requests every path of the peer port with every method, under an unknown ID and under a
    * member's ID.
    */
-  async function strangersTry(): Promise<void> {
+  async function sendArbitraryRequests(): Promise<void> {
     const { clusterId } = follower;
     const known = BigInt((await statesOf(cluster))[0]?.id ?? 0);
     for (const id of [0xbadn, known]) {
-      await using liar = await FakePeer.start({ id, clusterId });
-      liar.seat = { id: follower.memberId, url: tap.url };
+      await using attacker = await FakePeer.start({ id, clusterId });
+      attacker.learner = { id: follower.memberId, url: tap.url };
       for (const path of [
         '/raft',
         '/raft/snapshot',
@@ -127,14 +127,14 @@ describe.each(releases)('a learner in a three-member source (etcd $version)', pr
           const body = method === 'POST' || method === 'PUT' ? Buffer.from('nonsense') : undefined;
           for (const cluster of [clusterId.toString(16), 'dead', '']) {
             const headers = { 'X-Etcd-Cluster-ID': cluster, 'X-Server-Version': 'nonsense' };
-            await liar.send(method, path, { headers, ...(body && { body }) });
+            await attacker.send(method, path, { headers, ...(body && { body }) });
           }
         }
       }
     }
   }
 
-  const lethal: [string, keyof typeof FORBIDDEN][] = [
+  const rules: [string, keyof typeof FORBIDDEN][] = [
     ['never responds 410 to a stream GET (the voter would shut down)', 'gone'],
     ['never responds 403 to a POST (the voter would shut down)', 'forbidden'],
     ["sends only the source's own N.N.N as X-Server-Version (the voter would panic)", 'versionHeader'],
@@ -162,7 +162,7 @@ describe.each(releases)('a learner in a three-member source (etcd $version)', pr
       'unanswered',
     ],
   ];
-  test.each(lethal)('%s', (_, row) => {
+  test.each(rules)('%s', (_, row) => {
     expect(FORBIDDEN[row](sent, facts)).toEqual([]);
   });
 
@@ -188,8 +188,8 @@ describe.each(releases)('a learner in a three-member source (etcd $version)', pr
       )
       .map(({ answer }) => answer?.body.toString());
     // A new cluster has no cluster version yet, and the learner relays that too.
-    const young = own.replace(/"etcdcluster":"[^"]*"/, '"etcdcluster":"not_decided"');
-    expect(new Set(relayed.filter(answer => answer !== young))).toEqual(new Set([own]));
+    const undecided = own.replace(/"etcdcluster":"[^"]*"/, '"etcdcluster":"not_decided"');
+    expect(new Set(relayed.filter(answer => answer !== undecided))).toEqual(new Set([own]));
   });
 
   test('identifies itself with the cluster ID and the peer URL that the source has', () => {

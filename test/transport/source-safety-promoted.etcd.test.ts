@@ -6,7 +6,7 @@ import { readConfChange } from '../kit/raftpb.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
-import { addSeat } from './follower.ts';
+import { addLearnerWithRetry } from './follower.ts';
 import { allForbidden } from './forbidden.ts';
 import { statesOf, Wiretap } from './wiretap.ts';
 
@@ -15,7 +15,7 @@ const releases = await releasesForLongSuites(1);
 /**
  * Runs the compiled program as a learner, with all of its peer connections to the source recorded.
  */
-class Seated implements AsyncDisposable {
+class RecordedLearner implements AsyncDisposable {
   readonly source: EtcdCluster;
   readonly tap: Wiretap;
   readonly syncer: Syncer;
@@ -36,7 +36,7 @@ class Seated implements AsyncDisposable {
     this.#parts = [syncer, tap, source, destination];
   }
 
-  static async start(programs: EtcdBinaries, size: number): Promise<Seated> {
+  static async start(programs: EtcdBinaries, size: number): Promise<RecordedLearner> {
     const source = await EtcdCluster.start({ programs, size });
     const destination = await EtcdCluster.start({ programs });
     // The proxy needs the program's listen port, and the program needs the proxy's URL.
@@ -45,8 +45,8 @@ class Seated implements AsyncDisposable {
     const tap = await Wiretap.on(source, syncer.peerUrl);
     args.push(`--source-peers=${tap.memberUrls.join(',')}`);
     args.push(`--initial-advertise-peer-urls=${tap.url}`);
-    const id = await addSeat(source, tap.url);
-    return new Seated(source, destination, tap, syncer, id);
+    const id = await addLearnerWithRetry(source, tap.url);
+    return new RecordedLearner(source, destination, tap, syncer, id);
   }
 
   async promote(): Promise<void> {
@@ -57,12 +57,12 @@ class Seated implements AsyncDisposable {
    * Asserts that nothing forbidden was sent, and that every proposal is exactly the learner's own
    * removal.
    */
-  async judge(version: string): Promise<void> {
+  async expectOnlySelfRemoval(version: string): Promise<void> {
     const lastIndex = Math.max(...(await statesOf(this.source)).map(({ index }) => index));
     const sent = this.tap.sent(this.id);
     // A member that has not yet applied the removal may still call the exited process, and gets a
     // socket error.
-    const facts = { seat: this.id, version, lastIndex, isPromoted: true, wasAway: true };
+    const facts = { learnerId: this.id, version, lastIndex, isPromoted: true, wasAway: true };
     expect(allForbidden(sent, facts)).toEqual([]);
     const proposals = sent.messages.filter(({ name }) => name === 'MsgProp');
     expect(proposals.length).toBeGreaterThan(0);
@@ -92,12 +92,12 @@ function varint(value: bigint): number[] {
 
 describe.each(releases)('a learner that is promoted to a voter (etcd $version)', programs => {
   test.each([1, 3])('proposes its own removal and nothing else when the source has %i member(s)', async size => {
-    await using seated = await Seated.start(programs, size);
-    const { source, syncer, tap } = seated;
+    await using recorded = await RecordedLearner.start(programs, size);
+    const { source, syncer, tap } = recorded;
     syncer.start();
     await syncer.caughtUp();
     const before = await statesOf(source);
-    await seated.promote();
+    await recorded.promote();
     expect(await syncer.exited()).toBe(3);
     expect(syncer.output).toContain('SEAT_PROMOTED');
     await source.etcdctl(['put', 'after', 'promotion']);
@@ -107,19 +107,19 @@ describe.each(releases)('a learner that is promoted to a voter (etcd $version)',
       before.map(({ term, leader }) => ({ term, leader })),
     );
     expect(source.members.every(member => member.isRunning)).toBe(true);
-    await seated.judge(programs.version);
+    await recorded.expectOnlySelfRemoval(programs.version);
   });
 
   // The quorum is now two of two, so without this vote the source would never elect a leader.
   test('votes and then leaves if a single-member source promoted it while it was down', async () => {
-    await using seated = await Seated.start(programs, 1);
-    const { source, syncer, tap } = seated;
+    await using recorded = await RecordedLearner.start(programs, 1);
+    const { source, syncer, tap } = recorded;
     syncer.start();
     await syncer.caughtUp();
     // etcd promotes a learner only after it has acknowledged 90% of the entries.
     await syncer.until(({ positions }) => positions.durable === positions.committed);
     await syncer.kill('SIGKILL');
-    await seated.promote();
+    await recorded.promote();
     await until(
       () =>
         source.etcdctl(['put', 'lost', 'v', '--command-timeout=500ms']).then(
@@ -141,8 +141,8 @@ describe.each(releases)('a learner that is promoted to a voter (etcd $version)',
       'the source to accept puts again',
     );
     expect(await source.etcdctl(['member', 'list'])).not.toContain(tap.url);
-    await seated.judge(programs.version);
-    const { messages } = tap.sent(seated.id);
+    await recorded.expectOnlySelfRemoval(programs.version);
+    const { messages } = tap.sent(recorded.id);
     expect(messages.some(({ name, reject }) => name === 'MsgVoteResp' && !reject)).toBe(true);
   });
 });

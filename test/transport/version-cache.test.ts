@@ -3,21 +3,21 @@ import type { PeerHttp } from '../../src/transport/peer-http.ts';
 import { VersionCache } from '../../src/transport/version-cache.ts';
 
 test('ignores a version that arrives after the cache was stopped', async () => {
-  const told: string[] = [];
+  const events: string[] = [];
   let answer: () => void = () => undefined;
-  const asked = new Promise<void>(resolve => {
+  const responded = new Promise<void>(resolve => {
     answer = resolve;
   });
   const body = Buffer.from('{"etcdserver":"3.5.30","etcdcluster":"3.5.0"}');
-  const http = { get: () => asked.then(() => ({ status: 200, clusterId: '5', body })) };
+  const http = { get: () => responded.then(() => ({ status: 200, clusterId: '5', body })) };
   const versions = new VersionCache(
     http as unknown as PeerHttp,
     () => [{ id: 1n, peerUrls: ['http://h1:2380'] }],
-    { onVersions: () => told.push('versions') },
+    { onVersions: () => events.push('versions') },
   );
   const polled = versions.poll();
   versions.stop();
   answer();
   expect(await polled).toBe(true);
-  expect(told).toEqual([]);
+  expect(events).toEqual([]);
 });

@@ -21,15 +21,15 @@ export interface Sent {
 
 /** Recording proxies in front of the peer ports of a learner and of every member. */
 export class Wiretap {
-  readonly #front: FaultLink;
-  readonly #backs: readonly FaultLink[];
+  readonly #learnerProxy: FaultLink;
+  readonly #memberProxies: readonly FaultLink[];
   /** The URL that the learner must listen on. The source knows it by `url`. */
   readonly listenUrl: string;
 
-  private constructor(listenUrl: string, front: FaultLink, backs: readonly FaultLink[]) {
+  private constructor(listenUrl: string, learnerProxy: FaultLink, memberProxies: readonly FaultLink[]) {
     this.listenUrl = listenUrl;
-    this.#front = front;
-    this.#backs = backs;
+    this.#learnerProxy = learnerProxy;
+    this.#memberProxies = memberProxies;
   }
 
   /**
@@ -37,47 +37,47 @@ export class Wiretap {
    * @param listenUrl where the learner will listen; defaults to a free port
    */
   static async on(cluster: EtcdCluster, listenUrl?: string): Promise<Wiretap> {
-    const backs: FaultLink[] = [];
+    const memberProxies: FaultLink[] = [];
     for (const line of (await cluster.etcdctl(['member', 'list'])).trim().split('\n')) {
       const [id = '', , , url = ''] = line.split(', ');
-      const back = await FaultLink.start(url, { records: true });
-      backs.push(back);
-      await cluster.etcdctl(['member', 'update', id, `--peer-urls=${back.url}`]);
+      const memberProxy = await FaultLink.start(url, { records: true });
+      memberProxies.push(memberProxy);
+      await cluster.etcdctl(['member', 'update', id, `--peer-urls=${memberProxy.url}`]);
     }
     const target = listenUrl ?? `http://127.0.0.1:${await freePort()}`;
-    return new Wiretap(target, await FaultLink.start(target, { records: true }), backs);
+    return new Wiretap(target, await FaultLink.start(target, { records: true }), memberProxies);
   }
 
   /** The members' advertised peer URLs, which point to their proxies. */
   get memberUrls(): readonly string[] {
-    return this.#backs.map(({ url }) => url);
+    return this.#memberProxies.map(({ url }) => url);
   }
 
   /** The learner's advertised peer URL. */
   get url(): string {
-    return this.#front.url;
+    return this.#learnerProxy.url;
   }
 
   /**
    * Like `sent`, but waits until no /version request is in flight. Members poll every few seconds,
    * and a request in flight would look unanswered.
    */
-  async settled(seat: bigint): Promise<Sent> {
+  async settled(learnerId: bigint): Promise<Sent> {
     const isWaiting = ({ path, status }: Exchange): boolean => path === '/version' && status === 0;
-    let sent = this.sent(seat);
+    let sent = this.sent(learnerId);
     await until(() => {
-      sent = this.sent(seat);
+      sent = this.sent(learnerId);
       return !sent.answers.some(isWaiting);
     }, 'a response to /version');
     return sent;
   }
 
   /** Returns what the learner with this ID has sent so far. */
-  sent(seat: bigint): Sent {
-    const answers = exchangesOn(this.#front);
-    const requests = this.#backs
+  sent(learnerId: bigint): Sent {
+    const answers = exchangesOn(this.#learnerProxy);
+    const requests = this.#memberProxies
       .flatMap(exchangesOn)
-      .filter(({ request }) => header(request, 'x-server-from') === seat.toString(16));
+      .filter(({ request }) => header(request, 'x-server-from') === learnerId.toString(16));
     const served = answers.filter(({ status }) => status === 200);
     const bodies = (exchanges: readonly Exchange[], kind: string) =>
       exchanges
@@ -102,7 +102,7 @@ export class Wiretap {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const proxy of [this.#front, ...this.#backs]) await proxy[Symbol.asyncDispose]();
+    for (const proxy of [this.#learnerProxy, ...this.#memberProxies]) await proxy[Symbol.asyncDispose]();
   }
 }
 

@@ -13,7 +13,7 @@ import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { endWithUs } from '../kit/at-end.ts';
+import { killOnExit } from '../kit/at-end.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { MAIN } from '../kit/main-file.ts';
 import { runCommand } from '../kit/run-command.ts';
@@ -209,7 +209,7 @@ export class Sample implements AsyncDisposable {
       cwd: this.dir,
       stdio: ['ignore', 'pipe', 'pipe'],
     });
-    endWithUs(child);
+    killOnExit(child);
     signal?.addEventListener('abort', () => child.kill('SIGTERM'));
     const outputs = [text(child.stdout), text(child.stderr)] as const;
     const [stdout, stderr] = await Promise.all([...outputs, once(child, 'close')]);

@@ -68,17 +68,17 @@ class Sorter<Item> {
 
   /** Sorts [from, to). Falls back to heapsort after `badPivots` badly unbalanced partitions. */
   sort(from: number, to: number, badPivots: number): void {
-    let [a, b, left] = [from, to, badPivots];
+    let [a, b, badPivotsLeft] = [from, to, badPivots];
     let balanced = true;
     let partitioned = true;
     while (b - a > MAX_INSERTION) {
-      if (left === 0) {
+      if (badPivotsLeft === 0) {
         this.#heapSort(a, b);
         return;
       }
       if (!balanced) {
-        this.#scatter(a, b);
-        left -= 1;
+        this.#breakPatterns(a, b);
+        badPivotsLeft -= 1;
       }
       let { pivot, trend } = this.#choosePivot(a, b);
       if (trend === 'decreasing') {
@@ -87,22 +87,22 @@ class Sorter<Item> {
         trend = 'increasing';
       }
       const looksSorted = balanced && partitioned && trend === 'increasing';
-      if (looksSorted && this.#finishNearlySorted(a, b)) return;
+      if (looksSorted && this.#partialInsertionSort(a, b)) return;
       // The preceding element is not less than the pivot, so many elements equal it. Partition
       // those off.
       if (a > 0 && !this.#less(a - 1, pivot)) {
         a = this.#partitionEqual(a, b, pivot);
         continue;
       }
-      const { middle, already } = this.#partition(a, b, pivot);
-      partitioned = already;
+      const { middle, alreadyPartitioned } = this.#partition(a, b, pivot);
+      partitioned = alreadyPartitioned;
       const [below, above] = [middle - a, b - middle];
       balanced = Math.min(below, above) >= Math.floor((b - a) / 8);
       if (below < above) {
-        this.sort(a, middle, left);
+        this.sort(a, middle, badPivotsLeft);
         a = middle + 1;
       } else {
-        this.sort(middle + 1, b, left);
+        this.sort(middle + 1, b, badPivotsLeft);
         b = middle;
       }
     }
@@ -149,10 +149,10 @@ class Sorter<Item> {
    * Moves smaller elements to the left of the pivot, and reports whether the range was already
    * partitioned.
    */
-  #partition(a: number, b: number, pivot: number): { middle: number; already: boolean } {
+  #partition(a: number, b: number, pivot: number): { middle: number; alreadyPartitioned: boolean } {
     this.#swap(a, pivot);
     let [i, j] = [a + 1, b - 1];
-    let already = true;
+    let alreadyPartitioned = true;
     for (;;) {
       while (i <= j && this.#less(i, a)) i += 1;
       while (i <= j && !this.#less(j, a)) j -= 1;
@@ -160,10 +160,10 @@ class Sorter<Item> {
       this.#swap(i, j);
       i += 1;
       j -= 1;
-      already = false;
+      alreadyPartitioned = false;
     }
     this.#swap(j, a);
-    return { middle: j, already };
+    return { middle: j, alreadyPartitioned };
   }
 
   /**
@@ -184,7 +184,7 @@ class Sorter<Item> {
   }
 
   /** Fixes a few out-of-order pairs, and returns true if that leaves the range sorted. */
-  #finishNearlySorted(a: number, b: number): boolean {
+  #partialInsertionSort(a: number, b: number): boolean {
     let i = a + 1;
     for (let step = 0; step < MAX_SHIFTS; step += 1) {
       while (i < b && !this.#less(i, i - 1)) i += 1;
@@ -207,7 +207,7 @@ class Sorter<Item> {
    * Deterministically swaps three middle elements with others after an unbalanced partition, as
    * Go's breakPatterns does.
    */
-  #scatter(a: number, b: number): void {
+  #breakPatterns(a: number, b: number): void {
     const length = b - a;
     const [first, second, third] = this.#shifts;
     const mask = 2n ** BigInt(bitLength(length)) - 1n;
@@ -225,19 +225,19 @@ class Sorter<Item> {
 
   #choosePivot(a: number, b: number): { pivot: number; trend: Trend } {
     const quarter = Math.floor((b - a) / 4);
-    let exchanges = 0;
+    let swaps = 0;
     const median = (first: number, second: number, third: number): number => {
       let [x, y, z] = [first, second, third];
       if (this.#less(y, x)) {
-        exchanges += 1;
+        swaps += 1;
         [x, y] = [y, x];
       }
       if (this.#less(z, y)) {
-        exchanges += 1;
+        swaps += 1;
         [y, z] = [z, y];
       }
       if (this.#less(y, x)) {
-        exchanges += 1;
+        swaps += 1;
         [x, y] = [y, x];
       }
       return y;
@@ -249,8 +249,8 @@ class Sorter<Item> {
       k = median(k - 1, k, k + 1);
     }
     const pivot = median(i, j, k);
-    if (exchanges === 0) return { pivot, trend: 'increasing' };
-    return { pivot, trend: exchanges === ALL_DESCENDING ? 'decreasing' : 'unknown' };
+    if (swaps === 0) return { pivot, trend: 'increasing' };
+    return { pivot, trend: swaps === ALL_DESCENDING ? 'decreasing' : 'unknown' };
   }
 
   #reverse(a: number, b: number): void {

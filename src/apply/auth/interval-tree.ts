@@ -21,7 +21,7 @@ function compareBounds(a: ByteString, b: ByteString): number {
  * Returns whether `a` is below (-1), above (1) or overlapping (0) `b`, as adt.Interval.Compare
  * does. For degenerate intervals the result differs from what their key sets would suggest.
  */
-function position(a: Interval, b: Interval): -1 | 0 | 1 {
+function compareIntervals(a: Interval, b: Interval): -1 | 0 | 1 {
   if (compareBounds(a.begin, b.begin) < 0 && compareBounds(a.end, b.begin) <= 0) return -1;
   return compareBounds(a.begin, b.end) >= 0 ? 1 : 0;
 }
@@ -79,7 +79,7 @@ export class IntervalTree {
   /** True if a single descent finds an interval that overlaps `wanted` (adt Intersects). */
   intersects(wanted: Interval): boolean {
     let at = this.#root;
-    while (at !== undefined && position(wanted, at.interval) !== 0) {
+    while (at !== undefined && compareIntervals(wanted, at.interval) !== 0) {
       const left: Node | undefined = at.left;
       at = left !== undefined && compareBounds(left.max, wanted.begin) > 0 ? left : at.right;
     }
@@ -165,14 +165,14 @@ function refreshMax(node: Node): void {
  */
 function collect(node: Node | undefined, wanted: Interval, found: Interval[]): void {
   if (node === undefined) return;
-  const where = position(wanted, node.interval);
+  const where = compareIntervals(wanted, node.interval);
   if (where < 0) {
     collect(node.left, wanted, found);
     return;
   }
   if (where > 0) {
     const subtree = { begin: node.interval.begin, end: node.max };
-    if (position(subtree, wanted) !== 0) return;
+    if (compareIntervals(subtree, wanted) !== 0) return;
   }
   collect(node.left, wanted, found);
   if (where === 0) found.push(node.interval);

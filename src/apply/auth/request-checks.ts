@@ -20,7 +20,7 @@ const ADMIN_REQUESTS: ReadonlySet<Request['kind']> = new Set([
   'role-delete',
   'role-list',
 ]);
-const SINGLE = '' as ByteString;
+const SINGLE_KEY = '' as ByteString;
 
 /** True if the request requires the root role (needAdminPermission in apply_auth.go). */
 export function needsAdmin(request: Request, semantics: Semantics): boolean {
@@ -63,9 +63,9 @@ function checkPut(
   state: StateReader,
   semantics: Semantics,
 ): void {
-  checkAccess(state.auth, caller, request.key, SINGLE, 'write', semantics);
+  checkAccess(state.auth, caller, request.key, SINGLE_KEY, 'write', semantics);
   checkLease(request.lease, caller, state, semantics);
-  if (request.prevKv) checkAccess(state.auth, caller, request.key, SINGLE, 'read', semantics);
+  if (request.prevKv) checkAccess(state.auth, caller, request.key, SINGLE_KEY, 'read', semantics);
 }
 
 /**
@@ -76,7 +76,7 @@ function checkLease(id: bigint, caller: Caller, state: StateReader, semantics: S
   if (id === 0n || state.getLease(id) === undefined) return;
   if (semantics.adminLeaseShortcut && callerIsAdmin(state.auth, caller)) return;
   for (const key of state.scanAttachments(id))
-    checkAccess(state.auth, caller, key, SINGLE, 'write', semantics);
+    checkAccess(state.auth, caller, key, SINGLE_KEY, 'write', semantics);
 }
 
 /** Checks both branches, regardless of which is taken (checkTxnAuth). */
@@ -113,7 +113,7 @@ function checkOp(
       return;
     case 'put':
       if (semantics.putInTxnAuth) checkPut(op, caller, state, semantics);
-      else checkAccess(auth, caller, op.key, SINGLE, 'write', semantics);
+      else checkAccess(auth, caller, op.key, SINGLE_KEY, 'write', semantics);
       return;
     case 'none':
       return;

@@ -29,7 +29,7 @@ export function applyAuth(request: AuthRequest, auth: AuthState, semantics: Sema
     case 'auth-enable':
       return enable(auth);
     case 'auth-disable':
-      return auth.enabled ? changed({ ...auth, enabled: false }, { kind: 'disable' }) : [];
+      return auth.enabled ? toChanges({ ...auth, enabled: false }, { kind: 'disable' }) : [];
     case 'user-add':
       return userAdd(request, auth, semantics);
     case 'user-delete':
@@ -78,7 +78,7 @@ function userAdd(
     roles: [],
     noPassword: request.noPassword ?? false,
   };
-  return changed(withUser(auth, user), { kind: 'user-add', user });
+  return toChanges(withUser(auth, user), { kind: 'user-add', user });
 }
 
 /**
@@ -93,12 +93,12 @@ function storedPassword(
   }: { readonly password: Uint8Array; readonly hashedPassword: ByteString },
   { plaintextPasswords, longPasswordRefused }: Semantics,
 ): Uint8Array | 'unknown' {
-  const isOurs = isSealed(password);
-  const isHashedByMembers = plaintextPasswords || isOurs || hashedPassword === '';
+  const isHashedLocally = isSealed(password);
+  const isHashedByMembers = plaintextPasswords || isHashedLocally || hashedPassword === '';
   if (isHashedByMembers && longPasswordRefused && password.length > MAX_PASSWORD_BYTES) {
     throw new Refusal('password length exceeds 72 bytes');
   }
-  if (plaintextPasswords && !isOurs) return 'unknown';
+  if (plaintextPasswords && !isHashedLocally) return 'unknown';
   if (password.length > 0 && hashedPassword === '') return 'unknown';
   return decodeBase64(hashedPassword);
 }
@@ -108,7 +108,7 @@ function userDelete(name: ByteString, auth: AuthState): Change[] {
   if (!auth.users.has(name)) throw new Refusal('user name not found');
   const users = new Map(auth.users);
   users.delete(name);
-  return changed({ ...auth, users }, { kind: 'user-delete', name });
+  return toChanges({ ...auth, users }, { kind: 'user-delete', name });
 }
 
 function userChangePassword(
@@ -118,12 +118,12 @@ function userChangePassword(
 ): Change[] {
   const before = auth.users.get(request.name);
   if (before === undefined) throw new Refusal('user name not found');
-  const keepsNone = before.noPassword === true && !semantics.plaintextPasswords;
+  const staysPasswordless = before.noPassword === true && !semantics.plaintextPasswords;
   const user = {
     ...before,
-    password: keepsNone ? EMPTY_BYTES : storedPassword(request, semantics),
+    password: staysPasswordless ? EMPTY_BYTES : storedPassword(request, semantics),
   };
-  return changed(withUser(auth, user), { kind: 'user-change-password', user });
+  return toChanges(withUser(auth, user), { kind: 'user-change-password', user });
 }
 
 function userGrantRole(name: ByteString, role: ByteString, auth: AuthState): Change[] {
@@ -132,7 +132,7 @@ function userGrantRole(name: ByteString, role: ByteString, auth: AuthState): Cha
   if (role !== ROOT && !auth.roles.has(role)) throw new Refusal('role name not found');
   if (user.roles.includes(role)) return [];
   const roles = [...user.roles, role].sort((a, b) => (a < b ? -1 : 1));
-  return changed(withUser(auth, { ...user, roles }), { kind: 'user-grant-role', user: name, role });
+  return toChanges(withUser(auth, { ...user, roles }), { kind: 'user-grant-role', user: name, role });
 }
 
 function userRevokeRole(name: ByteString, role: ByteString, auth: AuthState): Change[] {
@@ -140,8 +140,8 @@ function userRevokeRole(name: ByteString, role: ByteString, auth: AuthState): Ch
   const user = auth.users.get(name);
   if (user === undefined) throw new Refusal('user name not found');
   if (!user.roles.includes(role)) throw new Refusal('role is not granted to the user');
-  const roles = user.roles.filter(held => held !== role);
-  return changed(withUser(auth, { ...user, roles }), {
+  const roles = user.roles.filter(existing => existing !== role);
+  return toChanges(withUser(auth, { ...user, roles }), {
     kind: 'user-revoke-role',
     user: name,
     role,
@@ -151,7 +151,7 @@ function userRevokeRole(name: ByteString, role: ByteString, auth: AuthState): Ch
 function roleAdd(name: ByteString, auth: AuthState): Change[] {
   if (name === '') throw new Refusal('role name is empty');
   if (auth.roles.has(name)) throw new Refusal('role name already exists');
-  return changed(withRole(auth, { name, permissions: [] }), { kind: 'role-add', name });
+  return toChanges(withRole(auth, { name, permissions: [] }), { kind: 'role-add', name });
 }
 
 function roleDelete(name: ByteString, auth: AuthState): Change[] {
@@ -162,10 +162,10 @@ function roleDelete(name: ByteString, auth: AuthState): Change[] {
   const users = new Map(auth.users);
   for (const [key, user] of users) {
     if (user.roles.includes(name)) {
-      users.set(key, { ...user, roles: user.roles.filter(held => held !== name) });
+      users.set(key, { ...user, roles: user.roles.filter(existing => existing !== name) });
     }
   }
-  return changed({ ...auth, roles, users }, { kind: 'role-delete', name });
+  return toChanges({ ...auth, roles, users }, { kind: 'role-delete', name });
 }
 
 function roleGrant(
@@ -180,9 +180,9 @@ function roleGrant(
   }
   const role = auth.roles.get(name);
   if (role === undefined) throw new Refusal('role name not found');
-  const permissions = granted(role.permissions, permission, semantics);
+  const permissions = withPermission(role.permissions, permission, semantics);
   const after = withRole(auth, { name, permissions });
-  return changed(after, { kind: 'role-grant-permission', name, permission });
+  return toChanges(after, { kind: 'role-grant-permission', name, permission });
 }
 
 /**
@@ -191,7 +191,7 @@ function roleGrant(
  * Otherwise the new permission is appended, even if a later one has the same key and end, and the
  * list is sorted by key alone.
  */
-function granted(
+function withPermission(
   permissions: readonly Permission[],
   added: Permission,
   { sortsAsGo119 }: Semantics,
@@ -220,13 +220,13 @@ function roleRevoke(
   const role = auth.roles.get(name);
   if (role === undefined) throw new Refusal('role name not found');
   const permissions = role.permissions.filter(
-    held => held.key !== key || held.rangeEnd !== rangeEnd,
+    existing => existing.key !== key || existing.rangeEnd !== rangeEnd,
   );
   if (permissions.length === role.permissions.length) {
     throw new Refusal('permission is not granted to the role');
   }
   const after = withRole(auth, { name, permissions });
-  return changed(after, { kind: 'role-revoke-permission', name, key, rangeEnd });
+  return toChanges(after, { kind: 'role-revoke-permission', name, key, rangeEnd });
 }
 
 function withUser(auth: AuthState, user: User): AuthState {
@@ -237,7 +237,7 @@ function withRole(auth: AuthState, role: Role): AuthState {
   return { ...auth, roles: new Map(auth.roles).set(role.name, role) };
 }
 
-function changed(auth: AuthState, mutation: AuthMutation): Change[] {
+function toChanges(auth: AuthState, mutation: AuthMutation): Change[] {
   return [{ kind: 'auth', auth: { ...auth, revision: auth.revision + 1 }, mutation }];
 }
 

@@ -1,11 +1,11 @@
 import { CONFIGURATIONS, type Configuration, flagsOf } from '../model/configuration.ts';
 import { CONNECTION_ERRORS } from './codes/connection.ts';
-import type { ErrorDescription, ErrorSubject, ErrorsOfSubject } from './codes/description.ts';
+import type { ErrorDescription, ErrorSubject, ErrorSection } from './codes/description.ts';
 import { DESTINATION_ERRORS } from './codes/destination.ts';
-import { SEAT_ERRORS } from './codes/learner.ts';
+import { LEARNER_ERRORS } from './codes/learner.ts';
 import { LOCAL_ERRORS } from './codes/local.ts';
 import { PROMOTION_ERRORS } from './codes/promotion.ts';
-import { STANDBY_ERRORS } from './codes/replica.ts';
+import { REPLICA_ERRORS } from './codes/replica.ts';
 import { REQUEST_ERRORS } from './codes/request.ts';
 import { SOURCE_ERRORS } from './codes/source.ts';
 import { ZOOKEEPER_ERRORS } from './codes/zookeeper.ts';
@@ -19,9 +19,9 @@ export const ERROR_CODES = {
   ...about('request', REQUEST_ERRORS),
   ...about('source', SOURCE_ERRORS),
   ...about('source', ZOOKEEPER_ERRORS),
-  ...about('seat', SEAT_ERRORS),
+  ...about('seat', LEARNER_ERRORS),
   ...about('destination', DESTINATION_ERRORS),
-  ...about('destination', STANDBY_ERRORS),
+  ...about('destination', REPLICA_ERRORS),
   ...about('connection', CONNECTION_ERRORS),
   ...about('local', LOCAL_ERRORS),
   ...about('promotion', PROMOTION_ERRORS),
@@ -59,27 +59,27 @@ export function isRetried(code: ErrorCode): boolean {
 }
 
 /** True if the source rejected the login or denied a permission. */
-export function isForbiddenAtSource(code: ErrorCode): boolean {
+export function isSourceAccessDenied(code: ErrorCode): boolean {
   return code === 'SOURCE_PERMISSION' || code === 'SOURCE_UNAUTHORISED';
 }
 
 /** True if the error concerns the source, or the learner in it. */
-export function isOfSource(code: ErrorCode): boolean {
+export function isAboutSource(code: ErrorCode): boolean {
   return ['source', 'seat'].includes(ERROR_CODES[code].about);
 }
 
 /** True if the source, or the connection to it (including TLS), can cause this error. */
 export function isSourceFailure(code: ErrorCode): boolean {
-  return isOfSource(code) || ERROR_CODES[code].about === 'connection';
+  return isAboutSource(code) || ERROR_CODES[code].about === 'connection';
 }
 
-function about<Codes extends ErrorsOfSubject>(
+function about<Codes extends ErrorSection>(
   subject: ErrorSubject,
   codes: Codes,
 ): Record<keyof Codes, ErrorDescription> {
-  const described = Object.entries(codes).map(([code, texts]) => [
+  const described = Object.entries(codes).map(([code, description]) => [
     code,
-    { ...texts, about: subject },
+    { ...description, about: subject },
   ]);
   return Object.fromEntries(described) as Record<keyof Codes, ErrorDescription>;
 }

@@ -2,10 +2,10 @@ import type { Logger } from '../logger.ts';
 import type { Metrics } from '../metrics.ts';
 import type { SyncerError } from './errors.ts';
 
-const KEPT = 20;
+const MAX_RECENT = 20;
 
 /** An error as /status shows it. */
-export interface NotedError {
+export interface RecordedError {
   readonly at: string;
   readonly code: string;
   readonly message: string;
@@ -15,31 +15,31 @@ export interface NotedError {
 export class ErrorLog {
   readonly #logger: Logger;
   readonly #metrics: Metrics;
-  readonly #recent: NotedError[] = [];
+  readonly #recent: RecordedError[] = [];
 
   constructor(logger: Logger, metrics: Metrics) {
     this.#logger = logger;
     this.#metrics = metrics;
   }
 
-  get recent(): readonly NotedError[] {
+  get recent(): readonly RecordedError[] {
     return this.#recent;
   }
 
   /** Records an error without logging it. A repeated error replaces its earlier occurrence. */
-  note(error: SyncerError): SyncerError {
+  record(error: SyncerError): SyncerError {
     const { code, message } = error;
     this.#metrics.add('etcd_syncer_errors_total', 1, { code });
-    const before = this.#recent.findIndex(last => last.code === code && last.message === message);
-    if (before >= 0) this.#recent.splice(before, 1);
+    const existingIndex = this.#recent.findIndex(entry => entry.code === code && entry.message === message);
+    if (existingIndex >= 0) this.#recent.splice(existingIndex, 1);
     this.#recent.push({ at: new Date().toISOString(), code, message });
-    if (this.#recent.length > KEPT) this.#recent.shift();
+    if (this.#recent.length > MAX_RECENT) this.#recent.shift();
     return error;
   }
 
   /** Records and logs an error that does not stop the process. */
   report(error: SyncerError): void {
-    this.note(error);
+    this.record(error);
     this.#logger.error({ code: error.code, ...error.details }, error.message);
   }
 }

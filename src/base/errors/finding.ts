@@ -36,7 +36,7 @@ export function unknown(check: string, text: string): Finding {
 }
 
 /** Runs a check, and turns an exception into a finding with the state 'error'. */
-export async function look(
+export async function collectFindings(
   check: string,
   work: () => Promise<Finding | readonly Finding[]>,
 ): Promise<readonly Finding[]> {

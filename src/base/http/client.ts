@@ -5,9 +5,9 @@ import { errorText, SyncerError } from '../errors/errors.ts';
 import type { TlsSource } from '../tls/tls.ts';
 
 const TIMEOUT_MS = 5_000;
-const MAX_ANSWER_BYTES = 16 * 1024 * 1024;
+const MAX_RESPONSE_BYTES = 16 * 1024 * 1024;
 
-export interface Call {
+export interface CallOptions {
   readonly method?: 'GET' | 'POST';
   readonly path: string;
   /** Sent as JSON. */
@@ -30,10 +30,10 @@ export interface Call {
  * Sends a request to the etcd-syncer at `url` (http(s)://host:port) and returns the parsed JSON
  * response. Throws STATUS_UNREACHABLE, a TLS_* error, or the error that the server returned.
  */
-export async function call(url: string, options: Call): Promise<unknown> {
+export async function call(url: string, options: CallOptions): Promise<unknown> {
   const response = await openStream(url, options);
   try {
-    return JSON.parse(await textOf(response));
+    return JSON.parse(await readText(response));
   } catch (error) {
     options.signal?.throwIfAborted();
     throw unreachable(url, options.path, error);
@@ -43,7 +43,7 @@ export async function call(url: string, options: Call): Promise<unknown> {
 /**
  * Like `call`, but returns the response unread, for bodies that stream until the server ends them.
  */
-export async function openStream(url: string, options: Call): Promise<IncomingMessage> {
+export async function openStream(url: string, options: CallOptions): Promise<IncomingMessage> {
   let response: IncomingMessage;
   try {
     response = await send(url, options);
@@ -52,10 +52,10 @@ export async function openStream(url: string, options: Call): Promise<IncomingMe
     throw (await options.tls?.explain(url, error)) ?? unreachable(url, options.path, error);
   }
   if (response.statusCode !== undefined && response.statusCode < 300) return response;
-  throw await errorOf(url, options.path, response);
+  throw await readError(url, options.path, response);
 }
 
-function send(url: string, options: Call): Promise<IncomingMessage> {
+function send(url: string, options: CallOptions): Promise<IncomingMessage> {
   const { method = 'GET', path, token, tls, socketPath, timeoutMs = TIMEOUT_MS, signal } = options;
   const body = options.body === undefined ? undefined : JSON.stringify(options.body);
   const target = new URL(path, socketPath === undefined ? url : 'http://localhost');
@@ -81,10 +81,10 @@ function send(url: string, options: Call): Promise<IncomingMessage> {
   });
 }
 
-async function errorOf(url: string, path: string, response: IncomingMessage): Promise<SyncerError> {
+async function readError(url: string, path: string, response: IncomingMessage): Promise<SyncerError> {
   const status = `${response.statusCode} ${response.statusMessage}`;
   try {
-    const { code, message } = JSON.parse(await textOf(response)) as Record<string, unknown>;
+    const { code, message } = JSON.parse(await readText(response)) as Record<string, unknown>;
     if (isErrorCode(code)) return new SyncerError(code, `${url}${path}: ${String(message)}`);
   } catch {
     // The body is not an etcd-syncer error, so report the HTTP status.
@@ -92,12 +92,12 @@ async function errorOf(url: string, path: string, response: IncomingMessage): Pr
   return new SyncerError('HTTP_REQUEST', `${url}${path}: ${status}`);
 }
 
-async function textOf(response: IncomingMessage): Promise<string> {
+async function readText(response: IncomingMessage): Promise<string> {
   const chunks: Buffer[] = [];
   let length = 0;
   for await (const chunk of response as AsyncIterable<Buffer>) {
     length += chunk.length;
-    if (length > MAX_ANSWER_BYTES) throw new Error(`the response is larger than ${MAX_ANSWER_BYTES} bytes`);
+    if (length > MAX_RESPONSE_BYTES) throw new Error(`the response is larger than ${MAX_RESPONSE_BYTES} bytes`);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks).toString('utf8');

@@ -19,7 +19,7 @@ export class RequestError extends SyncerError {
  * The HTTP status for each error code. All other codes get 409 Conflict: not possible in the
  * current state.
  */
-const STATUS_OF: Partial<Record<ErrorCode, number>> = {
+const STATUS_BY_CODE: Partial<Record<ErrorCode, number>> = {
   HTTP_UNAUTHORISED: 401,
   HTTP_FORBIDDEN: 403,
   INTERNAL: 500,
@@ -51,7 +51,7 @@ export function replyJson(response: ServerResponse, value: unknown, status = 200
 export function replyError(response: ServerResponse, thrown: unknown): void {
   const error = toSyncerError(thrown);
   const { code, message } = error;
-  const status = error instanceof RequestError ? error.status : (STATUS_OF[code] ?? 409);
+  const status = error instanceof RequestError ? error.status : (STATUS_BY_CODE[code] ?? 409);
   if (!response.req.complete) response.setHeader('Connection', 'close');
   replyJson(response, { code, message }, status);
 }

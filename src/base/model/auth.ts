@@ -2,7 +2,7 @@ import type { ByteString } from './bytes.ts';
 import type { AuthState, User } from './changes.ts';
 
 /** Approximate size of one entry in the map of users or roles. */
-const NAME_BYTES = 64;
+const MAP_ENTRY_BYTES = 64;
 
 /** The state of a new auth store (auth/store.go NewAuthStore). */
 export const NEW_AUTH_STATE: AuthState = {
@@ -16,7 +16,7 @@ export const NEW_AUTH_STATE: AuthState = {
  * Estimates the memory that one change to a user or role allocates. Every change copies the maps.
  */
 export function authBytes({ users, roles }: AuthState): number {
-  return NAME_BYTES * (users.size + roles.size);
+  return MAP_ENTRY_BYTES * (users.size + roles.size);
 }
 
 export const ROOT = 'root' as ByteString;

@@ -15,7 +15,7 @@ export const EMPTY_BYTES: Uint8Array = new Uint8Array(0);
  * to 64 bytes on its heap, and leaves a copy there when such an array is sliced or handed to other
  * code.
  */
-export function bytesOutsideOfHeap(length: number): Uint8Array {
+export function allocateOffHeap(length: number): Uint8Array {
   return new Uint8Array(new ArrayBuffer(length));
 }
 

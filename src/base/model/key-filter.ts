@@ -71,7 +71,7 @@ export class KeyFilter {
     }
     const joined = options.isRegistry === true ? joinableDestPrefix(options) : destPrefix;
     this.#options = { ...options, destPrefix: joined };
-    this.concatenatedText = joined === destPrefix ? undefined : textOf(options);
+    this.concatenatedText = joined === destPrefix ? undefined : canonicalText(options);
   }
 
   /** True if every key except checkpoints is replicated under its own name. */
@@ -99,7 +99,7 @@ export class KeyFilter {
 
   /** A canonical form of the filter, independent of the order in which the prefixes were given. */
   get text(): string {
-    return textOf(this.#options);
+    return canonicalText(this.#options);
   }
 
   /** True if --exclude-prefix covers this source key, and therefore every key under it. */
@@ -141,8 +141,8 @@ export class KeyFilter {
     const renamed = (name: ByteString): ByteString =>
       (destPrefix + name.slice(prefix.length)) as ByteString;
     if (rangeEnd === '') {
-      const isNamed = key.startsWith(prefix) && renamed(key) !== '';
-      return isNamed ? { key: renamed(key), rangeEnd } : undefined;
+      const isMapped = key.startsWith(prefix) && renamed(key) !== '';
+      return isMapped ? { key: renamed(key), rangeEnd } : undefined;
     }
     // A permission for all keys covers the whole prefix, including the key that equals the prefix.
     const start = key === ZERO || key < prefix ? prefix : key;
@@ -193,7 +193,7 @@ export class KeyFilter {
 }
 
 /** This format must not change, because checkpoints store its hash. */
-function textOf({ prefixes, excludePrefixes, destPrefix }: FilterOptions): string {
+function canonicalText({ prefixes, excludePrefixes, destPrefix }: FilterOptions): string {
   return JSON.stringify([[...prefixes].sort(), [...excludePrefixes].sort(), destPrefix ?? null]);
 }
 
@@ -213,6 +213,6 @@ function isUnder(
   { isRegistry = false }: Pick<FilterOptions, 'isRegistry'>,
 ): boolean {
   if (!key.startsWith(prefix)) return false;
-  const isWhole = key.length === prefix.length || prefix.endsWith('/') || prefix === '';
-  return !isRegistry || isWhole || key[prefix.length] === '/';
+  const endsAtBoundary = key.length === prefix.length || prefix.endsWith('/') || prefix === '';
+  return !isRegistry || endsAtBoundary || key[prefix.length] === '/';
 }

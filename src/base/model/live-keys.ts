@@ -7,13 +7,13 @@ import type { KeyHead, StateReader } from './changes.ts';
  */
 export const MANY_KEYS = 2_000;
 
-type Bound = Pick<StateReader, 'isAttached'>;
+type AttachmentReader = Pick<StateReader, 'isAttached'>;
 
 /**
  * Returns the lease that the lessor's map attaches a live key to, or 0n if there is none (etcd mvcc
  * put: GetLease).
  */
-export function attachedLease(state: Bound, key: ByteString, record: KeyHead | undefined): bigint {
+export function attachedLease(state: AttachmentReader, key: ByteString, record: KeyHead | undefined): bigint {
   if (record === undefined || record.lease === 0n) return 0n;
   return state.isAttached(record.lease, key) ? record.lease : 0n;
 }
@@ -36,7 +36,7 @@ export function* liveKeysAmong(
 }
 
 /** Binary search for a key in a sorted list. */
-export function isAmong(keys: readonly ByteString[], key: ByteString): boolean {
+export function includesSorted(keys: readonly ByteString[], key: ByteString): boolean {
   let low = 0;
   let high = keys.length;
   while (low < high) {

@@ -56,12 +56,12 @@ export class LogTerms {
    * Binary search for the first run that satisfies `predicate`, which must also hold for all later
    * runs. Returns the number of runs if there is none.
    */
-  #firstRun(isFound: (run: { first: number; term: number }) => boolean): number {
+  #firstRun(predicate: (run: { first: number; term: number }) => boolean): number {
     let low = 0;
     let high = this.#runs.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if (isFound(this.#runs[middle] as { first: number; term: number })) high = middle;
+      if (predicate(this.#runs[middle] as { first: number; term: number })) high = middle;
       else low = middle + 1;
     }
     return low;

@@ -12,7 +12,7 @@ export interface Position {
 /**
  * One ordered unit of change from a source: a raft entry, a revision or a ZooKeeper transaction.
  */
-export interface Step extends Position {
+export interface SourceEntry extends Position {
   /** The entry type, numbered as in raftpb.EntryType. */
   readonly type: number;
   /**
@@ -26,13 +26,13 @@ export interface Step extends Position {
  * A zxid has the leader's epoch in its upper 32 bits, so each new leader starts at the next
  * multiple of this.
  */
-const EPOCH = 2 ** 32;
+const ZXIDS_PER_EPOCH = 2 ** 32;
 
 /**
  * Counts the entries in (from, to]. If the range spans a ZooKeeper leader change, only those of the
  * last epoch are counted.
  */
-export function stepsBetween(from: number, to: number): number {
-  const isOtherEpoch = to - from > EPOCH / 2 && to >= EPOCH;
-  return isOtherEpoch ? to % EPOCH : Math.max(0, to - from);
+export function countEntriesBetween(from: number, to: number): number {
+  const spansEpochs = to - from > ZXIDS_PER_EPOCH / 2 && to >= ZXIDS_PER_EPOCH;
+  return spansEpochs ? to % ZXIDS_PER_EPOCH : Math.max(0, to - from);
 }

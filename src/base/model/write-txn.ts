@@ -1,16 +1,16 @@
 import type { ByteString } from './bytes.ts';
 import type { Change, KeyHead, KeyRecord, StateReader } from './changes.ts';
-import { attachedLease, isAmong, MANY_KEYS } from './live-keys.ts';
+import { attachedLease, includesSorted, MANY_KEYS } from './live-keys.ts';
 import { successor } from './ranges.ts';
 
 /** The state of a key after a transaction has written to it. */
-interface Written {
+interface KeyWrite {
   /** Undefined if the key was deleted. */
   readonly record: KeyRecord | undefined;
   readonly attached: bigint;
 }
 
-const DELETED: Written = { record: undefined, attached: 0n };
+const DELETED: KeyWrite = { record: undefined, attached: 0n };
 
 /** Returns a key's record after a put (mvcc storeTxnWrite put). */
 export function putRecord(
@@ -37,9 +37,9 @@ export class WriteTxn {
   readonly state: StateReader;
   readonly #revision: number;
   readonly #changes: Change[] = [];
-  readonly #written = new Map<ByteString, Written>();
+  readonly #written = new Map<ByteString, KeyWrite>();
   /** The key lists of bulk deletes. Writes in `#written` are newer and take precedence. */
-  readonly #deleted: (readonly ByteString[])[] = [];
+  readonly #bulkDeletes: (readonly ByteString[])[] = [];
 
   /** @param revision the revision that the transaction creates; defaults to the next one */
   constructor(state: StateReader, revision = state.revision + 1) {
@@ -48,7 +48,7 @@ export class WriteTxn {
   }
 
   get(key: ByteString): KeyRecord | undefined {
-    const written = this.#writtenTo(key);
+    const written = this.#lastWrite(key);
     return written === undefined ? this.state.getKey(key) : written.record;
   }
 
@@ -64,7 +64,7 @@ export class WriteTxn {
   /** Deletes every live key in the range, in byte order. */
   deleteRange(start: ByteString, end: ByteString | undefined): void {
     if (end === successor(start)) this.#delete(start);
-    else this.#deleteAll(this.#liveIn(start, end));
+    else this.#deleteAll(this.#liveKeysIn(start, end));
   }
 
   /**
@@ -82,8 +82,8 @@ export class WriteTxn {
     }
     const bound = previousLease === undefined ? {} : { previousLease };
     this.#changes.push({ kind: 'delete-keys', keys, ...bound });
-    this.#deleted.push(keys);
-    for (const key of this.#written.keys()) if (isAmong(keys, key)) this.#written.delete(key);
+    this.#bulkDeletes.push(keys);
+    for (const key of this.#written.keys()) if (includesSorted(keys, key)) this.#written.delete(key);
   }
 
   #delete(key: ByteString): void {
@@ -101,32 +101,32 @@ export class WriteTxn {
   }
 
   /** Returns the transaction's last write to the key, or undefined if there is none. */
-  #writtenTo(key: ByteString): Written | undefined {
+  #lastWrite(key: ByteString): KeyWrite | undefined {
     const written = this.#written.get(key);
-    if (written !== undefined || this.#deleted.length === 0) return written;
-    return this.#deleted.some(keys => isAmong(keys, key)) ? DELETED : undefined;
+    if (written !== undefined || this.#bulkDeletes.length === 0) return written;
+    return this.#bulkDeletes.some(keys => includesSorted(keys, key)) ? DELETED : undefined;
   }
 
   #head(key: ByteString): KeyHead | undefined {
-    const written = this.#writtenTo(key);
+    const written = this.#lastWrite(key);
     return written === undefined ? this.state.getKeyHead(key) : written.record;
   }
 
   #attached(key: ByteString, before: KeyHead | undefined): bigint {
-    return this.#writtenTo(key)?.attached ?? attachedLease(this.state, key, before);
+    return this.#lastWrite(key)?.attached ?? attachedLease(this.state, key, before);
   }
 
-  #liveIn(start: ByteString, end: ByteString | undefined): readonly ByteString[] {
+  #liveKeysIn(start: ByteString, end: ByteString | undefined): readonly ByteString[] {
     const before = this.state.liveKeys(start, end);
     if (this.#changes.length === 0) return before;
-    const live = before.filter(key => this.#writtenTo(key) === undefined);
-    let own = 0;
+    const live = before.filter(key => this.#lastWrite(key) === undefined);
+    let addedCount = 0;
     for (const [key, { record }] of this.#written) {
       if (record === undefined || key < start || (end !== undefined && key >= end)) continue;
       live.push(key);
-      own += 1;
+      addedCount += 1;
     }
-    if (own > 0) live.sort();
+    if (addedCount > 0) live.sort();
     return live;
   }
 }

@@ -1,22 +1,22 @@
 import type { X509Certificate } from 'node:crypto';
 import { lookup } from 'node:dns/promises';
 import { subjectOf } from './tls-files.ts';
-import { isNamedFor, namesOf } from './tls-names.ts';
+import { isValidForHost, parseAltNames } from './tls-names.ts';
 
 /** Extended key usages (RFC 5280, 4.2.1.12). */
-const ANY = '2.5.29.37.0';
-const SERVERS = '1.3.6.1.5.5.7.3.1';
-const CLIENTS = '1.3.6.1.5.5.7.3.2';
+const ANY_USAGE = '2.5.29.37.0';
+const SERVER_AUTH = '1.3.6.1.5.5.7.3.1';
+const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2';
 
 /**
  * Describes how the extended key usage restricts a certificate, as the end of a sentence. Returns
  * undefined if it is valid for both servers and clients.
  */
-export function limitOf(certificate: X509Certificate): string | undefined {
+export function describeUsageRestriction(certificate: X509Certificate): string | undefined {
   // keyUsage is undefined for a certificate without this extension, which may be used for anything.
   const uses: readonly string[] | undefined = certificate.keyUsage;
-  if (uses === undefined || uses.includes(ANY)) return undefined;
-  const [forServers, forClients] = [uses.includes(SERVERS), uses.includes(CLIENTS)];
+  if (uses === undefined || uses.includes(ANY_USAGE)) return undefined;
+  const [forServers, forClients] = [uses.includes(SERVER_AUTH), uses.includes(CLIENT_AUTH)];
   if (forServers && forClients) return undefined;
   if (forServers) return 'is for servers only, not for clients (extended key usage)';
   if (forClients) return 'is for clients only, not for servers (extended key usage)';
@@ -27,15 +27,15 @@ export function limitOf(certificate: X509Certificate): string | undefined {
  * Explains why clients that connect to `urls` would reject this server certificate. Returns
  * undefined if there is no known reason.
  */
-export function flawWhenDialed(
+export function serverCertificateProblem(
   certificate: X509Certificate,
   urls: readonly string[],
 ): string | undefined {
   const hosts = urls.filter(url => url.startsWith('https:')).map(url => new URL(url).hostname);
   if (hosts.length === 0) return undefined;
-  const limit = limitOf(certificate);
-  if (limit !== undefined && !limit.startsWith('is for servers')) return limit;
-  const missing = hosts.filter(host => !isNamedFor(certificate.subjectAltName, host));
+  const restriction = describeUsageRestriction(certificate);
+  if (restriction !== undefined && !restriction.startsWith('is for servers')) return restriction;
+  const missing = hosts.filter(host => !isValidForHost(certificate.subjectAltName, host));
   return missing.length === 0
     ? undefined
     : `does not name ${missing.join(', ')}, only ${certificate.subjectAltName ?? subjectOf(certificate)}`;
@@ -46,19 +46,19 @@ export function flawWhenDialed(
  * client/pkg/transport/listener_tls.go). A certificate that lists any addresses or hosts must list
  * this address, or a host that resolves to it.
  */
-export async function isFrom(certificate: X509Certificate, address: string): Promise<boolean> {
-  const { hosts, addresses } = namesOf(certificate.subjectAltName);
+export async function isValidForClientAddress(certificate: X509Certificate, address: string): Promise<boolean> {
+  const { hosts, addresses } = parseAltNames(certificate.subjectAltName);
   if (hosts.length === 0 && addresses.length === 0) return true;
-  if (isNamedFor(certificate.subjectAltName, address)) return true;
+  if (isValidForHost(certificate.subjectAltName, address)) return true;
   const found = await Promise.allSettled(hosts.map(host => lookup(host, { all: true })));
   return found.some(
     result =>
       result.status === 'fulfilled' &&
-      result.value.some(each => bare(each.address) === bare(address)),
+      result.value.some(each => stripIpv4Mapping(each.address) === stripIpv4Mapping(address)),
   );
 }
 
 /** Strips the ::ffff: prefix that a dual-stack socket puts before an IPv4 address. */
-function bare(address: string): string {
+function stripIpv4Mapping(address: string): string {
   return address.replace(/^::ffff:(?=\d+\.)/i, '');
 }

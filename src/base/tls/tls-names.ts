@@ -4,7 +4,7 @@ import { BlockList, isIP } from 'node:net';
  * Matches one subject alternative name as Node.js prints it. A value that could be mistaken for two
  * is quoted.
  */
-const ALTERNATIVE = /(?:^|, )([^:,"]+):(?:("(?:[^"\\]|\\.)*")|([^,"]*))/g;
+const ALT_NAME = /(?:^|, )([^:,"]+):(?:("(?:[^"\\]|\\.)*")|([^,"]*))/g;
 const LABEL = /^[A-Za-z0-9_][A-Za-z0-9_-]*$/;
 
 /** The DNS names and the addresses among a certificate's alternative names. */
@@ -14,10 +14,10 @@ interface CertificateNames {
 }
 
 /** @param text `subjectAltName` of X509Certificate, `subjectaltname` of PeerCertificate */
-export function namesOf(text: string | undefined): CertificateNames {
+export function parseAltNames(text: string | undefined): CertificateNames {
   const hosts: string[] = [];
   const addresses: string[] = [];
-  for (const [, kind, quoted, plain = ''] of (text ?? '').matchAll(ALTERNATIVE)) {
+  for (const [, kind, quoted, plain = ''] of (text ?? '').matchAll(ALT_NAME)) {
     const value = quoted === undefined ? plain : String(JSON.parse(quoted));
     if (kind === 'DNS') hosts.push(value);
     else if (kind === 'IP Address') addresses.push(value);
@@ -30,14 +30,14 @@ export function namesOf(text: string | undefined): CertificateNames {
  * etcd and etcdctl use. Node.js differs: it rejects `*.etcd` for `etcd-0.etcd`, and falls back to
  * the common name if there is no alternative name.
  */
-export function isNamedFor(text: string | undefined, host: string): boolean {
-  const { hosts, addresses } = namesOf(text);
+export function isValidForHost(text: string | undefined, host: string): boolean {
+  const { hosts, addresses } = parseAltNames(text);
   const bare = host.replace(/^\[(.+)\]$/, '$1');
   if (isAddress(bare)) return addresses.some(address => isSameAddress(address, bare));
   return hosts.some(pattern =>
     isHostname(host.replace(/\.$/, '')) && isPattern(pattern)
       ? matches(pattern, host.replace(/\.$/, ''))
-      : host !== '' && host !== '.' && lower(pattern) === lower(host),
+      : host !== '' && host !== '.' && lowerAscii(pattern) === lowerAscii(host),
   );
 }
 
@@ -47,7 +47,7 @@ export function checkServerIdentity(
   certificate: { readonly subjectaltname?: string },
 ): Error | undefined {
   const names = certificate.subjectaltname;
-  if (isNamedFor(names, host)) return undefined;
+  if (isValidForHost(names, host)) return undefined;
   const text = `the certificate is for ${names ?? 'no name'}, not for ${host}`;
   return Object.assign(new Error(text), { code: 'ERR_TLS_CERT_ALTNAME_INVALID' });
 }
@@ -79,8 +79,8 @@ function isPattern(name: string): boolean {
 }
 
 function matches(pattern: string, host: string): boolean {
-  const wanted = lower(pattern).split('.');
-  const labels = lower(host).split('.');
+  const wanted = lowerAscii(pattern).split('.');
+  const labels = lowerAscii(host).split('.');
   return (
     wanted.length === labels.length &&
     wanted.every((label, i) => (i === 0 && label === '*') || label === labels[i])
@@ -88,6 +88,6 @@ function matches(pattern: string, host: string): boolean {
 }
 
 /** Lowercases ASCII letters only. Lowercasing other letters could turn one name into another. */
-function lower(text: string): string {
+function lowerAscii(text: string): string {
   return text.replace(/[A-Z]/g, letter => letter.toLowerCase());
 }

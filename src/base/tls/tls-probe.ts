@@ -3,7 +3,7 @@ import { request } from 'node:http';
 import { isIP } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
 import { errorText, SyncerError, systemCode } from '../errors/errors.ts';
-import { isFrom, limitOf } from './own-certificate.ts';
+import { isValidForClientAddress, describeUsageRestriction } from './own-certificate.ts';
 import {
   certificatesOf,
   issuerOf,
@@ -12,19 +12,19 @@ import {
   type TlsMaterial,
 } from './tls-files.ts';
 
-const PROBE_MS = 2_000;
+const PROBE_TIMEOUT_MS = 2_000;
 /**
  * How long to wait for a rejection. In TLS 1.3, the server verifies the client certificate after
  * the client has completed its handshake.
  */
-const REFUSAL_MS = 500;
+const REJECTION_WAIT_MS = 500;
 
 /** OpenSSL's reasons (X509_verify_cert_error) for a certificate that has expired or is not valid yet. */
 const EXPIRED = /CERT_HAS_EXPIRED|CERT_NOT_YET_VALID/;
-const NAME = /ALTNAME_INVALID/;
+const NAME_MISMATCH = /ALTNAME_INVALID/;
 /** A TLS alert, by which the other side rejects the handshake (RFC 8446 section 6). */
 const ALERT = /alert/i;
-const PLAIN = /wrong version number|packet length too long|http request/i;
+const NOT_TLS = /wrong version number|packet length too long|http request/i;
 
 interface ProbeTarget {
   readonly url: string;
@@ -65,49 +65,49 @@ export async function probeTls(
   files: TlsFiles,
   material: TlsMaterial,
 ): Promise<SyncerError | undefined> {
-  const seen = await handshake(target, material);
+  const result = await handshake(target, material);
   const { url } = target;
   if (!target.secure) {
-    if (!seen.isTls) return undefined;
+    if (!result.isTls) return undefined;
     return new SyncerError('TLS_MISMATCH', `${url} expects TLS: use https:// in the URL`, { url });
   }
-  const subject = subjectOf(seen.certificate);
-  const issuer = issuerOf(seen.certificate);
+  const subject = subjectOf(result.certificate);
+  const issuer = issuerOf(result.certificate);
   const details = { url, subject, issuer };
-  const its = `${url} presents a certificate for ${subject}, issued by ${issuer}`;
-  if (seen.verdict !== undefined) {
-    if (EXPIRED.test(seen.verdict)) {
-      const { validFrom, validTo } = seen.certificate ?? {};
-      const text = `${its}, which is only valid from ${validFrom} to ${validTo}`;
+  const presented = `${url} presents a certificate for ${subject}, issued by ${issuer}`;
+  if (result.verifyError !== undefined) {
+    if (EXPIRED.test(result.verifyError)) {
+      const { validFrom, validTo } = result.certificate ?? {};
+      const text = `${presented}, which is only valid from ${validFrom} to ${validTo}`;
       return new SyncerError('TLS_EXPIRED', text, details);
     }
-    if (NAME.test(seen.verdict)) {
-      const names = seen.certificate?.subjectAltName ?? 'no name';
-      return new SyncerError('TLS_NAME', `${its}, which is only valid for ${names}`, details);
+    if (NAME_MISMATCH.test(result.verifyError)) {
+      const names = result.certificate?.subjectAltName ?? 'no name';
+      return new SyncerError('TLS_NAME', `${presented}, which is only valid for ${names}`, details);
     }
-    const text = `${its}, which ${distrust(files, material)} (${seen.verdict})`;
+    const text = `${presented}, which ${describeUntrusted(files, material)} (${result.verifyError})`;
     return new SyncerError('TLS_UNTRUSTED', text, details);
   }
-  if (seen.droppedFrom !== undefined && material.cert !== undefined) {
+  if (result.droppedFrom !== undefined && material.cert !== undefined) {
     const text = `${url} closes the connection after the handshake`;
-    return await refusal(target, text, files, material, seen.droppedFrom);
+    return await rejectionError(target, text, files, material, result.droppedFrom);
   }
-  if (seen.error === undefined) return undefined;
-  const hasAnswered = PLAIN.test(seen.error) || ALERT.test(seen.error);
-  if (PLAIN.test(seen.error) || (!hasAnswered && (await speaksHttp(target)))) {
+  if (result.error === undefined) return undefined;
+  const hasAnswered = NOT_TLS.test(result.error) || ALERT.test(result.error);
+  if (NOT_TLS.test(result.error) || (!hasAnswered && (await speaksHttp(target)))) {
     return new SyncerError('TLS_MISMATCH', `${url} does not use TLS: use http:// in the URL`, {
       url,
     });
   }
-  if (!ALERT.test(seen.error)) return undefined;
-  return await refusal(target, `${url} rejected the TLS handshake (${alertOf(seen.error)})`, files, material);
+  if (!ALERT.test(result.error)) return undefined;
+  return await rejectionError(target, `${url} rejected the TLS handshake (${alertOf(result.error)})`, files, material);
 }
 
 /**
  * @param from the local address of the connection, if the server may have rejected the certificate
  *   because of it
  */
-async function refusal(
+async function rejectionError(
   { url }: ProbeTarget,
   text: string,
   files: TlsFiles,
@@ -115,23 +115,23 @@ async function refusal(
   from?: string,
 ): Promise<SyncerError> {
   const own = ownCertificate(files, material);
-  const isMisplaced = own !== undefined && from !== undefined && !(await isFrom(own, from));
+  const lacksAddress = own !== undefined && from !== undefined && !(await isValidForClientAddress(own, from));
   const names = own?.subjectAltName;
-  const reason = isMisplaced
+  const reason = lacksAddress
     ? `, which is for ${names} and does not name ${from}, the address that etcd-syncer connects from`
     : '';
-  return new SyncerError('TLS_REFUSED', `${text}: ${shownCertificate(files, material)}${reason}`, {
+  return new SyncerError('TLS_REFUSED', `${text}: ${describeOwnCertificate(files, material)}${reason}`, {
     url,
     ...(own === undefined ? {} : { file: files.cert, own: subjectOf(own) }),
   });
 }
 
-interface Seen {
+interface HandshakeResult {
   /** True if the server took part in a TLS handshake. */
   isTls: boolean;
   certificate?: X509Certificate | undefined;
   /** Why OpenSSL or the host name check rejected the server's certificate. */
-  verdict?: string | undefined;
+  verifyError?: string | undefined;
   error?: string;
   /**
    * The local address, set if the server closed the connection after the handshake without an
@@ -140,10 +140,10 @@ interface Seen {
   droppedFrom?: string | undefined;
 }
 
-function handshake(target: ProbeTarget, material: TlsMaterial): Promise<Seen> {
+function handshake(target: ProbeTarget, material: TlsMaterial): Promise<HandshakeResult> {
   const { host, port } = target;
   return new Promise(resolve => {
-    const seen: Seen = { isTls: false };
+    const result: HandshakeResult = { isTls: false };
     let timer: NodeJS.Timeout | undefined;
     const socket: TLSSocket = connect({
       host,
@@ -159,19 +159,19 @@ function handshake(target: ProbeTarget, material: TlsMaterial): Promise<Seen> {
     const done = (): void => {
       clearTimeout(timer);
       socket.destroy();
-      resolve(seen);
+      resolve(result);
     };
-    timer = setTimeout(done, PROBE_MS);
+    timer = setTimeout(done, PROBE_TIMEOUT_MS);
     socket.once('secureConnect', () => {
-      seen.isTls = true;
+      result.isTls = true;
       from = socket.localAddress;
-      seen.certificate = socket.getPeerX509Certificate();
-      if (!socket.authorized) seen.verdict = String(socket.authorizationError);
+      result.certificate = socket.getPeerX509Certificate();
+      if (!socket.authorized) result.verifyError = String(socket.authorizationError);
       clearTimeout(timer);
-      timer = setTimeout(done, REFUSAL_MS);
+      timer = setTimeout(done, REJECTION_WAIT_MS);
     });
     const dropped = (): void => {
-      seen.droppedFrom = from;
+      result.droppedFrom = from;
       done();
     };
     socket.once('error', error => {
@@ -179,9 +179,9 @@ function handshake(target: ProbeTarget, material: TlsMaterial): Promise<Seen> {
         dropped();
         return;
       }
-      seen.error = errorText(error);
+      result.error = errorText(error);
       // A server that sends an alert does use TLS.
-      seen.isTls ||= ALERT.test(seen.error);
+      result.isTls ||= ALERT.test(result.error);
       done();
     });
     socket.once('data', done);
@@ -193,7 +193,7 @@ function handshake(target: ProbeTarget, material: TlsMaterial): Promise<Seen> {
 /** True if the target responds to plain HTTP. Every etcd port serves /version. */
 function speaksHttp({ host, port }: ProbeTarget): Promise<boolean> {
   return new Promise(resolve => {
-    const sent = request({ host, port, path: '/version', agent: false, timeout: PROBE_MS });
+    const sent = request({ host, port, path: '/version', agent: false, timeout: PROBE_TIMEOUT_MS });
     sent.once('response', response => {
       // Go's net/http responds with 400 to a plain HTTP request on a TLS port.
       resolve(response.statusCode !== 400);
@@ -216,7 +216,7 @@ export function alertOf(text: string): string {
   return /alert [a-z ]+/i.exec(text)?.[0] ?? 'alert';
 }
 
-function distrust({ ca }: TlsFiles, material: TlsMaterial): string {
+function describeUntrusted({ ca }: TlsFiles, material: TlsMaterial): string {
   if (ca === undefined || material.ca === undefined) return 'is not trusted by any system CA';
   return `is not trusted by the CAs in ${ca} (${certificatesOf(material.ca, ca).map(subjectOf).join('; ')})`;
 }
@@ -227,10 +227,10 @@ function ownCertificate({ cert }: TlsFiles, material: TlsMaterial): X509Certific
 }
 
 /** Describes the certificate that etcd-syncer presents, including any usage restriction. */
-export function shownCertificate(files: TlsFiles, material: TlsMaterial): string {
+export function describeOwnCertificate(files: TlsFiles, material: TlsMaterial): string {
   const own = ownCertificate(files, material);
   if (own === undefined) return 'a certificate is required, and none is configured';
-  const limit = limitOf(own);
+  const restriction = describeUsageRestriction(own);
   const text = `etcd-syncer presents the certificate of ${subjectOf(own)} from ${files.cert}`;
-  return limit === undefined ? text : `${text}, which ${limit}`;
+  return restriction === undefined ? text : `${text}, which ${restriction}`;
 }

@@ -2,16 +2,16 @@ import { stat } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { errorText, SyncerError, toSyncerError } from '../errors/errors.ts';
 import type { Logger } from '../logger.ts';
-import { expiredOf, loadTlsFiles, type TlsFiles, type TlsMaterial } from './tls-files.ts';
-import { probeTls, shownCertificate, targetOf } from './tls-probe.ts';
+import { findExpiredCertificates, loadTlsFiles, type TlsFiles, type TlsMaterial } from './tls-files.ts';
+import { probeTls, describeOwnCertificate, targetOf } from './tls-probe.ts';
 
 export type { TlsFiles, TlsMaterial } from './tls-files.ts';
 
 const POLL_MS = 5_000;
 /** How long to wait for files that are being replaced one by one to match each other again. */
-const REPLACED_MS = 1_000;
+const ROTATION_WAIT_MS = 1_000;
 /** The minimum interval between probes of one failing server. */
-const PROBE_EVERY_MS = 5_000;
+const PROBE_INTERVAL_MS = 5_000;
 const MAX_PROBED = 64;
 /** Errors that mean the server was not reached at all, so TLS cannot be the cause. */
 const NOT_REACHED =
@@ -21,7 +21,7 @@ const NOT_REACHED =
  * Called on every poll while the files are unusable, and for each configured certificate that has
  * expired or is not valid yet.
  */
-export type OnTlsTrouble = (error: SyncerError) => void;
+export type TlsErrorHandler = (error: SyncerError) => void;
 
 /**
  * Provides TLS material from files, and reloads it when they change. If the new files are unusable,
@@ -30,33 +30,33 @@ export type OnTlsTrouble = (error: SyncerError) => void;
 export class TlsSource {
   readonly #files: TlsFiles;
   readonly #logger: Logger;
-  readonly #onTrouble: OnTlsTrouble | undefined;
+  readonly #onError: TlsErrorHandler | undefined;
   readonly #onChange: (() => void)[] = [];
   readonly #probed = new Map<string, { atMs: number; finding: Promise<SyncerError | undefined> }>();
   #material: TlsMaterial;
   #stamp: string;
-  #reported = '';
+  #lastLoggedError = '';
   #timer: NodeJS.Timeout | undefined;
 
   private constructor(
     files: TlsFiles,
     logger: Logger,
-    onTrouble: OnTlsTrouble | undefined,
+    onError: TlsErrorHandler | undefined,
     material: TlsMaterial,
     stamp: string,
   ) {
     this.#files = files;
     this.#logger = logger;
-    this.#onTrouble = onTrouble;
+    this.#onError = onError;
     this.#material = material;
     this.#stamp = stamp;
   }
 
   /** Loads the files, and polls them for changes until `close`. Throws TLS_FILES. */
-  static async open(files: TlsFiles, logger: Logger, onTrouble?: OnTlsTrouble): Promise<TlsSource> {
+  static async open(files: TlsFiles, logger: Logger, onError?: TlsErrorHandler): Promise<TlsSource> {
     const stamp = await stampOf(files);
-    const source = new TlsSource(files, logger, onTrouble, await loadReplaced(files), stamp);
-    source.#warnOfExpired();
+    const source = new TlsSource(files, logger, onError, await loadWithRetry(files), stamp);
+    source.#reportExpired();
     if (files.ca !== undefined || files.cert !== undefined) {
       source.#timer = setInterval(() => void source.refresh(), POLL_MS);
       source.#timer.unref();
@@ -69,8 +69,8 @@ export class TlsSource {
   }
 
   /** Describes the certificate that etcd-syncer presents, including any usage restriction. */
-  get shown(): string {
-    return shownCertificate(this.#files, this.#material);
+  get certificateDescription(): string {
+    return describeOwnCertificate(this.#files, this.#material);
   }
 
   onChange(handler: () => void): void {
@@ -84,18 +84,18 @@ export class TlsSource {
       if (stamp === this.#stamp) return;
       this.#material = await loadTlsFiles(this.#files);
       this.#stamp = stamp;
-      this.#reported = '';
+      this.#lastLoggedError = '';
       this.#probed.clear();
       const { ca, cert } = this.#files;
       this.#logger.info({ ca, cert }, 'reloaded certificate files');
-      this.#warnOfExpired();
+      this.#reportExpired();
       for (const handler of this.#onChange) handler();
     } catch (cause) {
       const error = toSyncerError(cause);
       // Reported on every poll, so that the error counter shows that the problem persists.
-      this.#onTrouble?.(error);
-      if (error.message === this.#reported) return;
-      this.#reported = error.message;
+      this.#onError?.(error);
+      if (error.message === this.#lastLoggedError) return;
+      this.#lastLoggedError = error.message;
       this.#logger.error({ code: error.code, error }, 'the new certificate files cannot be used, keeping the previous ones');
     }
   }
@@ -106,12 +106,12 @@ export class TlsSource {
    * subjects; otherwise undefined. Probes each server at most once every few seconds.
    */
   async explain(url: string, failure: unknown): Promise<SyncerError | undefined> {
-    const isOurs = failure instanceof Error && failure.name === 'AbortError';
-    if (isOurs || NOT_REACHED.test(reasonOf(failure))) return undefined;
+    const isAborted = failure instanceof Error && failure.name === 'AbortError';
+    if (isAborted || NOT_REACHED.test(reasonOf(failure))) return undefined;
     const { host } = new URL(url);
     const nowMs = performance.now();
-    const before = this.#probed.get(host);
-    if (before !== undefined && nowMs - before.atMs < PROBE_EVERY_MS) return await before.finding;
+    const cached = this.#probed.get(host);
+    if (cached !== undefined && nowMs - cached.atMs < PROBE_INTERVAL_MS) return await cached.finding;
     if (this.#probed.size >= MAX_PROBED) this.#probed.clear();
     const finding = probeTls(targetOf(url), this.#files, this.#material);
     this.#probed.set(host, { atMs: nowMs, finding });
@@ -122,11 +122,11 @@ export class TlsSource {
     clearInterval(this.#timer);
   }
 
-  #warnOfExpired(): void {
-    for (const expired of expiredOf(this.#files, this.#material, Date.now())) {
+  #reportExpired(): void {
+    for (const expired of findExpiredCertificates(this.#files, this.#material, Date.now())) {
       const { file, subject, from, until } = expired;
       const text = `the certificate in ${file} (${subject}) is only valid from ${from} until ${until}`;
-      this.#onTrouble?.(new SyncerError('TLS_EXPIRED', text));
+      this.#onError?.(new SyncerError('TLS_EXPIRED', text));
       this.#logger.error({ code: 'TLS_EXPIRED', ...expired }, text);
     }
   }
@@ -162,12 +162,12 @@ async function stampOf(files: TlsFiles): Promise<string> {
  * Loads the files, and retries once in case they are being replaced one by one. A rotation must not
  * make startup fail.
  */
-async function loadReplaced(files: TlsFiles): Promise<TlsMaterial> {
+async function loadWithRetry(files: TlsFiles): Promise<TlsMaterial> {
   try {
     return await loadTlsFiles(files);
   } catch {
     // If the files really are unusable, the second attempt throws the reason.
-    await sleep(REPLACED_MS);
+    await sleep(ROTATION_WAIT_MS);
     return await loadTlsFiles(files);
   }
 }

@@ -9,12 +9,12 @@ const MIN_PART_LENGTH = 4;
 export function closestNames(word: string, names: readonly string[]): string[] {
   const wanted = normalizeName(word);
   const distances = names.map(name => editDistance(wanted, normalizeName(name)));
-  const least = Math.min(...distances);
-  const isTypo = least <= Math.max(1, Math.floor(wanted.length / 4));
+  const minDistance = Math.min(...distances);
+  const isTypo = minDistance <= Math.max(1, Math.floor(wanted.length / 4));
   return names
     .filter((name, i) =>
       isTypo
-        ? distances[i] === least
+        ? distances[i] === minDistance
         : wanted.length >= MIN_PART_LENGTH && normalizeName(name).includes(wanted),
     )
     .slice(0, MAX_SUGGESTIONS);

@@ -23,9 +23,9 @@ export class Condition {
    * Resolves with true once `predicate` holds, or with false at the timeout. The timer does not
    * keep the process alive.
    */
-  until(holds: () => boolean, options: WaitOptions = {}): Promise<boolean> {
+  until(predicate: () => boolean, options: WaitOptions = {}): Promise<boolean> {
     const { signal, timeoutMs = Number.POSITIVE_INFINITY } = options;
-    if (holds()) return Promise.resolve(true);
+    if (predicate()) return Promise.resolve(true);
     if (signal?.aborted) return Promise.reject(signal.reason);
     return new Promise((resolve, reject) => {
       const end = (settle: () => void): void => {
@@ -35,11 +35,11 @@ export class Condition {
         settle();
       };
       const check = (): void => {
-        if (holds()) end(() => resolve(true));
+        if (predicate()) end(() => resolve(true));
       };
       const abort = (): void => end(() => reject(signal?.reason));
       const timer = Number.isFinite(timeoutMs)
-        ? setTimeout(() => end(() => resolve(holds())), timeoutMs).unref()
+        ? setTimeout(() => end(() => resolve(predicate())), timeoutMs).unref()
         : undefined;
       signal?.addEventListener('abort', abort);
       this.#waiters.add(check);

@@ -19,7 +19,7 @@ import { formatBytes } from './units.ts';
 const RESERVE_BYTES = 256 * 1024 ** 2;
 
 /** Reads a text file, or returns undefined if it does not exist. */
-export async function readIfThere(path: string): Promise<string | undefined> {
+export async function readIfExists(path: string): Promise<string | undefined> {
   try {
     return await readFile(path, 'utf8');
   } catch (error) {
@@ -38,7 +38,7 @@ export async function freeBytes(dir: string): Promise<number> {
  * Checks that a file of `bytes` fits into `dir` while leaving the reserve for the log and the
  * state. Returns a description of the shortage, or undefined if there is enough space.
  */
-export async function lackOfRoom(dir: string, bytes: number): Promise<string | undefined> {
+export async function diskSpaceShortage(dir: string, bytes: number): Promise<string | undefined> {
   const free = await freeBytes(dir);
   if (free >= bytes + RESERVE_BYTES) return undefined;
   const needed = `${formatBytes(bytes)} plus a reserve of ${formatBytes(RESERVE_BYTES)}`;
@@ -72,7 +72,7 @@ export async function replaceFile(path: string, text: string): Promise<void> {
  * Otherwise the service could not read files left there by a manually run command. Failures, as in
  * some containers, are ignored.
  */
-export async function giveToOwner(dir: string): Promise<void> {
+export async function restoreOwnership(dir: string): Promise<void> {
   if (process.getuid?.() !== 0) return;
   try {
     const { uid, gid } = await stat(dir);

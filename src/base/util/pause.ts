@@ -29,11 +29,11 @@ export async function repeat(
  * be used here: inside AbortSignal.any, Node.js 20 garbage-collects it and it never fires.
  */
 export function withTimeout(signal: AbortSignal, timeoutMs: number): AbortSignal {
-  const late = new AbortController();
-  const both = AbortSignal.any([signal, late.signal]);
-  const timer = setTimeout(() => late.abort(), timeoutMs).unref();
-  both.addEventListener('abort', () => clearTimeout(timer), { once: true });
-  return both;
+  const timeout = new AbortController();
+  const combined = AbortSignal.any([signal, timeout.signal]);
+  const timer = setTimeout(() => timeout.abort(), timeoutMs).unref();
+  combined.addEventListener('abort', () => clearTimeout(timer), { once: true });
+  return combined;
 }
 
 /** Resolves when the signal is aborted. */

@@ -39,7 +39,7 @@ export async function retry<T>(attempt: () => Promise<T>, options: RetryOptions)
   const pause = options.sleep ?? defaultSleep;
   let ceiling = INITIAL_DELAY_MS;
   let attempts = 0;
-  let last = '';
+  let lastCode = '';
   for (;;) {
     signal.throwIfAborted();
     try {
@@ -49,14 +49,14 @@ export async function retry<T>(attempt: () => Promise<T>, options: RetryOptions)
       const error = toSyncerError(cause);
       if (isPermanent(error)) throw error;
       const delayMs = Math.ceil(random() * ceiling);
-      attempts = error.code === last ? attempts + 1 : 1;
-      last = error.code;
+      attempts = error.code === lastCode ? attempts + 1 : 1;
+      lastCode = error.code;
       if (Number.isInteger(Math.log2(attempts))) {
-        const facts = { code: error.code, error, delay_ms: delayMs, attempts };
+        const fields = { code: error.code, error, delay_ms: delayMs, attempts };
         const text = `could not ${what}, trying again`;
-        if (ceiling >= ERROR_DELAY_MS) logger.error(facts, text);
-        else if (ceiling >= WARN_DELAY_MS) logger.warn(facts, text);
-        else logger.info(facts, text);
+        if (ceiling >= ERROR_DELAY_MS) logger.error(fields, text);
+        else if (ceiling >= WARN_DELAY_MS) logger.warn(fields, text);
+        else logger.info(fields, text);
       }
       options.onRetry?.(error);
       await pause(delayMs, signal);

@@ -1,5 +1,5 @@
 import { APPLIES } from '../../base/model/configuration.ts';
-import { file, NEEDING, type OptionTable, secretFile, type ValuesOf } from '../option.ts';
+import { file, COMMANDS_USING, type OptionTable, secretFile, type ValuesOf } from '../option.ts';
 import { count, endpoint, flag, list, size, text, word } from '../values.ts';
 
 /** Options for the cluster that is written to. */
@@ -9,24 +9,24 @@ export const DESTINATION_OPTIONS = {
     default: [],
     placeholder: '<urls>',
     help: 'client URLs of the destination; in replica mode, those of the standby, used only by check and probe',
-    commands: NEEDING.destination,
+    commands: COMMANDS_USING.destination,
     appliesTo: APPLIES.always,
   },
   destCacert: {
     ...file("CA bundle that verifies the destination's server certificates"),
-    commands: NEEDING.destination,
+    commands: COMMANDS_USING.destination,
     appliesTo: APPLIES.always,
     needs: { option: 'destEndpoints' },
   },
   destCert: {
     ...file('client certificate for the destination'),
-    commands: NEEDING.destination,
+    commands: COMMANDS_USING.destination,
     appliesTo: APPLIES.always,
     needs: { option: 'destEndpoints' },
   },
   destKey: {
     ...secretFile('private key for --dest-cert'),
-    commands: NEEDING.destination,
+    commands: COMMANDS_USING.destination,
     appliesTo: APPLIES.always,
     needs: { option: 'destEndpoints' },
   },
@@ -35,13 +35,13 @@ export const DESTINATION_OPTIONS = {
     placeholder: '<name>',
     secret: 'login',
     help: 'user at the destination; set its password with --dest-password-file, the environment, or `name:password` (visible in the process list)',
-    commands: NEEDING.destination,
+    commands: COMMANDS_USING.destination,
     appliesTo: APPLIES.always,
     needs: { option: 'destEndpoints' },
   },
   destPasswordFile: {
     ...secretFile('file with the password of --dest-user (or set ETCD_SYNCER_DEST_PASSWORD)'),
-    commands: NEEDING.destination,
+    commands: COMMANDS_USING.destination,
     appliesTo: APPLIES.always,
     needs: { option: 'destUser' },
   },
@@ -50,7 +50,7 @@ export const DESTINATION_OPTIONS = {
     default: 'refuse',
     placeholder: '<mode>',
     help: 'what to do if the destination is not empty at the first start: refuse, merge (keep keys that the source does not have) or prune (delete them); merge and prune also apply to later starts',
-    commands: NEEDING.writing,
+    commands: COMMANDS_USING.writing,
     appliesTo: APPLIES.mirror,
   },
   checkpointPrefix: {
@@ -58,14 +58,14 @@ export const DESTINATION_OPTIONS = {
     default: '__etcd_syncer__/',
     placeholder: '<prefix>',
     help: 'prefix under which the replication checkpoint is stored at the destination; keys under it are never replicated',
-    commands: NEEDING.destination,
+    commands: COMMANDS_USING.destination,
     appliesTo: APPLIES.always,
   },
   destIsClone: {
     schema: flag,
     default: false,
     help: 'skip the replication loop check (PAIR_REVERSED); for a destination at the end of a chain that is a clone of an upstream cluster and shares its ID',
-    commands: NEEDING.replication,
+    commands: COMMANDS_USING.replication,
     appliesTo: APPLIES.etcdMirror,
   },
   maxTxnOps: {
@@ -73,7 +73,7 @@ export const DESTINATION_OPTIONS = {
     default: '128',
     placeholder: '<n>',
     help: "maximum operations per transaction; set it to the destination's --max-txn-ops",
-    commands: NEEDING.replication,
+    commands: COMMANDS_USING.replication,
     appliesTo: APPLIES.mirror,
   },
   maxRequestBytes: {
@@ -81,7 +81,7 @@ export const DESTINATION_OPTIONS = {
     default: '1.5MiB',
     placeholder: '<size>',
     help: "maximum request size; set it to the destination's --max-request-bytes",
-    commands: NEEDING.replication,
+    commands: COMMANDS_USING.replication,
     appliesTo: APPLIES.mirror,
   },
 } as const satisfies OptionTable;

@@ -1,15 +1,15 @@
 import { APPLIES } from '../../base/model/configuration.ts';
-import { file, NEEDING, type OptionTable, secretFile, type ValuesOf } from '../option.ts';
+import { file, COMMANDS_USING, type OptionTable, secretFile, type ValuesOf } from '../option.ts';
 import { dialedPeerUrl, flag, list, peerUrl, text } from '../values.ts';
 
 /** Options for etcd-syncer's learner in the source: its peer port, certificates and name. */
-export const SEAT_OPTIONS = {
+export const LEARNER_OPTIONS = {
   listenPeerUrls: {
     schema: list(peerUrl),
     default: ['http://127.0.0.1:2390'],
     placeholder: '<urls>',
     help: "URLs to listen on for peer traffic from the source's members",
-    commands: NEEDING.seat,
+    commands: COMMANDS_USING.learner,
     appliesTo: APPLIES.learner,
   },
   initialAdvertisePeerUrls: {
@@ -17,22 +17,22 @@ export const SEAT_OPTIONS = {
     default: [],
     placeholder: '<urls>',
     help: "peer URLs of the learner, at which the source's members reach etcd-syncer (default: --listen-peer-urls)",
-    commands: NEEDING.seat,
+    commands: COMMANDS_USING.learner,
     appliesTo: APPLIES.learner,
   },
   peerTrustedCaFile: {
     ...file('CA bundle that verifies peers on inbound and outbound connections; if set, members must present a certificate'),
-    commands: NEEDING.peerTls,
+    commands: COMMANDS_USING.peerTls,
     appliesTo: APPLIES.learner,
   },
   peerCertFile: {
     ...file('certificate for inbound and outbound peer connections'),
-    commands: NEEDING.peerTls,
+    commands: COMMANDS_USING.peerTls,
     appliesTo: APPLIES.learner,
   },
   peerKeyFile: {
     ...secretFile('private key for --peer-cert-file'),
-    commands: NEEDING.peerTls,
+    commands: COMMANDS_USING.peerTls,
     appliesTo: APPLIES.learner,
   },
   peerCertAllowedCn: {
@@ -40,7 +40,7 @@ export const SEAT_OPTIONS = {
     default: [],
     placeholder: '<names>',
     help: 'accept only peer certificates with one of these common names (default: any signed by the CA)',
-    commands: NEEDING.replication,
+    commands: COMMANDS_USING.replication,
     appliesTo: APPLIES.learner,
   },
   peerCertAllowedHostname: {
@@ -48,14 +48,14 @@ export const SEAT_OPTIONS = {
     default: [],
     placeholder: '<hosts>',
     help: 'accept only peer certificates that name one of these hosts or addresses; an alternative to --peer-cert-allowed-cn',
-    commands: NEEDING.replication,
+    commands: COMMANDS_USING.replication,
     appliesTo: APPLIES.learner,
   },
   join: {
     schema: flag,
     default: false,
     help: 'add the learner to the source if it is not a member yet',
-    commands: NEEDING.replication,
+    commands: COMMANDS_USING.replication,
     appliesTo: APPLIES.learner,
   },
   name: {
@@ -63,7 +63,7 @@ export const SEAT_OPTIONS = {
     default: 'etcd-syncer',
     placeholder: '<name>',
     help: 'member name of the learner',
-    commands: NEEDING.seat,
+    commands: COMMANDS_USING.learner,
     appliesTo: APPLIES.learner,
   },
   publishName: {
@@ -76,4 +76,4 @@ export const SEAT_OPTIONS = {
   },
 } as const satisfies OptionTable;
 
-export interface SeatConfig extends ValuesOf<typeof SEAT_OPTIONS> {}
+export interface LearnerConfig extends ValuesOf<typeof LEARNER_OPTIONS> {}

@@ -1,6 +1,6 @@
 import { APPLIES } from '../../base/model/configuration.ts';
 import { DataDir } from '../../storage/data-dir/data-dir.ts';
-import { file, NEEDING, type OptionTable, type ValuesOf } from '../option.ts';
+import { file, COMMANDS_USING, type OptionTable, type ValuesOf } from '../option.ts';
 import { flag, logLevel, logSize, path, word } from '../values.ts';
 
 /** Options for the process itself: its data directory, configuration file and logging. */
@@ -10,7 +10,7 @@ export const PROGRAM_OPTIONS = {
     default: 'etcd-syncer.data',
     placeholder: '<dir>',
     help: 'directory for the local log and state',
-    commands: NEEDING.anything,
+    commands: COMMANDS_USING.all,
     appliesTo: APPLIES.always,
   },
   logMaxSize: {
@@ -18,7 +18,7 @@ export const PROGRAM_OPTIONS = {
     default: '8GiB',
     placeholder: '<size>',
     help: 'maximum size of the local log of entries; when it is reached, new entries wait at the source',
-    commands: NEEDING.replication,
+    commands: COMMANDS_USING.replication,
     appliesTo: APPLIES.etcdSource,
   },
   afterPromote: {
@@ -30,7 +30,7 @@ export const PROGRAM_OPTIONS = {
   },
   config: {
     ...file('YAML configuration file whose keys are the flag names'),
-    commands: NEEDING.anything,
+    commands: COMMANDS_USING.all,
     appliesTo: APPLIES.always,
   },
   logLevel: {
@@ -38,14 +38,14 @@ export const PROGRAM_OPTIONS = {
     default: 'info',
     placeholder: '<level>',
     help: 'trace, debug, info, warn or error; in a running process, `etcd-syncer log-level` changes it and SIGUSR2 toggles debug',
-    commands: NEEDING.source,
+    commands: COMMANDS_USING.source,
     appliesTo: APPLIES.always,
   },
   logFormat: {
     schema: word('json', 'console').optional(),
     placeholder: '<format>',
     help: 'json or console (default: console on a terminal, otherwise json)',
-    commands: NEEDING.source,
+    commands: COMMANDS_USING.source,
     appliesTo: APPLIES.always,
   },
 } as const satisfies OptionTable;

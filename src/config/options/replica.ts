@@ -1,18 +1,18 @@
 import { APPLIES } from '../../base/model/configuration.ts';
-import { file, NEEDING, type OptionTable, secretFile, type ValuesOf } from '../option.ts';
+import { file, COMMANDS_USING, type OptionTable, secretFile, type ValuesOf } from '../option.ts';
 import { flag, list, peerUrl, word } from '../values.ts';
 
 const NOT_FORWARDED =
   'writes at the destination would succeed there and never reach the source; only --mode=replica forwards them';
 
 /** The --mode option, and the options for the standby in replica mode. */
-export const STANDBY_OPTIONS = {
+export const REPLICA_OPTIONS = {
   mode: {
     schema: word('mirror', 'replica'),
     default: 'mirror',
     placeholder: '<mode>',
     help: "mirror writes to any cluster through its client API; replica acts as the raft leader of a dedicated standby, which then has the same revisions as the source: see replica-mode.md",
-    commands: NEEDING.destination,
+    commands: COMMANDS_USING.destination,
     appliesTo: APPLIES.always,
   },
   standbyPeers: {
@@ -20,7 +20,7 @@ export const STANDBY_OPTIONS = {
     default: [],
     placeholder: '<urls>',
     help: "peer URLs of the standby's real members, as listed in its --initial-cluster",
-    commands: NEEDING.standby,
+    commands: COMMANDS_USING.standby,
     appliesTo: ['replica'],
   },
   standbyListenPeerUrls: {
@@ -33,17 +33,17 @@ export const STANDBY_OPTIONS = {
   },
   standbyPeerTrustedCaFile: {
     ...file("CA bundle that verifies the standby's members on inbound and outbound peer connections (default: --peer-trusted-ca-file)"),
-    commands: NEEDING.standby,
+    commands: COMMANDS_USING.standby,
     appliesTo: ['replica'],
   },
   standbyPeerCertFile: {
     ...file('certificate for inbound and outbound peer connections with the standby (default: --peer-cert-file)'),
-    commands: NEEDING.standby,
+    commands: COMMANDS_USING.standby,
     appliesTo: ['replica'],
   },
   standbyPeerKeyFile: {
     ...secretFile('private key for --standby-peer-cert-file'),
-    commands: NEEDING.standby,
+    commands: COMMANDS_USING.standby,
     appliesTo: ['replica'],
   },
   forwardWrites: {
@@ -56,4 +56,4 @@ export const STANDBY_OPTIONS = {
   },
 } as const satisfies OptionTable;
 
-export interface StandbyConfig extends ValuesOf<typeof STANDBY_OPTIONS> {}
+export interface ReplicaModeConfig extends ValuesOf<typeof REPLICA_OPTIONS> {}

@@ -1,5 +1,5 @@
 import { APPLIES } from '../../base/model/configuration.ts';
-import { NEEDING, type OptionTable, type ValuesOf } from '../option.ts';
+import { COMMANDS_USING, type OptionTable, type ValuesOf } from '../option.ts';
 import { duration, flag, list, text, wholeSeconds, word } from '../values.ts';
 
 const COPIES_ALL_KEYS =
@@ -17,7 +17,7 @@ export const REPLICATION_OPTIONS = {
     default: [],
     placeholder: '<prefixes>',
     help: 'replicate keys under these prefixes (default: all); with --source=watch, `auto` selects those that --source-user may read',
-    commands: NEEDING.destination,
+    commands: COMMANDS_USING.destination,
     appliesTo: APPLIES.mirror,
     refusedIn: { replica: COPIES_ALL_KEYS },
   },
@@ -26,7 +26,7 @@ export const REPLICATION_OPTIONS = {
     default: [],
     placeholder: '<prefixes>',
     help: 'do not replicate keys under these prefixes',
-    commands: NEEDING.destination,
+    commands: COMMANDS_USING.destination,
     appliesTo: APPLIES.mirror,
     refusedIn: { replica: COPIES_ALL_KEYS },
   },
@@ -34,7 +34,7 @@ export const REPLICATION_OPTIONS = {
     schema: text.optional(),
     placeholder: '<prefix>',
     help: 'prefix that replaces --prefix at the destination',
-    commands: NEEDING.destination,
+    commands: COMMANDS_USING.destination,
     appliesTo: APPLIES.mirror,
     refusedIn: { replica: COPIES_ALL_KEYS },
   },
@@ -42,7 +42,7 @@ export const REPLICATION_OPTIONS = {
     schema: flag,
     default: false,
     help: 'strip --prefix at the destination',
-    commands: NEEDING.destination,
+    commands: COMMANDS_USING.destination,
     appliesTo: APPLIES.mirror,
     refusedIn: { replica: COPIES_ALL_KEYS },
   },
@@ -51,7 +51,7 @@ export const REPLICATION_OPTIONS = {
     default: '10m',
     placeholder: '<duration>',
     help: "minimum TTL of leases at the destination, so that they survive a shorter outage of etcd-syncer; a new value applies only to leases granted afterwards; 0 = use the source's TTL",
-    commands: NEEDING.replication,
+    commands: COMMANDS_USING.replication,
     appliesTo: APPLIES.mirror,
   },
   auth: {
@@ -59,7 +59,7 @@ export const REPLICATION_OPTIONS = {
     default: 'replicate',
     placeholder: '<mode>',
     help: "replicate (copy users, roles and whether auth is enabled) or skip (leave the destination's unchanged)",
-    commands: NEEDING.writing,
+    commands: COMMANDS_USING.writing,
     appliesTo: APPLIES.etcdMirror,
     fixedIn: { zookeeper: 'skip', replica: 'replicate' },
     refusedIn: { replica: COPIES_ALL_USERS },
@@ -69,7 +69,7 @@ export const REPLICATION_OPTIONS = {
     default: [],
     placeholder: '<names>',
     help: 'destination users to leave unchanged, in addition to --dest-user; source users with these names are not replicated',
-    commands: NEEDING.writing,
+    commands: COMMANDS_USING.writing,
     appliesTo: APPLIES.etcdMirror,
     needs: { option: 'auth', value: 'replicate' },
     refusedIn: { replica: COPIES_ALL_USERS },

@@ -1,5 +1,5 @@
 import { APPLIES } from '../../base/model/configuration.ts';
-import { file, NEEDING, type OptionTable, secretFile, type ValuesOf } from '../option.ts';
+import { file, COMMANDS_USING, type OptionTable, secretFile, type ValuesOf } from '../option.ts';
 import { count, electionTimeout, endpoint, list, peerUrl, text, word } from '../values.ts';
 
 /** Options for the cluster that is read, and for connecting to it. */
@@ -9,7 +9,7 @@ export const SOURCE_OPTIONS = {
     default: 'raft',
     placeholder: '<kind>',
     help: 'how to read the source: raft joins it as a learner, watch uses only its client URLs, zookeeper replicates a ZooKeeper ensemble',
-    commands: NEEDING.source,
+    commands: COMMANDS_USING.source,
     appliesTo: APPLIES.always,
   },
   sourceName: {
@@ -17,7 +17,7 @@ export const SOURCE_OPTIONS = {
     default: 'zookeeper',
     placeholder: '<name>',
     help: 'name that identifies the ensemble, since ZooKeeper has no cluster ID; must be unique among the ensembles that share a destination',
-    commands: NEEDING.writing,
+    commands: COMMANDS_USING.writing,
     appliesTo: ['zookeeper'],
   },
   sourceEndpoints: {
@@ -25,7 +25,7 @@ export const SOURCE_OPTIONS = {
     default: [],
     placeholder: '<urls>',
     help: 'client URLs of the source; with --source=raft they are used to discover its members and for --join; with --source=zookeeper, the quorum ports of all servers: host, host:2888 or host:2888:3888',
-    commands: NEEDING.source,
+    commands: COMMANDS_USING.source,
     appliesTo: APPLIES.always,
   },
   sourceClientEndpoints: {
@@ -38,17 +38,17 @@ export const SOURCE_OPTIONS = {
   },
   sourceCacert: {
     ...file("CA bundle that verifies the source's server certificates"),
-    commands: NEEDING.source,
+    commands: COMMANDS_USING.source,
     appliesTo: APPLIES.always,
   },
   sourceCert: {
     ...file('client certificate for the source'),
-    commands: NEEDING.source,
+    commands: COMMANDS_USING.source,
     appliesTo: APPLIES.always,
   },
   sourceKey: {
     ...secretFile('private key for --source-cert'),
-    commands: NEEDING.source,
+    commands: COMMANDS_USING.source,
     appliesTo: APPLIES.always,
   },
   sourceUser: {
@@ -56,12 +56,12 @@ export const SOURCE_OPTIONS = {
     placeholder: '<name>',
     secret: 'login',
     help: 'user at the source; set its password with --source-password-file, the environment, or `name:password` (visible in the process list)',
-    commands: NEEDING.source,
+    commands: COMMANDS_USING.source,
     appliesTo: APPLIES.always,
   },
   sourcePasswordFile: {
     ...secretFile('file with the password of --source-user (or set ETCD_SYNCER_SOURCE_PASSWORD)'),
-    commands: NEEDING.source,
+    commands: COMMANDS_USING.source,
     appliesTo: APPLIES.always,
     needs: { option: 'sourceUser' },
   },
@@ -70,14 +70,14 @@ export const SOURCE_OPTIONS = {
     default: [],
     placeholder: '<urls>',
     help: 'peer URLs of the source, instead of discovering them through --source-endpoints',
-    commands: NEEDING.seat,
+    commands: COMMANDS_USING.learner,
     appliesTo: APPLIES.learner,
   },
   referenceMember: {
     schema: endpoint.optional(),
     placeholder: '<url>',
     help: 'client URL of the source member whose result wins when members may disagree on an entry',
-    commands: NEEDING.replication,
+    commands: COMMANDS_USING.replication,
     appliesTo: ['raft'],
   },
   sourceElectionTimeout: {
@@ -85,7 +85,7 @@ export const SOURCE_OPTIONS = {
     default: '1s',
     placeholder: '<duration>',
     help: "--election-timeout of the source's members, if it is not etcd's default; it determines the minimum lease TTL",
-    commands: NEEDING.replication,
+    commands: COMMANDS_USING.replication,
     appliesTo: APPLIES.learner,
   },
   sourceMaxLearners: {
@@ -93,7 +93,7 @@ export const SOURCE_OPTIONS = {
     default: '1',
     placeholder: '<n>',
     help: "--max-learners of the source's members (3.6 and later)",
-    commands: NEEDING.replication,
+    commands: COMMANDS_USING.replication,
     appliesTo: APPLIES.learner,
   },
 } as const satisfies OptionTable;

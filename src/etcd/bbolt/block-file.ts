@@ -1,5 +1,5 @@
 import type { FileHandle } from 'node:fs/promises';
-import { damaged, readFailed } from './faults.ts';
+import { snapshotDamaged, readFailed } from './faults.ts';
 
 /** A multiple of every page size, so that a page without overflow never spans two blocks. */
 export const BLOCK_BYTES = 64 * 1024;
@@ -18,8 +18,8 @@ export class BlockFile {
   readonly #handle: FileHandle;
   readonly #blocks = new Map<number, Buffer>();
   /** The blocks directly after and before the range that was read last. */
-  #behind = -1;
-  #before = -1;
+  #nextBlock = -1;
+  #previousBlock = -1;
 
   constructor(path: string, handle: FileHandle, bytes: number) {
     this.path = path;
@@ -42,7 +42,7 @@ export class BlockFile {
    */
   async read(start: number, length: number): Promise<Buffer> {
     if (start + length > this.bytes) {
-      throw damaged(this.path, undefined, `the file ends before byte ${start + length}`);
+      throw snapshotDamaged(this.path, undefined, `the file ends before byte ${start + length}`);
     }
     const number = Math.floor(start / BLOCK_BYTES);
     const at = start - number * BLOCK_BYTES;
@@ -56,33 +56,33 @@ export class BlockFile {
   }
 
   async #block(number: number): Promise<Buffer> {
-    const held = this.#blocks.get(number);
-    if (held !== undefined) {
+    const cachedBlock = this.#blocks.get(number);
+    if (cachedBlock !== undefined) {
       this.#blocks.delete(number);
-      this.#blocks.set(number, held);
-      return held;
+      this.#blocks.set(number, cachedBlock);
+      return cachedBlock;
     }
-    const [first, end] = this.#around(number);
+    const [first, end] = this.#readRange(number);
     const read = Array.from({ length: end - first }, (_, i) => {
       const start = (first + i) * BLOCK_BYTES;
       return Buffer.allocUnsafeSlow(Math.min(BLOCK_BYTES, this.bytes - start));
     });
-    this.#before = first - 1;
-    this.#behind = end;
+    this.#previousBlock = first - 1;
+    this.#nextBlock = end;
     await this.#fill(read, first * BLOCK_BYTES);
-    for (const [i, block] of read.entries()) this.#keep(first + i, block);
+    for (const [i, block] of read.entries()) this.#cache(first + i, block);
     return read[number - first] as Buffer;
   }
 
   /** Returns the range of blocks to read for this one, with read-ahead if access is sequential. */
-  #around(number: number): readonly [first: number, end: number] {
+  #readRange(number: number): readonly [first: number, end: number] {
     const blocks = Math.ceil(this.bytes / BLOCK_BYTES);
-    if (number === this.#behind) return [number, Math.min(number + READ_AHEAD, blocks)];
-    if (number === this.#before) return [Math.max(number - READ_AHEAD + 1, 0), number + 1];
+    if (number === this.#nextBlock) return [number, Math.min(number + READ_AHEAD, blocks)];
+    if (number === this.#previousBlock) return [Math.max(number - READ_AHEAD + 1, 0), number + 1];
     return [number, number + 1];
   }
 
-  #keep(number: number, block: Buffer): void {
+  #cache(number: number, block: Buffer): void {
     this.#blocks.delete(number);
     this.#blocks.set(number, block);
     for (const oldest of this.#blocks.keys()) {
@@ -102,23 +102,23 @@ export class BlockFile {
       } catch (error) {
         throw readFailed(this.path, error);
       }
-      if (bytesRead === 0) throw damaged(this.path, undefined, `the file ends at byte ${position}`);
+      if (bytesRead === 0) throw snapshotDamaged(this.path, undefined, `the file ends at byte ${position}`);
       position += bytesRead;
-      rest = behind(rest, bytesRead);
+      rest = unfilledParts(rest, bytesRead);
     }
   }
 }
 
 /** Returns the parts of the buffers that remain unfilled after reading `bytes`. */
-function behind(buffers: readonly Buffer[], bytes: number): Buffer[] {
+function unfilledParts(buffers: readonly Buffer[], bytes: number): Buffer[] {
   let filled = bytes;
-  const left: Buffer[] = [];
+  const unfilled: Buffer[] = [];
   for (const buffer of buffers) {
     if (filled >= buffer.length) filled -= buffer.length;
     else {
-      left.push(buffer.subarray(filled));
+      unfilled.push(buffer.subarray(filled));
       filled = 0;
     }
   }
-  return left;
+  return unfilled;
 }

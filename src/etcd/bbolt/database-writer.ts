@@ -46,11 +46,11 @@ export class DatabaseWriter {
    * bytes.
    */
   async end(): Promise<number> {
-    const all = new TreeWriter(this.#file, BUCKET_FLAG);
+    const rootBucket = new TreeWriter(this.#file, BUCKET_FLAG);
     for (const name of [...this.#roots.keys()].sort()) {
-      all.add(elementOf(fromByteString(name), bucketValue(this.#roots.get(name))));
+      rootBucket.add(elementOf(fromByteString(name), bucketValue(this.#roots.get(name))));
     }
-    const root = all.end() ?? this.#file.page(PageFlag.Leaf, 0, PAGE_HEADER_BYTES).id;
+    const root = rootBucket.end() ?? this.#file.page(PageFlag.Leaf, 0, PAGE_HEADER_BYTES).id;
     // An empty freelist saves etcd from scanning every page to rebuild it on first start.
     const freelist = this.#file.page(PageFlag.Freelist, 0, PAGE_HEADER_BYTES).id;
     const highWater = this.#file.pages;

@@ -1,7 +1,7 @@
 import { type ByteString, toByteString } from '../../base/model/bytes.ts';
 import { MAX_FRAME_BYTES } from '../wire/msgapp-stream.ts';
 import type { BlockFile } from './block-file.ts';
-import { damaged } from './faults.ts';
+import { snapshotDamaged } from './faults.ts';
 import type { Meta } from './meta.ts';
 import {
   type KeyBounds,
@@ -41,7 +41,7 @@ interface Frame {
   readonly page: Page;
   readonly bounds: KeyBounds;
   /** Number of children visited so far. */
-  done: number;
+  visited: number;
 }
 
 /**
@@ -71,8 +71,8 @@ export class Database {
   /** Returns the top-level buckets by name. */
   async buckets(seen: PageSet): Promise<Map<ByteString, Bucket>> {
     const found = new Map<ByteString, Bucket>();
-    const all: Bucket = { root: this.meta.root, inline: undefined };
-    for await (const leaf of this.leaves(all, seen)) {
+    const rootBucket: Bucket = { root: this.meta.root, inline: undefined };
+    for await (const leaf of this.leaves(rootBucket, seen)) {
       for (let i = 0; i < leaf.count; i += 1) {
         if (!leaf.isBucket(i)) throw this.#damaged(leaf.id, `element ${i} is not a bucket`);
         if (found.size === MAX_BUCKETS) {
@@ -118,7 +118,7 @@ export class Database {
       return;
     }
     const path: Frame[] = [];
-    let next: Page | undefined = await this.#page(bucket.root, NO_BOUNDS, seen);
+    let next: Page | undefined = await this.#readPage(bucket.root, NO_BOUNDS, seen);
     let bounds = NO_BOUNDS;
     for (;;) {
       if (next?.isLeaf === true) {
@@ -127,25 +127,25 @@ export class Database {
         yield next;
       } else if (next !== undefined) {
         if (path.length === MAX_DEPTH) throw this.#damaged(next.id, 'the tree is too deep');
-        path.push({ page: next, bounds, done: 0 });
+        path.push({ page: next, bounds, visited: 0 });
       }
       const frame = path.at(-1);
       if (frame === undefined) return;
-      if (frame.done === frame.page.count) {
+      if (frame.visited === frame.page.count) {
         path.pop();
         next = undefined;
         continue;
       }
       const { page } = frame;
-      const index = direction === 'ascending' ? frame.done : page.count - 1 - frame.done;
-      frame.done += 1;
+      const index = direction === 'ascending' ? frame.visited : page.count - 1 - frame.visited;
+      frame.visited += 1;
       bounds = {
         min: page.key(index),
         max: index + 1 < page.count ? page.key(index + 1) : frame.bounds.max,
       };
       const id = page.child(index);
       // Most pages are cached, and an await for each would cost more than reading it.
-      next = this.#cachedPage(id, bounds, seen) ?? (await this.#page(id, bounds, seen));
+      next = this.#cachedPage(id, bounds, seen) ?? (await this.#readPage(id, bounds, seen));
     }
   }
 
@@ -174,8 +174,8 @@ export class Database {
     const id = this.meta.freelist;
     if (id === undefined) return;
     const header = await this.file.read(id * this.meta.pageSize, PAGE_HEADER_BYTES);
-    const { id: says, flags, overflow } = readHeader(header);
-    if (says !== id) throw this.#damaged(id, `its header has page ID ${says}`);
+    const { id: headerId, flags, overflow } = readHeader(header);
+    if (headerId !== id) throw this.#damaged(id, `its header has page ID ${headerId}`);
     if (flags !== PageFlag.Freelist) throw this.#damaged(id, `not a freelist page (flags ${flags})`);
     if (id + overflow >= this.meta.highWater) throw this.#damaged(id, 'the freelist extends past the last page');
     if (!seen.add(id, overflow + 1)) throw this.#damaged(id, 'the freelist overlaps a page that is in use');
@@ -190,17 +190,17 @@ export class Database {
     const size = (head.readUInt32LE(12) + 1) * pageSize;
     const bytes = this.file.cached(id * pageSize, size);
     if (bytes === undefined) return undefined;
-    this.#claim(id, head, seen);
+    this.#markVisited(id, head, seen);
     return Page.check(this.file.path, id, bytes, bounds);
   }
 
-  async #page(id: number, bounds: KeyBounds, seen: PageSet): Promise<Page> {
+  async #readPage(id: number, bounds: KeyBounds, seen: PageSet): Promise<Page> {
     const { pageSize, highWater } = this.meta;
     if (id < 2 || id >= highWater) {
       throw this.#damaged(id, `the page ID is outside the valid range, 2 to ${highWater - 1}`);
     }
     const head = await this.file.read(id * pageSize, PAGE_HEADER_BYTES);
-    const size = this.#claim(id, head, seen) * pageSize;
+    const size = this.#markVisited(id, head, seen) * pageSize;
     return Page.check(this.file.path, id, await this.file.read(id * pageSize, size), bounds);
   }
 
@@ -208,10 +208,10 @@ export class Database {
    * Validates a page's ID and size, and marks it and its overflow pages as visited. Returns the
    * number of pages it spans.
    */
-  #claim(id: number, head: Buffer, seen: PageSet): number {
-    const { id: says, flags, overflow } = readHeader(head);
+  #markVisited(id: number, head: Buffer, seen: PageSet): number {
+    const { id: headerId, flags, overflow } = readHeader(head);
     const { pageSize, highWater } = this.meta;
-    if (says !== id) throw this.#damaged(id, `its header has page ID ${says}`);
+    if (headerId !== id) throw this.#damaged(id, `its header has page ID ${headerId}`);
     const pages = overflow + 1;
     if (id + pages > highWater) {
       throw this.#damaged(id, `its ${overflow} overflow pages extend past the last page`);
@@ -225,6 +225,6 @@ export class Database {
   }
 
   #damaged(page: number, text: string): Error {
-    return damaged(this.file.path, page, text);
+    return snapshotDamaged(this.file.path, page, text);
   }
 }

@@ -3,7 +3,7 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 /**
  * Builds a SNAPSHOT_DAMAGED error. `page` is undefined if the damage is not specific to one page.
  */
-export function damaged(file: string, page: number | undefined, text: string): SyncerError {
+export function snapshotDamaged(file: string, page: number | undefined, text: string): SyncerError {
   return page === undefined
     ? new SyncerError('SNAPSHOT_DAMAGED', `${file}: ${text}`, { file })
     : new SyncerError('SNAPSHOT_DAMAGED', `${file}: page ${page}: ${text}`, { file, page });

@@ -1,4 +1,4 @@
-import { damaged, notBbolt } from './faults.ts';
+import { snapshotDamaged, notBbolt } from './faults.ts';
 
 /*
  * Layout of a bbolt meta page (bbolt db.go meta, page.go). Little endian, after the 16-byte page
@@ -63,15 +63,15 @@ async function newestMeta(file: string, readAt: ReadAt): Promise<RawMeta> {
   }
   const [newest] = found.sort((a, b) => (a.transaction > b.transaction ? -1 : 1));
   if (newest !== undefined) return newest;
-  if (sawMagic) throw damaged(file, 0, 'neither meta page is valid');
-  throw notBbolt(file, packingOf(first) ?? 'the file is not a bbolt database');
+  if (sawMagic) throw snapshotDamaged(file, 0, 'neither meta page is valid');
+  throw notBbolt(file, explainNotBbolt(first) ?? 'the file is not a bbolt database');
 }
 
 /**
  * Magic bytes of the formats that backup tools compress snapshots with, and the command that
  * decompresses each.
  */
-const PACKINGS = [
+const COMPRESSION_FORMATS = [
   ['1f8b', 'gzip', 'gunzip'],
   ['504b0304', 'zip', 'unzip'],
   ['28b52ffd', 'zstd', 'unzstd'],
@@ -80,9 +80,9 @@ const PACKINGS = [
   ['04224d18', 'lz4', 'unlz4'],
 ] as const;
 
-function packingOf(start: Buffer): string | undefined {
+function explainNotBbolt(start: Buffer): string | undefined {
   if (start.length === 0) return 'the file is empty';
-  const found = PACKINGS.find(([bytes]) => start.toString('hex').startsWith(bytes));
+  const found = COMPRESSION_FORMATS.find(([bytes]) => start.toString('hex').startsWith(bytes));
   return found && `the file is compressed with ${found[1]}: decompress it with ${found[2]} first`;
 }
 
@@ -118,9 +118,9 @@ function parseMeta(page: Buffer): RawMeta | undefined {
 /** Checks the page IDs against the file size, which a valid checksum does not vouch for. */
 function checkMeta(file: string, meta: RawMeta, bytes: number): Meta {
   const { pageSize, root, freelist, highWater, transaction } = meta;
-  if (!PAGE_SIZES.includes(pageSize)) throw damaged(file, 0, `unsupported page size of ${pageSize} bytes`);
+  if (!PAGE_SIZES.includes(pageSize)) throw snapshotDamaged(file, 0, `unsupported page size of ${pageSize} bytes`);
   if (bytes % pageSize !== 0) {
-    throw damaged(
+    throw snapshotDamaged(
       file,
       Math.floor(bytes / pageSize),
       `the file is truncated in this page, after ${bytes} bytes`,
@@ -128,13 +128,13 @@ function checkMeta(file: string, meta: RawMeta, bytes: number): Meta {
   }
   const pages = BigInt(bytes / pageSize);
   if (highWater > pages || highWater < MIN_PAGES - 1) {
-    throw damaged(file, 0, `the meta page claims ${highWater} pages in use, but the file has ${pages}`);
+    throw snapshotDamaged(file, 0, `the meta page claims ${highWater} pages in use, but the file has ${pages}`);
   }
-  const outside = (page: bigint): boolean => page < 2n || page >= highWater;
-  if (outside(root)) throw damaged(file, 0, `root page ${root} is out of range (${highWater} pages in use)`);
+  const isOutOfRange = (page: bigint): boolean => page < 2n || page >= highWater;
+  if (isOutOfRange(root)) throw snapshotDamaged(file, 0, `root page ${root} is out of range (${highWater} pages in use)`);
   const hasFreelist = freelist !== NO_FREELIST;
-  if (hasFreelist && outside(freelist)) {
-    throw damaged(file, 0, `freelist page ${freelist} is out of range (${highWater} pages in use)`);
+  if (hasFreelist && isOutOfRange(freelist)) {
+    throw snapshotDamaged(file, 0, `freelist page ${freelist} is out of range (${highWater} pages in use)`);
   }
   return {
     pageSize,

@@ -37,11 +37,11 @@ export class PageFile {
    */
   page(flags: number, count: number, bytes: number): NewPage {
     const pages = Math.ceil(bytes / PAGE_BYTES);
-    const room = this.#take(pages * PAGE_BYTES);
+    const buffer = this.#allocate(pages * PAGE_BYTES);
     const id = this.#pages;
     this.#pages += pages;
-    writeHeader(room, id, flags, count, pages - 1);
-    return { id, bytes: room };
+    writeHeader(buffer, id, flags, count, pages - 1);
+    return { id, bytes: buffer };
   }
 
   /** Writes the full chunks to the file. */
@@ -58,7 +58,7 @@ export class PageFile {
     await this.#handle.write(metas, 0, metas.length, 0);
   }
 
-  #take(bytes: number): Buffer {
+  #allocate(bytes: number): Buffer {
     if (this.#used + bytes > this.#chunk.length) {
       this.#full.push(this.#chunk.subarray(0, this.#used));
       this.#chunk = Buffer.alloc(Math.max(CHUNK_BYTES, bytes));

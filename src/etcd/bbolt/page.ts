@@ -1,4 +1,4 @@
-import { damaged } from './faults.ts';
+import { snapshotDamaged } from './faults.ts';
 
 /*
  * Layout of a bbolt page (bbolt page.go), little endian:
@@ -68,15 +68,15 @@ export class Page {
    * @param reportedId the page ID to use in errors; for an inline page, that of the page containing
    *   it
    */
-  static check(file: string, shownAs: number, bytes: Buffer, bounds: KeyBounds): Page {
+  static check(file: string, reportedId: number, bytes: Buffer, bounds: KeyBounds): Page {
     const { id, flags, count } = readHeader(bytes);
     if (flags !== PageFlag.Leaf && flags !== PageFlag.Branch) {
-      throw damaged(file, shownAs, `neither a branch nor a leaf (flags ${flags})`);
+      throw snapshotDamaged(file, reportedId, `neither a branch nor a leaf (flags ${flags})`);
     }
     const page = new Page(id, flags === PageFlag.Leaf, count, bytes);
-    if (!page.isLeaf && count === 0) throw damaged(file, shownAs, 'the branch has no children');
-    const fault = page.#faultOfElements() ?? page.#faultOfOrder(bounds);
-    if (fault !== undefined) throw damaged(file, shownAs, fault);
+    if (!page.isLeaf && count === 0) throw snapshotDamaged(file, reportedId, 'the branch has no children');
+    const problem = page.#findLayoutError() ?? page.#findOrderError(bounds);
+    if (problem !== undefined) throw snapshotDamaged(file, reportedId, problem);
     return page;
   }
 
@@ -124,27 +124,27 @@ export class Page {
    * Checks that keys and values are contiguous. This exposes a wrong count or size, and keeps
    * elements from overlapping to claim more data than the page holds.
    */
-  #faultOfElements(): string | undefined {
+  #findLayoutError(): string | undefined {
     const { count } = this;
-    let free = elementAt(count);
-    if (free > this.#bytes.length) return `${count} elements do not fit in the page`;
+    let expectedStart = elementAt(count);
+    if (expectedStart > this.#bytes.length) return `${count} elements do not fit in the page`;
     for (let i = 0; i < count; i += 1) {
       const start = this.keyStart(i);
       const end = start + this.keySize(i) + this.valueSize(i);
-      if (start !== free) return `element ${i} starts at byte ${start}, expected ${free}`;
+      if (start !== expectedStart) return `element ${i} starts at byte ${start}, expected ${expectedStart}`;
       if (end > this.#bytes.length) return `element ${i} extends past the end of the page`;
       if (this.isLeaf) {
         if (this.keySize(i) === 0) return `element ${i} has no key`;
         if (this.#bytes.readUInt32LE(elementAt(i)) > BUCKET_FLAG)
           return `element ${i} has invalid flags`;
       }
-      free = end;
+      expectedStart = end;
     }
     return undefined;
   }
 
   /** Checks the order of the keys as `bbolt check` does (tx_check.go verifyKeyOrder). */
-  #faultOfOrder({ min, max }: KeyBounds): string | undefined {
+  #findOrderError({ min, max }: KeyBounds): string | undefined {
     const { count } = this;
     if (count === 0) return undefined;
     const bytes = this.#bytes;
@@ -152,7 +152,7 @@ export class Page {
     for (let i = 0; i < count; i += 1) {
       const nextStart = this.keyStart(i);
       const nextEnd = nextStart + this.keySize(i);
-      if (i > 0 && !isBelow(bytes, start, end, nextStart, nextEnd)) {
+      if (i > 0 && !sortsBefore(bytes, start, end, nextStart, nextEnd)) {
         return `key ${i} is not greater than the previous key`;
       }
       [start, end] = [nextStart, nextEnd];
@@ -169,7 +169,7 @@ export class Page {
  * True if the first byte range sorts before the second. Keys are short, so this loop is cheaper
  * than calling Buffer.compare.
  */
-function isBelow(
+function sortsBefore(
   bytes: Buffer,
   start: number,
   end: number,

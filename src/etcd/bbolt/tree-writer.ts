@@ -2,7 +2,7 @@ import { ELEMENT_BYTES, PAGE_HEADER_BYTES, PageFlag } from './page.ts';
 import { PAGE_BYTES, type PageFile } from './page-file.ts';
 
 /** A branch has at least two children, however long their keys are. */
-const LEAST_CHILDREN = 2;
+const MIN_CHILDREN = 2;
 
 /**
  * A leaf element: a key directly followed by its value, in a buffer that the element does not own.
@@ -69,14 +69,14 @@ export class TreeWriter {
     const elements = this.#elements;
     const { id, bytes } = this.#file.page(PageFlag.Leaf, elements.length, this.#bytes);
     const dataStart = PAGE_HEADER_BYTES + elements.length * ELEMENT_BYTES;
-    let [at, free] = [PAGE_HEADER_BYTES, dataStart];
+    let [at, dataOffset] = [PAGE_HEADER_BYTES, dataStart];
     for (const { keySize, valueSize } of elements) {
       bytes.writeUInt32LE(this.#elementFlags, at);
-      bytes.writeUInt32LE(free - at, at + 4);
+      bytes.writeUInt32LE(dataOffset - at, at + 4);
       bytes.writeUInt32LE(keySize, at + 8);
       bytes.writeUInt32LE(valueSize, at + 12);
       at += ELEMENT_BYTES;
-      free += keySize + valueSize;
+      dataOffset += keySize + valueSize;
     }
     copyAll(elements, bytes, dataStart);
     this.#elements = [];
@@ -95,7 +95,7 @@ export class TreeWriter {
     this.#branches[level] = branch;
     const bytes = ELEMENT_BYTES + firstKey.length;
     // Carry the last child over to the next page, so that no branch ends up with a single child.
-    if (branch.bytes + bytes > PAGE_BYTES && branch.children.length > LEAST_CHILDREN) {
+    if (branch.bytes + bytes > PAGE_BYTES && branch.children.length > MIN_CHILDREN) {
       this.#writeBranch(level, branch.children.length - 1);
     }
     // Copy the key: a view would keep its whole buffer in memory.
@@ -111,14 +111,14 @@ export class TreeWriter {
     const children = branch.children.splice(0, count);
     const written = keys.reduce((sum, { length }) => sum + ELEMENT_BYTES + length, 0);
     const { id, bytes } = this.#file.page(PageFlag.Branch, count, PAGE_HEADER_BYTES + written);
-    let free = PAGE_HEADER_BYTES + count * ELEMENT_BYTES;
+    let dataOffset = PAGE_HEADER_BYTES + count * ELEMENT_BYTES;
     for (const [i, key] of keys.entries()) {
       const at = PAGE_HEADER_BYTES + i * ELEMENT_BYTES;
-      bytes.writeUInt32LE(free - at, at);
+      bytes.writeUInt32LE(dataOffset - at, at);
       bytes.writeUInt32LE(key.length, at + 4);
       bytes.writeBigUInt64LE(BigInt(children[i] as number), at + 8);
-      bytes.set(key, free);
-      free += key.length;
+      bytes.set(key, dataOffset);
+      dataOffset += key.length;
     }
     branch.bytes -= written;
     branch.hasPages = true;
@@ -130,7 +130,7 @@ export class TreeWriter {
  * Copies each run of adjacent elements in one call. Elements read from the same leaf are adjacent.
  */
 function copyAll(elements: readonly Element[], target: Uint8Array, targetStart: number): void {
-  let free = targetStart;
+  let dataOffset = targetStart;
   for (let i = 0; i < elements.length; ) {
     const { bytes, start } = elements[i] as Element;
     let end = start;
@@ -138,7 +138,7 @@ function copyAll(elements: readonly Element[], target: Uint8Array, targetStart: 
       const { keySize, valueSize } = elements[i] as Element;
       end += keySize + valueSize;
     }
-    target.set(bytes.subarray(start, end), free);
-    free += end - start;
+    target.set(bytes.subarray(start, end), dataOffset);
+    dataOffset += end - start;
   }
 }

@@ -8,15 +8,15 @@ import { Endpoints, MAX_RECEIVE_BYTES, urlOf } from './endpoints.ts';
 import {
   type ClientSide,
   fromGrpcError,
-  isConnectionTrouble,
+  isEndpointFailure,
   isEtcdError,
-  isLate,
+  isDeadlineExceeded,
   sideCode,
 } from './grpc-errors.ts';
 import { Http2Calls } from './http2-calls.ts';
 import type { GrpcCall, GrpcListener } from './http2-connection.ts';
 import { toId } from './int64.ts';
-import { type Answered, asBuffer, CallsAhead } from './opened-call.ts';
+import { type UnaryCallback, asBuffer, PreopenedCalls } from './opened-call.ts';
 import { isRead, type WriteGate } from './write-gate.ts';
 
 const DEADLINE_MS = 5_000;
@@ -39,7 +39,7 @@ export interface EtcdClientOptions {
    * Opens the stream for the next transaction as soon as the previous one completes. This keeps a
    * connection busy, so it is meant for clients that write continuously.
    */
-  readonly opensAhead?: boolean;
+  readonly preopensTxnStream?: boolean;
   /** Sends unary calls through Http2Calls instead of grpc-js. */
   readonly usesHttp2?: boolean;
   /** The source's cluster ID. A response from any other cluster fails with SOURCE_CLUSTER_MISMATCH. */
@@ -75,13 +75,13 @@ export class EtcdConnection {
   /** Empty while auth is disabled on the server. */
   #token: string | undefined;
   #authenticating: Promise<string> | undefined;
-  readonly #txns = new CallsAhead<pb.TxnResponse>(
+  readonly #txns = new PreopenedCalls<pb.TxnResponse>(
     { path: pathOf(TXN), decode: bytes => pb.TxnResponse.decode(bytes) },
     metadataOf,
   );
   readonly #http2: Http2Calls;
   #isClosed = false;
-  #answeredBy: Long | undefined;
+  #lastClusterId: Long | undefined;
 
   constructor(options: EtcdClientOptions) {
     this.#options = options;
@@ -117,7 +117,7 @@ export class EtcdConnection {
    * ID of the cluster that responded to the last transaction; undefined before the first response.
    */
   get clusterId(): bigint | undefined {
-    return this.#answeredBy === undefined ? undefined : toId(this.#answeredBy);
+    return this.#lastClusterId === undefined ? undefined : toId(this.#lastClusterId);
   }
 
   /** Closes the connections and stops watching the certificate files. */
@@ -138,20 +138,20 @@ export class EtcdConnection {
    * @param deadlineFactor multiplies the usual deadline
    * @param signal cancels the call
    */
-  txn(request: Uint8Array, patience = 1, signal?: AbortSignal): Promise<pb.TxnResponse> {
+  txn(request: Uint8Array, deadlineFactor = 1, signal?: AbortSignal): Promise<pb.TxnResponse> {
     if (this.#options.usesHttp2 === true) return this.call(TXN, request, pb.TxnResponse);
-    return this.#authenticated(token =>
-      this.#answer(TXN, answered => {
-        const deadlineMs = patience * this.#pass(TXN);
+    return this.#withToken(token =>
+      this.#awaitResponse(TXN, callback => {
+        const deadlineMs = deadlineFactor * this.#admit(TXN);
         this.#txns.take(this.#endpoints.client, token).send(
           request,
           deadlineMs,
           (error, response) => {
-            this.#answeredBy = response?.header?.cluster_id ?? this.#answeredBy;
-            answered(error, response);
+            this.#lastClusterId = response?.header?.cluster_id ?? this.#lastClusterId;
+            callback(error, response);
             // Deferred so that other work runs first, above all the caller waiting for this
             // response.
-            if (error === null) setImmediate(() => this.#openAhead(token));
+            if (error === null) setImmediate(() => this.#preopenTxnStream(token));
           },
           signal,
         );
@@ -179,7 +179,7 @@ export class EtcdConnection {
    * Returns true if the server checks credentials. Requires a configured user. Throws
    * DEST_UNAUTHORISED if the credentials are rejected.
    */
-  async authIsOn(): Promise<boolean> {
+  async isAuthEnabled(): Promise<boolean> {
     this.#token = undefined;
     return (await this.#currentToken()) !== '';
   }
@@ -188,11 +188,11 @@ export class EtcdConnection {
    * Returns options for another client of the same cluster, which starts at the current endpoint
    * and shares this client's certificates.
    */
-  protected optionsWith(change: Partial<EtcdClientOptions>): EtcdClientOptions {
+  protected optionsWith(overrides: Partial<EtcdClientOptions>): EtcdClientOptions {
     const all = this.#options.endpoints;
     const at = all.indexOf(this.endpoint);
     const endpoints = [...all.slice(at), ...all.slice(0, at)];
-    return { ...this.#options, endpoints, sharesTls: true, ...change };
+    return { ...this.#options, endpoints, sharesTls: true, ...overrides };
   }
 
   /**
@@ -211,7 +211,7 @@ export class EtcdConnection {
     listener: StreamListener,
   ): Promise<GrpcCall> {
     const headers = headersOf(await this.#currentToken());
-    this.#pass(method);
+    this.#admit(method);
     const { endpoint } = this;
     let refusal: SyncerError | undefined;
     const checked: GrpcListener = {
@@ -221,7 +221,7 @@ export class EtcdConnection {
         else call.cancel(status.CANCELLED, refusal.message);
       },
       onEnd: error => {
-        if (error !== null && !this.dropTokenAfter(error) && isConnectionTrouble(error)) {
+        if (error !== null && !this.dropTokenAfter(error) && isEndpointFailure(error)) {
           this.failOver(endpoint);
         }
         const failure = error && fromGrpcError(error, method, endpoint, this.side);
@@ -244,14 +244,14 @@ export class EtcdConnection {
     decoder: Decoder<T>,
     maxBytes?: number,
   ): Promise<T> {
-    return this.#authenticated(token => this.#once(method, request, decoder, token, maxBytes));
+    return this.#withToken(token => this.#callOnce(method, request, decoder, token, maxBytes));
   }
 
   /**
    * Runs `call` with the current token. If the token is rejected, renews it and retries once, which
    * is safe because the rejected call had no effect.
    */
-  async #authenticated<T>(call: (token: string) => Promise<T>): Promise<T> {
+  async #withToken<T>(call: (token: string) => Promise<T>): Promise<T> {
     const token = await this.#currentToken();
     try {
       return await call(token);
@@ -260,7 +260,7 @@ export class EtcdConnection {
       // applied that index. A server that was restored from a backup has a new log and may wait
       // forever. So request a new token after a timeout, and keep using the old one until it
       // arrives.
-      if (isLate(error) && this.#token === token) this.#newToken().catch(() => undefined);
+      if (isDeadlineExceeded(error) && this.#token === token) this.#newToken().catch(() => undefined);
       if (!this.#needsNewToken(error, token)) throw error;
       // Another call may have renewed it in the meantime.
       if (this.#token === token) this.#token = undefined;
@@ -282,7 +282,7 @@ export class EtcdConnection {
     );
   }
 
-  async #once<T>(
+  async #callOnce<T>(
     method: string,
     message: Uint8Array,
     decoder: Decoder<T>,
@@ -291,8 +291,8 @@ export class EtcdConnection {
   ): Promise<T> {
     const { endpoint } = this;
     const path = pathOf(method);
-    const response = await this.#answer<Buffer>(method, answered => {
-      const timeoutMs = this.#pass(method);
+    const response = await this.#awaitResponse<Buffer>(method, callback => {
+      const timeoutMs = this.#admit(method);
       if (this.#options.usesHttp2 === true || maxBytes !== undefined) {
         const limits = {
           maxBytes: maxBytes ?? MAX_RECEIVE_BYTES,
@@ -300,7 +300,7 @@ export class EtcdConnection {
           isRead: isRead(method),
         };
         const request = { path, headers: headersOf(token), message, ...limits };
-        this.#http2.send(endpoint, request, answered);
+        this.#http2.send(endpoint, request, callback);
         return;
       }
       this.#endpoints.client.makeUnaryRequest(
@@ -310,7 +310,7 @@ export class EtcdConnection {
         message,
         metadataOf(token),
         { deadline: Date.now() + timeoutMs },
-        answered,
+        callback,
       );
     });
     try {
@@ -338,8 +338,8 @@ export class EtcdConnection {
     return found === clusterId ? undefined : clusterMismatch(endpoint, found, clusterId);
   }
 
-  #openAhead(token: string): void {
-    if (this.#options.opensAhead === true && !this.#isClosed)
+  #preopenTxnStream(token: string): void {
+    if (this.#options.preopensTxnStream === true && !this.#isClosed)
       this.#txns.open(this.#endpoints.client, token);
   }
 
@@ -347,7 +347,7 @@ export class EtcdConnection {
    * Runs a call and resolves with its response, or rejects with a SyncerError. Fails over if the
    * endpoint is at fault.
    */
-  #answer<T>(method: string, send: (answered: Answered<T>) => void): Promise<T> {
+  #awaitResponse<T>(method: string, send: (callback: UnaryCallback<T>) => void): Promise<T> {
     const endpoint = this.endpoint;
     return new Promise((resolve, reject) => {
       send((error, response) => {
@@ -360,14 +360,14 @@ export class EtcdConnection {
           reject(new SyncerError(code, `${endpoint} ${method}: empty response`));
           return;
         }
-        if (isConnectionTrouble(error)) this.failOver(endpoint);
-        this.#explained(error, method, endpoint).then(reject, reject);
+        if (isEndpointFailure(error)) this.failOver(endpoint);
+        this.#explainError(error, method, endpoint).then(reject, reject);
       });
     });
   }
 
   /** Throws unless the request may be sent now. Returns its deadline in milliseconds. */
-  #pass(method: string): number {
+  #admit(method: string): number {
     if (this.#isClosed) {
       throw new SyncerError(sideCode('DEST_UNREACHABLE', this.side), 'the client is closed');
     }
@@ -386,12 +386,12 @@ export class EtcdConnection {
   /**
    * Converts a gRPC failure to a SyncerError, with a TLS diagnosis if the handshake is what failed.
    */
-  async #explained(error: ServiceError, method: string, endpoint: string): Promise<SyncerError> {
+  async #explainError(error: ServiceError, method: string, endpoint: string): Promise<SyncerError> {
     const failure = fromGrpcError(error, method, endpoint, this.side);
     const { tls } = this.#options;
     // An error from etcd itself proves that the connection was established.
-    const hasAnswered = error.details.startsWith('etcdserver');
-    if (tls === undefined || error.code !== status.UNAVAILABLE || hasAnswered) return failure;
+    const isFromEtcd = error.details.startsWith('etcdserver');
+    if (tls === undefined || error.code !== status.UNAVAILABLE || isFromEtcd) return failure;
     return (await tls.explain(urlOf(endpoint), new Error(failure.message))) ?? failure;
   }
 
@@ -421,7 +421,7 @@ export class EtcdConnection {
   async #authenticate(name: string, password: string): Promise<string> {
     const request = encode(pb.AuthenticateRequest, { name, password });
     try {
-      const { token } = await this.#once('Auth/Authenticate', request, pb.AuthenticateResponse, '');
+      const { token } = await this.#callOnce('Auth/Authenticate', request, pb.AuthenticateResponse, '');
       return token ?? '';
     } catch (error) {
       if (isEtcdError(error, 'authentication is not enabled')) return '';

@@ -9,7 +9,7 @@ import { checkServerIdentity } from '../../base/tls/tls-names.ts';
 const KEEPALIVE_MS = 10_000;
 const KEEPALIVE_TIMEOUT_MS = 3_000;
 /** Shuffles the resolved addresses, since a DNS name may list all members in a fixed order. */
-const ANY_ADDRESS = JSON.stringify({
+const SHUFFLE_ADDRESSES = JSON.stringify({
   loadBalancingConfig: [{ pick_first: { shuffleAddressList: true } }],
 });
 /** Larger responses are rejected before memory is allocated for them. */
@@ -37,7 +37,7 @@ export class Endpoints {
   readonly #tls: TlsSource | undefined;
   #clients: (Client | undefined)[];
   /** Creation time of each client. */
-  readonly #madeMs: number[] = [];
+  readonly #createdMs: number[] = [];
   #current = 0;
 
   constructor(endpoints: readonly string[], tls: TlsSource | undefined) {
@@ -61,7 +61,7 @@ export class Endpoints {
   /** Switches from a failed endpoint to the next one, unless another call has already done so. */
   failOver(failed: string): void {
     if (this.current !== failed) return;
-    this.#leaveMember();
+    this.#closeCurrent();
     this.#current = (this.#current + 1) % this.#endpoints.length;
   }
 
@@ -71,11 +71,11 @@ export class Endpoints {
    * connection that is not ready yet may just need longer than one call's deadline, so it is given
    * CONNECT_MS.
    */
-  #leaveMember(): void {
+  #closeCurrent(): void {
     const client = this.#clients[this.#current];
     if (client === undefined) return;
     const isReady = client.getChannel().getConnectivityState(false) === connectivityState.READY;
-    const ageMs = performance.now() - (this.#madeMs[this.#current] ?? 0);
+    const ageMs = performance.now() - (this.#createdMs[this.#current] ?? 0);
     if (ageMs < (isReady ? RECONNECT_MS : CONNECT_MS)) return;
     client.close();
     this.#clients[this.#current] = undefined;
@@ -88,7 +88,7 @@ export class Endpoints {
   }
 
   #connect(endpoint: string): Client {
-    this.#madeMs[this.#current] = performance.now();
+    this.#createdMs[this.#current] = performance.now();
     const { host, protocol } = addressOf(endpoint);
     const isSecure = protocol === 'https';
     return new Client(host, isSecure ? this.#secureCredentials() : credentials.createInsecure(), {
@@ -103,7 +103,7 @@ export class Endpoints {
       'grpc.initial_reconnect_backoff_ms': 100,
       // Otherwise a new client would reuse its predecessor's connection.
       'grpc.use_local_subchannel_pool': 1,
-      'grpc.service_config': ANY_ADDRESS,
+      'grpc.service_config': SHUFFLE_ADDRESSES,
     });
   }
 

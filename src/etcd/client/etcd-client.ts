@@ -60,7 +60,7 @@ export interface WatchStream
  * SOURCE_PERMISSION or SOURCE_REFUSED. TLS failures have a TLS_* code.
  */
 export class EtcdClient extends EtcdConnection {
-  #many: EtcdClient | undefined;
+  #bulk: EtcdClient | undefined;
 
   /**
    * Returns a client of the same cluster for another user. It shares this client's certificates, so
@@ -74,13 +74,13 @@ export class EtcdClient extends EtcdConnection {
    * A client of the same cluster that uses less CPU per call, for tens of thousands of requests of
    * a few KiB each. It is closed with this client.
    */
-  get many(): EtcdClient {
-    this.#many ??= new EtcdClient(this.optionsWith({ usesHttp2: true }));
-    return this.#many;
+  get bulk(): EtcdClient {
+    this.#bulk ??= new EtcdClient(this.optionsWith({ usesHttp2: true }));
+    return this.#bulk;
   }
 
   override close(): void {
-    this.#many?.close();
+    this.#bulk?.close();
     super.close();
   }
 
@@ -234,7 +234,7 @@ export class EtcdClient extends EtcdConnection {
   /** Returns the names of a user's roles, or undefined if the user does not exist. */
   userRoles(user: ByteString): Promise<readonly ByteString[] | undefined> {
     const request = encode(pb.AuthUserGetRequest, { name: fromByteString(user) });
-    return unless('user name not found', this.#names('Auth/UserGet', request));
+    return ignoreEtcdError('user name not found', this.#listNames('Auth/UserGet', request));
   }
 
   /**
@@ -264,14 +264,14 @@ export class EtcdClient extends EtcdConnection {
   }
 
   userNames(): Promise<readonly ByteString[]> {
-    return this.#names('Auth/UserList', EMPTY_BYTES);
+    return this.#listNames('Auth/UserList', EMPTY_BYTES);
   }
 
   roleNames(): Promise<readonly ByteString[]> {
-    return this.#names('Auth/RoleList', EMPTY_BYTES);
+    return this.#listNames('Auth/RoleList', EMPTY_BYTES);
   }
 
-  async #names(method: string, request: Uint8Array): Promise<readonly ByteString[]> {
+  async #listNames(method: string, request: Uint8Array): Promise<readonly ByteString[]> {
     return ((await this.call(method, request, pb.AuthNamesResponse)).names ?? []).map(toByteString);
   }
 
@@ -280,8 +280,8 @@ export class EtcdClient extends EtcdConnection {
     name: ByteString,
   ): Promise<readonly pb.Permission.$Properties[] | undefined> {
     const request = encode(pb.AuthRoleGetRequest, { role: fromByteString(name) });
-    const answer = this.call('Auth/RoleGet', request, pb.AuthRoleGetResponse);
-    const role = await unless('role name not found', answer);
+    const response = this.call('Auth/RoleGet', request, pb.AuthRoleGetResponse);
+    const role = await ignoreEtcdError('role name not found', response);
     return role && (role.perm ?? []);
   }
 
@@ -313,11 +313,11 @@ function createWatch({ start_revision = 0, ...fields }: WatchRange): pb.WatchReq
 }
 
 /** Returns undefined if the call fails with this etcd error text. */
-async function unless<T>(refusal: string, call: Promise<T>): Promise<T | undefined> {
+async function ignoreEtcdError<T>(etcdText: string, call: Promise<T>): Promise<T | undefined> {
   try {
     return await call;
   } catch (error) {
-    if (isEtcdError(error, refusal)) return undefined;
+    if (isEtcdError(error, etcdText)) return undefined;
     throw error;
   }
 }

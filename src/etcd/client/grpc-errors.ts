@@ -17,7 +17,7 @@ const BY_STATUS: ReadonlyMap<number, ErrorCode> = new Map([
 ]);
 
 /** The codes that a source client reports instead of the destination's. */
-const AT_SOURCE: Readonly<Partial<Record<ErrorCode, ErrorCode>>> = {
+const SOURCE_CODES: Readonly<Partial<Record<ErrorCode, ErrorCode>>> = {
   DEST_UNREACHABLE: 'SOURCE_UNREACHABLE',
   DEST_UNAUTHORISED: 'SOURCE_UNAUTHORISED',
   DEST_PERMISSION: 'SOURCE_PERMISSION',
@@ -42,32 +42,32 @@ export function fromGrpcError(
   const code = known?.[1] ?? BY_STATUS.get(error.code) ?? 'DEST_REFUSED';
   const details = { etcd: text, status: error.code, method, endpoint };
   const hint = LIMIT_HINTS.find(([part]) => text.includes(part))?.[1];
-  const message = `${endpoint} ${method}: ${withoutFrame(text)}${hint === undefined ? '' : `; ${hint}`}`;
+  const message = `${endpoint} ${method}: ${stripBoilerplate(text)}${hint === undefined ? '' : `; ${hint}`}`;
   return new SyncerError(sideCode(code, side), message, details, { cause: error });
 }
 
 /** Strips the boilerplate that grpc-js wraps around the reason for a failed connection. */
-function withoutFrame(text: string): string {
-  const framed =
+function stripBoilerplate(text: string): string {
+  const wrapper =
     /^No connection established\. Last error: (?:Error: )?(.+?)\. Resolution note: (.*)$/s;
-  const [, reason = text, note = ''] = framed.exec(text) ?? [];
+  const [, reason = text, note = ''] = wrapper.exec(text) ?? [];
   return note === '' ? reason : `${reason} (${note})`;
 }
 
 /** Translates a DEST_* code to its SOURCE_* counterpart for a source client. */
 export function sideCode(code: ErrorCode, side: ClientSide): ErrorCode {
-  return side === 'source' ? (AT_SOURCE[code] ?? code) : code;
+  return side === 'source' ? (SOURCE_CODES[code] ?? code) : code;
 }
 
 /**
  * Returns true if another endpoint may succeed: this one is unavailable, timed out or is a learner.
  */
-export function isConnectionTrouble(error: ServiceError): boolean {
+export function isEndpointFailure(error: ServiceError): boolean {
   return (
     error.code === status.UNAVAILABLE ||
     error.code === status.DEADLINE_EXCEEDED ||
     error.code === status.INTERNAL ||
-    error.details.includes(LEARNER)
+    error.details.includes(LEARNER_UNSUPPORTED)
   );
 }
 
@@ -76,7 +76,7 @@ export function isEtcdError(error: unknown, text: string): boolean {
   return error instanceof SyncerError && String(error.details.etcd ?? '').includes(text);
 }
 
-export function isLate(error: unknown): boolean {
+export function isDeadlineExceeded(error: unknown): boolean {
   return error instanceof SyncerError && error.details.status === status.DEADLINE_EXCEEDED;
 }
 
@@ -86,14 +86,14 @@ export function isResponseTooLarge(error: unknown): boolean {
 }
 
 /** A learner's error text. From 3.6 on it comes with a non-retryable status. */
-const LEARNER = 'rpc not supported for learner';
+const LEARNER_UNSUPPORTED = 'rpc not supported for learner';
 /**
  * The server's text for a request over its limit. For a response over the client's limit, grpc-js
  * says "Received message larger than max".
  */
 const REQUEST_TOO_LARGE = 'grpc: received message larger than max';
 /** `etcd grpc-proxy` cannot forward a request because its own limit is lower than the members'. */
-const PROXY_SENDS_LESS = 'trying to send message larger than max';
+const PROXY_SEND_LIMIT = 'trying to send message larger than max';
 /** grpc-js's text for a response that did not come from a gRPC server. */
 const HTTP_STATUS = 'Received HTTP status code';
 const TOO_LARGE_FOR_HTTP = `${HTTP_STATUS} 413`;
@@ -112,7 +112,7 @@ const KNOWN_TEXTS: readonly (readonly [text: string, code: ErrorCode])[] = [
   ['request is too large', 'DEST_LIMITS'],
   ['too many operations in txn request', 'DEST_LIMITS'],
   [REQUEST_TOO_LARGE, 'DEST_LIMITS'],
-  [PROXY_SENDS_LESS, 'DEST_LIMITS'],
+  [PROXY_SEND_LIMIT, 'DEST_LIMITS'],
   [TOO_LARGE_FOR_HTTP, 'DEST_LIMITS'],
   ['too many requests', 'DEST_UNREACHABLE'],
   ['authentication failed', 'DEST_UNAUTHORISED'],
@@ -139,7 +139,7 @@ const KNOWN_TEXTS: readonly (readonly [text: string, code: ErrorCode])[] = [
   ['watch canceled', 'DEST_UNREACHABLE'],
   ['not capable', 'DEST_UNREACHABLE'],
   ['cluster version not found', 'DEST_UNREACHABLE'],
-  [LEARNER, 'DEST_UNREACHABLE'],
+  [LEARNER_UNSUPPORTED, 'DEST_UNREACHABLE'],
   // Errors from Go itself and from a proxy's internal client, which some etcd versions forward with
   // status UNKNOWN.
   ['context deadline exceeded', 'DEST_UNREACHABLE'],
@@ -151,7 +151,7 @@ const KNOWN_TEXTS: readonly (readonly [text: string, code: ErrorCode])[] = [
   [`${HTTP_STATUS} 408`, 'DEST_UNREACHABLE'],
 ];
 
-const LOWER_BYTES =
+const REQUEST_BYTES_HINT =
   "lower --max-request-bytes to match the destination's --max-request-bytes, or raise the destination's limit";
 
 /** Advice for the operator when a server or proxy has a lower limit than etcd-syncer. */
@@ -160,10 +160,10 @@ const LIMIT_HINTS: readonly (readonly [text: string, hint: string])[] = [
     'too many operations in txn request',
     "lower --max-txn-ops to match the destination's --max-txn-ops, or raise the destination's limit",
   ],
-  ['request is too large', LOWER_BYTES],
-  [REQUEST_TOO_LARGE, LOWER_BYTES],
+  ['request is too large', REQUEST_BYTES_HINT],
+  [REQUEST_TOO_LARGE, REQUEST_BYTES_HINT],
   [
-    PROXY_SENDS_LESS,
+    PROXY_SEND_LIMIT,
     "raise --max-send-bytes of `etcd grpc-proxy` to the members' --max-request-bytes, or lower that flag on etcd-syncer",
   ],
   [

@@ -18,9 +18,9 @@ export interface ResponseHeader {
  */
 export async function readHeader(
   client: Pick<EtcdClient, 'range'>,
-  readable: ByteString,
+  readableKey: ByteString,
 ): Promise<ResponseHeader> {
-  const key = Buffer.from(readable === '' ? '\0' : readable, 'latin1');
+  const key = Buffer.from(readableKey === '' ? '\0' : readableKey, 'latin1');
   const { header } = await client.range({ key, count_only: true });
   return {
     clusterId: toId(header?.cluster_id),

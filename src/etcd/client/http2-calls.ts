@@ -1,13 +1,13 @@
 import { status as grpcStatus, type ServiceError } from '@grpc/grpc-js';
 import type { TlsSource } from '../../base/tls/tls.ts';
-import { isConnectionTrouble } from './grpc-errors.ts';
+import { isEndpointFailure } from './grpc-errors.ts';
 import {
   type GrpcCall,
   type GrpcListener,
   type GrpcRequest,
   Http2Connection,
 } from './http2-connection.ts';
-import type { Answered } from './opened-call.ts';
+import type { UnaryCallback } from './opened-call.ts';
 
 /**
  * Servers and proxies limit the streams per connection (nginx to 128), and unary calls need some of
@@ -30,7 +30,7 @@ interface UnaryRequest extends GrpcRequest {
   readonly isRead: boolean;
 }
 
-interface Pooled {
+interface PooledConnection {
   readonly connection: Http2Connection;
   readonly streams: Set<GrpcCall>;
 }
@@ -44,14 +44,14 @@ interface Pooled {
 export class Http2Calls {
   readonly #tls: TlsSource | undefined;
   #endpoint = '';
-  #pool: Pooled[] = [];
+  #pool: PooledConnection[] = [];
 
   constructor(tls: TlsSource | undefined) {
     this.#tls = tls;
   }
 
   /** Makes a unary call. */
-  send(endpoint: string, request: UnaryRequest, answered: Answered<Buffer>): void {
+  send(endpoint: string, request: UnaryRequest, callback: UnaryCallback<Buffer>): void {
     const { connection } = this.#poolFor(endpoint)[0] ?? this.#connect();
     const { timeoutMs, isRead } = request;
     let response: Buffer | undefined;
@@ -62,7 +62,7 @@ export class Http2Calls {
       onEnd: error => {
         clearTimeout(timer);
         this.#reconnectAfter(error, connection);
-        answered(error, response);
+        callback(error, response);
       },
     });
     let [ownBytes, chunks, extensions] = [0, connection.receivedChunks, 0];
@@ -104,7 +104,7 @@ export class Http2Calls {
 
   /** Several members may be behind one address, so a new connection may reach a healthy one. */
   #reconnectAfter(error: ServiceError | null, used: Http2Connection): void {
-    if (error === null || !isConnectionTrouble(error)) return;
+    if (error === null || !isEndpointFailure(error)) return;
     if (this.#pool.some(({ connection }) => connection === used)) this.#reconnect();
   }
 
@@ -112,11 +112,11 @@ export class Http2Calls {
   #reconnect(): void {
     for (const { connection, streams } of this.#pool.splice(0)) {
       for (const call of streams) call.cancel(grpcStatus.CANCELLED, 'the connection was replaced');
-      connection.retire();
+      connection.closeGracefully();
     }
   }
 
-  #poolFor(endpoint: string): readonly Pooled[] {
+  #poolFor(endpoint: string): readonly PooledConnection[] {
     if (endpoint !== this.#endpoint) this.#reconnect();
     this.#endpoint = endpoint;
     if (this.#pool.some(({ connection }) => !connection.isUsable)) {
@@ -125,7 +125,7 @@ export class Http2Calls {
     return this.#pool;
   }
 
-  #connect(): Pooled {
+  #connect(): PooledConnection {
     const connection = new Http2Connection(this.#endpoint, this.#tls);
     const pooled = { connection, streams: new Set<GrpcCall>() };
     this.#pool.push(pooled);

@@ -73,7 +73,7 @@ export class Http2Connection {
   }
 
   /** Closes the connection once the calls in flight have ended. */
-  retire(): void {
+  closeGracefully(): void {
     this.#session.close();
     // A connection to a dead host may take minutes to close, and must not keep the process alive.
     this.#session.unref();

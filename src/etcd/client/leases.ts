@@ -5,14 +5,14 @@ import { isEtcdError } from './grpc-errors.ts';
 import { toBigInt, toNumber } from './int64.ts';
 
 /** grpc-js's text for a response that exceeds the client's size limit. */
-const ANSWER_TOO_LARGE = 'Received message larger than max';
+const RESPONSE_TOO_LARGE = 'Received message larger than max';
 const DENIED = 'permission denied';
 const LOOKUPS_IN_FLIGHT = 64;
 
 /** Returns the IDs of all leases in the cluster, regardless of which client granted them. */
 export async function leaseIds(client: Pick<EtcdClient, 'leases'>): Promise<bigint[]> {
-  const answer = await client.leases();
-  return (answer.leases ?? []).map(({ ID }) => toBigInt(ID));
+  const response = await client.leases();
+  return (response.leases ?? []).map(({ ID }) => toBigInt(ID));
 }
 
 /**
@@ -72,7 +72,7 @@ export async function leaseDetails(
       keys: (keys ?? []).map(toByteString),
     };
   } catch (error) {
-    if (isEtcdError(error, ANSWER_TOO_LARGE) || isEtcdError(error, DENIED)) return undefined;
+    if (isEtcdError(error, RESPONSE_TOO_LARGE) || isEtcdError(error, DENIED)) return undefined;
     throw error;
   }
 }

@@ -7,9 +7,9 @@ import {
 } from '@grpc/grpc-js';
 
 /** Called once, either with an error or with null and the response. */
-export type Answered<T> = (error: ServiceError | null, response?: T) => void;
+export type UnaryCallback<T> = (error: ServiceError | null, response?: T) => void;
 
-interface OpenedCallOptions<T> {
+interface PreopenedCallOptions<T> {
   readonly client: Client;
   /** The method's path, such as `/etcdserverpb.KV/Txn`. */
   readonly path: string;
@@ -24,17 +24,17 @@ interface OpenedCallOptions<T> {
  * The server does not act on the call until the request arrives, and makes all its checks then:
  * grpc-go's processUnaryRPC reads the request before it runs the handler and its interceptors.
  */
-class OpenedCall<T> {
+class PreopenedCall<T> {
   readonly #call: ClientWritableStream<Uint8Array>;
-  #answered: Answered<T> | undefined;
+  #callback: UnaryCallback<T> | undefined;
   #deadline: NodeJS.Timeout | undefined;
   #hasEnded = false;
 
-  constructor({ client, path, decode, metadata }: OpenedCallOptions<T>) {
+  constructor({ client, path, decode, metadata }: PreopenedCallOptions<T>) {
     this.#call = client.makeClientStreamRequest(path, asBuffer, decode, metadata, {}, (...end) => {
       this.#hasEnded = true;
       clearTimeout(this.#deadline);
-      this.#answered?.(...end);
+      this.#callback?.(...end);
     });
     // The callback receives the error that ends the call, whether or not a request has been sent.
     this.#call.on('error', () => undefined);
@@ -49,16 +49,16 @@ class OpenedCall<T> {
    * Call at most once, and only if the call has not ended. Aborting `signal` fails the call, but
    * the request may already have arrived.
    */
-  send(request: Uint8Array, deadlineMs: number, answered: Answered<T>, signal?: AbortSignal): void {
+  send(request: Uint8Array, deadlineMs: number, callback: UnaryCallback<T>, signal?: AbortSignal): void {
     const cancel = (): void => this.cancel();
     signal?.addEventListener('abort', cancel);
-    this.#answered = (...end) => {
+    this.#callback = (...end) => {
       signal?.removeEventListener('abort', cancel);
-      answered(...end);
+      callback(...end);
     };
-    const isOver = (): void =>
+    const onDeadline = (): void =>
       this.#call.call?.cancelWithStatus(status.DEADLINE_EXCEEDED, `no response for ${deadlineMs} ms`);
-    this.#deadline = setTimeout(isOver, deadlineMs);
+    this.#deadline = setTimeout(onDeadline, deadlineMs);
     this.#call.end(request);
     if (signal?.aborted === true) cancel();
   }
@@ -69,15 +69,15 @@ class OpenedCall<T> {
 }
 
 /** Keeps a call to one method open in advance, ready for the next request. */
-export class CallsAhead<T> {
-  readonly #options: Omit<OpenedCallOptions<T>, 'client' | 'metadata'>;
+export class PreopenedCalls<T> {
+  readonly #options: Omit<PreopenedCallOptions<T>, 'client' | 'metadata'>;
   readonly #metadataOf: (token: string) => Metadata;
   #next:
-    | { readonly call: OpenedCall<T>; readonly client: Client; readonly token: string }
+    | { readonly call: PreopenedCall<T>; readonly client: Client; readonly token: string }
     | undefined;
 
   constructor(
-    options: Omit<OpenedCallOptions<T>, 'client' | 'metadata'>,
+    options: Omit<PreopenedCallOptions<T>, 'client' | 'metadata'>,
     metadataOf: (token: string) => Metadata,
   ) {
     this.#options = options;
@@ -85,7 +85,7 @@ export class CallsAhead<T> {
   }
 
   /** Returns the pre-opened call if it has the same client and token, otherwise a new call. */
-  take(client: Client, token: string): OpenedCall<T> {
+  take(client: Client, token: string): PreopenedCall<T> {
     const next = this.#next;
     if (next !== undefined && next.client === client && next.token === token) {
       this.#next = undefined;
@@ -106,8 +106,8 @@ export class CallsAhead<T> {
     this.#next = undefined;
   }
 
-  #open(client: Client, token: string): OpenedCall<T> {
-    return new OpenedCall({ ...this.#options, client, metadata: this.#metadataOf(token) });
+  #open(client: Client, token: string): PreopenedCall<T> {
+    return new PreopenedCall({ ...this.#options, client, metadata: this.#metadataOf(token) });
   }
 }
 

@@ -6,7 +6,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
  */
 const UNSUPPORTED = /^3\.5\.[012]$|^3\.[0-3]\.|^2\./;
 /** The first 3.5 patch that repairs incorrectly stored membership at startup. */
-const HEALED_PATCH = 26;
+const MEMBERSHIP_FIX_PATCH = 26;
 
 /** Returns true if a member's `/version` (N.N.N) is a release that can be replicated. */
 export function isSupported(version: string): boolean {
@@ -18,9 +18,9 @@ export function isSupported(version: string): boolean {
  * member may still store a promoted member as a learner, without reporting it. 3.6 trusts that
  * record, counts etcd-syncer as a second learner, and refuses to start.
  */
-export function patchFirst(versions: readonly string[]): SyncerError | undefined {
-  const old = versions.find(version => Number(/^3\.5\.(\d+)/.exec(version)?.[1]) < HEALED_PATCH);
+export function checkPatchLevel(versions: readonly string[]): SyncerError | undefined {
+  const old = versions.find(version => Number(/^3\.5\.(\d+)/.exec(version)?.[1]) < MEMBERSHIP_FIX_PATCH);
   if (old === undefined) return undefined;
-  const text = `a member runs ${old}: before upgrading to 3.6, upgrade all members to 3.5.${HEALED_PATCH} or a later 3.5 patch, or run \`leave\``;
+  const text = `a member runs ${old}: before upgrading to 3.6, upgrade all members to 3.5.${MEMBERSHIP_FIX_PATCH} or a later 3.5 patch, or run \`leave\``;
   return new SyncerError('SOURCE_PATCH_FIRST', text);
 }

@@ -67,7 +67,7 @@ export function readRecord(bytes: Uint8Array): RawRecord {
  * Measures the record at the start of `bytes` from its own fields, assuming the order in which
  * members write them. Returns undefined if the record is incomplete.
  */
-export function innerLength(bytes: Uint8Array): number | undefined {
+export function measureRecord(bytes: Uint8Array): number | undefined {
   const reader = new Reader(bytes);
   try {
     if (reader.tag() !== 0x08) return undefined;
@@ -101,15 +101,15 @@ export function decodeRecord({ type, data }: RawRecord): WalRecord {
     case RecordType.Entry:
       return { kind: 'entry', entry: decodeEntry(new Reader(data)) };
     case RecordType.Metadata: {
-      const [, memberId = 0n, clusterId = 0n] = numbers(data);
+      const [, memberId = 0n, clusterId = 0n] = readVarintFields(data);
       return { kind: 'metadata', memberId, clusterId };
     }
     case RecordType.State: {
-      const [, term = 0n, vote = 0n, commit = 0n] = numbers(data);
+      const [, term = 0n, vote = 0n, commit = 0n] = readVarintFields(data);
       return { kind: 'state', term: Number(term), vote, commit: Number(commit) };
     }
     case RecordType.Snapshot: {
-      const [, index = 0n, term = 0n] = numbers(data);
+      const [, index = 0n, term = 0n] = readVarintFields(data);
       return { kind: 'snapshot', index: Number(index), term: Number(term) };
     }
     case RecordType.Crc:
@@ -122,7 +122,7 @@ export function decodeRecord({ type, data }: RawRecord): WalRecord {
 /**
  * Returns the values of varint fields 1 to 3, indexed by field number. Other fields are skipped.
  */
-function numbers(data: Uint8Array): bigint[] {
+function readVarintFields(data: Uint8Array): bigint[] {
   const reader = new Reader(data);
   const found: bigint[] = [];
   while (!reader.done) {

@@ -2,7 +2,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
 import type { Entry } from '../wire/types.ts';
-import { damaged, readWalFile, reread } from './wal-file.ts';
+import { walDamaged, readWalFile, rereadRecord } from './wal-file.ts';
 
 /* Read-only access to an etcd member's WAL, for tools and tests. */
 
@@ -12,7 +12,7 @@ interface WalFile {
   readonly sequence: bigint;
 }
 
-interface EntryPlace {
+interface EntryLocation {
   readonly index: number;
   readonly file: number;
   readonly at: number;
@@ -31,14 +31,14 @@ export class WalDirectory {
   /** The commit index in the member's last persisted hard state. */
   readonly commit: number;
   readonly #files: readonly WalFile[];
-  readonly #places: readonly EntryPlace[];
+  readonly #locations: readonly EntryLocation[];
 
-  private constructor(files: readonly WalFile[], survey: Survey) {
-    this.memberId = survey.memberId;
-    this.clusterId = survey.clusterId;
-    this.commit = survey.commit;
+  private constructor(files: readonly WalFile[], walIndex: WalIndex) {
+    this.memberId = walIndex.memberId;
+    this.clusterId = walIndex.clusterId;
+    this.commit = walIndex.commit;
     this.#files = files;
-    this.#places = survey.places;
+    this.#locations = walIndex.locations;
   }
 
   /**
@@ -47,29 +47,29 @@ export class WalDirectory {
    */
   static async open(dir: string): Promise<WalDirectory> {
     const files = await filesIn(dir);
-    const survey = new Survey();
+    const walIndex = new WalIndex();
     for (const [i, { path, sequence }] of files.entries()) {
-      const before = files[i - 1];
-      if (before !== undefined && sequence !== before.sequence + 1n) {
-        throw damaged(
+      const previous = files[i - 1];
+      if (previous !== undefined && sequence !== previous.sequence + 1n) {
+        throw walDamaged(
           path,
           0,
-          `the preceding file is missing from the sequence (the last one found is ${before.path})`,
+          `the preceding file is missing from the sequence (the last one found is ${previous.path})`,
         );
       }
-      survey.take(path, i, await read(path), i === files.length - 1);
+      walIndex.addFile(path, i, await read(path), i === files.length - 1);
     }
-    return new WalDirectory(files, survey);
+    return new WalDirectory(files, walIndex);
   }
 
   /** 0 if there are no entries. */
   get firstIndex(): number {
-    return this.#places[0]?.index ?? 0;
+    return this.#locations[0]?.index ?? 0;
   }
 
   /** The last index, which may not be committed yet: see `commit`. */
   get lastIndex(): number {
-    return this.#places.at(-1)?.index ?? 0;
+    return this.#locations.at(-1)?.index ?? 0;
   }
 
   /**
@@ -77,15 +77,15 @@ export class WalDirectory {
    * Throws WAL_READ or WAL_DAMAGED.
    */
   async *entries(from = 0, to = Number.MAX_SAFE_INTEGER): AsyncGenerator<Entry> {
-    let held = -1;
+    let loadedFile = -1;
     let bytes: Buffer = Buffer.alloc(0);
-    for (const { index, file, at } of this.#places) {
+    for (const { index, file, at } of this.#locations) {
       const path = this.#files[file]?.path;
       if (index < from || index > to || path === undefined) continue;
-      if (file !== held) bytes = await read(path);
-      held = file;
-      const record = reread(path, bytes, at);
-      if (record.kind !== 'entry') throw damaged(path, at, 'the entry is no longer at this offset');
+      if (file !== loadedFile) bytes = await read(path);
+      loadedFile = file;
+      const record = rereadRecord(path, bytes, at);
+      if (record.kind !== 'entry') throw walDamaged(path, at, 'the entry is no longer at this offset');
       yield record.entry;
     }
   }
@@ -94,16 +94,16 @@ export class WalDirectory {
 /**
  * Collects the IDs, the commit index and the location of each entry from the records of all files.
  */
-class Survey {
+class WalIndex {
   memberId = 0n;
   clusterId = 0n;
   commit = 0;
-  readonly places: EntryPlace[] = [];
+  readonly locations: EntryLocation[] = [];
   #snapshotIndex = 0;
   /** CRC of all records so far. */
   #crc = 0;
 
-  take(path: string, file: number, bytes: Buffer, isLast: boolean): void {
+  addFile(path: string, file: number, bytes: Buffer, isLast: boolean): void {
     for (const { at, record, crc } of readWalFile({ path, bytes, isLast, crc: this.#crc })) {
       this.#crc = crc;
       if (record.kind === 'metadata') {
@@ -111,25 +111,25 @@ class Survey {
         this.clusterId = record.clusterId;
       } else if (record.kind === 'state') this.commit = record.commit;
       else if (record.kind === 'snapshot') this.#snapshotIndex = record.index;
-      else if (record.kind === 'entry') this.#place(path, file, at, record.entry.index);
+      else if (record.kind === 'entry') this.#addEntry(path, file, at, record.entry.index);
     }
   }
 
   /**
    * An entry truncates the log from its index on. A gap is valid only directly after a snapshot.
    */
-  #place(path: string, file: number, at: number, index: number): void {
-    const last = this.places.at(-1)?.index;
+  #addEntry(path: string, file: number, at: number, index: number): void {
+    const last = this.locations.at(-1)?.index;
     if (last !== undefined && index > last + 1) {
       if (index !== this.#snapshotIndex + 1) {
-        throw damaged(path, at, `gap in the log: entry ${index} follows entry ${last}`);
+        throw walDamaged(path, at, `gap in the log: entry ${index} follows entry ${last}`);
       }
-      this.places.length = 0;
+      this.locations.length = 0;
     }
-    const first = this.places[0]?.index ?? index;
-    if (index < first) this.places.length = 0;
-    else this.places.length = index - first;
-    this.places.push({ index, file, at });
+    const first = this.locations[0]?.index ?? index;
+    if (index < first) this.locations.length = 0;
+    else this.locations.length = index - first;
+    this.locations.push({ index, file, at });
   }
 }
 

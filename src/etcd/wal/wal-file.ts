@@ -4,7 +4,7 @@ import {
   decodeRecord,
   FRAME_HEADER_BYTES,
   type Frame,
-  innerLength,
+  measureRecord,
   type RawRecord,
   RecordType,
   readFrame,
@@ -28,7 +28,7 @@ interface WalFileOptions {
 }
 
 /** A record with the offset of its frame and the running checksum after it. */
-interface Located {
+interface LocatedRecord {
   readonly at: number;
   readonly record: WalRecord;
   readonly crc: number;
@@ -38,7 +38,7 @@ interface Located {
  * Yields the records of one file in order, following the rules of ReadAll and decoder.decodeRecord
  * (server/storage/wal). Throws WAL_DAMAGED with the file and offset.
  */
-export function* readWalFile(options: WalFileOptions): Generator<Located> {
+export function* readWalFile(options: WalFileOptions): Generator<LocatedRecord> {
   const { path, bytes, isLast } = options;
   let { crc } = options;
   let at = 0;
@@ -46,21 +46,21 @@ export function* readWalFile(options: WalFileOptions): Generator<Located> {
     const frame = readFrame(bytes, at);
     if (frame === undefined) {
       const endsSector = (at + FRAME_HEADER_BYTES) % SECTOR_BYTES === 0;
-      if (!endsSector && isWhole(bytes, at, 0, crc)) throw damaged(path, at, 'a complete record has a frame length of zero');
+      if (!endsSector && hasWrongFrameLength(bytes, at, 0, crc)) throw walDamaged(path, at, 'a complete record has a frame length of zero');
       break;
     }
     const end = at + FRAME_HEADER_BYTES + frame.recordBytes + frame.paddingBytes;
     if (end > bytes.length) {
-      if (isLast && !isWhole(bytes, at, frame.recordBytes, crc)) break;
-      throw damaged(path, at, 'a record extends past the end of the file');
+      if (isLast && !hasWrongFrameLength(bytes, at, frame.recordBytes, crc)) break;
+      throw walDamaged(path, at, 'a record extends past the end of the file');
     }
-    const taken = recordAt(bytes, at, frame, crc);
-    if (typeof taken === 'string') {
-      if (isLast && isTorn(bytes, at, end) && !isWhole(bytes, at, frame.recordBytes, crc)) break;
-      throw damaged(path, at, taken);
+    const result = recordAt(bytes, at, frame, crc);
+    if (typeof result === 'string') {
+      if (isLast && isTorn(bytes, at, end) && !hasWrongFrameLength(bytes, at, frame.recordBytes, crc)) break;
+      throw walDamaged(path, at, result);
     }
-    crc = taken.crc;
-    yield { at, record: taken.record, crc };
+    crc = result.crc;
+    yield { at, record: result.record, crc };
     at = end;
   }
 }
@@ -68,14 +68,14 @@ export function* readWalFile(options: WalFileOptions): Generator<Located> {
 /**
  * Reads a previously validated record again, without verifying its checksum. Throws WAL_DAMAGED.
  */
-export function reread(path: string, bytes: Buffer, at: number): WalRecord {
+export function rereadRecord(path: string, bytes: Buffer, at: number): WalRecord {
   const frame = at + FRAME_HEADER_BYTES <= bytes.length ? readFrame(bytes, at) : undefined;
   const end = at + FRAME_HEADER_BYTES + (frame?.recordBytes ?? 0);
-  if (frame === undefined || end > bytes.length) throw damaged(path, at, 'the record is no longer at this offset');
+  if (frame === undefined || end > bytes.length) throw walDamaged(path, at, 'the record is no longer at this offset');
   try {
     return decodeRecord(readRecord(bytes.subarray(at + FRAME_HEADER_BYTES, end)));
   } catch (error) {
-    throw damaged(path, at, String(error));
+    throw walDamaged(path, at, String(error));
   }
 }
 
@@ -89,7 +89,7 @@ function recordAt(
   const start = at + FRAME_HEADER_BYTES;
   try {
     const raw = readRecord(bytes.subarray(start, start + frame.recordBytes));
-    const after = checksumBehind(raw, crc);
+    const after = checksumAfter(raw, crc);
     return after === undefined
       ? 'record checksum mismatch'
       : { record: decodeRecord(raw), crc: after };
@@ -103,10 +103,10 @@ function recordAt(
  * Returns the running checksum after a record, or undefined on a mismatch. A crc record sets the
  * checksum, and must match the running one unless that is still 0.
  */
-function checksumBehind(raw: RawRecord, before: number): number | undefined {
+function checksumAfter(raw: RawRecord, before: number): number | undefined {
   if (raw.type === RecordType.Crc) {
-    const fits = before === 0 || before === raw.crc;
-    return fits ? raw.crc : undefined;
+    const matches = before === 0 || before === raw.crc;
+    return matches ? raw.crc : undefined;
   }
   const crc = crc32c(before, raw.data);
   return crc === raw.crc ? crc : undefined;
@@ -116,9 +116,9 @@ function checksumBehind(raw: RawRecord, before: number): number | undefined {
  * True if the record is complete and valid at the length given by its own fields, but the frame has
  * a different length. That is damage, not an unfinished write.
  */
-function isWhole(bytes: Buffer, at: number, framed: number, crc: number): boolean {
-  const recordBytes = innerLength(bytes.subarray(at + FRAME_HEADER_BYTES));
-  if (recordBytes === undefined || recordBytes === framed) return false;
+function hasWrongFrameLength(bytes: Buffer, at: number, framedBytes: number, crc: number): boolean {
+  const recordBytes = measureRecord(bytes.subarray(at + FRAME_HEADER_BYTES));
+  if (recordBytes === undefined || recordBytes === framedBytes) return false;
   return typeof recordAt(bytes, at, { recordBytes, paddingBytes: 0 }, crc) !== 'string';
 }
 
@@ -132,12 +132,12 @@ function isTorn(bytes: Buffer, at: number, end: number): boolean {
   return false;
 }
 
-export function damaged(file: string, offset: number, text: string): SyncerError {
+export function walDamaged(file: string, offset: number, text: string): SyncerError {
   const message = `${file}: offset ${offset}: ${text}`;
   return new SyncerError('WAL_DAMAGED', message, { file, offset });
 }
 
-const TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
+const CRC_TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
   let rest = byte;
   for (let bit = 0; bit < 8; bit += 1) rest = (rest >>> 1) ^ (rest & 1 ? 0x82f63b78 : 0);
   return rest;
@@ -147,7 +147,7 @@ const TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
 function crc32c(before: number, bytes: Uint8Array): number {
   let crc = ~before;
   for (let i = 0; i < bytes.length; i += 1) {
-    crc = (crc >>> 8) ^ (TABLE[(crc ^ (bytes[i] as number)) & 0xff] as number);
+    crc = (crc >>> 8) ^ (CRC_TABLE[(crc ^ (bytes[i] as number)) & 0xff] as number);
   }
   return ~crc >>> 0;
 }

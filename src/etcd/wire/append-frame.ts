@@ -2,7 +2,7 @@ import { varintSize } from './cursor.ts';
 import { EntryType, type Message, MessageType } from './types.ts';
 
 /** The frame type that carries a full message; see msgapp-stream.ts. */
-const WHOLE = 2;
+const FULL_MESSAGE = 2;
 const FRAME_HEAD_BYTES = 9;
 /** Upper bounds for the fields of a message, and for the fields of an entry without its data. */
 const MESSAGE_BYTES = 80;
@@ -47,7 +47,7 @@ export function encodeAppendFrame(
     at += length;
   }
   at = putField(frame, at, 0x40, head.commit);
-  frame[0] = WHOLE;
+  frame[0] = FULL_MESSAGE;
   frame.writeUInt32BE(0, 1);
   frame.writeUInt32BE(at - FRAME_HEAD_BYTES, 5);
   return frame.subarray(0, at);

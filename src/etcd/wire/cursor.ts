@@ -31,8 +31,8 @@ export class WireError extends Error {
 }
 
 /** Scratch space for one 64-bit number, also viewed as two 32-bit halves in native byte order. */
-const WHOLE = new BigUint64Array(1);
-const HALVES = new Uint32Array(WHOLE.buffer);
+const SCRATCH = new BigUint64Array(1);
+const SCRATCH_HALVES = new Uint32Array(SCRATCH.buffer);
 const LOW = new Uint8Array(new Uint32Array([1]).buffer)[0] === 1 ? 0 : 1;
 
 /** A cursor over protobuf bytes. It does not copy: slices share memory with the input. */
@@ -75,9 +75,9 @@ export class Reader {
    * >> 3)).
    */
   private longTag(): number {
-    this.halves();
-    const low = HALVES[LOW] as number;
-    const field = ((HALVES[1 - LOW] as number) << 29) | (low >>> 3);
+    this.readScratch();
+    const low = SCRATCH_HALVES[LOW] as number;
+    const field = ((SCRATCH_HALVES[1 - LOW] as number) << 29) | (low >>> 3);
     if (field <= 0) throw new WireError('invalid field tag', this.pos);
     return (Math.min(field, UNKNOWN_FIELD) << 3) | (low & 7);
   }
@@ -100,14 +100,14 @@ export class Reader {
         return value;
       }
     }
-    return this.uintBeyond(start, value);
+    return this.longUint(start, value);
   }
 
   /**
    * Finishes reading a varint of five or more bytes at `start`. `low` is the value of its first
    * four bytes.
    */
-  private uintBeyond(start: number, low: number): number {
+  private longUint(start: number, low: number): number {
     const { bytes, end } = this;
     let value = low;
     let scale = 2 ** 28;
@@ -129,12 +129,12 @@ export class Reader {
 
   /** Reads a varint as an unsigned 64-bit integer. */
   uint64(): bigint {
-    this.halves();
-    return WHOLE[0] as bigint;
+    this.readScratch();
+    return SCRATCH[0] as bigint;
   }
 
   /** Reads a varint into the scratch space. */
-  private halves(): void {
+  private readScratch(): void {
     const { bytes, end } = this;
     const start = this.pos;
     let low = 0;
@@ -150,8 +150,8 @@ export class Reader {
       else if (i > 4) high |= bits << (7 * i - 32);
       if (byte < 0x80) {
         this.pos = pos + 1;
-        HALVES[LOW] = low;
-        HALVES[1 - LOW] = high;
+        SCRATCH_HALVES[LOW] = low;
+        SCRATCH_HALVES[1 - LOW] = high;
         return;
       }
     }
@@ -224,12 +224,12 @@ export class Reader {
 
   /** Reads the wire type of a field inside a group. Any field number is accepted. */
   private innerType(): number {
-    this.halves();
-    return (HALVES[LOW] as number) & 7;
+    this.readScratch();
+    return (SCRATCH_HALVES[LOW] as number) & 7;
   }
 
   private skipValue(type: number): void {
-    if (type === WireType.Varint) this.halves();
+    if (type === WireType.Varint) this.readScratch();
     else if (type === WireType.Bytes) this.pos = this.lengthEnd();
     else if (type === WireType.Fixed64) this.advance(8);
     else if (type === WireType.Fixed32) this.advance(4);
@@ -291,7 +291,7 @@ export class Writer {
 
   /** Writes an unsigned safe integer as a varint. */
   uint(value: number): this {
-    this.#room(10);
+    this.#reserve(10);
     let rest = value;
     while (rest >= 0x80) {
       this.#bytes[this.#pos++] = (rest % 128) | 0x80;
@@ -304,7 +304,7 @@ export class Writer {
   /** Writes a 64-bit integer as a varint. Negative values take ten bytes (proto int64). */
   int64(value: bigint): this {
     if (value >= 0n && value <= 0xffff_ffffn) return this.uint(Number(value));
-    this.#room(10);
+    this.#reserve(10);
     let rest = BigInt.asUintN(64, value);
     while (rest >= 0x80n) {
       this.#bytes[this.#pos++] = Number(rest & 0x7fn) | 0x80;
@@ -315,7 +315,7 @@ export class Writer {
   }
 
   raw(bytes: Uint8Array): this {
-    this.#room(bytes.length);
+    this.#reserve(bytes.length);
     this.#bytes.set(bytes, this.#pos);
     this.#pos += bytes.length;
     return this;
@@ -324,7 +324,7 @@ export class Writer {
   /** Writes a byte string, one byte per code unit. */
   rawByteString(text: ByteString): this {
     const length = text.length;
-    this.#room(length);
+    this.#reserve(length);
     const bytes = this.#bytes;
     const pos = this.#pos;
     if (length < 64) {
@@ -365,7 +365,7 @@ export class Writer {
     return this.bytesField(field, TEXT_ENCODER.encode(text));
   }
 
-  #room(count: number): void {
+  #reserve(count: number): void {
     const needed = this.#pos + count;
     if (needed <= this.#bytes.length) return;
     const grown = new Uint8Array(Math.max(needed, this.#bytes.length * 2));

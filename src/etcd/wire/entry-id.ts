@@ -47,10 +47,10 @@ function idOfHeader(reader: Reader): bigint {
  * True if two entries with the same index and term are the same entry. Compares request IDs where
  * possible, because passwords may have been redacted.
  */
-export function isSameEntry(ours: Entry, theirs: Entry): boolean {
-  const id = entryId(ours);
-  if (id !== 0n) return id === entryId(theirs);
-  return ours.type === theirs.type && Buffer.compare(ours.data, theirs.data) === 0;
+export function isSameEntry(local: Entry, remote: Entry): boolean {
+  const id = entryId(local);
+  if (id !== 0n) return id === entryId(remote);
+  return local.type === remote.type && Buffer.compare(local.data, remote.data) === 0;
 }
 
 /** A term that no real entry has. */
@@ -60,7 +60,7 @@ export const UNKNOWN_TERM = 0;
  * Builds a placeholder for an entry of which only the index and request ID are known, for
  * comparison with other entries.
  */
-export function entryOfId(index: number, id: bigint): Entry {
+export function placeholderEntry(index: number, id: bigint): Entry {
   const data = new Writer(16).int64Field(1, id).finish();
   return { type: EntryType.Normal, term: UNKNOWN_TERM, index, data };
 }

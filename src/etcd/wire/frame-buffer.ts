@@ -1,4 +1,4 @@
-import { bytesOutsideOfHeap, uint64At } from '../../base/model/bytes.ts';
+import { allocateOffHeap, uint64At } from '../../base/model/bytes.ts';
 import { WireError } from './cursor.ts';
 
 /**
@@ -38,7 +38,7 @@ export class FrameBuffer {
       this.#consume(count);
       return slice;
     }
-    const joined = bytesOutsideOfHeap(count);
+    const joined = allocateOffHeap(count);
     let filled = 0;
     while (filled < count) {
       const chunk = this.#chunks[this.#head] as Uint8Array;
@@ -56,10 +56,10 @@ export class FrameBuffer {
    * Consumes a big-endian u64. Returns undefined if fewer than 8 bytes are buffered. Throws
    * WireError if the value exceeds `limit`.
    */
-  takeLength(limit: number, what: string): number | undefined {
+  takeLength(limit: number, label: string): number | undefined {
     const value = this.#takeUint64();
     if (value !== undefined && value > limit) {
-      throw new WireError(`${what} of ${value} exceeds the limit of ${limit}`, 0);
+      throw new WireError(`${label} of ${value} exceeds the limit of ${limit}`, 0);
     }
     return value;
   }

@@ -148,7 +148,7 @@ function decodeEnvelope(data: Uint8Array, options: PayloadOptions): Envelope {
   let header = NO_HEADER;
   let v2: Uint8Array | undefined;
   let request: Request | undefined;
-  let best = KINDS.length;
+  let bestRank = KINDS.length;
   while (!reader.done) {
     const tag = reader.tag();
     const field = tag >>> 3;
@@ -158,8 +158,8 @@ function decodeEnvelope(data: Uint8Array, options: PayloadOptions): Envelope {
       // Decode every request, since a malformed one invalidates the entry, but keep the first in
       // dispatch order.
       const decoded = (KINDS[rank] as Kind).decode(reader.nested());
-      if (rank <= best) {
-        best = rank;
+      if (rank <= bestRank) {
+        bestRank = rank;
         request = decoded;
       }
     } else if (field === 1) {

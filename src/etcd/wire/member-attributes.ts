@@ -32,7 +32,7 @@ export interface MemberAttributes {
 
 /** Encodes an attributes entry as 3.4 and 3.5 do. Throws RangeError for invalid attributes. */
 export function encodeV2Attributes(attributes: MemberAttributes): Uint8Array {
-  check(attributes);
+  validateAttributes(attributes);
   const { requestId, memberId, name, clientUrls } = attributes;
   // Go omits an empty list (omitempty).
   const value = clientUrls.length === 0 ? { name } : { name, clientURLs: clientUrls };
@@ -52,7 +52,7 @@ export function encodeV2Attributes(attributes: MemberAttributes): Uint8Array {
 
 /** Encodes an attributes entry as 3.6 and 3.7 do. Throws RangeError for invalid attributes. */
 export function encodeMemberAttrSet(attributes: MemberAttributes): Uint8Array {
-  check(attributes);
+  validateAttributes(attributes);
   const { requestId, memberId, name, clientUrls } = attributes;
   const header = new Writer(16).int64Field(1, requestId).finish();
   const inner = new Writer().textField(1, name);
@@ -61,7 +61,7 @@ export function encodeMemberAttrSet(attributes: MemberAttributes): Uint8Array {
   return new Writer().bytesField(100, header).bytesField(1301, request).finish();
 }
 
-function check({ requestId, memberId, name, clientUrls }: MemberAttributes): void {
+function validateAttributes({ requestId, memberId, name, clientUrls }: MemberAttributes): void {
   if (!isId(requestId)) throw new RangeError(`invalid request ID ${requestId}`);
   if (!isId(memberId)) throw new RangeError(`invalid member ID ${memberId}`);
   if (!NAME.test(name)) throw new RangeError(`invalid member name ${JSON.stringify(name)}`);

@@ -46,8 +46,8 @@ function isLinkHeartbeat(decoded: Message): boolean {
 }
 
 /** Encodes a message as a frame of the message stream. */
-export function encodeMessageFrame(sent: Message): Uint8Array {
-  const body = encodeMessage(sent);
+export function encodeMessageFrame(outgoing: Message): Uint8Array {
+  const body = encodeMessage(outgoing);
   const frame = new Uint8Array(8 + body.length);
   new DataView(frame.buffer).setUint32(4, body.length);
   frame.set(body, 8);

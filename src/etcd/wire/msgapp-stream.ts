@@ -96,7 +96,7 @@ export class MsgAppParser {
       case 'type': {
         const byte = buffer.take(1)?.[0];
         if (byte === undefined) return false;
-        this.#start(byte);
+        this.#startFrame(byte);
         return true;
       }
       case 'message-length': {
@@ -108,7 +108,7 @@ export class MsgAppParser {
       case 'message': {
         const bytes = buffer.take(phase.length);
         if (bytes === undefined) return false;
-        this.#whole(bytes);
+        this.#emitFullMessage(bytes);
         return true;
       }
       case 'count': {
@@ -136,13 +136,13 @@ export class MsgAppParser {
       case 'commit': {
         const commit = buffer.takeLength(Number.MAX_SAFE_INTEGER, 'commit index');
         if (commit === undefined) return false;
-        this.#following(commit);
+        this.#emitContinuation(commit);
         return true;
       }
     }
   }
 
-  #start(type: number): void {
+  #startFrame(type: number): void {
     this.#frameBytes = 0;
     if (type === 0) this.#sink.linkHeartbeat();
     else if (type === 1) this.#phase = { kind: 'count' };
@@ -150,15 +150,15 @@ export class MsgAppParser {
     else throw new WireError(`unknown msgapp frame type ${type}`, 0);
   }
 
-  #whole(bytes: Uint8Array): void {
-    const whole = decodeMessage(new Reader(bytes));
+  #emitFullMessage(bytes: Uint8Array): void {
+    const decoded = decodeMessage(new Reader(bytes));
     this.#phase = TYPE;
-    this.#term = whole.term;
-    this.#index = whole.entries.at(-1)?.index ?? whole.index;
-    this.#sink.message(whole);
+    this.#term = decoded.term;
+    this.#index = decoded.entries.at(-1)?.index ?? decoded.index;
+    this.#sink.message(decoded);
   }
 
-  #following(commit: number): void {
+  #emitContinuation(commit: number): void {
     const entries = this.#entries;
     const index = this.#index;
     this.#entries = [];

@@ -1,4 +1,4 @@
-import { bytesOutsideOfHeap } from '../../base/model/bytes.ts';
+import { allocateOffHeap } from '../../base/model/bytes.ts';
 import { Reader, WireError, WireType, Writer } from './cursor.ts';
 import { decodeUserAdd } from './requests/auth.ts';
 import { type Entry, EntryType } from './types.ts';
@@ -33,7 +33,7 @@ export const MAX_PASSWORD_BYTES = 72;
 const ASTERISK = 0x2a;
 
 /** Receives a copy of a password and the position of its entry in the list. */
-type OnPassword = (place: number, password: Uint8Array) => void;
+type OnPassword = (position: number, password: Uint8Array) => void;
 
 /**
  * Returns the entries with passwords and tokens redacted. Entries without secrets are returned as
@@ -45,13 +45,13 @@ export function redactEntries(
   entries: readonly Entry[],
   onPassword: OnPassword = () => undefined,
 ): readonly Entry[] {
-  let place = 0;
+  let position = 0;
   // Share one closure across all entries, since almost none of them contains a secret.
-  const found = (password: Uint8Array): void => onPassword(place, password);
+  const reportPassword = (password: Uint8Array): void => onPassword(position, password);
   return entries.map((entry, i) => {
     if (entry.type !== EntryType.Normal) return entry;
-    place = i;
-    const data = redactPasswords(entry.data, found);
+    position = i;
+    const data = redactPasswords(entry.data, reportPassword);
     return data === entry.data ? entry : { ...entry, data };
   });
 }
@@ -147,7 +147,7 @@ function asterisks(count: number): Uint8Array {
 }
 
 function copyOutsideOfHeap(bytes: Uint8Array): Uint8Array {
-  const copy = bytesOutsideOfHeap(bytes.length);
+  const copy = allocateOffHeap(bytes.length);
   copy.set(bytes);
   return copy;
 }

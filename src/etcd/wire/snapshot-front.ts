@@ -8,7 +8,7 @@ const TAIL_BYTES = 64 * 1024;
 const SNAPSHOT = 0x4a;
 const DATA = 0x0a;
 
-interface SnapshotFrontLimits {
+interface SnapshotMessageLimits {
   /** Maximum number of message bytes to keep in memory. */
   readonly maxKeptBytes: number;
   readonly maxBytes: number;
@@ -19,24 +19,24 @@ interface SnapshotFrontLimits {
  * and 3.5 embed their whole v2 store in it, which can be of any size. Only the member list at the
  * start is needed, so the snapshot data of a message larger than `maxKeptBytes` is truncated.
  */
-export class SnapshotFront {
-  readonly #limits: SnapshotFrontLimits;
+export class SnapshotMessageParser {
+  readonly #limits: SnapshotMessageLimits;
   readonly #buffer = new FrameBuffer();
   #length: number | undefined;
   #head: Uint8Array | undefined;
   /** Bytes still to skip between the head and the tail that are kept. */
-  #unwanted = 0;
+  #bytesToSkip = 0;
 
-  constructor(limits: SnapshotFrontLimits) {
+  constructor(limits: SnapshotMessageLimits) {
     this.#limits = limits;
   }
 
   /** Consumes a chunk, and returns the message once it is complete. Throws WireError. */
-  take(chunk: Uint8Array): Message | undefined {
+  feed(chunk: Uint8Array): Message | undefined {
     this.#buffer.push(chunk);
     this.#length ??= this.#buffer.takeLength(this.#limits.maxBytes, 'snapshot message length');
     if (this.#length === undefined) return undefined;
-    if (this.#length > this.#limits.maxKeptBytes) return this.#takeEnds(this.#length);
+    if (this.#length > this.#limits.maxKeptBytes) return this.#takeTruncated(this.#length);
     const frame = this.#buffer.take(this.#length);
     if (frame === undefined) return undefined;
     if (frame.length > TAIL_BYTES) findData(frame, frame.length);
@@ -48,25 +48,25 @@ export class SnapshotFront {
     return this.#buffer.take(this.#buffer.length);
   }
 
-  #takeEnds(length: number): Message | undefined {
+  #takeTruncated(length: number): Message | undefined {
     const { maxKeptBytes } = this.#limits;
     if (this.#head === undefined) {
       this.#head = this.#buffer.take(maxKeptBytes - TAIL_BYTES);
       if (this.#head === undefined) return undefined;
-      this.#unwanted = length - maxKeptBytes;
+      this.#bytesToSkip = length - maxKeptBytes;
     }
-    const passed = Math.min(this.#unwanted, this.#buffer.length);
-    this.#buffer.take(passed);
-    this.#unwanted -= passed;
-    const tail = this.#unwanted > 0 ? undefined : this.#buffer.take(TAIL_BYTES);
-    return tail === undefined ? undefined : decodeEnds(this.#head, tail, length);
+    const skipped = Math.min(this.#bytesToSkip, this.#buffer.length);
+    this.#buffer.take(skipped);
+    this.#bytesToSkip -= skipped;
+    const tail = this.#bytesToSkip > 0 ? undefined : this.#buffer.take(TAIL_BYTES);
+    return tail === undefined ? undefined : decodeTruncated(this.#head, tail, length);
   }
 }
 
 /**
  * Decodes a message from its head and tail. The missing middle must lie within the snapshot data.
  */
-function decodeEnds(head: Uint8Array, tail: Uint8Array, length: number): Message {
+function decodeTruncated(head: Uint8Array, tail: Uint8Array, length: number): Message {
   const { start, dataStart, dataEnd, end } = findData(head, length);
   const tailStart = length - tail.length;
   const rest = new Writer()

@@ -45,10 +45,10 @@ export function writePutOp(
   key: ByteString,
   value: Uint8Array,
   lease: bigint,
-  list = SUCCESS,
+  branch = SUCCESS,
 ): void {
   const length = putBytes(key, value, lease);
-  writer.uint(list).uint(fieldBytes(length)).uint(0x12).uint(length);
+  writer.uint(branch).uint(fieldBytes(length)).uint(0x12).uint(length);
   writer.byteStringField(1, key).bytesField(2, value);
   if (lease !== 0n) writer.int64Field(3, lease);
 }
@@ -89,10 +89,10 @@ export function writeDeleteOp(
   writer: Writer,
   key: ByteString,
   rangeEnd: ByteString,
-  list = SUCCESS,
+  branch = SUCCESS,
 ): void {
   const length = deleteBytes(key, rangeEnd);
-  writer.uint(list).uint(fieldBytes(length)).uint(0x1a).uint(length);
+  writer.uint(branch).uint(fieldBytes(length)).uint(0x1a).uint(length);
   writer.byteStringField(1, key);
   if (rangeEnd !== '') writer.byteStringField(2, rangeEnd);
 }

@@ -13,20 +13,20 @@ import { HttpServer } from '../../server/http/server.ts';
 import { exportMetrics } from '../../server/status/export-metrics.ts';
 import type { Progress } from '../../server/status/phase.ts';
 import type { Status } from '../../server/status/status.ts';
-import { statusOf, withConfiguration } from '../../server/status/status-of.ts';
+import { buildStatus, withConfiguration } from '../../server/status/status-of.ts';
 import { closeStorage, openStorage, type Storage } from '../../storage/data-dir/storage.ts';
 import type { PendingSnapshot } from '../../storage/snapshot/pending-snapshots.ts';
-import { lookAtCheckpoint } from '../guards/read-checkpoint.ts';
+import { readCheckpointEarly } from '../guards/read-checkpoint.ts';
 import { refuseReversed } from '../guards/refuse-reversed.ts';
 import { buildDestination, type Destination } from '../pipeline/destination.ts';
 import { SnapshotInstall } from '../pipeline/snapshot-install.ts';
-import type { MeetSource } from '../source/source.ts';
+import type { IdentifySource } from '../source/source.ts';
 import { checkpointKey, readCheckpoint } from '../writer/checkpoint.ts';
 import { keepsForeign, neededSeeding } from '../writer/on-nonempty.ts';
 import { refuseSource } from '../writer/refuse-source.ts';
 import type { Checkpoint } from '../writer/types.ts';
-import { judgeCheckpoint } from '../writer/validate-checkpoint.ts';
-import { checkSnapshot, clusterOf } from './given-snapshot.ts';
+import { validateCheckpoint } from '../writer/validate-checkpoint.ts';
+import { verifySnapshotFile, clusterIdOfSnapshot } from './given-snapshot.ts';
 import type { SeedingPreview } from './seeding-preview.ts';
 import { previewSeeding } from './seeding-preview.ts';
 
@@ -44,7 +44,7 @@ interface BootstrapOptions extends Context {
    * The source's cluster ID, for a source that is unreachable. If undefined, the source is queried.
    */
   readonly clusterId: bigint | undefined;
-  readonly meet: MeetSource;
+  readonly identify: IdentifySource;
   /** Report what would change, and write nothing. */
   readonly dryRun: boolean;
 }
@@ -98,7 +98,7 @@ export class Bootstrap {
 
   status(): Status {
     const uptimeSeconds = Math.floor((performance.now() - this.#startedMs) / 1000);
-    const common = statusOf('bootstrapping', uptimeSeconds, this.#errors.recent, undefined);
+    const common = buildStatus('bootstrapping', uptimeSeconds, this.#errors.recent, undefined);
     const status = withConfiguration(common, this.#options.config);
     return this.progress === undefined ? status : { ...status, bootstrap: this.progress };
   }
@@ -137,13 +137,13 @@ export class Bootstrap {
   }
 
   async #run(): Promise<BootstrapReport> {
-    const { config, logger, snapshot, meet } = this.#options;
-    const pending = await checkSnapshot(snapshot, logger);
+    const { config, logger, snapshot, identify } = this.#options;
+    const pending = await verifySnapshotFile(snapshot, logger);
     const { meta } = pending;
     this.#abort.signal.throwIfAborted();
-    const clusterId = this.#options.clusterId ?? clusterOf(meta, await meet(this.#options));
+    const clusterId = this.#options.clusterId ?? clusterIdOfSnapshot(meta, await identify(this.#options));
     await refuseReversed(this.#options);
-    await lookAtCheckpoint(this.#options, clusterId);
+    await readCheckpointEarly(this.#options, clusterId);
     const storage = await openStorage(
       config.dataDir,
       clusterId,
@@ -173,8 +173,8 @@ export class Bootstrap {
     const { state } = storage;
     const destination = buildDestination(config, client, clusterId, logger, {
       onConfirmed: () => Promise.resolve(),
-      onRetry: error => this.#errors.note(error),
-      onTrouble: error => this.#errors.note(error),
+      onRetry: error => this.#errors.record(error),
+      onError: error => this.#errors.record(error),
     });
     this.#destination = destination;
     // If `stop` was called before this point, there was no writer to stop yet.
@@ -183,20 +183,20 @@ export class Bootstrap {
     const { confirmed, checkpointIndex } = state;
     const { history } = storage;
     const checkpoint = await writer.open({ clusterId, confirmed, checkpointIndex, history });
-    if (this.#isPast(confirmed, pending)) {
+    if (this.#isPastSnapshot(confirmed, pending)) {
       return outcomeAt(checkpoint, 0);
     }
-    writer.nameSeat(undefined);
-    const install = this.#installer(storage, destination);
+    writer.setLearnerId(undefined);
+    const install = this.#createInstall(storage, destination);
     const writing = writer.run();
-    const bringing = install.bring(pending);
+    const installing = install.apply(pending);
     try {
       // A stopped writer resolves without an error. In that case `installing` rejects with the
       // reason.
-      await Promise.race([bringing, writing.then(() => bringing)]);
+      await Promise.race([installing, writing.then(() => installing)]);
     } finally {
       writer.stop();
-      await Promise.allSettled([writing, bringing]);
+      await Promise.allSettled([writing, installing]);
     }
     return outcomeAt(writer.checkpoint, writer.stats.operations);
   }
@@ -218,17 +218,17 @@ export class Bootstrap {
     // A dry run applies the same safety checks as a real run.
     await refuseSource(client, answeredBy, { clusterId });
     const { history } = storage;
-    judgeCheckpoint(checkpoint, { clusterId, confirmed, checkpointIndex, history });
+    validateCheckpoint(checkpoint, { clusterId, confirmed, checkpointIndex, history });
     const needed = await neededSeeding(checkpoint, client, filter, config.onNonempty);
     const index = checkpoint?.index ?? 0;
     // A destination at or past the snapshot is also left unchanged: see SnapshotInstall.
-    if (this.#isPast(confirmed, pending) || index >= pending.position.index) {
+    if (this.#isPastSnapshot(confirmed, pending) || index >= pending.position.index) {
       const lacksAuth = checkpoint?.skipsAuth === true && config.auth !== 'skip';
       const outcome = outcomeAt(checkpoint, 0);
       const comparisonDue = outcome.comparisonDue || needed !== undefined || lacksAuth;
       return { ...outcome, comparisonDue };
     }
-    const install = this.#installer(storage, destination);
+    const install = this.#createInstall(storage, destination);
     const preview = await install.preview(pending, (state, onProgress) =>
       previewSeeding({
         client,
@@ -248,14 +248,14 @@ export class Bootstrap {
    * Returns true if the local state is at or past the snapshot, in which case the snapshot must not
    * replace it.
    */
-  #isPast(confirmed: Position, { position }: PendingSnapshot): boolean {
+  #isPastSnapshot(confirmed: Position, { position }: PendingSnapshot): boolean {
     if (confirmed.index < position.index) return false;
     const { logger } = this.#options;
     logger.info({ confirmed: confirmed.index }, 'the local state is already at or past the snapshot');
     return true;
   }
 
-  #installer({ state, snapshots, former }: Storage, { writer }: Destination): SnapshotInstall {
+  #createInstall({ state, snapshots, former }: Storage, { writer }: Destination): SnapshotInstall {
     this.#install = new SnapshotInstall({
       pending: snapshots,
       state,

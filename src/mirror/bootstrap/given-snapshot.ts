@@ -7,15 +7,15 @@ import type {
   PendingSnapshot,
   PendingSnapshots,
 } from '../../storage/snapshot/pending-snapshots.ts';
-import { RECEIVING } from '../../storage/snapshot/pending-snapshots.ts';
+import { RECEIVING_PREFIX } from '../../storage/snapshot/pending-snapshots.ts';
 import { SnapshotFile, type SnapshotMeta } from '../../storage/snapshot/snapshot-file.ts';
-import type { MetSource } from '../source/source.ts';
+import type { IdentifiedSource } from '../source/source.ts';
 
 /**
  * A snapshot file that passed verification. The operator supplied it, or it was just saved from the
  * source.
  */
-export interface GivenSnapshot extends PendingSnapshot {
+export interface VerifiedSnapshot extends PendingSnapshot {
   readonly meta: SnapshotMeta;
 }
 
@@ -25,11 +25,11 @@ export interface GivenSnapshot extends PendingSnapshot {
  * @param isReadNext true if the caller reads every row before it uses any, so a valid trailing hash
  *   is enough for now
  */
-export async function checkSnapshot(
+export async function verifySnapshotFile(
   path: string,
   logger: Logger,
   isReadNext = false,
-): Promise<GivenSnapshot> {
+): Promise<VerifiedSnapshot> {
   await using file = await SnapshotFile.open(path);
   const { meta } = file;
   const { index, term, revision, hasHash } = meta;
@@ -44,9 +44,9 @@ export async function checkSnapshot(
  * Returns the ID of the cluster that a snapshot was taken from, which must be the source. Throws
  * SNAPSHOT_FOREIGN if the two have no member in common.
  */
-export function clusterOf(
+export function clusterIdOfSnapshot(
   { membership }: SnapshotMeta,
-  { clusterId, memberIds }: MetSource,
+  { clusterId, memberIds }: IdentifiedSource,
 ): bigint {
   if (memberIds.some(id => membership.members.has(id))) return clusterId;
   const text =
@@ -60,25 +60,25 @@ export function clusterOf(
  * Puts a snapshot where `run` expects snapshots from the leader, so that the next `run` loads it.
  * Throws DATA_DIR on failure.
  */
-export async function leaveForRun(
+export async function stageSnapshot(
   snapshots: PendingSnapshots,
-  { file, position, membership, rows }: GivenSnapshot,
+  { file, position, membership, rows }: VerifiedSnapshot,
 ): Promise<void> {
-  const own = join(snapshots.dir, `${RECEIVING}${position.index}.db`);
+  const staged = join(snapshots.dir, `${RECEIVING_PREFIX}${position.index}.db`);
   try {
-    if (dirname(file) === snapshots.dir) await rename(file, own);
+    if (dirname(file) === snapshots.dir) await rename(file, staged);
     // Uses a copy-on-write clone if the file system supports it.
-    else await copyFile(file, own, constants.COPYFILE_FICLONE);
-    const copy = await open(own, 'r+');
+    else await copyFile(file, staged, constants.COPYFILE_FICLONE);
+    const copy = await open(staged, 'r+');
     try {
       await copy.chmod(0o600);
       await copy.sync();
     } finally {
       await copy.close();
     }
-    await snapshots.add(own, position, membership, rows);
+    await snapshots.add(staged, position, membership, rows);
   } catch (error) {
-    await rm(own, { force: true });
-    throw new SyncerError('DATA_DIR', `${own}: ${errorText(error)}`, {}, { cause: error });
+    await rm(staged, { force: true });
+    throw new SyncerError('DATA_DIR', `${staged}: ${errorText(error)}`, {}, { cause: error });
   }
 }

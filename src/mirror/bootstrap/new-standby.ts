@@ -10,20 +10,20 @@ import { loadLogin } from '../../config/load.ts';
 import { openSourceClient } from '../../config/source-client.ts';
 import type { Progress } from '../../server/status/phase.ts';
 import { closeStorage, openStorage, type Storage } from '../../storage/data-dir/storage.ts';
-import { refuseExisting, writeNewFile } from '../../storage/snapshot/new-file.ts';
+import { requireCreatable, writeNewFile } from '../../storage/snapshot/new-file.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { appendTrailer } from '../../storage/snapshot/trailer.ts';
 import { firstRevision } from '../guards/revisions.ts';
 import { BootstrapProgress } from '../pipeline/bootstrap-progress.ts';
 import { DatabaseSizes } from '../source/database-sizes.ts';
 import { saveSnapshot } from '../source/save-snapshot.ts';
-import type { MeetSource } from '../source/source.ts';
+import type { IdentifySource } from '../source/source.ts';
 import { HeldAuthFiles } from '../writer/auth/held-auth.ts';
-import { checkpointKey, encodeCheckpoint, filterMark } from '../writer/checkpoint.ts';
+import { checkpointKey, encodeCheckpoint, filterHash } from '../writer/checkpoint.ts';
 import { destinationTtl } from '../writer/lease-keeper.ts';
 import { renamedAuth } from '../writer/planner/renamed-auth.ts';
 import type { Checkpoint } from '../writer/types.ts';
-import { checkSnapshot, clusterOf, type GivenSnapshot, leaveForRun } from './given-snapshot.ts';
+import { verifySnapshotFile, clusterIdOfSnapshot, type VerifiedSnapshot, stageSnapshot } from './given-snapshot.ts';
 import { type StandbyAuth, standbyAuth } from './standby-auth.ts';
 import { type StandbyContents, writeStandby } from './standby-file.ts';
 
@@ -37,7 +37,7 @@ interface NewStandbyOptions extends Context {
    * The source's cluster ID, for a source that is unreachable. If undefined, the source is queried.
    */
   readonly clusterId: bigint | undefined;
-  readonly meet: MeetSource;
+  readonly identify: IdentifySource;
   /** Path of the database file to create. */
   readonly out: string;
   /** The standby's initial revision. The default is far above the source's. */
@@ -90,33 +90,33 @@ export class NewStandby {
   /** Throws SNAPSHOT_*, STATE_*, DATA_DIR, LOG_LOCKED, SOURCE_*, CONFIG_INVALID or INTERRUPTED. */
   async run(): Promise<NewStandbyReport> {
     const { config, logger, snapshot, out } = this.#options;
-    await refuseExisting(out);
+    await requireCreatable(out);
     await using _ = await config.dataDir.lock();
-    const given = snapshot === undefined ? undefined : await checkSnapshot(snapshot, logger, true);
+    const verified = snapshot === undefined ? undefined : await verifySnapshotFile(snapshot, logger, true);
     this.#abort.signal.throwIfAborted();
-    const clusterId = this.#options.clusterId ?? (await this.#meet(given));
+    const clusterId = this.#options.clusterId ?? (await this.#identify(verified));
     const { dataDir, logMaxSize } = config;
     const storage = await openStorage(dataDir, clusterId, logMaxSize, () => undefined);
     try {
-      return await this.#progress.during(async () =>
-        this.#make(clusterId, storage, given ?? (await this.#save(storage))),
+      return await this.#progress.track(async () =>
+        this.#build(clusterId, storage, verified ?? (await this.#download(storage))),
       );
     } finally {
       await closeStorage(storage);
     }
   }
 
-  async #meet(given: GivenSnapshot | undefined): Promise<bigint> {
-    const { meet } = this.#options;
-    const met = await meet(this.#options);
-    return given === undefined ? met.clusterId : clusterOf(given.meta, met);
+  async #identify(verified: VerifiedSnapshot | undefined): Promise<bigint> {
+    const { identify } = this.#options;
+    const identified = await identify(this.#options);
+    return verified === undefined ? identified.clusterId : clusterIdOfSnapshot(verified.meta, identified);
   }
 
   /**
    * Downloads a snapshot of the source. The next start removes a partial file from the data
    * directory.
    */
-  async #save({ snapshots }: Storage): Promise<GivenSnapshot> {
+  async #download({ snapshots }: Storage): Promise<VerifiedSnapshot> {
     const { logger } = this.#options;
     using client = await openSourceClient(this.#options);
     const sizes = await DatabaseSizes.open(this.#options);
@@ -129,39 +129,39 @@ export class NewStandby {
         onProgress: (bytes, total) => this.#progress.report(bytes, 0, total),
         signal: this.#abort.signal,
       });
-      return await checkSnapshot(file, logger, true);
+      return await verifySnapshotFile(file, logger, true);
     } finally {
       sizes.close();
     }
   }
 
-  async #make(
+  async #build(
     clusterId: bigint,
     { state, history, snapshots }: Storage,
-    given: GivenSnapshot,
+    verified: VerifiedSnapshot,
   ): Promise<NewStandbyReport> {
     const { config, out } = this.#options;
-    const { position, meta } = given;
+    const { position, meta } = verified;
     if (state.confirmed.index > position.index) {
       const text = `${config.dataDir} is at entry ${state.confirmed.index}, ahead of the snapshot at ${position.index}: use a newer snapshot, or an empty data directory`;
       throw new SyncerError('SNAPSHOT_OLD', text);
     }
     const revision = firstRevision(meta.revision, this.#options.revision);
     const filter = keyFilterOf(config);
-    const born = config.auth === 'skip' ? undefined : await this.#auth(given, filter);
+    const initialAuth = config.auth === 'skip' ? undefined : await this.#initialAuth(verified, filter);
     const checkpoint: Checkpoint = {
       clusterId,
       ...position,
       revision: meta.revision,
       writer: randomBytes(8).toString('hex'),
       partsDone: 0,
-      filter: filterMark(filter),
-      skipsAuth: born === undefined,
+      filter: filterHash(filter),
+      skipsAuth: initialAuth === undefined,
       ...(history === 0 ? {} : { history }),
     };
     const contents = {
       filter,
-      auth: born?.auth,
+      auth: initialAuth?.auth,
       checkpoint: {
         key: checkpointKey(utf8ToByteString(config.checkpointPrefix), clusterId),
         value: encodeCheckpoint(checkpoint),
@@ -169,14 +169,14 @@ export class NewStandby {
       revision,
     };
     const write = (handle: FileHandle, path: string): Promise<Written> =>
-      this.#write(handle, path, given, contents);
+      this.#write(handle, path, verified, contents);
     return await writeNewFile(out, write, async ({ written: { bytes, rows }, publish }) => {
-      if (state.confirmed.index < position.index) await leaveForRun(snapshots, { ...given, rows });
-      this.#hold(born);
+      if (state.confirmed.index < position.index) await stageSnapshot(snapshots, { ...verified, rows });
+      this.#recordHeldAuth(initialAuth);
       await publish();
       const { index } = position;
-      const held = (born?.held ?? []).map(({ what }) => what);
-      const isAuthOn = born?.auth.enabled === true;
+      const held = (initialAuth?.held ?? []).map(({ what }) => what);
+      const isAuthOn = initialAuth?.auth.enabled === true;
       return { clusterId, index, sourceRevision: meta.revision, revision, bytes, isAuthOn, held };
     });
   }
@@ -184,7 +184,7 @@ export class NewStandby {
   async #write(
     handle: FileHandle,
     path: string,
-    { file, position, rows }: GivenSnapshot,
+    { file, position, rows }: VerifiedSnapshot,
     contents: Pick<StandbyContents, 'filter' | 'auth' | 'checkpoint' | 'revision'>,
   ): Promise<Written> {
     const { leaseTtlFloor } = this.#options.config;
@@ -205,19 +205,19 @@ export class NewStandby {
     return { bytes, rows: read };
   }
 
-  async #auth({ meta }: GivenSnapshot, filter: KeyFilter): Promise<StandbyAuth> {
+  async #initialAuth({ meta }: VerifiedSnapshot, filter: KeyFilter): Promise<StandbyAuth> {
     const { config, environment } = this.#options;
     const { user, password } = loadLogin('dest', config, environment);
-    const own =
+    const ownLogin =
       user === undefined || password === undefined || password === ''
         ? undefined
         : { user, hash: await bcrypt.hash(password, BCRYPT_COST) };
-    return standbyAuth(renamedAuth(meta.auth, filter), own, config.destKeepUsers);
+    return standbyAuth(renamedAuth(meta.auth, filter), ownLogin, config.destKeepUsers);
   }
 
   /** Records the auth changes that the standby did not get, for `status` and `auth settle`. */
-  #hold(born: StandbyAuth | undefined): void {
+  #recordHeldAuth(initialAuth: StandbyAuth | undefined): void {
     const files = new HeldAuthFiles(this.#options.config.dataDir.heldAuth);
-    files.replace((born?.held ?? []).map(item => ({ ...item, since: new Date().toISOString() })));
+    files.replace((initialAuth?.held ?? []).map(item => ({ ...item, since: new Date().toISOString() })));
   }
 }

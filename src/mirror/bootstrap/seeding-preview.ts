@@ -45,7 +45,7 @@ interface PreviewOptions {
  */
 export async function previewSeeding(options: PreviewOptions): Promise<SeedingPreview> {
   const { client, filter, keepsForeign, withAuth, state, logger, signal, onProgress } = options;
-  const held = targetPages({
+  const destinationPages = targetPages({
     client,
     filter,
     after: NONE,
@@ -58,7 +58,7 @@ export async function previewSeeding(options: PreviewOptions): Promise<SeedingPr
   let keys = 0;
   let puts = 0;
   let deletes = 0;
-  const pieces = difference(held, statePages(state, filter, NONE), () => !keepsForeign);
+  const pieces = difference(destinationPages, statePages(state, filter, NONE), () => !keepsForeign);
   for await (const { ops, compared } of pieces) {
     keys += compared;
     for (const [, op] of ops) {
@@ -67,9 +67,9 @@ export async function previewSeeding(options: PreviewOptions): Promise<SeedingPr
     }
     onProgress(keys, puts + deletes);
   }
-  const there = await visibleLeaseIds(client, () => Array.from(state.leases(), ([id]) => id));
+  const destinationLeases = await visibleLeaseIds(client, () => Array.from(state.leases(), ([id]) => id));
   let leaseGrants = 0;
-  for (const [id] of state.leases()) if (!there.has(id)) leaseGrants += 1;
+  for (const [id] of state.leases()) if (!destinationLeases.has(id)) leaseGrants += 1;
   const authChanges = withAuth
     ? authDifference(await readAuth(client), renamedAuth(state.auth, filter), NEW_AUTH_STATE).length
     : undefined;

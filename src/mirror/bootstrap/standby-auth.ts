@@ -3,7 +3,7 @@ import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import type { AuthState, Role, User } from '../../base/model/changes.ts';
 import {
   AUTH_SUBJECT,
-  isText,
+  isUtf8Name,
   nameText,
   roleSubject,
   userSubject,
@@ -41,16 +41,16 @@ export function standbyAuth(
   const kept = new Set([...keepUsers, ...(own === undefined ? [] : [own.user])]);
   const roles = new Map<ByteString, Role>();
   for (const [name, role] of source.roles) {
-    if (isText(name)) roles.set(name, role);
+    if (isUtf8Name(name)) roles.set(name, role);
     else hold('role-add: the name is not valid UTF-8', roleSubject(name));
   }
   const users = new Map<ByteString, User>();
   for (const [name, user] of source.users) {
     const text = nameText(name);
-    if (!isText(name)) hold('user-add: the name is not valid UTF-8', userSubject(text));
+    if (!isUtf8Name(name)) hold('user-add: the name is not valid UTF-8', userSubject(text));
     else if (kept.has(text)) {
       hold(`user ${text} is kept: the source's user of that name is not replicated`, userSubject(text));
-    } else users.set(name, { ...user, roles: user.roles.filter(isText) });
+    } else users.set(name, { ...user, roles: user.roles.filter(isUtf8Name) });
   }
   if (own !== undefined) {
     const name = utf8ToByteString(own.user);
@@ -61,14 +61,14 @@ export function standbyAuth(
       noPassword: undefined,
     });
   }
-  const hindrance = source.enabled ? hindranceOf(own, users) : undefined;
-  if (hindrance !== undefined) hold(`auth enable: ${hindrance}`, AUTH_SUBJECT);
-  const enabled = source.enabled && hindrance === undefined;
+  const blocker = source.enabled ? authEnableBlocker(own, users) : undefined;
+  if (blocker !== undefined) hold(`auth enable: ${blocker}`, AUTH_SUBJECT);
+  const enabled = source.enabled && blocker === undefined;
   return { auth: { enabled, revision: NEW_AUTH_STATE.revision, users, roles }, held };
 }
 
 /** Returns the reason why the standby cannot start with auth enabled, if there is one. */
-function hindranceOf(
+function authEnableBlocker(
   own: OwnLogin | undefined,
   users: ReadonlyMap<ByteString, User>,
 ): string | undefined {

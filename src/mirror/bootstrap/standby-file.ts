@@ -73,7 +73,7 @@ async function* keyRows(
   let [rows, bytes] = [0, 0];
   for await (const leaf of snapshot.leaves(BucketName.Key)) {
     for (let i = 0; i < leaf.count; i += 1) {
-      const row = rowOf(snapshot.path, leaf, i, filter, leases);
+      const row = convertRow(snapshot.path, leaf, i, filter, leases);
       if (row === undefined) continue;
       batch.push(row);
       bytes += row.valueSize;
@@ -96,7 +96,7 @@ async function* keyRows(
  * Converts a row for the standby. Returns undefined if its key is not replicated, or if the row
  * only marks a revision bump.
  */
-function rowOf(
+function convertRow(
   file: string,
   leaf: Page,
   index: number,
@@ -149,10 +149,10 @@ function authRows(auth: AuthState | undefined): readonly Element[] {
 }
 
 function namedRows<T>(
-  held: ReadonlyMap<ByteString, T> = new Map(),
+  records: ReadonlyMap<ByteString, T> = new Map(),
   encode: (record: T) => Uint8Array,
 ): readonly Element[] {
-  return [...held]
+  return [...records]
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([name, record]) => elementOf(fromByteString(name), encode(record)));
 }

@@ -4,7 +4,7 @@ import type { AuthState, Permission, Role, User } from '../../base/model/changes
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readAuth } from '../../etcd/client/read-auth.ts';
 import { foreignAuth } from '../writer/ownership.ts';
-import type { Patience } from './retry-budget.ts';
+import type { RetryBudget } from './retry-budget.ts';
 import type { Difference } from './types.ts';
 
 const TYPES = ['read', 'write', 'readwrite'];
@@ -35,16 +35,16 @@ export function authDifferences(
   const found: Difference[] = [];
   for (const user of source.users.values()) {
     if (kept.has(user.name)) continue;
-    const there = destination.users.get(user.name);
-    if (there === undefined) found.push(missing('user-missing', user.name));
-    else found.push(...roleDifferences(user, there, user.name === own));
+    const replicated = destination.users.get(user.name);
+    if (replicated === undefined) found.push(missing('user-missing', user.name));
+    else found.push(...roleDifferences(user, replicated, user.name === own));
   }
   for (const role of source.roles.values()) {
-    const there = destination.roles.get(role.name);
-    if (there === undefined) found.push(missing('role-missing', role.name));
+    const replicated = destination.roles.get(role.name);
+    if (replicated === undefined) found.push(missing('role-missing', role.name));
     // The root role allows everything. etcd 3.6 and later list that as a permission; earlier
     // versions list none.
-    else if (role.name !== ROOT) found.push(...permissionDifferences(role, there));
+    else if (role.name !== ROOT) found.push(...permissionDifferences(role, replicated));
   }
   return found;
 }
@@ -70,18 +70,18 @@ export function removableAuth(
 }
 
 /** Reads the users and roles of one cluster, with retries. */
-export async function readAuthOf(
+export async function readAuthWithRetry(
   client: Pick<EtcdClient, 'userNames' | 'userRoles' | 'roleNames' | 'rolePermissions'>,
-  patience: Patience,
+  retryBudget: RetryBudget,
 ): Promise<AuthState> {
-  return await patience.with('read users and roles', () => readAuth(client));
+  return await retryBudget.run('read users and roles', () => readAuth(client));
 }
 
 function missing(kind: 'user-missing' | 'role-missing', subject: ByteString): Difference {
   return { kind, subject, source: 'there' as ByteString, destination: 'missing' as ByteString };
 }
 
-function* roleDifferences(user: User, there: User, isOwn: boolean): Generator<Difference> {
+function* roleDifferences(user: User, replicated: User, isOwn: boolean): Generator<Difference> {
   const difference = (source: string, destination: string): Difference => ({
     kind: 'user-role',
     subject: user.name,
@@ -91,20 +91,20 @@ function* roleDifferences(user: User, there: User, isOwn: boolean): Generator<Di
   for (const role of user.roles) {
     // Of the source's roles, only root is granted to etcd-syncer's own user.
     const isWanted = !isOwn || role === ROOT;
-    if (isWanted && !there.roles.includes(role)) yield difference(`role ${role}`, 'not granted');
+    if (isWanted && !replicated.roles.includes(role)) yield difference(`role ${role}`, 'not granted');
   }
-  for (const role of there.roles) {
+  for (const role of replicated.roles) {
     if (!user.roles.includes(role) && !isOwn) yield difference('not granted', `role ${role}`);
   }
 }
 
-function* permissionDifferences(role: Role, there: Role): Generator<Difference> {
-  const left = new Map(role.permissions.map(held => [rangeOf(held), held]));
-  const right = new Map(there.permissions.map(held => [rangeOf(held), held]));
-  for (const range of new Set([...left.keys(), ...right.keys()])) {
+function* permissionDifferences(role: Role, replicated: Role): Generator<Difference> {
+  const atSource = new Map(role.permissions.map(permission => [rangeOf(permission), permission]));
+  const atDestination = new Map(replicated.permissions.map(permission => [rangeOf(permission), permission]));
+  for (const range of new Set([...atSource.keys(), ...atDestination.keys()])) {
     const [source, destination] = [
-      permissionText(left.get(range)),
-      permissionText(right.get(range)),
+      permissionText(atSource.get(range)),
+      permissionText(atDestination.get(range)),
     ];
     if (source !== destination)
       yield { kind: 'permission', subject: role.name, source, destination };

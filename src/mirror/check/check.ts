@@ -13,16 +13,16 @@ import { LeaseScope } from '../writer/lease-scope.ts';
 import { keepsForeign, type OnNonempty } from '../writer/on-nonempty.ts';
 import { type Ownership, ownershipOf } from '../writer/ownership.ts';
 import { renamedAuth } from '../writer/planner/renamed-auth.ts';
-import { sameCluster } from '../writer/refuse-source.ts';
-import { authDifferences, readAuthOf, removableAuth } from './auth.ts';
-import { KeyCheck, type KeyCheckMark } from './key-check.ts';
+import { sameClusterError } from '../writer/refuse-source.ts';
+import { authDifferences, readAuthWithRetry, removableAuth } from './auth.ts';
+import { KeyCheck, type KeyCheckResumePoint } from './key-check.ts';
 import { LiveSource } from './key-source.ts';
-import { lookAtLeases } from './leases.ts';
-import { type Authenticate, type Login, lookAtLogins } from './logins.ts';
+import { compareLeases } from './leases.ts';
+import { type Authenticate, type Login, compareLogins } from './logins.ts';
 import { type PaceLimits, paceOf } from './pace.ts';
 import { AlignedPairs, type Alignment, type AlignOptions } from './pair.ts';
-import { type BesideKeys, type CheckReport, Findings, reportOf } from './report.ts';
-import { Patience } from './retry-budget.ts';
+import { type NonKeyResults, type CheckReport, Findings, buildCheckReport } from './report.ts';
+import { RetryBudget } from './retry-budget.ts';
 import { scopeOf } from './scope.ts';
 import { settledDifferences } from './settle.ts';
 import type { Difference, DifferenceKind } from './types.ts';
@@ -33,7 +33,7 @@ import type { Difference, DifferenceKind } from './types.ts';
  */
 
 /** How long one request is retried while a cluster is unreachable. */
-export const PATIENCE_MS = 30_000;
+export const RETRY_BUDGET_MS = 30_000;
 
 /** Options common to all comparisons with the destination. */
 export interface CompareOptions extends PaceLimits {
@@ -72,7 +72,7 @@ export interface CheckOptions extends CompareOptions {
   /** Credentials to try at both clusters. */
   readonly logins?: LoginOptions | undefined;
   /** Where to resume an interrupted check. If undefined, the check starts from the beginning. */
-  readonly from?: CheckMark | undefined;
+  readonly from?: CheckResumePoint | undefined;
   /** Fraction of values and TTLs to compare, from 0 to 1. */
   readonly share: number;
   readonly seed: number;
@@ -92,8 +92,8 @@ interface LoginOptions {
 }
 
 /** The position of a check in the keyspace, and the differences found so far. */
-export interface CheckMark {
-  readonly keys: KeyCheckMark;
+export interface CheckResumePoint {
+  readonly keys: KeyCheckResumePoint;
   readonly counts: Readonly<Partial<Record<DifferenceKind, number>>>;
   readonly first: readonly Difference[];
 }
@@ -109,7 +109,7 @@ interface CheckProgress {
 /** One read-only comparison of the destination with the source. */
 export class Check {
   readonly #options: CheckOptions;
-  readonly #patience: Patience;
+  readonly #retryBudget: RetryBudget;
   readonly #findings: Findings;
   readonly #unsettled: Findings;
   readonly #startedMs = performance.now();
@@ -123,14 +123,14 @@ export class Check {
   /**
    * The resume point after the last key. A resumed check compares leases, users and roles again.
    */
-  #keysDone: CheckMark | undefined;
-  #beside: Partial<BesideKeys> = {};
+  #keysDone: CheckResumePoint | undefined;
+  #nonKeyResults: Partial<NonKeyResults> = {};
   /** Undefined until the comparison of lease TTLs starts. */
   #leases: { readonly done: number; readonly total: number; readonly sinceMs: number } | undefined;
 
   constructor(options: CheckOptions) {
     this.#options = options;
-    this.#patience = new Patience(options.logger, options.signal, PATIENCE_MS);
+    this.#retryBudget = new RetryBudget(options.logger, options.signal, RETRY_BUDGET_MS);
     this.#findings = new Findings(options.limit);
     this.#unsettled = new Findings(options.limit);
     if (options.from !== undefined) this.#findings.restore(options.from);
@@ -154,7 +154,7 @@ export class Check {
   }
 
   /** The point from which another check can resume, if there is one yet. */
-  get mark(): CheckMark | undefined {
+  get mark(): CheckResumePoint | undefined {
     if (this.#keysDone !== undefined) return this.#keysDone;
     const keys = this.#keys?.mark;
     if (keys === undefined) return undefined;
@@ -167,15 +167,15 @@ export class Check {
    */
   async run(): Promise<CheckReport> {
     const { destination, align, withLeases, withAuth, logins } = this.#options;
-    const begin = await this.#sourceHeader();
-    const { clusterId } = begin;
-    const readable = this.#readable;
+    const startHeader = await this.#sourceHeader();
+    const { clusterId } = startHeader;
+    const readable = this.#readableKey;
     const alignment = await (align?.({
       destination,
       clusterId,
       readable,
-      patience: this.#patience,
-    }) ?? this.#alignByCheckpoint(clusterId, begin.revision));
+      retryBudget: this.#retryBudget,
+    }) ?? this.#alignByCheckpoint(clusterId, startHeader.revision));
     const { pairs } = alignment;
     this.#isWatched = alignment.isWatched;
     this.#ownership = alignment.ownership;
@@ -187,13 +187,13 @@ export class Check {
     if (withLeases) await this.#checkLeases(pairs);
     if (withAuth) await this.#checkAuth(pairs);
     if (logins !== undefined) await this.#checkLogins(pairs, logins);
-    const goesOn = await alignment.isReplicating();
-    const end = await this.#sourceHeader();
-    return reportOf(keys.progress, this.#findings, {
+    const isAdvancing = await alignment.isReplicating();
+    const endHeader = await this.#sourceHeader();
+    return buildCheckReport(keys.progress, this.#findings, {
       clusterId,
-      sourceRevision: end.revision,
-      isStale: !goesOn,
-      ...this.#beside,
+      sourceRevision: endHeader.revision,
+      isStale: !isAdvancing,
+      ...this.#nonKeyResults,
       unsettled: this.#unsettled.total,
       firstUnsettled: this.#unsettled.first,
       seconds: this.#seconds,
@@ -214,7 +214,7 @@ export class Check {
       destination,
       checkpointKey: key,
       waitMs,
-      patience: this.#patience,
+      retryBudget: this.#retryBudget,
       confirmedIndex: () => this.#options.confirmedIndex(clusterId, answeredBy),
     });
     const index = isWatched ? revision : committed;
@@ -222,7 +222,7 @@ export class Check {
       pairs,
       ownership: ownershipOf(filter, { keepsForeign: keepsForeign(found, onNonempty) }),
       isWatched,
-      isReplicating: () => pairs.goesOn(found?.index ?? 0, { index, revision }),
+      isReplicating: () => pairs.isAdvancing(found?.index ?? 0, { index, revision }),
     };
   }
 
@@ -231,14 +231,14 @@ export class Check {
   }
 
   /** A source key that etcd-syncer's user may read. */
-  get #readable(): ByteString {
+  get #readableKey(): ByteString {
     const { filter, onlyPrefix } = this.#options;
     return scopeOf(filter, onlyPrefix).source[0] ?? onlyPrefix;
   }
 
   #sourceHeader(): Promise<ResponseHeader> {
-    return this.#patience.with("read the source's revision", () =>
-      readHeader(this.#options.source, this.#readable),
+    return this.#retryBudget.run("read the source's revision", () =>
+      readHeader(this.#options.source, this.#readableKey),
     );
   }
 
@@ -249,7 +249,7 @@ export class Check {
     const { source } = this.#options;
     if (this.#isWatched) return (await this.#sourceHeader()).revision;
     try {
-      const { raftIndex } = await this.#patience.with("read the source's status", () => source.status());
+      const { raftIndex } = await this.#retryBudget.run("read the source's status", () => source.status());
       return toNumber(raftIndex);
     } catch (error) {
       if (error instanceof SyncerError && error.code === 'SOURCE_PERMISSION') return undefined;
@@ -265,20 +265,20 @@ export class Check {
    */
   async #refuseSource(clusterId: bigint, key: ByteString): Promise<FoundCheckpoint> {
     const { source, destination } = this.#options;
-    const look = (client: EtcdClient): Promise<FoundCheckpoint> =>
-      this.#patience.with('read the checkpoint', () => readCheckpoint(client, key));
-    const there = await look(destination);
-    if (there.answeredBy !== clusterId) return there;
+    const read = (client: EtcdClient): Promise<FoundCheckpoint> =>
+      this.#retryBudget.run('read the checkpoint', () => readCheckpoint(client, key));
+    const atDestination = await read(destination);
+    if (atDestination.answeredBy !== clusterId) return atDestination;
     try {
       // Compare the writer IDs, because the position may advance between the two reads.
-      const here = await look(source);
-      if (here.checkpoint?.writer === there.checkpoint?.writer) throw sameCluster(clusterId);
+      const atSource = await read(source);
+      if (atSource.checkpoint?.writer === atDestination.checkpoint?.writer) throw sameClusterError(clusterId);
     } catch (error) {
       // The source's checkpoint was overwritten by hand (docs/cut-over.md). The destination's is
       // readable, so the clusters differ.
       if (!(error instanceof SyncerError) || error.code !== 'DEST_CHECKPOINT_FORMAT') throw error;
     }
-    return there;
+    return atDestination;
   }
 
   #keyCheck(pairs: Alignment['pairs']): KeyCheck {
@@ -290,7 +290,7 @@ export class Check {
       filter,
       prefixes: scope.source,
       pace: paceOf(this.#options),
-      patience: this.#patience,
+      retryBudget: this.#retryBudget,
     });
     return new KeyCheck({
       source: live,
@@ -304,7 +304,7 @@ export class Check {
       seed,
       keepsForeign: !this.#ownership.keys,
       pace: paceOf(this.#options),
-      patience: this.#patience,
+      retryBudget: this.#retryBudget,
       findings: this.#findings,
       from: this.#options.from?.keys,
     });
@@ -315,7 +315,7 @@ export class Check {
     const scope = new LeaseScope(filter, undefined);
     const options = {
       source,
-      sourcePrefix: this.#readable,
+      sourcePrefix: this.#readableKey,
       destination,
       checkpointPrefix: this.#options.checkpointPrefix,
       keepsForeign: !this.#ownership.leases,
@@ -323,7 +323,7 @@ export class Check {
       share,
       seed,
       pace: paceOf(this.#options),
-      patience: this.#patience,
+      retryBudget: this.#retryBudget,
       onProgress: (done: number, total: number) => {
         const sinceMs = this.#leases?.sinceMs ?? performance.now();
         this.#leases = { done, total, sinceMs };
@@ -331,8 +331,8 @@ export class Check {
     };
     try {
       await this.#settle(pairs, async () => {
-        const { differences, compared, foreign } = await lookAtLeases(options);
-        this.#beside = { ...this.#beside, leases: compared, foreignLeases: foreign };
+        const { differences, compared, foreign } = await compareLeases(options);
+        this.#nonKeyResults = { ...this.#nonKeyResults, leases: compared, foreignLeases: foreign };
         return differences;
       });
     } catch (error) {
@@ -348,17 +348,17 @@ export class Check {
     const { source, destination, filter, keptUsers } = this.#options;
     const rules = { ownUser: destination.user, keptUsers };
     await this.#settle(pairs, async () => {
-      const there = await readAuthOf(destination, this.#patience);
-      const wanted = renamedAuth(await readAuthOf(source, this.#patience), filter);
-      const foreign = removableAuth(wanted, there, rules);
-      this.#beside = {
-        ...this.#beside,
+      const atDestination = await readAuthWithRetry(destination, this.#retryBudget);
+      const wanted = renamedAuth(await readAuthWithRetry(source, this.#retryBudget), filter);
+      const foreign = removableAuth(wanted, atDestination, rules);
+      this.#nonKeyResults = {
+        ...this.#nonKeyResults,
         users: wanted.users.size,
         roles: wanted.roles.size,
         foreignUsers: foreign.users,
         foreignRoles: foreign.roles,
       };
-      return authDifferences(wanted, there, rules);
+      return authDifferences(wanted, atDestination, rules);
     });
   }
 
@@ -366,27 +366,27 @@ export class Check {
     pairs: Alignment['pairs'],
     { list, source, destination }: LoginOptions,
   ): Promise<void> {
-    const patient =
+    const withRetry =
       (authenticate: Authenticate): Authenticate =>
       login =>
-        this.#patience.with('log in', () => authenticate(login));
+        this.#retryBudget.run('log in', () => authenticate(login));
     await this.#settle(pairs, async () => {
-      const look = await lookAtLogins(list, patient(source), patient(destination));
-      this.#beside = { ...this.#beside, logins: look.tried };
-      return look.differences;
+      const result = await compareLogins(list, withRetry(source), withRetry(destination));
+      this.#nonKeyResults = { ...this.#nonKeyResults, logins: result.tried };
+      return result.differences;
     });
   }
 
   async #settle(
     pairs: Alignment['pairs'],
-    look: () => Promise<readonly Difference[]>,
+    compare: () => Promise<readonly Difference[]>,
   ): Promise<void> {
     const { differences, isCertain } = await settledDifferences({
-      look,
+      compare,
       committedIndex: () => this.#committedIndex(),
       isPolled: this.#isWatched,
       pairs,
-      patience: this.#patience,
+      retryBudget: this.#retryBudget,
     });
     (isCertain ? this.#findings : this.#unsettled).add(differences);
   }
@@ -396,15 +396,15 @@ export class Check {
 export const WAIT_SECONDS = 90;
 
 /** The options that have no default. */
-type Given = 'source' | 'destination' | 'confirmedIndex' | 'limit' | 'logger' | 'signal';
+type RequiredOption = 'source' | 'destination' | 'confirmedIndex' | 'limit' | 'logger' | 'signal';
 
 /**
  * Returns the default options: compare everything that `run` replicates with this configuration, at
  * full speed. Throws CONFIG_INVALID if the key filter is invalid.
  */
-export function checkOptionsOf(
+export function defaultCheckOptions(
   config: FilterConfig & DestinationConfig,
-): Omit<CheckOptions, Given> {
+): Omit<CheckOptions, RequiredOption> {
   return {
     filter: keyFilterOf(config),
     checkpointPrefix: utf8ToByteString(config.checkpointPrefix),

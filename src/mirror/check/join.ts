@@ -1,17 +1,17 @@
 import type { ByteString } from '../../base/model/bytes.ts';
-import type { HeldKey, KeyPage } from '../writer/planner/page-cursor.ts';
+import type { KeyContent, KeyPage } from '../writer/planner/page-cursor.ts';
 import { mergePages, PageCursor } from '../writer/planner/page-cursor.ts';
 
 /** A key with its state on each side, which is undefined where the key is absent. */
-export interface Row {
+export interface JoinedRow {
   readonly key: ByteString;
-  readonly source: HeldKey | undefined;
-  readonly destination: HeldKey | undefined;
+  readonly source: KeyContent | undefined;
+  readonly destination: KeyContent | undefined;
 }
 
 /** The rows after the previous chunk, up to and including the key `reached`. */
-export interface Piece {
-  readonly rows: readonly Row[];
+export interface JoinedChunk {
+  readonly rows: readonly JoinedRow[];
   readonly reached: ByteString;
 }
 
@@ -22,12 +22,12 @@ export interface Piece {
 export async function* join(
   source: AsyncIterable<KeyPage>,
   destination: AsyncIterable<KeyPage>,
-): AsyncGenerator<Piece> {
+): AsyncGenerator<JoinedChunk> {
   const left = new PageCursor(source);
   const right = new PageCursor(destination);
   for (;;) {
     await Promise.all([left.fill(), right.fill()]);
-    const rows: Row[] = [];
+    const rows: JoinedRow[] = [];
     const reached = mergePages(left, right, (key, source, destination) => {
       rows.push({ key, source, destination });
     });

@@ -5,14 +5,14 @@ import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
-import type { HeldKey } from '../writer/planner/page-cursor.ts';
-import { join, type Piece, type Row } from './join.ts';
+import type { KeyContent } from '../writer/planner/page-cursor.ts';
+import { join, type JoinedChunk, type JoinedRow } from './join.ts';
 import { type KeySource, valueAt } from './key-source.ts';
 import type { Pace } from './pace.ts';
 import { pagesAt } from './pages.ts';
 import type { AlignedPairs } from './pair.ts';
 import type { Findings, KeyCheckProgress } from './report.ts';
-import type { Patience } from './retry-budget.ts';
+import type { RetryBudget } from './retry-budget.ts';
 import { isSampled } from './sampling.ts';
 import type { AlignedPair, Difference } from './types.ts';
 
@@ -37,14 +37,14 @@ export interface KeyCheckOptions {
   readonly keepsForeign: boolean;
   /** Limits how fast the destination is read. */
   readonly pace: Pace;
-  readonly patience: Patience;
+  readonly retryBudget: RetryBudget;
   readonly findings: Findings;
   /** Where to resume an earlier check. */
-  readonly from?: KeyCheckMark | undefined;
+  readonly from?: KeyCheckResumePoint | undefined;
 }
 
 /** All keys up to and including `reached` have been compared. */
-export type KeyCheckMark = Omit<KeyCheckProgress, 'total'> & { readonly reached: ByteString };
+export type KeyCheckResumePoint = Omit<KeyCheckProgress, 'total'> & { readonly reached: ByteString };
 
 /**
  * Compares keys, values and lease bindings. Each key is compared at one aligned pair of revisions.
@@ -73,7 +73,7 @@ export class KeyCheck {
     this.#unknown = from.unknown;
   }
 
-  get mark(): KeyCheckMark {
+  get mark(): KeyCheckResumePoint {
     const { total: _, ...counted } = this.progress;
     return { ...counted, reached: this.#reached };
   }
@@ -97,10 +97,10 @@ export class KeyCheck {
     for (;;) {
       try {
         this.#pairs.push(pair);
-        await this.#from(pair);
+        await this.#compareAt(pair);
         return;
       } catch (error) {
-        pair = await this.#newer(pair, error);
+        pair = await this.#pairAfterCompaction(pair, error);
       }
     }
   }
@@ -119,7 +119,7 @@ export class KeyCheck {
    * Returns a newer pair if `error` reports that `pair` was compacted. Throws
    * SOURCE_HISTORY_DIVERGED if it reports a future revision, and rethrows any other error.
    */
-  async #newer(pair: AlignedPair, error: unknown): Promise<AlignedPair> {
+  async #pairAfterCompaction(pair: AlignedPair, error: unknown): Promise<AlignedPair> {
     if (isEtcdError(error, 'is a future revision')) {
       throw new SyncerError(
         'SOURCE_HISTORY_DIVERGED',
@@ -135,10 +135,10 @@ export class KeyCheck {
     return await this.#options.pairs.take(isSource ? pair.sourceRevision : 0);
   }
 
-  async #from(pair: AlignedPair): Promise<void> {
-    const { source, destination, filter, prefixes, pace, patience, findings } = this.#options;
+  async #compareAt(pair: AlignedPair): Promise<void> {
+    const { source, destination, filter, prefixes, pace, retryBudget, findings } = this.#options;
     const keysOnly = !this.#readsAllValues;
-    const pieces = join(
+    const chunks = join(
       source.pages(this.#reached, pair, keysOnly),
       pagesAt({
         client: destination,
@@ -148,15 +148,15 @@ export class KeyCheck {
         keysOnly,
         map: key => (filter.isTarget(key) ? key : undefined),
         pace,
-        patience,
+        retryBudget,
       }),
     );
-    for await (const piece of pieces) {
+    for await (const chunk of chunks) {
       // A chunk is recorded whole or not at all, because its values may be compacted before they
       // are read.
-      findings.add(await this.#differencesOf(piece, pair));
-      this.#reached = piece.reached;
-      patience.signal.throwIfAborted();
+      findings.add(await this.#differencesOf(chunk, pair));
+      this.#reached = chunk.reached;
+      retryBudget.signal.throwIfAborted();
     }
   }
 
@@ -165,7 +165,7 @@ export class KeyCheck {
     return withValues && share >= 1;
   }
 
-  async #differencesOf({ rows }: Piece, pair: AlignedPair): Promise<readonly Difference[]> {
+  async #differencesOf({ rows }: JoinedChunk, pair: AlignedPair): Promise<readonly Difference[]> {
     const { keepsForeign, withValues, share, seed } = this.#options;
     const found: Difference[] = [];
     const sampled: ByteString[] = [];
@@ -177,16 +177,16 @@ export class KeyCheck {
       if (!this.#options.source.isKnown(key, pair)) unknown += 1;
       else if (source === undefined) {
         if (keepsForeign) foreign += 1;
-        else found.push(presence('key-extra', row));
-      } else if (destination === undefined) found.push(presence('key-missing', row));
+        else found.push(presenceDifference('key-extra', row));
+      } else if (destination === undefined) found.push(presenceDifference('key-missing', row));
       else {
-        const isBoundAlike =
-          source.lease === destination.lease || (await this.#bindsNothing(source, destination));
-        if (!isBoundAlike) found.push(bindingOf(row));
+        const bindingsMatch =
+          source.lease === destination.lease || (await this.#isLeaseGone(source, destination));
+        if (!bindingsMatch) found.push(bindingDifference(row));
         if (this.#readsAllValues) {
           values += 1;
           if (!isEqual(source.value, destination.value)) {
-            found.push(contentOf(key, source.value, destination.value));
+            found.push(valueDifference(key, source.value, destination.value));
           }
         } else if (withValues && isSampled(key, seed, share)) sampled.push(key);
       }
@@ -203,14 +203,14 @@ export class KeyCheck {
     keys: readonly ByteString[],
     pair: AlignedPair,
   ): Promise<readonly Difference[]> {
-    const { source, destination, pace, patience } = this.#options;
+    const { source, destination, pace, retryBudget } = this.#options;
     const found: Difference[] = [];
     await inParallel(keys, VALUES_IN_FLIGHT, async key => {
       const [left, right] = await Promise.all([
         source.value(key, pair),
-        valueAt(destination, key, pair.destinationRevision, pace, patience),
+        valueAt(destination, key, pair.destinationRevision, pace, retryBudget),
       ]);
-      if (!isEqual(left, right)) found.push(contentOf(key, left, right));
+      if (!isEqual(left, right)) found.push(valueDifference(key, left, right));
     });
     return found;
   }
@@ -219,22 +219,22 @@ export class KeyCheck {
    * Returns true if the key is unbound at the destination because its lease no longer exists at the
    * source. A key record can still name such a lease.
    */
-  async #bindsNothing({ lease }: HeldKey, destination: HeldKey): Promise<boolean> {
+  async #isLeaseGone({ lease }: KeyContent, destination: KeyContent): Promise<boolean> {
     const { source } = this.#options;
     return lease !== 0n && destination.lease === 0n && !(await source.isLive(lease));
   }
 }
 
-export function presence(
+export function presenceDifference(
   kind: 'key-missing' | 'key-extra',
-  { key, source, destination }: Row,
+  { key, source, destination }: JoinedRow,
 ): Difference {
-  const text = (held: HeldKey | undefined): ByteString =>
-    (held === undefined ? 'missing' : 'there') as ByteString;
+  const text = (record: KeyContent | undefined): ByteString =>
+    (record === undefined ? 'missing' : 'there') as ByteString;
   return { kind, subject: key, source: text(source), destination: text(destination) };
 }
 
-export function bindingOf({ key, source, destination }: Row): Difference {
+export function bindingDifference({ key, source, destination }: JoinedRow): Difference {
   return {
     kind: 'binding',
     subject: key,
@@ -244,15 +244,15 @@ export function bindingOf({ key, source, destination }: Row): Difference {
 }
 
 function leaseText(lease = 0n): ByteString {
-  return (lease === 0n ? 'no lease' : `lease ${leaseId(lease)}`) as ByteString;
+  return (lease === 0n ? 'no lease' : `lease ${formatLeaseId(lease)}`) as ByteString;
 }
 
 /** Formats a lease ID as etcdctl prints it. */
-export function leaseId(lease: bigint): ByteString {
+export function formatLeaseId(lease: bigint): ByteString {
   return BigInt.asUintN(64, lease).toString(16) as ByteString;
 }
 
-export function contentOf(
+export function valueDifference(
   key: ByteString,
   source: Uint8Array,
   destination: Uint8Array,
@@ -260,13 +260,13 @@ export function contentOf(
   return {
     kind: 'value',
     subject: key,
-    source: contentText(source),
-    destination: contentText(destination),
+    source: describeValue(source),
+    destination: describeValue(destination),
   };
 }
 
 /** Describes a value by its length and hash, without revealing it. */
-export function contentText(value: Uint8Array): ByteString {
+export function describeValue(value: Uint8Array): ByteString {
   const hash = createHash('sha256').update(value).digest('hex').slice(0, DIGEST_CHARS);
   return `${value.length} bytes, sha256 ${hash}` as ByteString;
 }

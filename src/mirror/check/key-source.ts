@@ -6,7 +6,7 @@ import { countKeys } from '../../etcd/client/prefix.ts';
 import type { KeyPage } from '../writer/planner/page-cursor.ts';
 import type { Pace } from './pace.ts';
 import { pagesAt } from './pages.ts';
-import type { Patience } from './retry-budget.ts';
+import type { RetryBudget } from './retry-budget.ts';
 import type { AlignedPair } from './types.ts';
 
 /** The data that the destination is compared with. All keys are given in their destination form. */
@@ -25,7 +25,7 @@ interface LiveSourceOptions {
   /** Source prefixes to scan, in ascending order. */
   readonly prefixes: readonly ByteString[];
   readonly pace: Pace;
-  readonly patience: Patience;
+  readonly retryBudget: RetryBudget;
 }
 
 /** The running source cluster, read at the pair's source revision. */
@@ -49,8 +49,8 @@ export class LiveSource implements KeySource {
   }
 
   async value(key: ByteString, pair: AlignedPair): Promise<Uint8Array> {
-    const { client, filter, pace, patience } = this.#options;
-    return await valueAt(client, filter.unmap(key), pair.sourceRevision, pace, patience);
+    const { client, filter, pace, retryBudget } = this.#options;
+    return await valueAt(client, filter.unmap(key), pair.sourceRevision, pace, retryBudget);
   }
 
   /**
@@ -65,10 +65,10 @@ export class LiveSource implements KeySource {
   }
 
   async isLive(lease: bigint): Promise<boolean> {
-    const { client, patience } = this.#options;
+    const { client, retryBudget } = this.#options;
     const known = this.#liveLeases.get(lease);
     if (known !== undefined) return known;
-    const { left } = await patience.with('look up a lease', () => leaseTimes(client, lease));
+    const { left } = await retryBudget.run('look up a lease', () => leaseTimes(client, lease));
     const isLive = left > 0;
     this.#liveLeases.set(lease, isLive);
     return isLive;
@@ -85,11 +85,11 @@ export async function valueAt(
   key: ByteString,
   revision: number,
   pace: Pace,
-  patience: Patience,
+  retryBudget: RetryBudget,
 ): Promise<Uint8Array> {
   const request = { key: Buffer.from(key, 'latin1'), revision };
   const startedMs = performance.now();
-  const answer = await patience.with('read a value', () => client.range(request));
+  const response = await retryBudget.run('read a value', () => client.range(request));
   await pace.take(1, performance.now() - startedMs);
-  return answer.kvs?.[0]?.value ?? EMPTY_BYTES;
+  return response.kvs?.[0]?.value ?? EMPTY_BYTES;
 }

@@ -5,15 +5,15 @@ import { readHeader } from '../../etcd/client/header.ts';
 import { toBigInt } from '../../etcd/client/int64.ts';
 import { leaseIds, leaseKeys, leaseTimes, visibleLeaseIds } from '../../etcd/client/leases.ts';
 import { keysUnder } from '../../etcd/client/prefix.ts';
-import { leaseId } from './key-check.ts';
+import { formatLeaseId } from './key-check.ts';
 import type { Pace } from './pace.ts';
-import type { Patience } from './retry-budget.ts';
+import type { RetryBudget } from './retry-budget.ts';
 import { isSampled } from './sampling.ts';
 import type { Difference } from './types.ts';
 
 const LOOKUPS_IN_FLIGHT = 16;
 
-interface LeaseLookOptions {
+interface LeaseComparisonOptions {
   readonly source: Pick<EtcdClient, 'leases' | 'leaseTimeToLive' | 'range'>;
   /** A source prefix that etcd-syncer's user may read. */
   readonly sourcePrefix: ByteString;
@@ -31,12 +31,12 @@ interface LeaseLookOptions {
   readonly share: number;
   readonly seed: number;
   readonly pace: Pace;
-  readonly patience: Patience;
+  readonly retryBudget: RetryBudget;
   /** Called with the number of leases whose TTLs have been compared, and the total. */
   readonly onProgress?: (done: number, total: number) => void;
 }
 
-interface LeaseLook {
+interface LeaseComparison {
   readonly differences: readonly Difference[];
   readonly compared: number;
   readonly foreign: number;
@@ -46,45 +46,45 @@ interface LeaseLook {
  * Compares the sets of leases, and checks that each TTL at the destination is at least the
  * source's. It may be higher, because of --lease-ttl-floor.
  */
-export async function lookAtLeases(options: LeaseLookOptions): Promise<LeaseLook> {
-  const { source, destination, keepsForeign, share, seed, patience } = options;
+export async function compareLeases(options: LeaseComparisonOptions): Promise<LeaseComparison> {
+  const { source, destination, keepsForeign, share, seed, retryBudget } = options;
   const { sourcePrefix, checkpointPrefix } = options;
   const list = (
     client: Pick<EtcdClient, 'range'>,
     readable: ByteString,
     read: () => Promise<Iterable<bigint>>,
   ): Promise<Set<bigint>> =>
-    patience.with('list leases', async () => {
+    retryBudget.run('list leases', async () => {
       // A member lists only the leases that it has applied. This linearizable read waits until it
       // has applied everything committed.
       await readHeader(client, readable);
       return new Set(await read());
     });
   // Read the source last, so that a lease reported as missing still exists at the source.
-  const there = await list(destination, checkpointPrefix, () =>
+  const atDestination = await list(destination, checkpointPrefix, () =>
     visibleLeaseIds(destination, () => leaseIds(source)),
   );
-  const own = await patience.with('list leases', () => ownLeases(destination, checkpointPrefix));
-  const wanted = await list(source, sourcePrefix, () => leaseIds(source));
+  const own = await retryBudget.run('list leases', () => ownLeases(destination, checkpointPrefix));
+  const atSource = await list(source, sourcePrefix, () => leaseIds(source));
   const differences: Difference[] = [];
   const common: bigint[] = [];
   const missing: bigint[] = [];
-  for (const id of wanted) {
-    if (!there.has(id)) missing.push(id);
-    else if (isSampled(leaseId(id), seed, share)) common.push(id);
+  for (const id of atSource) {
+    if (!atDestination.has(id)) missing.push(id);
+    else if (isSampled(formatLeaseId(id), seed, share)) common.push(id);
   }
   await inParallel(missing, LOOKUPS_IN_FLIGHT, async id => {
     if (await isNeeded(id, options))
       differences.push(difference('lease-missing', id, 'there', 'missing'));
   });
   let foreign = 0;
-  for (const id of there) {
-    if (wanted.has(id) || own.has(id)) continue;
+  for (const id of atDestination) {
+    if (atSource.has(id) || own.has(id)) continue;
     if (keepsForeign) foreign += 1;
     else differences.push(difference('lease-extra', id, 'missing', 'there'));
   }
   differences.push(...(await ttlDifferences(common, options)));
-  return { differences, compared: wanted.size, foreign };
+  return { differences, compared: atSource.size, foreign };
 }
 
 /**
@@ -92,23 +92,23 @@ export async function lookAtLeases(options: LeaseLookOptions): Promise<LeaseLook
  * prefix may have shortened such a lease, or its client may have revoked it. Also returns false if
  * its keys cannot be listed: the key comparison then reports any that are missing.
  */
-async function isNeeded(id: bigint, options: LeaseLookOptions): Promise<boolean> {
-  const { source, replicates, pace, patience } = options;
+async function isNeeded(id: bigint, options: LeaseComparisonOptions): Promise<boolean> {
+  const { source, replicates, pace, retryBudget } = options;
   if (replicates === undefined) return true;
   const startedMs = performance.now();
-  const keys = await patience.with('list the keys of a lease', () => leaseKeys(source, id));
+  const keys = await retryBudget.run('list the keys of a lease', () => leaseKeys(source, id));
   await pace.take(1, performance.now() - startedMs);
   return keys?.some(replicates) === true;
 }
 
 async function ttlDifferences(
   ids: readonly bigint[],
-  options: LeaseLookOptions,
+  options: LeaseComparisonOptions,
 ): Promise<readonly Difference[]> {
-  const { source, destination, pace, patience, onProgress } = options;
+  const { source, destination, pace, retryBudget, onProgress } = options;
   const found: Difference[] = [];
-  const granted = (client: LeaseLookOptions['source'], id: bigint): Promise<number> =>
-    patience.with('read a TTL', async () => {
+  const granted = (client: LeaseComparisonOptions['source'], id: bigint): Promise<number> =>
+    retryBudget.run('read a TTL', async () => {
       const { granted: seconds, left } = await leaseTimes(client, id);
       return left <= 0 ? 0 : seconds;
     });
@@ -136,7 +136,7 @@ function difference(
 ): Difference {
   return {
     kind,
-    subject: leaseId(id),
+    subject: formatLeaseId(id),
     source: source as ByteString,
     destination: destination as ByteString,
   };

@@ -9,12 +9,12 @@ export interface Login {
 }
 
 /** The outcome of a login. `off` means that auth is disabled in the cluster. */
-type LoginAnswer = 'logs in' | 'refused' | 'off';
+type LoginOutcome = 'logs in' | 'refused' | 'off';
 
 /** Tries a login at one cluster. */
-export type Authenticate = (login: Login) => Promise<LoginAnswer>;
+export type Authenticate = (login: Login) => Promise<LoginOutcome>;
 
-interface LoginLook {
+interface LoginComparison {
   readonly differences: readonly Difference[];
   /** Number of users whose password the source accepted. */
   readonly tried: number;
@@ -23,25 +23,25 @@ interface LoginLook {
 /**
  * Logs in as each user at both clusters. That is the only way to tell whether the passwords match.
  */
-export async function lookAtLogins(
+export async function compareLogins(
   logins: readonly Login[],
   source: Authenticate,
   destination: Authenticate,
-): Promise<LoginLook> {
+): Promise<LoginComparison> {
   const differences: Difference[] = [];
   let tried = 0;
   // Log in sequentially, because each login costs a member a bcrypt computation.
   for (const login of logins) {
-    const there = await destination(login);
-    const wanted = await source(login);
-    if (wanted === 'logs in') tried += 1;
+    const atDestination = await destination(login);
+    const atSource = await source(login);
+    if (atSource === 'logs in') tried += 1;
     // A cluster with auth disabled does not check passwords, so there is nothing to compare.
-    if (wanted === 'off' || there === 'off' || wanted === there) continue;
+    if (atSource === 'off' || atDestination === 'off' || atSource === atDestination) continue;
     differences.push({
       kind: 'login',
       subject: utf8ToByteString(login.user),
-      source: wanted as ByteString,
-      destination: there as ByteString,
+      source: atSource as ByteString,
+      destination: atDestination as ByteString,
     });
   }
   return { differences, tried };

@@ -65,8 +65,8 @@ export class Pace {
     while (await isBehind()) await sleep(BEHIND_POLL_MS);
     if (perSecond === 0) return;
     const nowMs = now();
-    const begins = Math.max(nowMs, this.#freeAtMs);
-    this.#freeAtMs = begins + (1_000 * keys) / perSecond;
-    if (begins > nowMs) await sleep(begins - nowMs);
+    const startMs = Math.max(nowMs, this.#freeAtMs);
+    this.#freeAtMs = startMs + (1_000 * keys) / perSecond;
+    if (startMs > nowMs) await sleep(startMs - nowMs);
   }
 }

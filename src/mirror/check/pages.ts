@@ -8,7 +8,7 @@ import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
 import { keyPages } from '../writer/key-pages.ts';
 import type { KeyPage } from '../writer/planner/page-cursor.ts';
 import type { Pace } from './pace.ts';
-import type { Patience } from './retry-budget.ts';
+import type { RetryBudget } from './retry-budget.ts';
 
 /**
  * From this version on, etcd serves keys-only reads from its index, which does not store leases.
@@ -29,7 +29,7 @@ export interface PagesOptions {
   /** Maps a key of this cluster to its destination key, or to undefined to skip it. */
   readonly map: (key: ByteString) => ByteString | undefined;
   readonly pace: Pace;
-  readonly patience: Patience;
+  readonly retryBudget: RetryBudget;
 }
 
 /**
@@ -38,7 +38,7 @@ export interface PagesOptions {
  * compacted" and "is a future revision" errors.
  */
 export async function* pagesAt(options: PagesOptions): AsyncGenerator<KeyPage> {
-  const { client, prefixes, after, revision, keysOnly, map, pace, patience } = options;
+  const { client, prefixes, after, revision, keysOnly, map, pace, retryBudget } = options;
   const range = rangesWithLeases(client);
   yield* keyPages({
     prefixes,
@@ -52,9 +52,9 @@ export async function* pagesAt(options: PagesOptions): AsyncGenerator<KeyPage> {
     },
     retry: async attempt => {
       const startedMs = performance.now();
-      const answer = await patience.with('read keys', attempt);
-      await pace.take(answer.kvs?.length ?? 0, performance.now() - startedMs);
-      return answer;
+      const response = await retryBudget.run('read keys', attempt);
+      await pace.take(response.kvs?.length ?? 0, performance.now() - startedMs);
+      return response;
     },
   });
 }
@@ -68,12 +68,12 @@ export async function* pagesAt(options: PagesOptions): AsyncGenerator<KeyPage> {
 function rangesWithLeases(
   client: PagesOptions['client'],
 ): (request: RangeRequest) => Promise<pb.RangeResponse> {
-  let namesLeases = true;
+  let keysOnlyHasLeases = true;
   return async request => {
-    if (request.keys_only === true && namesLeases) {
-      const [answer, older] = await Promise.all([client.range(request), olderMember(client)]);
-      if (older !== undefined && toId(answer.header?.member_id) === older) return answer;
-      namesLeases = false;
+    if (request.keys_only === true && keysOnlyHasLeases) {
+      const [response, memberId] = await Promise.all([client.range(request), memberWithKeysOnlyLeases(client)]);
+      if (memberId !== undefined && toId(response.header?.member_id) === memberId) return response;
+      keysOnlyHasLeases = false;
     }
     return await client.range({ ...request, keys_only: false });
   };
@@ -83,7 +83,7 @@ function rangesWithLeases(
  * Returns the ID of the current member if its keys-only responses include leases. Returns undefined
  * if they do not, or if its version is unknown.
  */
-async function olderMember(client: PagesOptions['client']): Promise<bigint | undefined> {
+async function memberWithKeysOnlyLeases(client: PagesOptions['client']): Promise<bigint | undefined> {
   try {
     const { header, version } = await client.status();
     return version && compareVersions(version, KEYS_WITHOUT_LEASES) < 0

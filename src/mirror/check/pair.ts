@@ -7,7 +7,7 @@ import { toNumber } from '../../etcd/client/int64.ts';
 import { decodeCheckpoint } from '../writer/checkpoint.ts';
 import type { Ownership } from '../writer/ownership.ts';
 import type { Checkpoint } from '../writer/types.ts';
-import type { Patience } from './retry-budget.ts';
+import type { RetryBudget } from './retry-budget.ts';
 import type { AlignedPair } from './types.ts';
 
 const POLL_MS = 200;
@@ -17,13 +17,13 @@ interface PairOptions {
   readonly checkpointKey: ByteString;
   /** How long to wait for a usable pair. */
   readonly waitMs: number;
-  readonly patience: Patience;
+  readonly retryBudget: RetryBudget;
   /** Returns the index confirmed by a running etcd-syncer, or undefined if none is reachable. */
   readonly confirmedIndex: () => Promise<number | undefined>;
 }
 
 /** The source's position at one moment. */
-interface SourceStand {
+interface SourcePosition {
   /** Undefined if the source does not report its index. */
   readonly index: number | undefined;
   readonly revision: number;
@@ -35,7 +35,7 @@ export interface AlignOptions {
   readonly clusterId: bigint;
   /** A key that etcd-syncer's user may read. */
   readonly readable: ByteString;
-  readonly patience: Patience;
+  readonly retryBudget: RetryBudget;
 }
 
 /** How a check matches revisions of the destination to revisions of the source. */
@@ -73,38 +73,38 @@ export class AlignedPairs {
    * @param beyond a compacted source revision that the pair must be above, or 0
    */
   async take(beyond = 0): Promise<AlignedPair> {
-    const { waitMs, patience } = this.#options;
+    const { waitMs, retryBudget } = this.#options;
     const deadline = performance.now() + waitMs;
     for (;;) {
       const { checkpoint, revision } = await this.#read();
-      const flaw = flawOf(checkpoint, beyond);
-      if (flaw === undefined) {
+      const reason = unalignedReason(checkpoint, beyond);
+      if (reason === undefined) {
         const { index, revision: sourceRevision } = checkpoint;
         return { index, sourceRevision, destinationRevision: revision };
       }
       if (checkpoint.promoted !== undefined) {
-        const text = `${flaw}; use --snapshot to compare its earlier state with a snapshot of the source`;
+        const text = `${reason}; use --snapshot to compare its earlier state with a snapshot of the source`;
         throw new SyncerError('CHECK_NO_PAIR', text);
       }
-      if (performance.now() > deadline) throw new SyncerError('CHECK_NO_PAIR', flaw);
-      await sleep(POLL_MS, undefined, { signal: patience.signal });
+      if (performance.now() > deadline) throw new SyncerError('CHECK_NO_PAIR', reason);
+      await sleep(POLL_MS, undefined, { signal: retryBudget.signal });
     }
   }
 
   /** Waits until the destination has everything up to a source index. Returns false on timeout. */
   async reaches(index: number): Promise<boolean> {
-    return await this.#shows(index, checkpoint => checkpoint.index >= index);
+    return await this.#waitFor(index, checkpoint => checkpoint.index >= index);
   }
 
   /**
    * Waits for evidence that replication is running, however much it lags: the checkpoint has moved
    * past entry `from`, or covers all source writes up to `position`. Returns false on timeout.
    */
-  async goesOn(from: number, stand: SourceStand): Promise<boolean> {
+  async isAdvancing(from: number, position: SourcePosition): Promise<boolean> {
     // Entries that write nothing at the destination may leave the checkpoint unmoved, so compare revisions too.
-    return await this.#shows(
-      stand.index ?? Number.POSITIVE_INFINITY,
-      ({ index, revision }) => index > from || revision >= stand.revision,
+    return await this.#waitFor(
+      position.index ?? Number.POSITIVE_INFINITY,
+      ({ index, revision }) => index > from || revision >= position.revision,
     );
   }
 
@@ -112,22 +112,22 @@ export class AlignedPairs {
    * Waits until the checkpoint satisfies `predicate`, or etcd-syncer has confirmed `index`. Returns
    * false on timeout.
    */
-  async #shows(index: number, isIt: (checkpoint: Checkpoint) => boolean): Promise<boolean> {
-    const { waitMs, patience, confirmedIndex } = this.#options;
+  async #waitFor(index: number, predicate: (checkpoint: Checkpoint) => boolean): Promise<boolean> {
+    const { waitMs, retryBudget, confirmedIndex } = this.#options;
     const deadline = performance.now() + waitMs;
     for (;;) {
       const { checkpoint } = await this.#read();
-      if (isIt(checkpoint) || ((await confirmedIndex()) ?? 0) >= index) return true;
+      if (predicate(checkpoint) || ((await confirmedIndex()) ?? 0) >= index) return true;
       if (performance.now() > deadline) return false;
-      await sleep(POLL_MS, undefined, { signal: patience.signal });
+      await sleep(POLL_MS, undefined, { signal: retryBudget.signal });
     }
   }
 
   /** Reads the checkpoint, and the destination's revision at the time of the read. */
   async #read(): Promise<{ readonly checkpoint: Checkpoint; readonly revision: number }> {
-    const { destination, checkpointKey, patience } = this.#options;
+    const { destination, checkpointKey, retryBudget } = this.#options;
     const request = { key: Buffer.from(checkpointKey, 'latin1') };
-    const { kvs, header } = await patience.with('read the checkpoint', () =>
+    const { kvs, header } = await retryBudget.run('read the checkpoint', () =>
       destination.range(request),
     );
     const found = kvs?.[0];
@@ -144,7 +144,7 @@ export class AlignedPairs {
  * Returns the reason why a checkpoint yields no pair, if any: the destination matches no single
  * source revision, or only a compacted one.
  */
-export function flawOf(checkpoint: Checkpoint, beyond: number): string | undefined {
+export function unalignedReason(checkpoint: Checkpoint, beyond: number): string | undefined {
   if (checkpoint.promoted !== undefined) {
     return 'the destination was promoted, and clients may have written to it since';
   }

@@ -1,7 +1,7 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { ExistingCheckpoint } from '../writer/checkpoint.ts';
-import type { Checkpoint, Seeding } from '../writer/types.ts';
-import { refusePromoted, toCompare } from '../writer/validate-checkpoint.ts';
+import type { Checkpoint, SeedingMark } from '../writer/types.ts';
+import { refusePromoted, fullComparisonMark } from '../writer/validate-checkpoint.ts';
 
 /** The state of both clusters when an operator requests a resync. */
 export interface ResyncFacts {
@@ -14,7 +14,7 @@ export interface ResyncFacts {
   /** The configured filter, in the form that a checkpoint stores. */
   readonly filter: string;
   /** The divergence recorded in the data directory, if one is available. */
-  readonly noted: string | undefined;
+  readonly recordedDivergence: string | undefined;
   /** --force: resync even without evidence that it is needed. */
   readonly isForced: boolean;
   readonly nowMs: number;
@@ -37,8 +37,8 @@ export interface ResyncPlan {
 export function planResync(facts: ResyncFacts): ResyncPlan {
   const { clusterId, found, isForced } = facts;
   const own = found.find(({ checkpoint }) => checkpoint.clusterId === clusterId)?.checkpoint;
-  if (own !== undefined && own.successor === undefined) return ofOneCluster(own, facts);
-  const before = formerOf(facts);
+  if (own !== undefined && own.successor === undefined) return planForSameCluster(own, facts);
+  const before = findFormerCheckpoint(facts);
   if (before === undefined && !isForced) {
     const text = `the destination has no checkpoint of cluster ${clusterId.toString(16)}, or of any other cluster with these prefixes: \`run\` seeds it without a resync`;
     throw new SyncerError('RESYNC_NOT_NEEDED', text);
@@ -47,34 +47,34 @@ export function planResync(facts: ResyncFacts): ResyncPlan {
     before === undefined
       ? 'the destination has no checkpoint'
       : `the source is cluster ${clusterId.toString(16)}, but the standby was replicated from cluster ${before.clusterId.toString(16)}`;
-  return { reason, before, next: anew(facts, before, own) };
+  return { reason, before, next: resyncCheckpoint(facts, before, own) };
 }
 
-function ofOneCluster(own: Checkpoint, facts: ResyncFacts): ResyncPlan {
+function planForSameCluster(own: Checkpoint, facts: ResyncFacts): ResyncPlan {
   refusePromoted(own);
-  const { sourceRevision = own.revision, noted, isForced } = facts;
-  const isAskedFor = own.history !== undefined && own.index === 0 && own.seeding !== undefined;
-  if (isAskedFor && own.diverged === undefined) {
+  const { sourceRevision = own.revision, recordedDivergence, isForced } = facts;
+  const isPending = own.history !== undefined && own.index === 0 && own.seeding !== undefined;
+  if (isPending && own.diverged === undefined) {
     return { reason: 'a resync was already requested', before: own, next: undefined };
   }
-  const older = `the source is at revision ${sourceRevision}, but the standby already has source revision ${own.revision}`;
+  const rollback = `the source is at revision ${sourceRevision}, but the standby already has source revision ${own.revision}`;
   const reason =
     own.diverged ??
-    noted ??
-    (sourceRevision < own.revision ? older : undefined) ??
+    recordedDivergence ??
+    (sourceRevision < own.revision ? rollback : undefined) ??
     (isForced ? '--force was given' : undefined);
   if (reason === undefined) {
     const text = `there is no evidence that the source's history has diverged from the standby, which is at source revision ${own.revision}; if you know that the source was restored, add --force`;
     throw new SyncerError('RESYNC_NOT_NEEDED', text);
   }
-  return { reason, before: own, next: anew(facts, own, own) };
+  return { reason, before: own, next: resyncCheckpoint(facts, own, own) };
 }
 
 /**
  * Finds the checkpoint with the same prefixes that the source had under a previous cluster ID.
  * Throws DEST_CHECKPOINT_FOREIGN if there are several, and DEST_PROMOTED if it was promoted.
  */
-function formerOf({ clusterId, found, filter }: ResyncFacts): Checkpoint | undefined {
+function findFormerCheckpoint({ clusterId, found, filter }: ResyncFacts): Checkpoint | undefined {
   const [former, other] = found
     .map(({ checkpoint }) => checkpoint)
     .filter(other => other.clusterId !== clusterId && other.filter === filter)
@@ -93,7 +93,7 @@ function formerOf({ clusterId, found, filter }: ResyncFacts): Checkpoint | undef
  *
  * @param own the checkpoint that the new one replaces
  */
-function anew(
+function resyncCheckpoint(
   { clusterId, nowMs }: ResyncFacts,
   before: Checkpoint | undefined,
   own: Checkpoint | undefined,
@@ -108,7 +108,7 @@ function anew(
     partsDone: 0,
     // The new history must sort after the old ones, even if the clock was set back.
     history: Math.max(nowMs, last + 1),
-    seeding: toCompare(undefined) satisfies Seeding,
+    seeding: fullComparisonMark(undefined) satisfies SeedingMark,
     filter,
     skipsAuth,
     keepsForeign,

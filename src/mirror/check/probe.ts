@@ -5,7 +5,7 @@ import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, toByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { Condition } from '../../base/util/condition.ts';
-import { askEachEndpoint } from '../../etcd/client/each-endpoint.ts';
+import { tryEachEndpoint } from '../../etcd/client/each-endpoint.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { countKeys, keysUnder } from '../../etcd/client/prefix.ts';
 import { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
@@ -19,7 +19,7 @@ const POLL_MS = 100;
 /** The longest delay that a timer accepts. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 /** How long keys in flight may still take to arrive after the probe is cancelled. */
-const LAST_WAIT_MS = 1_000;
+const CANCEL_WAIT_MS = 1_000;
 /** How long the destination may take to delete the probe's keys. */
 const CLEAN_UP_MS = 10_000;
 /** How long the keys outlive a probe that fails to delete them. */
@@ -72,11 +72,11 @@ export async function runProbe(options: ProbeOptions): Promise<ProbeReport> {
     const text = `keys under ${JSON.stringify(options.prefix)} are not replicated: choose another prefix with --probe-prefix`;
     throw new SyncerError('CONFIG_INVALID', text);
   }
-  const run = new Run(options, prefix, target);
+  const run = new ProbeRun(options, prefix, target);
   return await run.run();
 }
 
-class Run {
+class ProbeRun {
   readonly #options: ProbeOptions;
   readonly #prefix: ByteString;
   readonly #target: ByteString;
@@ -99,20 +99,20 @@ class Run {
     const { source, destination, destEndpoints } = this.#options;
     // The watch has no deadline and does not fail over, so first move the client to an endpoint
     // that responds.
-    await askEachEndpoint(destEndpoints, () => this.#isEmpty());
-    const arrivals = await Arrivals.open(
+    await tryEachEndpoint(destEndpoints, () => this.#isEmpty());
+    const arrivals = await ArrivalWatch.open(
       destination,
       this.#target,
-      key => this.#arrived(key),
+      key => this.#onArrival(key),
       () => this.#changed.notify(),
     );
     try {
-      await source.begin(this.#prefix, this.#seconds);
+      await source.begin(this.#prefix, this.#keyTtlSeconds);
       try {
         await this.#send(arrivals);
         await this.#wait(arrivals);
       } finally {
-        await this.#settleWrites();
+        await this.#awaitPuts();
         await source.end();
       }
     } finally {
@@ -124,17 +124,17 @@ class Run {
       visible: this.#lags.length,
       lag: percentilesOf(this.#lags),
       write: percentilesOf(this.#writes),
-      isClean: await this.#isClean(),
+      isClean: await this.#awaitCleanUp(),
     };
   }
 
   /** The lifetime of the probe's keys. */
-  get #seconds(): number {
+  get #keyTtlSeconds(): number {
     const { count, intervalMs, durationMs = count * intervalMs, waitMs } = this.#options;
     return Math.ceil((durationMs + waitMs) / 1_000) + RESERVE_SECONDS;
   }
 
-  async #send(arrivals: Arrivals): Promise<void> {
+  async #send(arrivals: ArrivalWatch): Promise<void> {
     const { count, intervalMs, durationMs = Number.POSITIVE_INFINITY } = this.#options;
     const begin = performance.now();
     for (let i = 0; i < count; i += 1) {
@@ -166,7 +166,7 @@ class Run {
     }
   }
 
-  #arrived(key: ByteString): void {
+  #onArrival(key: ByteString): void {
     const sentAt = this.#sentAt.get(key);
     // Replication wrote this key a second time.
     if (sentAt === undefined) return;
@@ -175,7 +175,7 @@ class Run {
     this.#changed.notify();
   }
 
-  async #wait(arrivals: Arrivals): Promise<void> {
+  async #wait(arrivals: ArrivalWatch): Promise<void> {
     const { waitMs, signal } = this.#options;
     const begin = performance.now();
     const isPending = (): boolean => this.#sentAt.size > 0 && this.#failure === undefined;
@@ -184,18 +184,18 @@ class Run {
       await this.#changed.until(isOver, { signal, timeoutMs: Math.min(waitMs, MAX_TIMER_MS) });
     } catch (error) {
       if (!signal.aborted) throw error;
-      const leftMs = begin + Math.min(waitMs, LAST_WAIT_MS) - performance.now();
+      const leftMs = begin + Math.min(waitMs, CANCEL_WAIT_MS) - performance.now();
       await this.#changed.until(isOver, { timeoutMs: Math.max(0, leftMs) });
     }
     if (isPending()) arrivals.throwIfBroken();
   }
 
   /** Waits for the puts in flight, whose keys the clean-up could otherwise miss. */
-  async #settleWrites(): Promise<void> {
+  async #awaitPuts(): Promise<void> {
     await this.#changed.until(() => this.#inFlight === 0);
   }
 
-  async #isClean(): Promise<boolean> {
+  async #awaitCleanUp(): Promise<boolean> {
     const deadline = performance.now() + CLEAN_UP_MS;
     for (;;) {
       if (await this.#isEmpty()) return true;
@@ -226,7 +226,7 @@ class Run {
 }
 
 /** Watches a prefix at the destination, and reports each key that is put. */
-class Arrivals {
+class ArrivalWatch {
   readonly #stream: ClientDuplexStream<pb.WatchRequest.$Properties, pb.WatchResponse>;
   readonly #created: Promise<void>;
   #failure: SyncerError | undefined;
@@ -265,9 +265,9 @@ class Arrivals {
     prefix: ByteString,
     onPut: (key: ByteString) => void,
     onBroken: () => void,
-  ): Promise<Arrivals> {
+  ): Promise<ArrivalWatch> {
     const stream = await client.watch(keysUnder(prefix));
-    const arrivals = new Arrivals(stream, client.endpoint, onPut, onBroken);
+    const arrivals = new ArrivalWatch(stream, client.endpoint, onPut, onBroken);
     await arrivals.#created;
     return arrivals;
   }

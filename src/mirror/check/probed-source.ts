@@ -1,5 +1,5 @@
 import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
-import { askEachEndpoint } from '../../etcd/client/each-endpoint.ts';
+import { tryEachEndpoint } from '../../etcd/client/each-endpoint.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 
 /** The operations that a probe performs on a source. */
@@ -30,7 +30,7 @@ export class ProbedEtcd implements ProbedSource {
 
   async begin(_: ByteString, seconds: number): Promise<void> {
     // If the response to a grant is lost, that lease has no keys and simply expires.
-    const { id } = await askEachEndpoint(this.#endpoints, () =>
+    const { id } = await tryEachEndpoint(this.#endpoints, () =>
       this.#client.leaseGrant(0n, seconds),
     );
     this.#lease = id;

@@ -84,10 +84,10 @@ export function* chunksOf(
   let slow = 0;
   let bytes = 0;
   for (const step of steps) {
-    const ofSlow = Number(SLOW.test(step.action));
+    const slowCost = Number(SLOW.test(step.action));
     const isFull =
       part.length >= limits.steps ||
-      slow + ofSlow > limits.slow ||
+      slow + slowCost > limits.slow ||
       bytes + step.subject.length > limits.bytes;
     if (part.length > 0 && isFull) {
       yield chunkOf(part);
@@ -96,7 +96,7 @@ export function* chunksOf(
       bytes = 0;
     }
     part.push(step);
-    slow += ofSlow;
+    slow += slowCost;
     bytes += step.subject.length;
   }
   if (part.length > 0) yield chunkOf(part);

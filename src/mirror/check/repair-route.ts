@@ -24,7 +24,7 @@ export interface RepairBody {
  * The body of a repair response: counts of what was done. `right` counts items that needed no
  * repair.
  */
-export interface RepairAnswer {
+export interface RepairResponse {
   readonly puts: number;
   readonly deletes: number;
   readonly leases_granted: number;
@@ -47,19 +47,19 @@ export function repairRoute(pipeline: () => Pipeline | undefined): Route {
     handle: async (request, response) => {
       const { clusterId, ...wanted } = parseRepair(await readJson(request, MAX_BODY_BYTES));
       const current = pipeline();
-      const reason = reasonNot(current, clusterId);
+      const reason = refusalReason(current, clusterId);
       if (current === undefined || reason !== undefined) {
         throw new SyncerError('REPAIR_NOT_NOW', reason ?? '');
       }
-      replyJson(response, answerOf(await current.destination.writer.repair(wanted)));
+      replyJson(response, toResponse(await current.destination.writer.repair(wanted)));
     },
   };
 }
 
-function reasonNot(pipeline: Pipeline | undefined, clusterId: string): string | undefined {
+function refusalReason(pipeline: Pipeline | undefined, clusterId: string): string | undefined {
   if (pipeline === undefined) return 'this instance is not writing to the destination';
-  const ours = pipeline.source.identity.clusterId.toString(16);
-  if (ours !== clusterId) return `this instance replicates cluster ${ours}, not ${clusterId}`;
+  const sourceId = pipeline.source.identity.clusterId.toString(16);
+  if (sourceId !== clusterId) return `this instance replicates cluster ${sourceId}, not ${clusterId}`;
   const { phase, isFrozen } = pipeline;
   if (isFrozen) return 'the destination is being promoted';
   return phase === 'replicating' ? undefined : `the phase is ${phase}, not replicating`;
@@ -74,10 +74,10 @@ export function parseRepair(body: unknown): RepairRequest & { readonly clusterId
   }
   const request = {
     clusterId,
-    keys: bytesOf(fields, 'keys'),
-    leases: textsOf(fields, 'leases').map(leaseOf),
-    users: bytesOf(fields, 'users'),
-    roles: bytesOf(fields, 'roles'),
+    keys: parseBase64List(fields, 'keys'),
+    leases: parseStringList(fields, 'leases').map(parseLeaseId),
+    users: parseBase64List(fields, 'users'),
+    roles: parseBase64List(fields, 'roles'),
   };
   const { keys, leases, users, roles } = request;
   const count = keys.length + leases.length + users.length + roles.length;
@@ -87,8 +87,8 @@ export function parseRepair(body: unknown): RepairRequest & { readonly clusterId
   return request;
 }
 
-function bytesOf(fields: Record<string, unknown>, name: string): ByteString[] {
-  return textsOf(fields, name).map(text => {
+function parseBase64List(fields: Record<string, unknown>, name: string): ByteString[] {
+  return parseStringList(fields, name).map(text => {
     const bytes = Buffer.from(text, 'base64');
     if (bytes.length === 0 || bytes.toString('base64') !== text) {
       throw new RequestError(400, `${name} must contain non-empty base64 strings`);
@@ -97,20 +97,20 @@ function bytesOf(fields: Record<string, unknown>, name: string): ByteString[] {
   });
 }
 
-function textsOf(fields: Record<string, unknown>, name: string): readonly string[] {
+function parseStringList(fields: Record<string, unknown>, name: string): readonly string[] {
   const texts = fields[name] ?? [];
   if (Array.isArray(texts) && texts.every(text => typeof text === 'string')) return texts;
   throw new RequestError(400, `${name} must be a list of strings`);
 }
 
 /** Lease IDs are signed in etcd's API. */
-function leaseOf(text: string): bigint {
+function parseLeaseId(text: string): bigint {
   const id = /^[0-9a-f]{1,16}$/.test(text) ? BigInt(`0x${text}`) : 0n;
   if (id === 0n) throw new RequestError(400, 'leases must be IDs in hex');
   return BigInt.asIntN(64, id);
 }
 
-function answerOf(report: RepairReport): RepairAnswer {
+function toResponse(report: RepairReport): RepairResponse {
   const { puts, deletes, leasesGranted, leasesRenewed, leasesRevoked, auth, right, kept } = report;
   return {
     puts,

@@ -3,7 +3,7 @@ import type { AlignedPair, Difference, DifferenceKind } from './types.ts';
 import { DIFFERENCE_KINDS } from './types.ts';
 
 /** The results of comparing leases, users, roles and logins. */
-export interface BesideKeys {
+export interface NonKeyResults {
   readonly leases: number;
   readonly users: number;
   readonly roles: number;
@@ -19,7 +19,7 @@ export interface BesideKeys {
   readonly foreignRoles: readonly ByteString[];
 }
 
-export interface CheckReport extends BesideKeys {
+export interface CheckReport extends NonKeyResults {
   /** Set if the source is a ZooKeeper ensemble, whose revisions are zxids. Undefined for etcd. */
   readonly kind?: 'zookeeper';
   readonly clusterId: bigint;
@@ -53,11 +53,11 @@ export interface CheckReport extends BesideKeys {
 }
 
 /** The message for `isStale`. */
-export const STALE =
+export const STALE_MESSAGE =
   'the source was ahead when the check started, and the checkpoint has not advanced since';
 
 /** The defaults of a report when only keys were compared. */
-const NOTHING_BESIDE = {
+const KEYS_ONLY_DEFAULTS = {
   leases: 0,
   users: 0,
   roles: 0,
@@ -75,13 +75,13 @@ const NOTHING_BESIDE = {
  *
  * @param rest the remaining fields, of which those of NonKeyResults are optional
  */
-export function reportOf(
+export function buildCheckReport(
   { compared, values, foreign, unknown, pairs }: KeyCheckProgress,
   { total, counts, first }: Findings,
   rest: Pick<CheckReport, 'clusterId' | 'sourceRevision' | 'seconds'> & Partial<CheckReport>,
 ): CheckReport {
   return {
-    ...NOTHING_BESIDE,
+    ...KEYS_ONLY_DEFAULTS,
     pairs,
     keys: compared,
     values,

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { isForbiddenAtSource } from '../../base/errors/error-codes.ts';
+import { isSourceAccessDenied } from '../../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, EMPTY_BYTES, utf8ToByteString } from '../../base/model/bytes.ts';
 import type { Context } from '../../config/context.ts';
@@ -7,22 +7,22 @@ import { openDestinationClient } from '../../config/destination-client.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
 import { openSourceClient } from '../../config/source-client.ts';
-import { askEachEndpoint } from '../../etcd/client/each-endpoint.ts';
+import { tryEachEndpoint } from '../../etcd/client/each-endpoint.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 import { readDivergence } from '../../storage/data-dir/one-history.ts';
-import type { MeetSource } from '../source/source.ts';
+import type { IdentifySource } from '../source/source.ts';
 import {
   checkpointKey,
-  decodeIfKnown,
+  tryDecodeCheckpoint,
   type ExistingCheckpoint,
-  filterMark,
+  filterHash,
   readCheckpoint,
   readCheckpoints,
   replaceCheckpoints,
 } from '../writer/checkpoint.ts';
 import { neededSeeding } from '../writer/on-nonempty.ts';
-import { sameCluster } from '../writer/refuse-source.ts';
+import { sameClusterError } from '../writer/refuse-source.ts';
 import type { Checkpoint } from '../writer/types.ts';
 import { planResync, type ResyncPlan } from './plan-resync.ts';
 
@@ -33,7 +33,7 @@ import { planResync, type ResyncPlan } from './plan-resync.ts';
 const ATTEMPTS = 20;
 
 interface ResyncOptions extends Context {
-  readonly meet: MeetSource;
+  readonly identify: IdentifySource;
   readonly dryRun: boolean;
   readonly isForced: boolean;
 }
@@ -52,7 +52,7 @@ export interface ResyncReport extends ResyncPlan {
  */
 export async function resync(options: ResyncOptions): Promise<ResyncReport> {
   const { config } = options;
-  const { clusterId } = await options.meet(options);
+  const { clusterId } = await options.identify(options);
   const isReachable = config.sourceEndpoints.length > 0;
   using source = isReachable ? await openSourceClient(options) : undefined;
   using client = await openDestinationClient(options);
@@ -77,37 +77,37 @@ async function attemptResync(
 ): Promise<ResyncReport | undefined> {
   const prefix = utf8ToByteString(config.checkpointPrefix);
   const key = checkpointKey(prefix, clusterId);
-  const ask = <T>(question: () => Promise<T>) => askEachEndpoint(config.destEndpoints, question);
+  const ask = <T>(request: () => Promise<T>) => tryEachEndpoint(config.destEndpoints, request);
   // This throws on an unreadable checkpoint, which an operator has put there to lock out every
   // etcd-syncer.
-  const there = await ask(() => readCheckpoint(client, key));
-  const sourceRevision = await revisionOf(
+  const atDestination = await ask(() => readCheckpoint(client, key));
+  const sourceRevision = await readSourceRevision(
     source,
     key,
-    there.checkpoint,
-    there.answeredBy === clusterId,
+    atDestination.checkpoint,
+    atDestination.answeredBy === clusterId,
   );
   const found = await ask(() => readCheckpoints(client, prefix));
   const plan = planResync({
     clusterId,
     sourceRevision,
     found,
-    filter: filterMark(keyFilterOf(config)),
-    noted: (await readDivergence(config.dataDir))?.message,
+    filter: filterHash(keyFilterOf(config)),
+    recordedDivergence: (await readDivergence(config.dataDir))?.message,
     isForced,
     nowMs: Date.now(),
   });
   const report = { ...plan, clusterId, sourceRevision };
   if (plan.next === undefined) return report;
-  const next = plan.before === undefined ? await intoUnknown(plan.next, config, client) : plan.next;
+  const next = plan.before === undefined ? await applyNonemptyPolicy(plan.next, config, client) : plan.next;
   if (dryRun) return report;
   const writer = randomBytes(8).toString('hex');
   const changes = [{ key, version: versionOf(found, clusterId), checkpoint: { ...next, writer } }];
   const { before } = plan;
   if (before !== undefined && before.clusterId !== clusterId) {
-    const left = { ...before, successor: clusterId, writer };
+    const superseded = { ...before, successor: clusterId, writer };
     const version = versionOf(found, before.clusterId);
-    changes.push({ key: checkpointKey(prefix, before.clusterId), version, checkpoint: left });
+    changes.push({ key: checkpointKey(prefix, before.clusterId), version, checkpoint: superseded });
   }
   return (await replaceCheckpoints(client, changes)) ? report : undefined;
 }
@@ -116,7 +116,7 @@ async function attemptResync(
  * Applies --on-nonempty to a destination without a checkpoint, whose keys may belong to other
  * writers. Throws DEST_NOT_EMPTY if the policy refuses them.
  */
-async function intoUnknown(
+async function applyNonemptyPolicy(
   next: Omit<Checkpoint, 'writer'>,
   config: Config,
   client: EtcdClient,
@@ -137,24 +137,24 @@ function versionOf(found: readonly ExistingCheckpoint[], clusterId: bigint): num
  *
  * Throws SAME_CLUSTER if the source has the destination's own checkpoint.
  */
-async function revisionOf(
+async function readSourceRevision(
   source: EtcdClient | undefined,
   key: ByteString,
-  there: Checkpoint | undefined,
-  hasOneId: boolean,
+  atDestination: Checkpoint | undefined,
+  hasSameClusterId: boolean,
 ): Promise<number | undefined> {
   if (source === undefined) return undefined;
   try {
-    const { header, kvs } = await askEachEndpoint(source.endpoints, () =>
+    const { header, kvs } = await tryEachEndpoint(source.endpoints, () =>
       source.range({ key: Buffer.from(key, 'latin1') }),
     );
-    const here = decodeIfKnown(kvs?.[0]?.value ?? EMPTY_BYTES);
+    const atSource = tryDecodeCheckpoint(kvs?.[0]?.value ?? EMPTY_BYTES);
     // Compare the writer IDs, because the position may advance between the two reads.
-    if (hasOneId && here?.writer === there?.writer) throw sameCluster(there?.clusterId ?? 0n);
+    if (hasSameClusterId && atSource?.writer === atDestination?.writer) throw sameClusterError(atDestination?.clusterId ?? 0n);
     return toNumber(header?.revision);
   } catch (error) {
     const { code } = toSyncerError(error);
-    if (isForbiddenAtSource(code)) return undefined;
+    if (isSourceAccessDenied(code)) return undefined;
     throw error;
   }
 }

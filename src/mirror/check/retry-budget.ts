@@ -8,7 +8,7 @@ const MAX_DELAY_MS = 2_000;
  * Retries reads while a cluster is unreachable, but only for a limited time, because a check has to
  * finish.
  */
-export class Patience {
+export class RetryBudget {
   readonly signal: AbortSignal;
   readonly #logger: Logger;
   readonly #limitMs: number;
@@ -21,7 +21,7 @@ export class Patience {
   }
 
   /** @param what the action, as it follows "could not" in the log */
-  with<T>(what: string, attempt: () => Promise<T>): Promise<T> {
+  run<T>(what: string, attempt: () => Promise<T>): Promise<T> {
     const deadline = performance.now() + this.#limitMs;
     return retry(attempt, {
       logger: this.#logger,

@@ -7,18 +7,18 @@ import type { RunContext } from '../../config/context.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
 import { openSourceClient } from '../../config/source-client.ts';
 import type { CheckStatus } from '../../server/status/status.ts';
-import { Check, checkOptionsOf } from './check.ts';
-import { type CheckReport, resultOf, STALE } from './report.ts';
+import { Check, defaultCheckOptions } from './check.ts';
+import { type CheckReport, resultOf, STALE_MESSAGE } from './report.ts';
 import type { Difference } from './types.ts';
 
 /** Number of differences named in the error message. */
-const LIMIT = 3;
+const MAX_NAMED = 3;
 /**
  * Fraction of the interval to wait before the first check, so that a crash-looping process does not
  * read everything on each start.
  */
-const FIRST_SHARE = 0.1;
-const MAX_FIRST_MS = 600_000;
+const FIRST_DELAY_FRACTION = 0.1;
+const MAX_FIRST_DELAY_MS = 600_000;
 const POLL_MS = 500;
 
 export interface ScheduledCheckOptions {
@@ -77,7 +77,7 @@ export class ScheduledCheck {
         intervalSeconds: config.checkInterval,
         compare: (run, signal) =>
           new Check({
-            ...checkOptionsOf(config),
+            ...defaultCheckOptions(config),
             source,
             destination,
             share: config.checkSample / 100,
@@ -87,7 +87,7 @@ export class ScheduledCheck {
             maxLoad: config.checkMaxLoad / 100,
             isBehind: async () =>
               config.checkMaxLag > 0 && options.lagSeconds() > config.checkMaxLag,
-            limit: LIMIT,
+            limit: MAX_NAMED,
             confirmedIndex: async () => options.confirmedIndex(),
             logger,
             signal,
@@ -123,10 +123,10 @@ export class ScheduledCheck {
     const pause = (delayMs: number): Promise<void> => sleep(delayMs, undefined, { signal });
     const intervalMs = intervalSeconds * 1_000;
     try {
-      await pause(Math.min(intervalMs * FIRST_SHARE, MAX_FIRST_MS));
+      await pause(Math.min(intervalMs * FIRST_DELAY_FRACTION, MAX_FIRST_DELAY_MS));
       for (;;) {
         while (!isReplicating()) await pause(POLL_MS);
-        await this.#once(signal);
+        await this.#checkOnce(signal);
         await pause(intervalMs);
       }
     } catch (error) {
@@ -134,12 +134,12 @@ export class ScheduledCheck {
     }
   }
 
-  async #once(signal: AbortSignal): Promise<void> {
+  async #checkOnce(signal: AbortSignal): Promise<void> {
     const { compare, metrics, errors } = this.#options;
     const run = this.#runs;
     this.#runs += 1;
     try {
-      this.#tell(await compare(run, signal));
+      this.#publish(await compare(run, signal));
     } catch (error) {
       if (signal.aborted) return;
       metrics.add('etcd_syncer_check_failures_total');
@@ -154,13 +154,13 @@ export class ScheduledCheck {
    * Publishes the result. Throws CHECK_NO_PAIR if every difference may be a change in flight, or if
    * replication has stalled.
    */
-  #tell(report: CheckReport): void {
+  #publish(report: CheckReport): void {
     const { metrics, errors, logger } = this.#options;
     const { keys, values, leases, total, unsettled, counts, first, seconds } = report;
     if (resultOf(report) === 'unknown') {
       const names = namesOf(report.firstUnsettled);
       const text = `${unsettled} differences in leases, users or roles may be changes still in flight, such as ${names}`;
-      throw new SyncerError('CHECK_NO_PAIR', unsettled > 0 ? text : STALE);
+      throw new SyncerError('CHECK_NO_PAIR', unsettled > 0 ? text : STALE_MESSAGE);
     }
     for (const [kind, count] of Object.entries(counts)) {
       metrics.set('etcd_syncer_check_differences', count, { kind });

@@ -1,23 +1,23 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { AlignedPairs } from './pair.ts';
-import type { Patience } from './retry-budget.ts';
+import type { RetryBudget } from './retry-budget.ts';
 import type { Difference } from './types.ts';
 
 /**
  * Number of comparisons after the destination has caught up. One is not enough, because a lease is
  * revoked there shortly after the batch that deleted its keys.
  */
-const LOOKS = 3;
+const ATTEMPTS = 3;
 /**
  * Number of comparisons for a source that polls leases and users, which it does at least every 10
  * s.
  */
-const POLLED_LOOKS = 13;
-const LOOK_MS = 1_000;
+const POLLED_ATTEMPTS = 13;
+const RETRY_MS = 1_000;
 
 interface SettleOptions {
   /** Returns the current differences, reading the destination first and the source afterwards. */
-  readonly look: () => Promise<readonly Difference[]>;
+  readonly compare: () => Promise<readonly Difference[]>;
   /** Returns the source's commit index, or undefined if the source does not report it. */
   readonly committedIndex: () => Promise<number | undefined>;
   /**
@@ -26,7 +26,7 @@ interface SettleOptions {
    */
   readonly isPolled?: boolean;
   readonly pairs: Pick<AlignedPairs, 'reaches'>;
-  readonly patience: Pick<Patience, 'signal'>;
+  readonly retryBudget: Pick<RetryBudget, 'signal'>;
 }
 
 interface Settled {
@@ -44,21 +44,21 @@ interface Settled {
  * first attempt.
  */
 export async function settledDifferences(options: SettleOptions): Promise<Settled> {
-  const { look, committedIndex, pairs, patience } = options;
-  let left = await look();
-  if (left.length === 0) return { differences: [], isCertain: true };
+  const { compare, committedIndex, pairs, retryBudget } = options;
+  let remaining = await compare();
+  if (remaining.length === 0) return { differences: [], isCertain: true };
   const committed = await committedIndex();
   const isCertain = committed !== undefined && (await pairs.reaches(committed));
-  const looks = options.isPolled === true ? POLLED_LOOKS : LOOKS;
-  for (let i = 0; i < looks && left.length > 0; i += 1) {
-    if (i > 0) await sleep(LOOK_MS, undefined, { signal: patience.signal });
-    const again = new Set((await look()).map(identity));
-    left = left.filter(difference => again.has(identity(difference)));
+  const attempts = options.isPolled === true ? POLLED_ATTEMPTS : ATTEMPTS;
+  for (let i = 0; i < attempts && remaining.length > 0; i += 1) {
+    if (i > 0) await sleep(RETRY_MS, undefined, { signal: retryBudget.signal });
+    const current = new Set((await compare()).map(differenceKey));
+    remaining = remaining.filter(difference => current.has(differenceKey(difference)));
   }
-  return { differences: left, isCertain: isCertain || left.length === 0 };
+  return { differences: remaining, isCertain: isCertain || remaining.length === 0 };
 }
 
-function identity(difference: Difference): string {
+function differenceKey(difference: Difference): string {
   const { kind, subject, source, destination } = difference;
   return JSON.stringify([kind, subject, source, destination]);
 }

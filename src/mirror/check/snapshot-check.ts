@@ -10,13 +10,13 @@ import { keepsForeign } from '../writer/on-nonempty.ts';
 import type { KeyPage } from '../writer/planner/page-cursor.ts';
 import { statePages } from '../writer/state-pages.ts';
 import type { Checkpoint } from '../writer/types.ts';
-import { type CompareOptions, PATIENCE_MS } from './check.ts';
+import { type CompareOptions, RETRY_BUDGET_MS } from './check.ts';
 import { KeyCheck } from './key-check.ts';
 import type { KeySource } from './key-source.ts';
 import { paceOf } from './pace.ts';
-import { flawOf } from './pair.ts';
-import { type CheckReport, Findings, reportOf } from './report.ts';
-import { Patience } from './retry-budget.ts';
+import { unalignedReason } from './pair.ts';
+import { type CheckReport, Findings, buildCheckReport } from './report.ts';
+import { RetryBudget } from './retry-budget.ts';
 import { scopeOf } from './scope.ts';
 import type { AlignedPair } from './types.ts';
 
@@ -30,33 +30,33 @@ interface SnapshotCheckOptions extends CompareOptions {
  * Only keys, values and lease bindings are compared, since etcd keeps no history of leases, users
  * and roles. Throws CHECK_NO_CHECKPOINT or CHECK_NO_PAIR if there is no such past state.
  */
-export async function checkSnapshot(options: SnapshotCheckOptions): Promise<CheckReport> {
+export async function compareWithSnapshot(options: SnapshotCheckOptions): Promise<CheckReport> {
   const { destination, filter, contents, clusterId, signal, limit } = options;
   const startedMs = performance.now();
-  const patience = new Patience(options.logger, signal, PATIENCE_MS);
+  const retryBudget = new RetryBudget(options.logger, signal, RETRY_BUDGET_MS);
   const findings = new Findings(limit);
   const scope = scopeOf(filter, options.onlyPrefix);
   const key = checkpointKey(options.checkpointPrefix, clusterId);
-  const there = await patience.with('read the checkpoint', () => readCheckpoint(destination, key));
+  const stored = await retryBudget.run('read the checkpoint', () => readCheckpoint(destination, key));
   const keys = new KeyCheck({
     ...options,
-    keepsForeign: keepsForeign(there.checkpoint, options.onNonempty),
+    keepsForeign: keepsForeign(stored.checkpoint, options.onNonempty),
     source: new SnapshotSource(contents, filter, scope.source),
     pairs: new SnapshotPairs({
       destination,
       checkpointKey: key,
       sourceRevision: contents.state.revision,
-      patience,
+      retryBudget,
     }),
     prefixes: scope.destination,
     share: 1,
     seed: 0,
     pace: paceOf(options),
-    patience,
+    retryBudget,
     findings,
   });
   await keys.run();
-  return reportOf(keys.progress, findings, {
+  return buildCheckReport(keys.progress, findings, {
     clusterId,
     sourceRevision: contents.state.revision,
     seconds: (performance.now() - startedMs) / 1_000,
@@ -68,11 +68,11 @@ interface SnapshotPairOptions {
   readonly checkpointKey: ByteString;
   /** Revision of the snapshot. */
   readonly sourceRevision: number;
-  readonly patience: Patience;
+  readonly retryBudget: RetryBudget;
 }
 
 /** A past version of the checkpoint, and a revision of the destination at which that version was current. */
-interface Found {
+interface PastCheckpoint {
   readonly checkpoint: Checkpoint;
   readonly writtenAt: number;
   readonly revision: number;
@@ -93,18 +93,18 @@ export class SnapshotPairs {
   /** Throws CHECK_NO_CHECKPOINT or CHECK_NO_PAIR if there is no such revision. */
   async take(): Promise<AlignedPair> {
     const { sourceRevision, checkpointKey } = this.#options;
-    const newest = await this.#at(0);
+    const newest = await this.#checkpointAt(0);
     if (newest === undefined) {
       const text = `the destination has no key ${JSON.stringify(checkpointKey)}`;
       throw new SyncerError('CHECK_NO_CHECKPOINT', text);
     }
-    const isBefore = ({ checkpoint }: Found): boolean => checkpoint.revision <= sourceRevision;
+    const isBefore = ({ checkpoint }: PastCheckpoint): boolean => checkpoint.revision <= sourceRevision;
     const found = isBefore(newest) ? newest : await this.#search(newest.writtenAt - 1, isBefore);
     if (found === undefined) {
       const text = `the destination has compacted its state as of the snapshot's revision ${sourceRevision}`;
       throw new SyncerError('CHECK_NO_PAIR', text);
     }
-    const { checkpoint, revision } = await this.#whole(found);
+    const { checkpoint, revision } = await this.#lastConsistent(found);
     return {
       index: checkpoint.index,
       sourceRevision: checkpoint.revision,
@@ -116,35 +116,35 @@ export class SnapshotPairs {
    * Returns `found`, or the last consistent checkpoint before it if `found` is in the middle of a
    * change. Throws CHECK_NO_PAIR if there is none.
    */
-  async #whole(found: Found): Promise<Found> {
-    const flaw = flawOf(found.checkpoint, 0);
-    if (flaw === undefined) return found;
+  async #lastConsistent(found: PastCheckpoint): Promise<PastCheckpoint> {
+    const reason = unalignedReason(found.checkpoint, 0);
+    if (reason === undefined) return found;
     const { index } = found.checkpoint;
     const earlier = await this.#search(
       found.writtenAt - 1,
-      ({ checkpoint }) => checkpoint.index < index || flawOf(checkpoint, 0) === undefined,
+      ({ checkpoint }) => checkpoint.index < index || unalignedReason(checkpoint, 0) === undefined,
     );
     if (earlier === undefined) {
-      throw new SyncerError('CHECK_NO_PAIR', `${flaw}; no earlier consistent state is available`);
+      throw new SyncerError('CHECK_NO_PAIR', `${reason}; no earlier consistent state is available`);
     }
-    return await this.#whole(earlier);
+    return await this.#lastConsistent(earlier);
   }
 
   /**
    * Finds the last checkpoint that satisfies `isBefore`, up to destination revision `last`.
    * Checkpoints only move forward, so a binary search works.
    */
-  async #search(last: number, isBefore: (found: Found) => boolean): Promise<Found | undefined> {
-    let found: Found | undefined;
+  async #search(last: number, isBefore: (found: PastCheckpoint) => boolean): Promise<PastCheckpoint | undefined> {
+    let found: PastCheckpoint | undefined;
     let [low, high] = [1, last];
     while (low <= high) {
       const middle = Math.floor((low + high) / 2);
-      const there = await this.#at(middle);
-      if (there === undefined) low = middle + 1;
-      else if (isBefore(there)) {
-        found = there;
+      const stored = await this.#checkpointAt(middle);
+      if (stored === undefined) low = middle + 1;
+      else if (isBefore(stored)) {
+        found = stored;
         low = middle + 1;
-      } else high = there.writtenAt - 1;
+      } else high = stored.writtenAt - 1;
     }
     return found;
   }
@@ -153,11 +153,11 @@ export class SnapshotPairs {
    * Reads the checkpoint at a destination revision, where 0 means the current one. Returns
    * undefined if it did not exist then, or if the revision is compacted.
    */
-  async #at(revision: number): Promise<Found | undefined> {
-    const { destination, checkpointKey, patience } = this.#options;
+  async #checkpointAt(revision: number): Promise<PastCheckpoint | undefined> {
+    const { destination, checkpointKey, retryBudget } = this.#options;
     const key = Buffer.from(checkpointKey, 'latin1');
     try {
-      const { kvs, header } = await patience.with('read the checkpoint', () =>
+      const { kvs, header } = await retryBudget.run('read the checkpoint', () =>
         destination.range({ key, revision }),
       );
       const kv = kvs?.[0];

@@ -5,7 +5,7 @@ import { retry } from '../../base/util/retry.ts';
 import type { Context } from '../../config/context.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
-import { askEachEndpoint } from '../../etcd/client/each-endpoint.ts';
+import { tryEachEndpoint } from '../../etcd/client/each-endpoint.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { checkpointKey, readCheckpoint } from '../writer/checkpoint.ts';
 import { LeaseKeeper } from '../writer/lease-keeper.ts';
@@ -61,7 +61,7 @@ export class LeaseHold {
       const held = this.#leases.filter(({ id, hasKeys }) => hasKeys && keeper.has(id));
       if (held.length === 0) return;
       const seconds = held.reduce(
-        (least, { id, ttl }) => Math.min(least, keeper.ttlOf(id, ttl)),
+        (shortest, { id, ttl }) => Math.min(shortest, keeper.ttlOf(id, ttl)),
         Number.POSITIVE_INFINITY,
       );
       this.#options.logger.warn(
@@ -78,13 +78,13 @@ export class LeaseHold {
    */
   async keepUntil(
     signal: AbortSignal,
-    isOver: (checkpoint: Checkpoint) => boolean = () => false,
+    isDone: (checkpoint: Checkpoint) => boolean = () => false,
   ): Promise<boolean> {
     const { logger } = this.#options;
-    let hasEndedInOrder = false;
+    let endedCleanly = false;
     await this.#withClient(signal, async (client, keeper) => {
-      const retried = { logger, signal, what: 'read the checkpoint', maxDelayMs: POLL_MS };
-      const read = () => retry(() => this.#readCheckpoint(client), retried);
+      const retryOptions = { logger, signal, what: 'read the checkpoint', maxDelayMs: POLL_MS };
+      const read = () => retry(() => this.#readCheckpoint(client), retryOptions);
       let checkpoint = await read();
       if (!this.#adoptAll(keeper, checkpoint)) return;
       keeper.start();
@@ -92,10 +92,10 @@ export class LeaseHold {
       do {
         await pause(POLL_MS, signal);
         checkpoint = await read();
-      } while (isReplicated(checkpoint) && !isOver(checkpoint));
-      hasEndedInOrder = isReplicated(checkpoint);
+      } while (isReplicating(checkpoint) && !isDone(checkpoint));
+      endedCleanly = isReplicating(checkpoint);
     });
-    return hasEndedInOrder || signal.aborted;
+    return endedCleanly || signal.aborted;
   }
 
   async #withClient(
@@ -124,12 +124,12 @@ export class LeaseHold {
     const { config, clusterId } = this.#options;
     const key = checkpointKey(utf8ToByteString(config.checkpointPrefix), clusterId);
     const read = () => readCheckpoint(client, key);
-    return (await askEachEndpoint(config.destEndpoints, read)).checkpoint;
+    return (await tryEachEndpoint(config.destEndpoints, read)).checkpoint;
   }
 
   /** Returns false if this pair must not renew the leases. */
   #adoptAll(keeper: LeaseKeeper, checkpoint: Checkpoint | undefined): boolean {
-    if (!isReplicated(checkpoint)) return false;
+    if (!isReplicating(checkpoint)) return false;
     keeper.setScope(new LeaseScope(keyFilterOf(this.#options.config), checkpoint));
     for (const { id, ttl, hasKeys } of this.#leases) {
       keeper.adopt(id, ttl);
@@ -139,6 +139,6 @@ export class LeaseHold {
   }
 }
 
-function isReplicated(checkpoint: Checkpoint | undefined): checkpoint is Checkpoint {
+function isReplicating(checkpoint: Checkpoint | undefined): checkpoint is Checkpoint {
   return checkpoint !== undefined && checkpoint.promoted === undefined;
 }

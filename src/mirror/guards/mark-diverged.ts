@@ -4,10 +4,10 @@ import { retry } from '../../base/util/retry.ts';
 import type { Context } from '../../config/context.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
 import { checkpointKey, readCheckpoint, replaceCheckpoints } from '../writer/checkpoint.ts';
-import { judgeHistory } from '../writer/validate-checkpoint.ts';
+import { validateHistory } from '../writer/validate-checkpoint.ts';
 
 /** How long to retry while the destination is unreachable or the checkpoint keeps changing. */
-const TELL_MS = 15_000;
+const RETRY_TIMEOUT_MS = 15_000;
 const DEADLINE_MS = 2_000;
 
 /**
@@ -30,7 +30,7 @@ export async function markDiverged(
     if (checkpoint === undefined || checkpoint.promoted !== undefined) return;
     // Throws if another process has already recorded the divergence, or an operator has run
     // `resync`.
-    judgeHistory(checkpoint, { history });
+    validateHistory(checkpoint, { history });
     const marked = { ...checkpoint, diverged: reason };
     if (await replaceCheckpoints(client, [{ key, version, checkpoint: marked }])) return;
     throw new SyncerError('DEST_UNREACHABLE', 'the checkpoint changed while it was being marked as diverged');
@@ -38,7 +38,7 @@ export async function markDiverged(
   try {
     await retry(mark, {
       logger,
-      signal: AbortSignal.timeout(TELL_MS),
+      signal: AbortSignal.timeout(RETRY_TIMEOUT_MS),
       what: 'record the diverged source history at the destination',
       maxDelayMs: 1_000,
     });

@@ -2,7 +2,7 @@ import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import type { Context } from '../../config/context.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
-import { askEachEndpoint } from '../../etcd/client/each-endpoint.ts';
+import { tryEachEndpoint } from '../../etcd/client/each-endpoint.ts';
 import { checkpointKey, readCheckpoint } from '../writer/checkpoint.ts';
 import type { Checkpoint } from '../writer/types.ts';
 
@@ -17,12 +17,12 @@ const DEADLINE_MS = 2_000;
  * Throws DEST_CHECKPOINT_FORMAT if the checkpoint cannot be decoded, and DEST_CHECKPOINT_FOREIGN if
  * the data directory is empty and `resync` has switched the destination to another cluster.
  */
-export async function lookAtCheckpoint(
+export async function readCheckpointEarly(
   context: Context,
   clusterId: bigint,
 ): Promise<Checkpoint | undefined> {
   const { config } = context;
-  const found = await readIfAnswered(context, clusterId);
+  const found = await readIfReachable(context, clusterId);
   if (found === undefined || (await config.dataDir.clusterId()) !== undefined) return found;
   if (found.successor !== undefined) {
     const ids = [found.successor, clusterId].map(id => id.toString(16));
@@ -33,7 +33,7 @@ export async function lookAtCheckpoint(
   return found;
 }
 
-async function readIfAnswered(
+async function readIfReachable(
   context: Context,
   clusterId: bigint,
 ): Promise<Checkpoint | undefined> {
@@ -42,8 +42,8 @@ async function readIfAnswered(
   using client = await openDestinationClient(context, limits);
   try {
     const key = checkpointKey(utf8ToByteString(config.checkpointPrefix), clusterId);
-    const ask = () => readCheckpoint(client, key);
-    return (await askEachEndpoint(config.destEndpoints, ask)).checkpoint;
+    const read = () => readCheckpoint(client, key);
+    return (await tryEachEndpoint(config.destEndpoints, read)).checkpoint;
   } catch (error) {
     const { code, message } = toSyncerError(error);
     if (code === 'DEST_CHECKPOINT_FORMAT') throw error;

@@ -3,12 +3,12 @@ import { utf8ToByteString } from '../../base/model/bytes.ts';
 import type { Context } from '../../config/context.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
 import { openSourceClient } from '../../config/source-client.ts';
-import { askEachEndpoint } from '../../etcd/client/each-endpoint.ts';
+import { tryEachEndpoint } from '../../etcd/client/each-endpoint.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toId, toNumber } from '../../etcd/client/int64.ts';
 import { keysUnder } from '../../etcd/client/prefix.ts';
 import type { Checkpoint } from '../writer/types.ts';
-import { checkpointsAmong, pairReversed, wayBack } from './upstream.ts';
+import { checkpointsAmong, pairReversedError, findLoop } from './upstream.ts';
 
 /*
  * Detects replication loops from the checkpoints that the two clusters hold. Two histories must
@@ -19,7 +19,7 @@ import { checkpointsAmong, pairReversed, wayBack } from './upstream.ts';
 const DEADLINE_MS = 2_000;
 
 /** The checkpoints in a cluster. They show which sources are replicated into it. */
-export interface Writers {
+export interface ClusterCheckpoints {
   /** ID of the cluster that responded. */
   readonly clusterId: bigint;
   /** That cluster's revision. */
@@ -28,10 +28,10 @@ export interface Writers {
 }
 
 /** Reads all checkpoints under a prefix, linearizably. */
-export async function readWriters(
+export async function readClusterCheckpoints(
   client: Pick<EtcdClient, 'range'>,
   checkpointPrefix: string,
-): Promise<Writers> {
+): Promise<ClusterCheckpoints> {
   const prefix = utf8ToByteString(checkpointPrefix);
   const { header, kvs } = await client.range(keysUnder(prefix));
   return {
@@ -45,7 +45,7 @@ export async function readWriters(
  * True if the destination was promoted from this source. Replication in the opposite direction is
  * then an intended failback, not a loop.
  */
-export function isCutOver(source: Writers, destination: Writers): boolean {
+export function isFailback(source: ClusterCheckpoints, destination: ClusterCheckpoints): boolean {
   return destination.checkpoints.some(
     ({ clusterId, promoted }) => clusterId === source.clusterId && promoted !== undefined,
   );
@@ -70,12 +70,12 @@ export async function refuseReversed(context: Context): Promise<SyncerError | un
   using destination = await openDestinationClient(context, limits);
   try {
     const [from, to] = await Promise.all([
-      askEachEndpoint(sourceEndpoints, () => readWriters(source, checkpointPrefix)),
-      askEachEndpoint(destEndpoints, () => readWriters(destination, checkpointPrefix)),
+      tryEachEndpoint(sourceEndpoints, () => readClusterCheckpoints(source, checkpointPrefix)),
+      tryEachEndpoint(destEndpoints, () => readClusterCheckpoints(destination, checkpointPrefix)),
     ]);
-    const found = wayBack(from.checkpoints, to.clusterId);
-    if (found === undefined || isCutOver(from, to)) return undefined;
-    throw pairReversed(found, to.clusterId, checkpointPrefix);
+    const loop = findLoop(from.checkpoints, to.clusterId);
+    if (loop === undefined || isFailback(from, to)) return undefined;
+    throw pairReversedError(loop, to.clusterId, checkpointPrefix);
   } catch (error) {
     const reason = toSyncerError(error);
     if (reason.code === 'PAIR_REVERSED') throw reason;

@@ -5,10 +5,10 @@ import { formatCount } from '../../base/util/units.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { RevisionState } from '../../server/status/status.ts';
-import { readWriters } from './refuse-reversed.ts';
+import { readClusterCheckpoints } from './refuse-reversed.ts';
 
 /** A lead that the source needs years to make up: about ten at 1,000 writes per second. */
-const YEARS = 3e11;
+const SAFE_LEAD = 3e11;
 
 interface RevisionVerdict {
   readonly state: RevisionState;
@@ -16,7 +16,7 @@ interface RevisionVerdict {
   readonly text: string;
 }
 
-const MEANING =
+const CLIENT_IMPACT =
   'after a promotion, Kubernetes and other clients that watch or compare by revision may silently mistake old data for new. Clients that do not keep revisions, such as those of Dubbo and Patroni, are not affected';
 
 /**
@@ -25,14 +25,14 @@ const MEANING =
  *
  * @param source the highest revision that the source may have issued
  */
-export function judgeRevisions(source: number, destination: number): RevisionVerdict {
-  const ours = `the destination's revision (${formatCount(destination)})`;
-  const theirs = `the source's (${formatCount(source)})`;
-  if (destination - source >= YEARS)
-    return { state: 'high', text: `${ours} is far above ${theirs}` };
+export function compareRevisions(source: number, destination: number): RevisionVerdict {
+  const destinationText = `the destination's revision (${formatCount(destination)})`;
+  const sourceText = `the source's (${formatCount(source)})`;
+  if (destination - source >= SAFE_LEAD)
+    return { state: 'high', text: `${destinationText} is far above ${sourceText}` };
   return destination > source
-    ? { state: 'overtaken', text: `${ours} is above ${theirs}, but the source may overtake it: ${MEANING}` }
-    : { state: 'low', text: `${ours} is not above ${theirs}: ${MEANING}` };
+    ? { state: 'overtaken', text: `${destinationText} is above ${sourceText}, but the source may overtake it: ${CLIENT_IMPACT}` }
+    : { state: 'low', text: `${destinationText} is not above ${sourceText}: ${CLIENT_IMPACT}` };
 }
 
 interface Revisions {
@@ -50,10 +50,10 @@ export async function readRevisions(
   source: Pick<EtcdClient, 'range'> | undefined,
   destination: Pick<EtcdClient, 'range'>,
 ): Promise<Revisions> {
-  const { revision, checkpoints } = await readWriters(destination, checkpointPrefix);
-  const told = source && (await readWriters(source, checkpointPrefix).catch(() => undefined));
-  const known = checkpoints.map(checkpoint => checkpoint.revision);
-  return { source: Math.max(told?.revision ?? 0, ...known), destination: revision };
+  const { revision, checkpoints } = await readClusterCheckpoints(destination, checkpointPrefix);
+  const atSource = source && (await readClusterCheckpoints(source, checkpointPrefix).catch(() => undefined));
+  const checkpointed = checkpoints.map(checkpoint => checkpoint.revision);
+  return { source: Math.max(atSource?.revision ?? 0, ...checkpointed), destination: revision };
 }
 
 /**
@@ -64,7 +64,7 @@ export function hasRevisions(source: SourceKind): boolean {
   return source !== 'zookeeper';
 }
 
-interface Parts {
+interface RevisionSources {
   readonly source: { readonly identity: { readonly kind: SourceKind } };
   readonly destination: { readonly writer: { readonly revision: number } };
   readonly storage: { readonly state: { readonly revision: number } };
@@ -74,12 +74,12 @@ interface Parts {
  * Compares a pipeline's two revisions. Returns undefined until both are known, or if the source has
  * no revisions.
  */
-export function revisionsOf(parts: Parts): RevisionVerdict | undefined {
-  const { destination, storage } = parts;
-  if (!hasRevisions(parts.source.identity.kind)) return undefined;
+export function revisionVerdictOf(pipeline: RevisionSources): RevisionVerdict | undefined {
+  const { destination, storage } = pipeline;
+  if (!hasRevisions(pipeline.source.identity.kind)) return undefined;
   const source = storage.state.revision;
   const { revision } = destination.writer;
-  return source === 0 || revision === 0 ? undefined : judgeRevisions(source, revision);
+  return source === 0 || revision === 0 ? undefined : compareRevisions(source, revision);
 }
 
 /**
@@ -88,19 +88,19 @@ export function revisionsOf(parts: Parts): RevisionVerdict | undefined {
  * @param isNew true on the first replication to this destination. Logs a warning then, because that
  *   is the cheapest time to recreate it.
  */
-export function tellRevisions(parts: Parts, isNew: boolean, logger: Logger): void {
-  const found = revisionsOf(parts);
-  if (found === undefined || found.state === 'high') return;
-  logger[isNew ? 'warn' : 'info']({ code: 'DEST_REVISION_LOW' }, found.text);
+export function logLowRevision(pipeline: RevisionSources, isNew: boolean, logger: Logger): void {
+  const verdict = revisionVerdictOf(pipeline);
+  if (verdict === undefined || verdict.state === 'high') return;
+  logger[isNew ? 'warn' : 'info']({ code: 'DEST_REVISION_LOW' }, verdict.text);
 }
 
 /** More revisions than an etcd cluster issues in its lifetime: 3,000 per second for ten years. */
-const STEP = 1e12;
+const REVISION_STEP = 1e12;
 /**
  * An etcd-syncer that later replicates from the standby stores revisions in 48 bits (see
  * record-codec.ts).
  */
-const HIGHEST = 1e14;
+const MAX_REVISION = 1e14;
 
 /**
  * Chooses a new standby's initial revision, which the source has not reached and never will. Throws
@@ -110,8 +110,8 @@ const HIGHEST = 1e14;
  *   the source's
  */
 export function firstRevision(source: number, wanted: number | undefined): number {
-  if (wanted === undefined) return Math.ceil((source + STEP) / STEP) * STEP;
-  if (wanted > source && wanted <= HIGHEST) return wanted;
-  const text = `--standby-revision must be above the source's revision (${source}) and at most ${HIGHEST}`;
+  if (wanted === undefined) return Math.ceil((source + REVISION_STEP) / REVISION_STEP) * REVISION_STEP;
+  if (wanted > source && wanted <= MAX_REVISION) return wanted;
+  const text = `--standby-revision must be above the source's revision (${source}) and at most ${MAX_REVISION}`;
   throw new SyncerError('CONFIG_INVALID', text);
 }

@@ -7,15 +7,15 @@ import {
 } from '../../base/model/bytes.ts';
 import type { Change, StateReader } from '../../base/model/changes.ts';
 import { pause } from '../../base/util/pause.ts';
-import { decodeIfKnown } from '../writer/checkpoint.ts';
-import { checkpointsAmong, pairReversed, upstreamOf, wayBack } from './upstream.ts';
+import { tryDecodeCheckpoint } from '../writer/checkpoint.ts';
+import { checkpointsAmong, pairReversedError, upstreamOf, findLoop } from './upstream.ts';
 
-const EVERY_MS = 1_000;
+const CHECK_INTERVAL_MS = 1_000;
 /**
  * How long an etcd-syncer that was started in the opposite direction by mistake gets to notice the
  * loop and exit.
  */
-const GIVES_WAY_MS = 30_000;
+const LOOP_GRACE_MS = 30_000;
 
 interface UpstreamWatchOptions {
   readonly checkpointPrefix: string;
@@ -43,27 +43,27 @@ interface UpstreamWatchOptions {
 export class UpstreamWatch {
   readonly #options: UpstreamWatchOptions;
   /** The key suffix of any checkpoint whose source is this pair's destination. */
-  readonly #ending: ByteString;
+  readonly #keySuffix: ByteString;
   /** Source keys with that suffix, under any prefix. */
-  readonly #suspects = new Set<ByteString>();
+  readonly #candidateKeys = new Set<ByteString>();
 
-  #isIntruder = false;
+  #hasCausedLoop = false;
 
   constructor(options: UpstreamWatchOptions) {
     this.#options = options;
-    this.#ending = utf8ToByteString(options.destinationId.toString(16));
+    this.#keySuffix = utf8ToByteString(options.destinationId.toString(16));
   }
 
   /** True if the opposite direction was already running when this pair first started. */
-  get isIntruder(): boolean {
-    return this.#isIntruder;
+  get hasCausedLoop(): boolean {
+    return this.#hasCausedLoop;
   }
 
   /** Remembers the keys put by an entry that could be checkpoints of the opposite direction. */
-  applied(changes: readonly Change[]): void {
+  onApplied(changes: readonly Change[]): void {
     for (const change of changes) {
-      if (change.kind === 'put' && change.key.endsWith(this.#ending))
-        this.#suspects.add(change.key);
+      if (change.kind === 'put' && change.key.endsWith(this.#keySuffix))
+        this.#candidateKeys.add(change.key);
     }
   }
 
@@ -73,20 +73,20 @@ export class UpstreamWatch {
    * LOOP_GRACE_MS. Rejects when the signal is aborted.
    */
   async run(isNew: boolean, signal: AbortSignal): Promise<SyncerError> {
-    this.#isIntruder = isNew;
+    this.#hasCausedLoop = isNew;
     let sinceMs = Number.POSITIVE_INFINITY;
     for (;;) {
-      const found = this.#options.isCurrent() ? this.look() : undefined;
+      const loop = this.#options.isCurrent() ? this.check() : undefined;
       const nowMs = performance.now();
-      sinceMs = found === undefined ? Number.POSITIVE_INFINITY : Math.min(sinceMs, nowMs);
-      const patienceMs = this.#isIntruder ? 0 : GIVES_WAY_MS;
-      if (found !== undefined && nowMs - sinceMs >= patienceMs) return found;
-      await pause(EVERY_MS, signal);
+      sinceMs = loop === undefined ? Number.POSITIVE_INFINITY : Math.min(sinceMs, nowMs);
+      const graceMs = this.#hasCausedLoop ? 0 : LOOP_GRACE_MS;
+      if (loop !== undefined && nowMs - sinceMs >= graceMs) return loop;
+      await pause(CHECK_INTERVAL_MS, signal);
     }
   }
 
   /** Checks the source's state once. Returns PAIR_REVERSED if it shows a loop. */
-  look(): SyncerError | undefined {
+  check(): SyncerError | undefined {
     const { checkpointPrefix, destinationId, state, onUpstream } = this.#options;
     const prefix = utf8ToByteString(checkpointPrefix);
     const rows = [...state.scanKeys(prefix, prefixEnd(prefix))].map(([key, { value }]) => ({
@@ -94,18 +94,18 @@ export class UpstreamWatch {
       value,
     }));
     const checkpoints = checkpointsAmong(rows, prefix);
-    const found = wayBack(checkpoints, destinationId);
-    if (found !== undefined) return pairReversed(found, destinationId, checkpointPrefix);
-    for (const key of this.#suspects) {
+    const loop = findLoop(checkpoints, destinationId);
+    if (loop !== undefined) return pairReversedError(loop, destinationId, checkpointPrefix);
+    for (const key of this.#candidateKeys) {
       const value = state.getKey(key)?.value;
-      const checkpoint = value === undefined ? undefined : decodeIfKnown(value);
-      const other = checkpoint === undefined ? undefined : wayBack([checkpoint], destinationId);
-      const itsPrefix = key.slice(0, -this.#ending.length);
-      if (other !== undefined) return pairReversed(other, destinationId, itsPrefix);
-      this.#suspects.delete(key);
+      const checkpoint = value === undefined ? undefined : tryDecodeCheckpoint(value);
+      const otherLoop = checkpoint === undefined ? undefined : findLoop([checkpoint], destinationId);
+      const otherPrefix = key.slice(0, -this.#keySuffix.length);
+      if (otherLoop !== undefined) return pairReversedError(otherLoop, destinationId, otherPrefix);
+      this.#candidateKeys.delete(key);
     }
     onUpstream([...upstreamOf(checkpoints)]);
-    this.#isIntruder = false;
+    this.#hasCausedLoop = false;
     return undefined;
   }
 }

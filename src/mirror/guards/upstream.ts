@@ -1,6 +1,6 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, EMPTY_BYTES, toByteString } from '../../base/model/bytes.ts';
-import { decodeIfKnown } from '../writer/checkpoint.ts';
+import { tryDecodeCheckpoint } from '../writer/checkpoint.ts';
 import type { Checkpoint } from '../writer/types.ts';
 
 /** A key-value pair from a range response. */
@@ -19,7 +19,7 @@ export function checkpointsAmong(
 ): readonly Checkpoint[] {
   return [...rows]
     .filter(({ key }) => /^[0-9a-f]+$/.test(toByteString(key ?? EMPTY_BYTES).slice(prefix.length)))
-    .flatMap(({ value }) => decodeIfKnown(value ?? EMPTY_BYTES) ?? []);
+    .flatMap(({ value }) => tryDecodeCheckpoint(value ?? EMPTY_BYTES) ?? []);
 }
 
 /**
@@ -43,7 +43,7 @@ export function upstreamOf(checkpoints: Iterable<Checkpoint>): ReadonlySet<bigin
  * Returns the checkpoint at the source, if any, which shows that writes to the destination are
  * replicated back, directly or through other clusters.
  */
-export function wayBack(
+export function findLoop(
   atSource: Iterable<Checkpoint>,
   destinationId: bigint,
 ): Checkpoint | undefined {
@@ -56,7 +56,7 @@ export function wayBack(
  * @param found the checkpoint returned by findLoop
  * @param prefix the prefix of that checkpoint's key at the source
  */
-export function pairReversed(
+export function pairReversedError(
   { clusterId }: Checkpoint,
   destinationId: bigint,
   prefix: string,

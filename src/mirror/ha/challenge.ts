@@ -5,7 +5,7 @@ import type { HttpConfig } from '../../config/options/http.ts';
 import { openRemote } from '../../server/admin-client.ts';
 import type { Route } from '../../server/http/routes.ts';
 
-const STAND_BACK_PATH = '/ha/stand-back';
+const STEP_DOWN_PATH = '/ha/stand-back';
 const RETRY_MS = 1_000;
 /**
  * Maximum back-off. An active instance that is connected to the source may have no log to send for
@@ -15,14 +15,14 @@ const MAX_RETRY_MS = 60_000;
 /**
  * Delay when this instance cannot reach the source either. The source may be down, and stay down.
  */
-const AWAY_RETRY_MS = 5_000;
+const SOURCE_DOWN_RETRY_MS = 5_000;
 
-export interface ChallengeOptions {
+export interface StepDownRequesterOptions {
   readonly config: HttpConfig;
   readonly logger: Logger;
   readonly signal: AbortSignal;
   /** Rejects if this instance cannot reach the source. */
-  readonly meetSource: () => Promise<unknown>;
+  readonly probeSource: () => Promise<unknown>;
 }
 
 /**
@@ -30,9 +30,9 @@ export interface ChallengeOptions {
  * can reach it, asks the active instance to step down. The active instance decides, since it may
  * have reconnected in the meantime.
  */
-export class Challenge {
-  readonly #options: ChallengeOptions;
-  #isUnderWay = false;
+export class StepDownRequester {
+  readonly #options: StepDownRequesterOptions;
+  #isInFlight = false;
   #url: string | undefined;
   /**
    * Doubles each time the same instance declines, because every attempt costs the source a login.
@@ -40,7 +40,7 @@ export class Challenge {
   #retryMs = RETRY_MS;
   #notBeforeMs = Number.NEGATIVE_INFINITY;
 
-  constructor(options: ChallengeOptions) {
+  constructor(options: StepDownRequesterOptions) {
     this.#options = options;
   }
 
@@ -55,27 +55,27 @@ export class Challenge {
       this.#retryMs = RETRY_MS;
       this.#notBeforeMs = Math.min(this.#notBeforeMs, performance.now() + RETRY_MS);
     }
-    if (url === undefined || this.#isUnderWay || performance.now() < this.#notBeforeMs) return;
-    this.#isUnderWay = true;
-    void this.#challenge(url).then(pauseMs => {
-      this.#isUnderWay = false;
+    if (url === undefined || this.#isInFlight || performance.now() < this.#notBeforeMs) return;
+    this.#isInFlight = true;
+    void this.#request(url).then(pauseMs => {
+      this.#isInFlight = false;
       this.#notBeforeMs = performance.now() + pauseMs;
     });
   }
 
   /** Resolves with the delay until the next attempt. Never rejects. */
-  async #challenge(url: string): Promise<number> {
-    const { config, logger, signal, meetSource } = this.#options;
+  async #request(url: string): Promise<number> {
+    const { config, logger, signal, probeSource } = this.#options;
     try {
-      await meetSource();
+      await probeSource();
     } catch (error) {
       logger.info({ reason: errorText(error) }, 'this instance cannot reach the source either');
-      return AWAY_RETRY_MS;
+      return SOURCE_DOWN_RETRY_MS;
     }
     try {
-      using writer = await openRemote(config, logger, url);
-      const path = STAND_BACK_PATH;
-      const answer = await writer.call({ method: 'POST', path, asOperator: true, signal });
+      using active = await openRemote(config, logger, url);
+      const path = STEP_DOWN_PATH;
+      const answer = await active.call({ method: 'POST', path, asOperator: true, signal });
       logger.info({ url, answer }, 'asked the active instance to step down');
       if ((answer as { stands_back?: boolean }).stands_back === false) return this.#nextRetryMs();
     } catch (error) {
@@ -98,11 +98,11 @@ export class Challenge {
  *
  * @param stepDown decides, and returns true if this instance steps down
  */
-export function standBackRoute(standBack: () => boolean): Route {
+export function stepDownRoute(stepDown: () => boolean): Route {
   return {
     method: 'POST',
-    path: STAND_BACK_PATH,
+    path: STEP_DOWN_PATH,
     access: 'operator',
-    handle: (_, response) => replyJson(response, { stands_back: standBack() }),
+    handle: (_, response) => replyJson(response, { stands_back: stepDown() }),
   };
 }

@@ -11,20 +11,20 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { HaStatus, Role } from '../../server/status/ha-status.ts';
 import { checkpointKey, readCheckpoint } from '../writer/checkpoint.ts';
 import type { Checkpoint } from '../writer/types.ts';
-import { judgeHistory, refusePromoted } from '../writer/validate-checkpoint.ts';
-import { Challenge } from './challenge.ts';
+import { validateHistory, refusePromoted } from '../writer/validate-checkpoint.ts';
+import { StepDownRequester } from './challenge.ts';
 import type { Follower } from './follower.ts';
 import {
   campaign,
-  isSameReplica,
+  isSameInstance,
   type Leader,
   leaderKey,
-  type ReplicaName,
+  type InstanceIdentity,
   readLeader,
-  seatKey,
+  learnerRecordKey,
 } from './leader-key.ts';
 import { fencedBy, Leadership } from './leadership.ts';
-import { isDeaf } from './source-contact.ts';
+import { hasLostSource } from './source-contact.ts';
 
 /*
  * High availability: several instances elect one active instance, which writes to the destination.
@@ -35,23 +35,23 @@ import { isDeaf } from './source-contact.ts';
  * How often a passive instance polls the leader key. This bounds the takeover time after a clean
  * shutdown.
  */
-const LOOK_MS = 200;
+const POLL_MS = 200;
 /**
  * How long an instance without the active instance's log waits before it campaigns for a vacant
  * leadership.
  */
-const COLD_MS = 800;
+const COLD_DELAY_MS = 800;
 /**
  * How many lease TTLs the leader key may outlive a crashed instance. It is more than one, because
  * the destination may grant a longer TTL than requested.
  */
-const OUTLIVED_LEASES = 3;
+const STALE_LEADER_TTLS = 3;
 /** How long an instance that stepped down leaves the leadership to the others. */
-const STOOD_BACK_MS = 10_000;
+const STEP_DOWN_DELAY_MS = 10_000;
 /** How often a halted instance checks whether an operator has resolved the diverged history. */
-const HALTED_MS = 2_000;
+const HALTED_POLL_MS = 2_000;
 /** The checkpoint is checked for a promotion once in this many polls, which is every 2 s. */
-const LOOKS_A_CHECKPOINT = 10;
+const POLLS_PER_CHECKPOINT = 10;
 /** Destination errors that a retry cannot fix. */
 const PERMANENT: ReadonlySet<ErrorCode> = new Set([
   'DEST_UNAUTHORISED',
@@ -66,21 +66,21 @@ const PERMANENT: ReadonlySet<ErrorCode> = new Set([
 ]);
 
 /** How an instance follows one kind of source while it is passive. */
-export interface PassiveRole<Has> {
+export interface PassiveRole<Data> {
   /** Opens the local data, and returns the follower that keeps it up to date. */
-  readonly standBy: () => Promise<Follower<Has>>;
+  readonly openFollower: () => Promise<Follower<Data>>;
   /** Closes the follower's data if this instance exits without becoming active. */
-  close(had: Has): Promise<void>;
+  close(data: Data): Promise<void>;
   /** The longest interval between two messages from a healthy source. */
-  readonly heardEachMs: number;
+  readonly heartbeatIntervalMs: number;
   /** Rejects if this instance cannot reach the source. */
-  readonly meetSource: () => Promise<unknown>;
+  readonly probeSource: () => Promise<unknown>;
 }
 
 export interface ContenderOptions<Has> extends PassiveRole<Has> {
   readonly config: Config;
   readonly clusterId: bigint;
-  readonly replicaId: string;
+  readonly instanceId: string;
   /** A destination client with short deadlines. */
   readonly client: EtcdClient;
   readonly logger: Logger;
@@ -103,10 +103,10 @@ export interface ContenderOptions<Has> extends PassiveRole<Has> {
 }
 
 /** A period in which this instance is the active one. */
-export interface Lead<Has> {
+export interface ActiveTerm<Has> {
   readonly leadership: Leadership;
   /** The data that this instance kept while it was passive. The receiver must close it. */
-  readonly has: Has;
+  readonly data: Has;
   /**
    * Aborted with DEST_FENCED when another instance has taken over, or with SOURCE_UNHEARD when this
    * one steps down.
@@ -118,16 +118,16 @@ export interface Lead<Has> {
    * Announces a planned delay before the learner is added. Until then, a silent source is no reason
    * to step down.
    */
-  readonly seatDueIn: (delayMs: number) => void;
+  readonly learnerDueIn: (delayMs: number) => void;
 }
 
 /** The contender's own state for the current term. */
-interface Term {
+interface TermState {
   /**
    * When the term started, or when the learner was or will be added. Silence before that time does
    * not count as a lost source.
    */
-  seatDueMs: number;
+  learnerDueMs: number;
   readonly lost: AbortController;
 }
 
@@ -139,30 +139,30 @@ export class Contender<Has> {
   readonly #options: ContenderOptions<Has>;
   readonly #key: ByteString;
   readonly #checkpointKey: ByteString;
-  readonly self: ReplicaName;
+  readonly self: InstanceIdentity;
   /** Key of the learner record that the instances share. */
   readonly recordKey: ByteString;
   #role: Role = 'candidate';
   #leader: Leader | undefined;
-  #standby: Follower<Has> | undefined;
-  readonly #challenge: Challenge;
+  #follower: Follower<Has> | undefined;
+  readonly #stepDownRequester: StepDownRequester;
   #takeovers = 0;
-  #term: Term | undefined;
-  #hasStoodBack = false;
+  #term: TermState | undefined;
+  #hasSteppedDown = false;
   /** Set while no instance may lead, until an operator has resolved this error. */
   #halted: SyncerError | undefined;
   #haltEnded: AbortController | undefined;
 
   constructor(options: ContenderOptions<Has>) {
-    const { config, clusterId, replicaId } = options;
+    const { config, clusterId, instanceId } = options;
     const prefix = utf8ToByteString(config.checkpointPrefix);
     this.#options = options;
-    this.#challenge = new Challenge(options);
+    this.#stepDownRequester = new StepDownRequester(options);
     this.#key = leaderKey(prefix, clusterId);
     this.#checkpointKey = checkpointKey(prefix, clusterId);
-    this.recordKey = seatKey(prefix, clusterId);
+    this.recordKey = learnerRecordKey(prefix, clusterId);
     this.self = {
-      id: replicaId,
+      id: instanceId,
       name: config.replicaName ?? hostname(),
       url: replicaUrl(config),
     };
@@ -180,13 +180,13 @@ export class Contender<Has> {
       ...(writer === undefined ? {} : { writer: { name: writer.name, url: writer.url } }),
       takeovers: this.#takeovers,
       ...(this.#halted === undefined ? {} : { halted: this.#halted.message }),
-      ...(this.#standby === undefined ? {} : { standby: this.#standby.status }),
+      ...(this.#follower === undefined ? {} : { standby: this.#follower.status }),
     };
   }
 
   /** True if this instance is passive, and a takeover could continue from its data. */
   get isWarm(): boolean {
-    return this.#standby?.isWarm === true;
+    return this.#follower?.isWarm === true;
   }
 
   /**
@@ -195,18 +195,18 @@ export class Contender<Has> {
    * @param silentMs time since the source's last message; undefined if there was none, or if there
    *   is no learner
    */
-  isDeaf(silentMs: number | undefined, heartbeatMs = 0): boolean {
-    const ledMs = this.#term === undefined ? 0 : performance.now() - this.#term.seatDueMs;
-    return isDeaf({ ledMs, silentMs }, Math.max(this.#options.heardEachMs, heartbeatMs));
+  hasLostSource(silentMs: number | undefined, heartbeatMs = 0): boolean {
+    const activeMs = this.#term === undefined ? 0 : performance.now() - this.#term.learnerDueMs;
+    return hasLostSource({ activeMs, silentMs }, Math.max(this.#options.heartbeatIntervalMs, heartbeatMs));
   }
 
   /**
    * Handles a step-down request from a passive instance. Ends the term and returns true if this
    * instance has lost the source.
    */
-  standBack(silentMs: number | undefined, heartbeatMs?: number): boolean {
+  stepDown(silentMs: number | undefined, heartbeatMs?: number): boolean {
     const term = this.#term;
-    if (term === undefined || !this.isDeaf(silentMs, heartbeatMs)) return false;
+    if (term === undefined || !this.hasLostSource(silentMs, heartbeatMs)) return false;
     const text = 'this instance has lost contact with the source, and another instance can reach it';
     term.lost.abort(new SyncerError('SOURCE_UNHEARD', text, { silent_ms: silentMs }));
     return true;
@@ -218,33 +218,33 @@ export class Contender<Has> {
    * instance becomes passive again. Any other error from `write`, and any permanent destination
    * error, is thrown.
    */
-  async run(write: (lead: Lead<Has>) => Promise<void>): Promise<void> {
+  async run(write: (term: ActiveTerm<Has>) => Promise<void>): Promise<void> {
     const { errors, logger } = this.#options;
     for (;;) {
-      const standby = await this.#options.standBy();
-      this.#standby = standby;
-      const leadership = await this.#elected(standby);
+      const follower = await this.#options.openFollower();
+      this.#follower = follower;
+      const leadership = await this.#awaitElection(follower);
       const lost = new AbortController();
       leadership.start(successor => lost.abort(fencedBy(successor)));
-      const term: Term = { seatDueMs: performance.now(), lost };
+      const term: TermState = { learnerDueMs: performance.now(), lost };
       this.#term = term;
-      this.#hasStoodBack = false;
+      this.#hasSteppedDown = false;
       this.#role = 'writer';
       this.#takeovers += 1;
-      logger.info({ ...this.self, warm: this.#hasLog(standby) }, 'elected: this instance is now active');
+      logger.info({ ...this.self, warm: this.#hasLog(follower) }, 'elected: this instance is now active');
       try {
-        const has = await standby.stop();
-        this.#standby = undefined;
+        const data = await follower.stop();
+        this.#follower = undefined;
         const resign = () => this.#resign(leadership);
-        const seatDueIn = (delayMs: number): void => {
-          term.seatDueMs = performance.now() + delayMs;
+        const learnerDueIn = (delayMs: number): void => {
+          term.learnerDueMs = performance.now() + delayMs;
         };
-        await write({ leadership, has, signal: lost.signal, resign, seatDueIn });
+        await write({ leadership, data, signal: lost.signal, resign, learnerDueIn });
         return;
       } catch (error) {
         if (!(await this.#isDeposed(error, leadership))) throw error;
         const failure = toSyncerError(error);
-        this.#hasStoodBack = failure.code === 'SOURCE_UNHEARD';
+        this.#hasSteppedDown = failure.code === 'SOURCE_UNHEARD';
         errors.report(failure);
       } finally {
         await this.#resign(leadership);
@@ -262,64 +262,64 @@ export class Contender<Has> {
   /**
    * Stays passive until this instance wins the election. Closes the follower's data if it rejects.
    */
-  async #elected(standby: Follower<Has>): Promise<Leadership> {
-    standby.start();
+  async #awaitElection(follower: Follower<Has>): Promise<Leadership> {
+    follower.start();
     try {
-      return await this.#campaign(standby);
+      return await this.#campaign(follower);
     } catch (error) {
-      this.#standby = undefined;
-      await this.#options.close(await standby.stop());
+      this.#follower = undefined;
+      await this.#options.close(await follower.stop());
       throw error;
     } finally {
       this.#haltEnded?.abort();
     }
   }
 
-  async #campaign(standby: Follower<Has>): Promise<Leadership> {
+  async #campaign(follower: Follower<Has>): Promise<Leadership> {
     const { client, signal, errors, logger, config, isPromoting } = this.#options;
     const options = {
       client,
       key: this.#key,
-      replica: this.self,
+      instance: this.self,
       ttlSeconds: config.haLeaseTtl,
       logger,
     };
     let vacantSinceMs: number | undefined;
-    for (let looks = 0; ; looks += 1) {
+    for (let polls = 0; ; polls += 1) {
       // A promotion does not need the source.
-      if (standby.failure !== undefined && !isPromoting()) throw standby.failure;
+      if (follower.failure !== undefined && !isPromoting()) throw follower.failure;
       try {
         const leader = await this.#findLeader();
         // A new leader may follow a different history of the source. Its log must not be appended
         // to the local one.
         const isNew =
           leader !== undefined && leader.createRevision !== this.#leader?.createRevision;
-        if (isNew || looks % LOOKS_A_CHECKPOINT === 0) {
-          const checkpoint = await this.#judgeCheckpoint(standby);
-          if (checkpoint?.promoted !== undefined) await standby.rest();
+        if (isNew || polls % POLLS_PER_CHECKPOINT === 0) {
+          const checkpoint = await this.#validateCheckpoint(follower);
+          if (checkpoint?.promoted !== undefined) await follower.unfollow();
         }
-        this.#noteLeader(leader);
+        this.#recordLeader(leader);
         if (leader === undefined) {
           vacantSinceMs ??= performance.now();
-          if (performance.now() - vacantSinceMs >= this.#vacancyMs(standby)) {
+          if (performance.now() - vacantSinceMs >= this.#campaignDelayMs(follower)) {
             // The destination may have been promoted since the checkpoint was last read.
-            await this.#judgeCheckpoint(standby);
+            await this.#validateCheckpoint(follower);
             const mandate = await campaign(client, this.#key, this.self, config.haLeaseTtl);
             if (mandate !== undefined) return new Leadership(options, mandate);
           }
         } else {
           vacantSinceMs = undefined;
-          this.#followLeader(leader, standby);
+          this.#followLeader(leader, follower);
         }
       } catch (error) {
         const failure = toSyncerError(error);
         if (PERMANENT.has(failure.code)) throw failure;
-        if (failure.code === 'SOURCE_HISTORY_DIVERGED') this.#halt(failure, standby);
-        else errors.note(failure);
+        if (failure.code === 'SOURCE_HISTORY_DIVERGED') this.#halt(failure, follower);
+        else errors.record(failure);
         logger.debug({ code: failure.code, reason: failure.message }, 'could not read the leader key');
       }
       signal.throwIfAborted();
-      await pause(this.#halted === undefined ? LOOK_MS : HALTED_MS, signal);
+      await pause(this.#halted === undefined ? POLL_MS : HALTED_POLL_MS, signal);
     }
   }
 
@@ -343,14 +343,14 @@ export class Contender<Has> {
    * How long the leadership must be vacant before this instance campaigns. An instance with the
    * previous leader's log goes first, and one that stepped down goes last.
    */
-  #vacancyMs(standby: Follower<Has>): number {
-    if (this.#hasStoodBack) return STOOD_BACK_MS;
-    return this.#hasLog(standby) ? 0 : COLD_MS;
+  #campaignDelayMs(follower: Follower<Has>): number {
+    if (this.#hasSteppedDown) return STEP_DOWN_DELAY_MS;
+    return this.#hasLog(follower) ? 0 : COLD_DELAY_MS;
   }
 
   /** Returns true if the follower was up to date when the previous leader was last alive. */
-  #hasLog(standby: Follower<Has>): boolean {
-    return standby.wasWarm(OUTLIVED_LEASES * this.#options.config.haLeaseTtl * 1_000);
+  #hasLog(follower: Follower<Has>): boolean {
+    return follower.wasWarm(STALE_LEADER_TTLS * this.#options.config.haLeaseTtl * 1_000);
   }
 
   /**
@@ -358,15 +358,15 @@ export class Contender<Has> {
    * finish it, and throws DEST_PROMOTED otherwise. Finishing needs the leadership, because two
    * instances would open the destination to clients at two different times.
    */
-  async #judgeCheckpoint(standby: Follower<Has>): Promise<Checkpoint | undefined> {
+  async #validateCheckpoint(follower: Follower<Has>): Promise<Checkpoint | undefined> {
     const { client, finishesPromotion, isPromoting } = this.#options;
     const { checkpoint } = await readCheckpoint(client, this.#checkpointKey);
     if (checkpoint === undefined) return undefined;
     if (!finishesPromotion()) refusePromoted(checkpoint);
-    judgeHistory(checkpoint, { history: standby.history, isGone: isPromoting() });
+    validateHistory(checkpoint, { history: follower.history, isGone: isPromoting() });
     this.#halted = undefined;
     this.#haltEnded?.abort();
-    if (checkpoint.seeding === undefined) await standby.compared();
+    if (checkpoint.seeding === undefined) await follower.dropFormerHistory();
     return checkpoint;
   }
 
@@ -374,14 +374,14 @@ export class Contender<Has> {
   async #findLeader(): Promise<Leader | undefined> {
     const { client } = this.#options;
     const leader = await readLeader(client, this.#key);
-    if (leader === undefined || !isSameReplica(leader, this.self)) return leader;
+    if (leader === undefined || !isSameInstance(leader, this.self)) return leader;
     // The key was left by an earlier process with this data directory. This process holds the
     // directory's lock, so that one is gone.
     await client.leaseRevoke(leader.leaseId);
     return undefined;
   }
 
-  #noteLeader(leader: Leader | undefined): void {
+  #recordLeader(leader: Leader | undefined): void {
     const { logger } = this.#options;
     if (leader?.createRevision !== this.#leader?.createRevision) {
       if (leader === undefined) logger.warn('no instance is active');
@@ -391,10 +391,10 @@ export class Contender<Has> {
     this.#role = leader === undefined ? 'candidate' : 'standby';
   }
 
-  #followLeader({ url }: Leader, standby: Follower<Has>): void {
-    standby.follow(url);
-    this.#hasStoodBack = false;
-    this.#challenge.consider(standby.doubtsWriter ? url : undefined);
+  #followLeader({ url }: Leader, follower: Follower<Has>): void {
+    follower.follow(url);
+    this.#hasSteppedDown = false;
+    this.#stepDownRequester.consider(follower.suspectsActive ? url : undefined);
   }
 
   /**

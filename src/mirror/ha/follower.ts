@@ -1,13 +1,13 @@
 import type { SyncerError } from '../../base/errors/errors.ts';
-import type { StandbyStatus } from '../../server/status/ha-status.ts';
+import type { PassiveStatus } from '../../server/status/ha-status.ts';
 import type { State } from '../../storage/state/state.ts';
 
 /**
  * Keeps the data of a passive instance up to date, so that the instance can take over from where
  * the active one stopped.
  */
-export interface Follower<Has> {
-  readonly status: StandbyStatus;
+export interface Follower<Data> {
+  readonly status: PassiveStatus;
   readonly state: State;
   /** The error that stopped the follower. Undefined while it is running. */
   readonly failure: SyncerError | undefined;
@@ -22,7 +22,7 @@ export interface Follower<Has> {
    * True if the active instance seems to have lost the source, or has nothing to send because it
    * has no learner.
    */
-  readonly doubtsWriter: boolean;
+  readonly suspectsActive: boolean;
   start(): void;
   /**
    * Sets the active instance to follow. While there is no leader, the last one is kept, since it
@@ -35,9 +35,9 @@ export interface Follower<Has> {
    * Drops the data kept from a previous history. Called once the destination is consistent with a
    * single history.
    */
-  compared(): Promise<void>;
+  dropFormerHistory(): Promise<void>;
   /** Stops following, because replication has ended. `stop` is still called later. */
-  rest(): Promise<void>;
+  unfollow(): Promise<void>;
   /** Stops following, makes the data durable, and returns it. The caller must close it. */
-  stop(): Promise<Has>;
+  stop(): Promise<Data>;
 }

@@ -9,7 +9,7 @@ import { writeCreateCompare, writePutOp, writeValueCompare } from '../../etcd/wi
 import { checkpointKey } from '../writer/checkpoint.ts';
 
 /** An instance's identity, as stored in the leader key. */
-export interface ReplicaName {
+export interface InstanceIdentity {
   /**
    * ID of the instance's data directory. A different directory is a different instance, even under
    * the same name.
@@ -25,18 +25,18 @@ export interface ReplicaName {
  * Compares the URL as well as the ID, because an instance started from a copied data directory has
  * the same ID.
  */
-export function isSameReplica(a: ReplicaName, b: ReplicaName): boolean {
+export function isSameInstance(a: InstanceIdentity, b: InstanceIdentity): boolean {
   return a.id === b.id && a.url === b.url;
 }
 
 /** The contents of the leader key. */
-export interface Leader extends ReplicaName {
+export interface Leader extends InstanceIdentity {
   readonly createRevision: number;
   readonly leaseId: bigint;
 }
 
 /** The lease to which this instance's leader key is bound. */
-export interface Mandate {
+export interface LeaderLease {
   readonly leaseId: bigint;
   readonly createRevision: number;
   readonly ttlSeconds: number;
@@ -51,12 +51,12 @@ export interface Mandate {
  * Returns the leader key of a source. It is under the checkpoint prefix, which is never replicated.
  */
 export function leaderKey(checkpointPrefix: ByteString, clusterId: bigint): ByteString {
-  return below(checkpointPrefix, clusterId, 'leader');
+  return checkpointSubkey(checkpointPrefix, clusterId, 'leader');
 }
 
 /** Returns the key of the learner record that the instances share. "seat" is the stored name. */
-export function seatKey(checkpointPrefix: ByteString, clusterId: bigint): ByteString {
-  return below(checkpointPrefix, clusterId, 'seat');
+export function learnerRecordKey(checkpointPrefix: ByteString, clusterId: bigint): ByteString {
+  return checkpointSubkey(checkpointPrefix, clusterId, 'seat');
 }
 
 /**
@@ -67,7 +67,7 @@ function lastLeaderKey(leaderKey: ByteString): ByteString {
   return (leaderKey + utf8ToByteString('/last')) as ByteString;
 }
 
-function below(prefix: ByteString, clusterId: bigint, name: string): ByteString {
+function checkpointSubkey(prefix: ByteString, clusterId: bigint, name: string): ByteString {
   return (checkpointKey(prefix, clusterId) + utf8ToByteString(`/${name}`)) as ByteString;
 }
 
@@ -83,7 +83,7 @@ export async function readLeader(
   const found = kvs?.[0];
   if (found === undefined) return undefined;
   return {
-    ...decodeReplica(found.value ?? new Uint8Array(0)),
+    ...decodeInstance(found.value ?? new Uint8Array(0)),
     createRevision: toNumber(found.create_revision),
     leaseId: toBigInt(found.lease),
   };
@@ -93,7 +93,7 @@ export async function readLeader(
 export async function readLastLeader(
   client: Pick<EtcdClient, 'range'>,
   key: ByteString,
-): Promise<ReplicaName | undefined> {
+): Promise<InstanceIdentity | undefined> {
   return await readLeader(client, lastLeaderKey(key));
 }
 
@@ -106,18 +106,18 @@ export async function readLastLeader(
 export async function campaign(
   client: Pick<EtcdClient, 'txn' | 'leaseGrant' | 'leaseRevoke'>,
   key: ByteString,
-  replica: ReplicaName,
+  instance: InstanceIdentity,
   ttlSeconds: number,
-  last?: ReplicaName,
-): Promise<Mandate | undefined> {
+  last?: InstanceIdentity,
+): Promise<LeaderLease | undefined> {
   const grantedAtMs = performance.now();
   const granted = await client.leaseGrant(0n, ttlSeconds);
   const leaseId = granted.id;
   const writer = new Writer(1024);
   writeCreateCompare(writer, key, 0);
-  if (last !== undefined) writeValueCompare(writer, lastLeaderKey(key), encodeReplica(last));
-  writePutOp(writer, key, encodeReplica(replica), leaseId);
-  writePutOp(writer, lastLeaderKey(key), encodeReplica(replica), 0n);
+  if (last !== undefined) writeValueCompare(writer, lastLeaderKey(key), encodeInstance(last));
+  writePutOp(writer, key, encodeInstance(instance), leaseId);
+  writePutOp(writer, lastLeaderKey(key), encodeInstance(instance), 0n);
   const { succeeded, header } = await client.txn(writer.finish());
   if (!succeeded) {
     await client.leaseRevoke(leaseId);
@@ -131,14 +131,14 @@ export async function campaign(
   };
 }
 
-function encodeReplica({ id, name, url }: ReplicaName): Uint8Array {
+function encodeInstance({ id, name, url }: InstanceIdentity): Uint8Array {
   return Buffer.from(JSON.stringify({ id, name, url }));
 }
 
-const REPLICA = z.object({ id: z.string(), name: z.string(), url: z.string() });
+const INSTANCE = z.object({ id: z.string(), name: z.string(), url: z.string() });
 
-function decodeReplica(bytes: Uint8Array): ReplicaName {
-  const replica = decodeJson(REPLICA, bytes);
-  if (replica !== undefined) return replica;
+function decodeInstance(bytes: Uint8Array): InstanceIdentity {
+  const instance = decodeJson(INSTANCE, bytes);
+  if (instance !== undefined) return instance;
   throw new SyncerError('DEST_CHECKPOINT_FORMAT', 'the leader key does not identify an instance');
 }

@@ -8,21 +8,21 @@ import type { Fence, WriteGate } from '../../etcd/client/write-gate.ts';
 import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
 import {
   campaign,
-  isSameReplica,
+  isSameInstance,
   type Leader,
-  type Mandate,
-  type ReplicaName,
+  type LeaderLease,
+  type InstanceIdentity,
   readLastLeader,
   readLeader,
 } from './leader-key.ts';
 
 /** Keepalives per lease TTL. */
-const BEATS = 5;
+const BEATS_PER_TTL = 5;
 /**
  * A stream that is silent for the TTL divided by this is abandoned, and the client moves to the
  * next endpoint.
  */
-const STALL_SHARE = 3;
+const STALL_TTL_DIVISOR = 3;
 
 type KeepAliveStream = ClientDuplexStream<bigint, pb.LeaseKeepAliveResponse>;
 
@@ -33,7 +33,7 @@ export interface LeadershipOptions {
    */
   readonly client: EtcdClient;
   readonly key: ByteString;
-  readonly replica: ReplicaName;
+  readonly instance: InstanceIdentity;
   readonly ttlSeconds: number;
   readonly logger: Logger;
 }
@@ -50,9 +50,9 @@ export interface LeadershipOptions {
  */
 export class Leadership implements WriteGate {
   readonly #options: LeadershipOptions;
-  #mandate: Mandate;
+  #lease: LeaderLease;
   #deadlineMs: number;
-  #successor: ReplicaName | undefined;
+  #successor: InstanceIdentity | undefined;
   #stream: KeepAliveStream | undefined;
   #endpoint = '';
   /** When the keepalive on the open stream was sent. */
@@ -64,10 +64,10 @@ export class Leadership implements WriteGate {
   #resigning: Promise<void> | undefined;
   readonly #waiting = new Set<() => void>();
 
-  constructor(options: LeadershipOptions, mandate: Mandate) {
+  constructor(options: LeadershipOptions, lease: LeaderLease) {
     this.#options = options;
-    this.#mandate = mandate;
-    this.#deadlineMs = deadlineOf(mandate);
+    this.#lease = lease;
+    this.#deadlineMs = deadlineOf(lease);
   }
 
   /**
@@ -75,7 +75,7 @@ export class Leadership implements WriteGate {
    *
    * @param onLost called once, when another instance leads or has led
    */
-  start(onLost: (successor: ReplicaName) => void): void {
+  start(onLost: (successor: InstanceIdentity) => void): void {
     const beat = async (): Promise<void> => {
       await this.#beat();
       if (this.#successor !== undefined) onLost(this.#successor);
@@ -84,7 +84,7 @@ export class Leadership implements WriteGate {
         () => {
           this.#running = beat();
         },
-        (this.#mandate.ttlSeconds * 1_000) / BEATS,
+        (this.#lease.ttlSeconds * 1_000) / BEATS_PER_TTL,
       );
     };
     this.#running = beat();
@@ -106,7 +106,7 @@ export class Leadership implements WriteGate {
   }
 
   get fence(): Fence {
-    return { key: this.#options.key, createRevision: this.#mandate.createRevision };
+    return { key: this.#options.key, createRevision: this.#lease.createRevision };
   }
 
   /** Waits until the leadership is held, lost or resigned. Returns true if it is held. */
@@ -114,12 +114,12 @@ export class Leadership implements WriteGate {
     while (!this.isHeld && this.#successor === undefined && !this.#isStopped) {
       signal.throwIfAborted();
       await new Promise<void>(resolve => {
-        const tell = (): void => {
-          signal.removeEventListener('abort', tell);
+        const wake = (): void => {
+          signal.removeEventListener('abort', wake);
           resolve();
         };
-        this.#waiting.add(tell);
-        signal.addEventListener('abort', tell);
+        this.#waiting.add(wake);
+        signal.addEventListener('abort', wake);
       });
     }
     return this.isHeld;
@@ -140,11 +140,11 @@ export class Leadership implements WriteGate {
     clearTimeout(this.#timer);
     this.#closeStream();
     await this.#running;
-    this.#tell();
+    this.#wakeWaiters();
     if (this.#successor !== undefined) return;
     this.#deadlineMs = 0;
     try {
-      await client.leaseRevoke(this.#mandate.leaseId);
+      await client.leaseRevoke(this.#lease.leaseId);
     } catch (error) {
       logger.info({ reason: errorText(error) }, 'could not revoke the leader lease: leaving it to expire');
     }
@@ -162,22 +162,22 @@ export class Leadership implements WriteGate {
       // lost, keepalives would stop other instances from taking over.
       if (this.isHeld) await this.#keepAlive();
       const leader = await this.#findLeader();
-      if (leader === undefined) await this.#takeAgain();
-      else if (leader.createRevision !== this.#mandate.createRevision) this.#lostTo(leader);
+      if (leader === undefined) await this.#reacquire();
+      else if (leader.createRevision !== this.#lease.createRevision) this.#lostTo(leader);
       else if (!this.isHeld) await this.#keepAlive();
     } catch (error) {
       const { code, message } = toSyncerError(error);
       logger.debug({ code, reason: message }, 'could not renew the leader lease');
     }
-    this.#tell();
+    this.#wakeWaiters();
   }
 
   async #findLeader(): Promise<Leader | undefined> {
-    const { client, key, replica } = this.#options;
+    const { client, key, instance } = this.#options;
     const leader = await readLeader(client, key);
-    if (leader === undefined || leader.createRevision === this.#mandate.createRevision)
+    if (leader === undefined || leader.createRevision === this.#lease.createRevision)
       return leader;
-    if (!isSameReplica(leader, replica)) return leader;
+    if (!isSameInstance(leader, instance)) return leader;
     // An earlier campaign won the key, but its response was lost. That lease is not being renewed,
     // so revoke it.
     await client.leaseRevoke(leader.leaseId);
@@ -191,34 +191,34 @@ export class Leadership implements WriteGate {
   async #keepAlive(): Promise<void> {
     const { client } = this.#options;
     if (this.#stream !== undefined) {
-      const stallMs = (this.#mandate.ttlSeconds * 1_000) / STALL_SHARE;
+      const stallMs = (this.#lease.ttlSeconds * 1_000) / STALL_TTL_DIVISOR;
       if (performance.now() - this.#sentAtMs <= stallMs) return;
-      this.#ended(this.#stream);
+      this.#onStreamEnd(this.#stream);
     }
     this.#endpoint = client.endpoint;
     const stream = await client.keepAlive();
-    stream.on('data', (answer: pb.LeaseKeepAliveResponse) => this.#answered(stream, answer));
-    stream.on('error', (error: ServiceError) => this.#ended(stream, error));
-    stream.on('end', () => this.#ended(stream));
+    stream.on('data', (response: pb.LeaseKeepAliveResponse) => this.#onResponse(stream, response));
+    stream.on('error', (error: ServiceError) => this.#onStreamEnd(stream, error));
+    stream.on('end', () => this.#onStreamEnd(stream));
     this.#stream = stream;
     if (this.#isStopped) {
       this.#closeStream();
       return;
     }
     this.#sentAtMs = performance.now();
-    stream.write(this.#mandate.leaseId);
+    stream.write(this.#lease.leaseId);
   }
 
-  #answered(stream: KeepAliveStream, answer: pb.LeaseKeepAliveResponse): void {
+  #onResponse(stream: KeepAliveStream, response: pb.LeaseKeepAliveResponse): void {
     if (stream !== this.#stream) return;
     this.#closeStream();
     // The lease has expired. The next beat will find the key missing.
-    if (toNumber(answer.TTL) <= 0) return;
-    this.#deadlineMs = Math.max(this.#deadlineMs, this.#sentAtMs + toNumber(answer.TTL) * 1_000);
-    this.#tell();
+    if (toNumber(response.TTL) <= 0) return;
+    this.#deadlineMs = Math.max(this.#deadlineMs, this.#sentAtMs + toNumber(response.TTL) * 1_000);
+    this.#wakeWaiters();
   }
 
-  #ended(stream: KeepAliveStream, error?: ServiceError): void {
+  #onStreamEnd(stream: KeepAliveStream, error?: ServiceError): void {
     if (stream !== this.#stream) return;
     this.#closeStream();
     const { client } = this.#options;
@@ -232,33 +232,33 @@ export class Leadership implements WriteGate {
   }
 
   /** Campaigns again after the leader key has expired or was deleted. */
-  async #takeAgain(): Promise<void> {
-    const { client, key, replica, ttlSeconds, logger } = this.#options;
+  async #reacquire(): Promise<void> {
+    const { client, key, instance, ttlSeconds, logger } = this.#options;
     if (this.#isStopped) return;
     const last = await readLastLeader(client, key);
-    if (last !== undefined && !isSameReplica(last, replica)) {
+    if (last !== undefined && !isSameInstance(last, instance)) {
       this.#lostTo(last);
       return;
     }
-    const mandate = await campaign(client, key, replica, ttlSeconds, last);
+    const lease = await campaign(client, key, instance, ttlSeconds, last);
     // Another instance won the race. The next beat will find it.
-    if (mandate === undefined) return;
+    if (lease === undefined) return;
     this.#closeStream();
-    this.#mandate = mandate;
-    this.#deadlineMs = deadlineOf(mandate);
+    this.#lease = lease;
+    this.#deadlineMs = deadlineOf(lease);
     logger.warn(
-      { lease: mandate.leaseId.toString(16) },
+      { lease: lease.leaseId.toString(16) },
       'regained the leadership: no other instance took over in the meantime',
     );
   }
 
-  #lostTo(successor: ReplicaName): void {
+  #lostTo(successor: InstanceIdentity): void {
     this.#successor = successor;
     this.#isStopped = true;
     this.#closeStream();
   }
 
-  #tell(): void {
+  #wakeWaiters(): void {
     if (!this.isHeld && this.#successor === undefined && !this.#isStopped) return;
     for (const resolve of this.#waiting) resolve();
     this.#waiting.clear();
@@ -266,10 +266,10 @@ export class Leadership implements WriteGate {
 }
 
 /** Returns the error for a write attempted after another instance has taken over. */
-export function fencedBy({ id, name }: ReplicaName): SyncerError {
+export function fencedBy({ id, name }: InstanceIdentity): SyncerError {
   return new SyncerError('DEST_FENCED', `instance ${name} has taken over`, { writer: name, id });
 }
 
-function deadlineOf({ grantedAtMs, ttlSeconds }: Mandate): number {
+function deadlineOf({ grantedAtMs, ttlSeconds }: LeaderLease): number {
   return grantedAtMs + ttlSeconds * 1_000;
 }

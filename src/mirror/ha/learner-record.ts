@@ -25,11 +25,11 @@ export interface HandOver {
 }
 
 /** The record of the learner that the instances share. It is stored at the destination. */
-export interface SeatRecord {
+export interface LearnerRecord {
   /** Cluster ID of the destination. */
   readonly destination: bigint;
   /** The instance that currently acts as the learner, or did last. */
-  readonly replicaId: string;
+  readonly instanceId: string;
   /** 0n while the learner is being added. */
   readonly memberId: bigint;
   /**
@@ -47,9 +47,9 @@ export interface SeatRecord {
   readonly promoted?: bigint | undefined;
 }
 
-export interface FoundSeatRecord {
+export interface FoundLearnerRecord {
   /** Undefined if there is no record for this destination. */
-  readonly record: SeatRecord | undefined;
+  readonly record: LearnerRecord | undefined;
   /** Cluster ID of the destination. */
   readonly destination: bigint;
 }
@@ -59,15 +59,15 @@ export interface FoundSeatRecord {
  * another destination's backup contains that pair's record, and trusting it would remove that
  * pair's learner. Throws DEST_CHECKPOINT_FORMAT if the record is malformed.
  */
-export async function readSeatRecord(
+export async function readLearnerRecord(
   client: Pick<EtcdClient, 'range'>,
   key: ByteString,
-): Promise<FoundSeatRecord> {
+): Promise<FoundLearnerRecord> {
   const { header, kvs } = await client.range({ key: Buffer.from(key, 'latin1') });
   const destination = toId(header?.cluster_id);
   const found = kvs?.[0];
   if (found === undefined) return { record: undefined, destination };
-  const record = decodeSeatRecord(found.value ?? new Uint8Array(0), destination);
+  const record = decodeLearnerRecord(found.value ?? new Uint8Array(0), destination);
   return { record: record.destination === destination ? record : undefined, destination };
 }
 
@@ -75,32 +75,32 @@ export async function readSeatRecord(
  * Writes the record, which only the active instance may do. Throws DEST_FENCED if this instance no
  * longer leads.
  */
-export async function writeSeatRecord(
+export async function writeLearnerRecord(
   client: Pick<EtcdClient, 'txn'>,
   key: ByteString,
   fence: Fence,
-  record: SeatRecord,
+  record: LearnerRecord,
 ): Promise<void> {
   const writer = new Writer(1024);
   writeCreateCompare(writer, fence.key, fence.createRevision);
-  writePutOp(writer, key, encodeSeatRecord(record), 0n);
+  writePutOp(writer, key, encodeLearnerRecord(record), 0n);
   const { succeeded } = await client.txn(writer.finish());
   if (!succeeded) throw new SyncerError('DEST_FENCED', 'this instance is no longer the active one');
 }
 
 /** Appends URLs to the list, keeping the newest MAX_URLS. */
-export function withUrls(urls: readonly string[], added: readonly string[]): readonly string[] {
+export function appendPeerUrls(urls: readonly string[], added: readonly string[]): readonly string[] {
   return [...urls.filter(url => !added.includes(url)), ...added].slice(-MAX_URLS);
 }
 
 /** IDs are stored as hex strings, because a JSON number cannot hold 64 bits. */
-export function encodeSeatRecord(record: SeatRecord): Uint8Array {
-  const { destination, replicaId, memberId, peerUrls, handOver, fruitless, promoted } = record;
+export function encodeLearnerRecord(record: LearnerRecord): Uint8Array {
+  const { destination, instanceId, memberId, peerUrls, handOver, fruitless, promoted } = record;
   return Buffer.from(
     JSON.stringify({
       format: FORMAT_VERSION,
       destination: destination.toString(16),
-      replica_id: replicaId,
+      replica_id: instanceId,
       member_id: memberId.toString(16),
       peer_urls: peerUrls,
       fruitless,
@@ -140,14 +140,14 @@ const STORED = z.object({
  *
  * @param destination the cluster that the record was read from, used if the record names none
  */
-export function decodeSeatRecord(bytes: Uint8Array, destination: bigint): SeatRecord {
+export function decodeLearnerRecord(bytes: Uint8Array, destination: bigint): LearnerRecord {
   const fields = decodeJson(STORED, bytes);
   if (fields === undefined) {
     throw new SyncerError('DEST_CHECKPOINT_FORMAT', 'the learner record at the destination is malformed');
   }
   return {
     destination: fields.destination ?? destination,
-    replicaId: fields.replica_id,
+    instanceId: fields.replica_id,
     memberId: fields.member_id,
     peerUrls: fields.peer_urls.slice(-MAX_URLS),
     handOver: fields.hand_over,

@@ -1,10 +1,10 @@
 /** The times from which the active instance decides whether it has lost the source. */
-export interface Hearing {
+export interface ContactTimes {
   /**
    * Milliseconds since the instance became active or added its learner. Negative while it is still
    * waiting to add one.
    */
-  readonly ledMs: number;
+  readonly activeMs: number;
   /**
    * Milliseconds since the last message from a source member. Undefined if none has arrived in this
    * term.
@@ -16,18 +16,18 @@ export interface Hearing {
  * A leader sends several heartbeats per election timeout. After two timeouts, the source would have
  * elected a new one.
  */
-const SILENT_TIMES = 2;
-const LEAST_SILENT_MS = 2_000;
+const SILENT_INTERVALS = 2;
+const MIN_SILENT_MS = 2_000;
 /**
  * Timeout for the first message. Adding a learner can be slow, and is refused while a member is
  * down.
  */
-const UNHEARD_MS = 30_000;
+const FIRST_CONTACT_MS = 30_000;
 /**
  * Minimum length of a term. Each takeover costs the source a new learner, so a flapping network
  * must not cause many.
  */
-const LEAST_LED_MS = 10_000;
+const MIN_ACTIVE_MS = 10_000;
 
 /**
  * Returns true if the active instance has lost the source, and should yield to an instance that can
@@ -35,8 +35,8 @@ const LEAST_LED_MS = 10_000;
  *
  * @param heartbeatIntervalMs the longest interval between two messages from a healthy source
  */
-export function isDeaf({ ledMs, silentMs }: Hearing, heardEachMs: number): boolean {
-  if (silentMs === undefined) return ledMs >= UNHEARD_MS;
-  const limitMs = Math.max(LEAST_SILENT_MS, SILENT_TIMES * heardEachMs);
-  return ledMs >= LEAST_LED_MS && silentMs >= limitMs;
+export function hasLostSource({ activeMs, silentMs }: ContactTimes, heartbeatIntervalMs: number): boolean {
+  if (silentMs === undefined) return activeMs >= FIRST_CONTACT_MS;
+  const limitMs = Math.max(MIN_SILENT_MS, SILENT_INTERVALS * heartbeatIntervalMs);
+  return activeMs >= MIN_ACTIVE_MS && silentMs >= limitMs;
 }

@@ -5,33 +5,33 @@ import type { Logger } from '../../base/logger.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import type { StandbyStatus } from '../../server/status/ha-status.ts';
-import { MAX_SILENT_BYTES, type State } from '../../storage/state/state.ts';
-import { applySilently } from '../pipeline/apply-silently.ts';
+import type { PassiveStatus } from '../../server/status/ha-status.ts';
+import { MAX_REPLAY_BYTES, type State } from '../../storage/state/state.ts';
+import { replayEntry } from '../pipeline/apply-silently.ts';
 import { SnapshotInstall } from '../pipeline/snapshot-install.ts';
-import type { KeptSource } from '../source/kept-source.ts';
+import type { BufferedSource } from '../source/kept-source.ts';
 import type { SourceStream } from '../source/stream.ts';
 import { readCheckpoint } from '../writer/checkpoint.ts';
 import type { Checkpoint } from '../writer/types.ts';
-import { checkpointFor } from '../writer/validate-checkpoint.ts';
+import { convertCheckpoint } from '../writer/validate-checkpoint.ts';
 import type { Follower } from './follower.ts';
 
 /** Interval for polling the destination's checkpoint. */
-const LOOK_MS = 500;
+const POLL_MS = 500;
 /** A follower counts as warm for this long after it was last caught up with the destination. */
-const LEVEL_MS = 3_000;
+const WARM_MS = 3_000;
 /**
  * A source that is silent for this long counts as disconnected. An idle source is polled every 5 s.
  */
-const HEARD_MS = 12_000;
+const SOURCE_TIMEOUT_MS = 12_000;
 /**
  * If the destination is behind and has not advanced for this long, the active instance may have
  * lost the source.
  */
-const DOUBT_MS = 5_000;
+const SUSPECT_MS = 5_000;
 
-export interface SourceStandbyOptions {
-  readonly source: KeptSource;
+export interface SourceFollowerOptions {
+  readonly source: BufferedSource;
   /** A destination client, used only for reads. */
   readonly client: EtcdClient;
   readonly checkpointKey: ByteString;
@@ -44,24 +44,24 @@ export interface SourceStandbyOptions {
  * straight from the source, and applies them to the local state only up to the destination's
  * checkpoint. On takeover, the instance keeps using the same source connection.
  */
-export class SourceStandby implements Follower<KeptSource> {
-  readonly #options: SourceStandbyOptions;
+export class SourceFollower implements Follower<BufferedSource> {
+  readonly #options: SourceFollowerOptions;
   readonly #install: SnapshotInstall;
   readonly #abort = new AbortController();
   #stream: SourceStream | undefined;
   #checkpoint: Checkpoint | undefined;
-  #levelMs = Number.NEGATIVE_INFINITY;
+  #caughtUpMs = Number.NEGATIVE_INFINITY;
   /**
    * The last time that the destination's checkpoint advanced, or covered every entry received from
    * the source.
    */
-  #movedMs = performance.now();
+  #advancedMs = performance.now();
   #failure: SyncerError | undefined;
   #running: Promise<void> = Promise.resolve();
 
-  constructor(options: SourceStandbyOptions) {
+  constructor(options: SourceFollowerOptions) {
     const { source, logger } = options;
-    const { state, snapshots } = source.kept;
+    const { state, snapshots } = source.local;
     const checkpoint = (): Checkpoint | undefined => this.#checkpoint;
     this.#options = options;
     this.#install = new SnapshotInstall({
@@ -94,15 +94,15 @@ export class SourceStandby implements Follower<KeptSource> {
   }
 
   get state(): State {
-    return this.#options.source.kept.state;
+    return this.#options.source.local.state;
   }
 
   get history(): number {
-    return this.#options.source.kept.history;
+    return this.#options.source.local.history;
   }
 
-  async compared(): Promise<void> {
-    await this.#options.source.kept.former.drop();
+  async dropFormerHistory(): Promise<void> {
+    await this.#options.source.local.former.drop();
   }
 
   get isWarm(): boolean {
@@ -110,22 +110,22 @@ export class SourceStandby implements Follower<KeptSource> {
   }
 
   wasWarm(agoMs: number): boolean {
-    return performance.now() - this.#levelMs < agoMs + LEVEL_MS;
+    return performance.now() - this.#caughtUpMs < agoMs + WARM_MS;
   }
 
   /** True if this instance has recently received a message from the source. */
-  get hearsSource(): boolean {
+  get isSourceConnected(): boolean {
     const { silentMs, heartbeatMs = 0 } = this.#stream?.contact ?? {};
-    const limitMs = Math.max(HEARD_MS, 2 * heartbeatMs);
+    const limitMs = Math.max(SOURCE_TIMEOUT_MS, 2 * heartbeatMs);
     return silentMs !== undefined && silentMs < limitMs && !this.#options.source.hasFailed;
   }
 
-  get doubtsWriter(): boolean {
-    return performance.now() - this.#movedMs > DOUBT_MS && this.hearsSource;
+  get suspectsActive(): boolean {
+    return performance.now() - this.#advancedMs > SUSPECT_MS && this.isSourceConnected;
   }
 
-  get status(): StandbyStatus {
-    const { state } = this.#options.source.kept;
+  get status(): PassiveStatus {
+    const { state } = this.#options.source.local;
     const { durableIndex = 0 } = this.#stream?.stats().backlog ?? {};
     const confirmed = state.confirmed.index;
     return {
@@ -136,13 +136,13 @@ export class SourceStandby implements Follower<KeptSource> {
     };
   }
 
-  async rest(): Promise<void> {
+  async unfollow(): Promise<void> {
     const source = await this.stop();
     await source.unfollow();
   }
 
   /** Stops polling and returns the source, which stays connected. */
-  async stop(): Promise<KeptSource> {
+  async stop(): Promise<BufferedSource> {
     this.#abort.abort();
     await this.#running;
     return this.#options.source;
@@ -152,26 +152,26 @@ export class SourceStandby implements Follower<KeptSource> {
     const { signal } = this.#abort;
     while (!signal.aborted && this.#failure === undefined) {
       try {
-        await this.#look(signal);
+        await this.#poll(signal);
       } catch (error) {
-        if (!signal.aborted) await this.#lookFailed(toSyncerError(error));
+        if (!signal.aborted) await this.#onPollFailed(toSyncerError(error));
       }
-      await pause(LOOK_MS, signal).catch(() => undefined);
+      await pause(POLL_MS, signal).catch(() => undefined);
     }
   }
 
-  async #look(signal: AbortSignal): Promise<void> {
+  async #poll(signal: AbortSignal): Promise<void> {
     const { client, checkpointKey, source } = this.#options;
     const { checkpoint } = await readCheckpoint(client, checkpointKey);
     // Wait for the first active instance to write a checkpoint. Until then, it may end up with a
     // different source from the one seen here.
     if (checkpoint === undefined || source.hasFailed) return;
     const before = this.#checkpoint?.index;
-    this.#checkpoint = checkpointFor(checkpoint, source.kind) as Checkpoint;
+    this.#checkpoint = convertCheckpoint(checkpoint, source.kind) as Checkpoint;
     const { index } = this.#checkpoint;
     this.#stream ??= await this.#follow(signal);
-    if (index !== before || this.#stream.committed <= index) this.#movedMs = performance.now();
-    await this.#moveState(this.#stream, this.#checkpoint);
+    if (index !== before || this.#stream.committed <= index) this.#advancedMs = performance.now();
+    await this.#advanceState(this.#stream, this.#checkpoint);
   }
 
   async #follow(signal: AbortSignal): Promise<SourceStream> {
@@ -181,14 +181,14 @@ export class SourceStandby implements Follower<KeptSource> {
         // This signal never aborts: the source must outlive the follower, so that it can be reused
         // on takeover.
         signal: new AbortController().signal,
-        isStandingBy: () => true,
+        isPassive: () => true,
         isCaughtUp: () => false,
         checkpoint: () => this.#checkpoint,
         held: () => [],
         onCommitted: () => undefined,
-        onStand: () => undefined,
-        onPicture: () => undefined,
-        onFailed: error => this.#sourceFailed(error),
+        onSourceProgress: () => undefined,
+        onSnapshotReady: () => undefined,
+        onFailed: error => this.#onSourceFailed(error),
       },
       signal,
     );
@@ -199,9 +199,9 @@ export class SourceStandby implements Follower<KeptSource> {
   /**
    * Advances the local state to the destination's checkpoint, as far as entries have been received.
    */
-  async #moveState(stream: SourceStream, checkpoint: Checkpoint): Promise<void> {
-    const { kept } = this.#options.source;
-    const { state, snapshots } = kept;
+  async #advanceState(stream: SourceStream, checkpoint: Checkpoint): Promise<void> {
+    const { local } = this.#options.source;
+    const { state, snapshots } = local;
     const { index, seeding } = checkpoint;
     // A destination that is being seeded has no defined position.
     if (seeding !== undefined) return;
@@ -213,21 +213,21 @@ export class SourceStandby implements Follower<KeptSource> {
       await this.#install.run();
     }
     await this.#applyUpTo(Math.min(index, stream.committed), stream, checkpoint);
-    const beside = stream.steps.beside?.();
-    if (beside !== undefined) state.advance(state.resolved, beside.changes);
-    if (beside !== undefined || state.confirmed.index < state.resolved.index) {
+    const outOfBand = stream.entries.outOfBandChanges?.();
+    if (outOfBand !== undefined) state.advance(state.resolved, outOfBand.changes);
+    if (outOfBand !== undefined || state.confirmed.index < state.resolved.index) {
       await state.confirm(state.resolved.index, index);
       await stream.confirmed();
     }
-    if (state.resolved.index >= index) this.#levelMs = performance.now();
+    if (state.resolved.index >= index) this.#caughtUpMs = performance.now();
   }
 
-  async #applyUpTo(to: number, { steps }: SourceStream, checkpoint: Checkpoint): Promise<void> {
-    const { state } = this.#options.source.kept;
+  async #applyUpTo(to: number, { entries }: SourceStream, checkpoint: Checkpoint): Promise<void> {
+    const { state } = this.#options.source.local;
     while (state.resolved.index < to && !this.#abort.signal.aborted) {
-      for (const step of await steps.read(state.resolved.index + 1, to)) {
-        await applySilently(step, checkpoint, { steps, state });
-        if (state.overlayBytes > MAX_SILENT_BYTES) await state.confirmResolved();
+      for (const entry of await entries.read(state.resolved.index + 1, to)) {
+        await replayEntry(entry, checkpoint, { entries, state });
+        if (state.overlayBytes > MAX_REPLAY_BYTES) await state.confirmResolved();
       }
     }
   }
@@ -236,17 +236,17 @@ export class SourceStandby implements Follower<KeptSource> {
    * Stops following after a permanent error. The leader election already reports an unreachable
    * destination.
    */
-  async #lookFailed(error: SyncerError): Promise<void> {
+  async #onPollFailed(error: SyncerError): Promise<void> {
     const { code, message } = error;
     this.#options.logger.debug({ code, reason: message }, "could not follow the destination's checkpoint");
     if (isRetried(code)) return;
-    this.#sourceFailed(error);
+    this.#onSourceFailed(error);
     await this.#options.source.unfollow();
   }
 
-  #sourceFailed(error: SyncerError): void {
+  #onSourceFailed(error: SyncerError): void {
     const { errors, logger } = this.#options;
-    errors.note(error);
+    errors.record(error);
     logger.warn({ code: error.code, reason: error.message }, 'stopped following the source');
     // A diverged history is not fatal here. The active instance detects it too and records it at
     // the destination, or this instance does once it leads.

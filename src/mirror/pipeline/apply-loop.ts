@@ -2,15 +2,15 @@ import { setTimeout as byClock } from 'node:timers/promises';
 import { type ByteString, EMPTY_BYTES } from '../../base/model/bytes.ts';
 import type { Applied } from '../../base/model/changes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
-import type { Step } from '../../base/model/position.ts';
+import type { SourceEntry } from '../../base/model/position.ts';
 import { yieldTurn } from '../../base/util/yield-turn.ts';
 import type { State } from '../../storage/state/state.ts';
-import { MAX_SILENT_BYTES } from '../../storage/state/state.ts';
-import type { Steps } from '../source/stream.ts';
+import { MAX_REPLAY_BYTES } from '../../storage/state/state.ts';
+import type { SourceEntries } from '../source/stream.ts';
 import { effectsOf } from '../writer/planner/effects.ts';
 import type { Checkpoint } from '../writer/types.ts';
 import type { DestinationWriter } from '../writer/writer.ts';
-import { applySilently } from './apply-silently.ts';
+import { replayEntry } from './apply-silently.ts';
 import type { SnapshotInstall } from './snapshot-install.ts';
 
 /** Limit on unconfirmed changes in memory. Above it, the loop waits for the destination. */
@@ -19,17 +19,17 @@ const MAX_OVERLAY_BYTES = 64 * 1024 * 1024;
  * The longest delay to let more entries accumulate before they are applied. Each batch costs this
  * process as much as a few hundred entries, and costs the destination an fsync.
  */
-const MAX_GATHERING_MS = 20;
+const MAX_BATCHING_DELAY_MS = 20;
 /** The rate, in entries per millisecond, above which the delay pays off. */
-const GATHERED_RATE = 1.5;
+const BATCHING_RATE = 1.5;
 /**
  * How long entries are applied before yielding to the event loop. This bounds how long a response
  * from the destination waits.
  */
-const TURN_MS = 3;
+const TIME_SLICE_MS = 3;
 
 export interface ApplyLoopOptions {
-  readonly steps: Steps;
+  readonly entries: SourceEntries;
   readonly state: State;
   readonly writer: DestinationWriter;
   readonly filter: KeyFilter;
@@ -54,7 +54,7 @@ export interface ApplyLoopOptions {
  * Number of recent writes for which a key is remembered: enough to identify the client that is
  * writing.
  */
-const NAMED_WRITES = 3;
+const RECENT_WRITES = 3;
 
 /**
  * Turns committed entries into effects for the writer, in order. Entries up to the destination's
@@ -64,7 +64,7 @@ const NAMED_WRITES = 3;
 export class ApplyLoop {
   readonly #options: ApplyLoopOptions;
   readonly #abort = new AbortController();
-  readonly #revokedSilently = new Set<bigint>();
+  readonly #replayedRevokes = new Set<bigint>();
   #commit = 0;
   #resume: (() => void) | undefined;
   #writes = 0;
@@ -101,8 +101,8 @@ export class ApplyLoop {
    * three at most.
    */
   writtenKeys(count: number): readonly ByteString[] {
-    const newest = Array.from({ length: Math.min(count, NAMED_WRITES) }, (_, i) => {
-      return this.#writtenKeys[(this.#writes - 1 - i) % NAMED_WRITES];
+    const newest = Array.from({ length: Math.min(count, RECENT_WRITES) }, (_, i) => {
+      return this.#writtenKeys[(this.#writes - 1 - i) % RECENT_WRITES];
     });
     return [...new Set(newest.filter(key => key !== undefined))];
   }
@@ -127,7 +127,7 @@ export class ApplyLoop {
   async run(checkpoint: Checkpoint): Promise<void> {
     const { writer, state, install, sleep = byClock } = this.#options;
     await writer.keepLeases(state.confirmedReader);
-    await this.#catchUpSilently(checkpoint);
+    await this.#replayToCheckpoint(checkpoint);
     if (this.#abort.signal.aborted) return;
     await writer.reconcileLeases(state.confirmedReader);
     this.#isReady = true;
@@ -137,13 +137,13 @@ export class ApplyLoop {
         await install.run();
         continue;
       }
-      await writer.room();
-      await this.#overlayRoom();
-      await this.#takeBeside();
+      await writer.waitForRoom();
+      await this.#waitForOverlayRoom();
+      await this.#applyOutOfBand();
       const commit = this.#commit;
-      const entries = await this.#next(commit);
+      const entries = await this.#nextEntries(commit);
       await this.#applyAll(entries);
-      const waitMs = gatheringMs(entries.length);
+      const waitMs = batchingDelayMs(entries.length);
       if (waitMs > 0 && state.resolved.index >= commit) await sleep(waitMs);
     }
   }
@@ -153,12 +153,12 @@ export class ApplyLoop {
    * Used by a promotion without the source, when the destination is ahead of the log and there is
    * nothing to send.
    */
-  async moveState(index: number, checkpoint: Checkpoint): Promise<void> {
+  async replayTo(index: number, checkpoint: Checkpoint): Promise<void> {
     const { state } = this.#options;
     while (state.resolved.index < index && !this.#abort.signal.aborted) {
-      for (const entry of await this.#next(index)) {
-        await this.#applySilently(entry, checkpoint);
-        if (state.overlayBytes > MAX_SILENT_BYTES) await state.confirmResolved();
+      for (const entry of await this.#nextEntries(index)) {
+        await this.#replay(entry, checkpoint);
+        if (state.overlayBytes > MAX_REPLAY_BYTES) await state.confirmResolved();
       }
       await state.confirmResolved();
     }
@@ -172,37 +172,37 @@ export class ApplyLoop {
    * has. Leases are revoked only afterwards, because live keys at the destination may still be
    * bound to leases that have since ended.
    */
-  async #catchUpSilently(checkpoint: Checkpoint): Promise<void> {
+  async #replayToCheckpoint(checkpoint: Checkpoint): Promise<void> {
     const { state, install, writer, sourceIndex } = this.#options;
     const { signal } = this.#abort;
-    const isHalfWay = (): boolean => writer.checkpoint?.seeding !== undefined;
+    const isSeeding = (): boolean => writer.checkpoint?.seeding !== undefined;
     const target = (): number => {
       const { index } = writer.checkpoint?.seeding ?? checkpoint;
-      if (index > 0 || !isHalfWay()) return Math.max(index, checkpoint.index);
+      if (index > 0 || !isSeeding()) return Math.max(index, checkpoint.index);
       // The local commit index is no substitute: it is 0 after a start without a log.
       return sourceIndex() ?? Number.POSITIVE_INFINITY;
     };
     while (install.isDue || state.resolved.index < target()) {
       if (install.isDue) {
-        if (isHalfWay()) await state.confirmResolved();
-        else await this.#confirmSilent();
+        if (isSeeding()) await state.confirmResolved();
+        else await this.#confirmReplayed();
         await install.run();
         continue;
       }
-      for (const entry of await this.#next(Math.min(this.#commit, target()))) {
-        await this.#applySilently(entry, checkpoint);
-        if (state.overlayBytes > MAX_SILENT_BYTES) await state.confirmResolved();
+      for (const entry of await this.#nextEntries(Math.min(this.#commit, target()))) {
+        await this.#replay(entry, checkpoint);
+        if (state.overlayBytes > MAX_REPLAY_BYTES) await state.confirmResolved();
       }
       if (signal.aborted) return;
       // Do not confirm past a revoke until it is done at the destination. After a crash, only the
       // log would record it.
-      if (this.#revokedSilently.size === 0) await state.confirmResolved();
+      if (this.#replayedRevokes.size === 0) await state.confirmResolved();
     }
-    if (isHalfWay()) {
+    if (isSeeding()) {
       await state.confirmResolved();
       await install.compareWithState();
     }
-    await this.#confirmSilent();
+    await this.#confirmReplayed();
     await state.confirm(state.resolved.index, writer.checkpoint?.index ?? checkpoint.index);
   }
 
@@ -210,11 +210,11 @@ export class ApplyLoop {
    * Revokes the leases that a crashed process left at the destination, then confirms the replayed
    * entries.
    */
-  async #confirmSilent(): Promise<void> {
+  async #confirmReplayed(): Promise<void> {
     const { state, writer } = this.#options;
-    const leftOver = [...this.#revokedSilently].filter(id => state.getLease(id) === undefined);
-    await writer.revokeLeftOver(leftOver);
-    this.#revokedSilently.clear();
+    const orphaned = [...this.#replayedRevokes].filter(id => state.getLease(id) === undefined);
+    await writer.revokeOrphaned(orphaned);
+    this.#replayedRevokes.clear();
     await state.confirmResolved();
   }
 
@@ -222,7 +222,7 @@ export class ApplyLoop {
    * Returns the next committed entries up to `limit`. If there are none, waits to be woken and
    * returns an empty array.
    */
-  async #next(limit: number): Promise<readonly Step[]> {
+  async #nextEntries(limit: number): Promise<readonly SourceEntry[]> {
     const { state, install } = this.#options;
     const from = state.resolved.index + 1;
     if (limit >= from) {
@@ -243,40 +243,40 @@ export class ApplyLoop {
    * A read error is ignored if a snapshot is due, because the snapshot may have replaced the log
    * during the read.
    */
-  async #read(from: number, to: number): Promise<readonly Step[]> {
+  async #read(from: number, to: number): Promise<readonly SourceEntry[]> {
     try {
-      return await this.#options.steps.read(from, to);
+      return await this.#options.entries.read(from, to);
     } catch (error) {
       if (this.#options.install.isDue) return [];
       throw error;
     }
   }
 
-  async #takeBeside(): Promise<void> {
-    const { steps, writer } = this.#options;
-    if (steps.beside === undefined) return;
-    const beside = steps.beside();
-    if (beside !== undefined) await this.#submitBeside(beside);
+  async #applyOutOfBand(): Promise<void> {
+    const { entries, writer } = this.#options;
+    if (entries.outOfBandChanges === undefined) return;
+    const outOfBand = entries.outOfBandChanges();
+    if (outOfBand !== undefined) await this.#submitOutOfBand(outOfBand);
     // TTL changes are not reported again after a crash, so a lease may also be too short since
     // before this start.
     await writer.lengthenLeases(
-      beside?.changes.filter(change => change.kind === 'lease-ttl') ?? [],
+      outOfBand?.changes.filter(change => change.kind === 'lease-ttl') ?? [],
     );
   }
 
-  async #submitBeside(beside: Applied): Promise<void> {
+  async #submitOutOfBand(outOfBand: Applied): Promise<void> {
     const { state, writer } = this.#options;
     // An auth change must not reach the confirmed state before it reaches the destination, since
     // only leases are compared at startup. Drain first: otherwise confirming an in-flight batch at
     // the same position would confirm this change too.
-    if (beside.changes.some(({ kind }) => kind === 'auth')) {
+    if (outOfBand.changes.some(({ kind }) => kind === 'auth')) {
       await writer.drain(Number.POSITIVE_INFINITY);
     }
     if (this.#abort.signal.aborted) return;
-    this.#take({ ...state.resolved, type: 0, data: EMPTY_BYTES }, beside);
+    this.#submit({ ...state.resolved, type: 0, data: EMPTY_BYTES }, outOfBand);
   }
 
-  async #overlayRoom(): Promise<void> {
+  async #waitForOverlayRoom(): Promise<void> {
     const { state } = this.#options;
     while (state.overlayBytes > MAX_OVERLAY_BYTES && !this.#abort.signal.aborted) {
       await new Promise(resolve => setTimeout(resolve, 5));
@@ -284,13 +284,13 @@ export class ApplyLoop {
   }
 
   /** Applies entries in slices of TIME_SLICE_MS, and yields to the event loop in between. */
-  async #applyAll(entries: readonly Step[]): Promise<void> {
+  async #applyAll(entries: readonly SourceEntry[]): Promise<void> {
     let next = 0;
     while (next < entries.length) {
       // A few entries can produce large effects: each change to a user carries a copy of all users.
-      await this.#options.writer.room();
+      await this.#options.writer.waitForRoom();
       if (this.#abort.signal.aborted) return;
-      next = await this.#applyTurn(entries, next);
+      next = await this.#applySlice(entries, next);
       await yieldTurn();
     }
   }
@@ -299,17 +299,17 @@ export class ApplyLoop {
    * Applies entries for up to TIME_SLICE_MS. Returns the array index of the first entry that was
    * not applied.
    */
-  async #applyTurn(entries: readonly Step[], from: number): Promise<number> {
+  async #applySlice(entries: readonly SourceEntry[], from: number): Promise<number> {
     const { signal } = this.#abort;
-    const endMs = performance.now() + TURN_MS;
+    const endMs = performance.now() + TIME_SLICE_MS;
     let next = from;
     for (; next < entries.length && performance.now() < endMs; next += 1) {
-      const entry = entries[next] as Step;
-      const resolving = this.#options.steps.decide(entry);
+      const entry = entries[next] as SourceEntry;
+      const resolving = this.#options.entries.decide(entry);
       // Await only when necessary: an await costs more than applying a typical entry.
       const applied = resolving instanceof Promise ? await resolving : resolving;
       if (signal.aborted) break;
-      this.#take(entry, applied);
+      this.#submit(entry, applied);
     }
     return next;
   }
@@ -318,22 +318,22 @@ export class ApplyLoop {
    * Updates the state and the writer's queue synchronously, so the writer always has the effects of
    * every entry in the state.
    */
-  #take(entry: Step, applied: Applied): void {
+  #submit(entry: SourceEntry, applied: Applied): void {
     const { state, filter, writer, onApplied } = this.#options;
     const position = { index: entry.index, term: entry.term };
     const effects = effectsOf(position, applied, filter, state, entry);
     onApplied(applied);
     if (isWrite(applied)) {
-      this.#writtenKeys[this.#writes % NAMED_WRITES] = changedKey(applied);
+      this.#writtenKeys[this.#writes % RECENT_WRITES] = changedKey(applied);
       this.#writes += 1;
     }
     state.advance(effects.position, applied.changes);
     writer.submit(effects);
   }
 
-  async #applySilently(entry: Step, checkpoint: Checkpoint): Promise<void> {
-    for (const change of await applySilently(entry, checkpoint, this.#options)) {
-      if (change.kind === 'lease-revoke') this.#revokedSilently.add(change.id);
+  async #replay(entry: SourceEntry, checkpoint: Checkpoint): Promise<void> {
+    for (const change of await replayEntry(entry, checkpoint, this.#options)) {
+      if (change.kind === 'lease-revoke') this.#replayedRevokes.add(change.id);
     }
   }
 }
@@ -358,6 +358,6 @@ function changedKey({ changes }: Applied): ByteString | undefined {
  * in which the same number would arrive at BATCHING_RATE. Below that rate the reads shrink and the
  * delay falls to 0. Above it the delay grows to its maximum.
  */
-function gatheringMs(entries: number): number {
-  return Math.min(MAX_GATHERING_MS, Math.floor((entries - 1) / GATHERED_RATE));
+function batchingDelayMs(entries: number): number {
+  return Math.min(MAX_BATCHING_DELAY_MS, Math.floor((entries - 1) / BATCHING_RATE));
 }

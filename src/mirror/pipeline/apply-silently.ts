@@ -1,9 +1,9 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Change } from '../../base/model/changes.ts';
-import type { Step } from '../../base/model/position.ts';
+import type { SourceEntry } from '../../base/model/position.ts';
 import { entryId } from '../../etcd/wire/entry-id.ts';
 import type { State } from '../../storage/state/state.ts';
-import type { Steps } from '../source/stream.ts';
+import type { SourceEntries } from '../source/stream.ts';
 import type { Checkpoint } from '../writer/types.ts';
 
 /**
@@ -11,16 +11,16 @@ import type { Checkpoint } from '../writer/types.ts';
  * changes. Throws SOURCE_HISTORY_DIVERGED if the destination received a different entry at this
  * index.
  */
-export async function applySilently(
-  step: Step,
+export async function replayEntry(
+  entry: SourceEntry,
   checkpoint: Checkpoint,
-  { steps, state }: { readonly steps: Steps; readonly state: State },
+  { entries, state }: { readonly entries: SourceEntries; readonly state: State },
 ): Promise<readonly Change[]> {
-  refuseOther(step, checkpoint);
+  verifyAgainstCheckpoint(entry, checkpoint);
   // Another instance may have resolved this entry and exited before sharing the outcome. The
   // reference member is then queried again.
-  const { changes } = await steps.decide(step);
-  state.advance({ index: step.index, term: step.term }, changes);
+  const { changes } = await entries.decide(entry);
+  state.advance({ index: entry.index, term: entry.term }, changes);
   return changes;
 }
 
@@ -28,10 +28,10 @@ export async function applySilently(
  * Throws SOURCE_HISTORY_DIVERGED if the entry differs from the one that the checkpoint records, as
  * after a restore of the source. If the data directory was lost, this is the only evidence.
  */
-function refuseOther(entry: Step, { index, term, known }: Checkpoint): void {
+function verifyAgainstCheckpoint(entry: SourceEntry, { index, term, known }: Checkpoint): void {
   // A checkpoint created from a 3.4 snapshot file has no term.
-  const isOfTerm = entry.index !== index || term === 0 || term === entry.term;
-  if (isOfTerm && (entry.index !== known?.index || entryId(entry) === known.id)) return;
+  const isSameTerm = entry.index !== index || term === 0 || term === entry.term;
+  if (isSameTerm && (entry.index !== known?.index || entryId(entry) === known.id)) return;
   const text = `entry ${entry.index} at the source differs from the one that was replicated to the destination`;
   throw new SyncerError('SOURCE_HISTORY_DIVERGED', text);
 }

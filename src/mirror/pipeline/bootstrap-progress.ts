@@ -2,7 +2,7 @@ import type { Logger } from '../../base/logger.ts';
 import type { Progress } from '../../server/status/phase.ts';
 import { describeProgress } from '../../server/status/phase.ts';
 
-const REPORT_MS = 5_000;
+const LOG_INTERVAL_MS = 5_000;
 
 /**
  * Tracks the progress of a bootstrap for /status, the metrics and the progress bar. Also logs it at
@@ -27,7 +27,7 @@ export class BootstrapProgress {
   start(step: Progress['step'], index: number, total: number): void {
     this.#startedMs = performance.now();
     this.#current = { step, index, done: 0, total, writes: 0, seconds: 0 };
-    this.#timer ??= setInterval(() => this.#log(), REPORT_MS);
+    this.#timer ??= setInterval(() => this.#log(), LOG_INTERVAL_MS);
   }
 
   /** @param total the new total, if it has become known */
@@ -38,7 +38,7 @@ export class BootstrapProgress {
   }
 
   /** Runs work that reports its steps here, and clears the progress when the work ends or fails. */
-  async during<T>(work: () => Promise<T>): Promise<T> {
+  async track<T>(work: () => Promise<T>): Promise<T> {
     try {
       return await work();
     } finally {

@@ -25,7 +25,7 @@ type DestinationEvents = Pick<
   'onConfirmed' | 'onBatch' | 'onRetry' | 'onRecovered' | 'fence'
 > & {
   /** Called with errors that do not stop replication. */
-  readonly onTrouble?: (error: SyncerError) => void;
+  readonly onError?: (error: SyncerError) => void;
 };
 
 /**
@@ -37,7 +37,7 @@ export function buildDestination(
   client: EtcdClient,
   clusterId: bigint,
   logger: Logger,
-  { onTrouble, ...events }: DestinationEvents,
+  { onError, ...events }: DestinationEvents,
 ): Destination {
   const checkpointPrefix = utf8ToByteString(config.checkpointPrefix);
   const filter = keyFilterOf(config);
@@ -45,8 +45,8 @@ export function buildDestination(
     client,
     config.leaseTtlFloor,
     logger,
-    id => writer.leaseLost(id),
-    onTrouble,
+    id => writer.onLeaseLost(id),
+    onError,
   );
   const auth =
     config.auth === 'skip'
@@ -56,7 +56,7 @@ export function buildDestination(
           logger,
           keepUsers: config.destKeepUsers,
           held: new HeldAuthFiles(config.dataDir.heldAuth),
-          onUnanswered: subject => writer.authUnanswered(subject),
+          onUnanswered: subject => writer.onAuthUnanswered(subject),
         });
   const writer: DestinationWriter = new DestinationWriter({
     client,
@@ -69,7 +69,7 @@ export function buildDestination(
     onNonempty: config.onNonempty,
     writerName: randomBytes(8).toString('hex'),
     logger,
-    onTrouble,
+    onError,
     ...events,
   });
   return { client, filter, leases, auth, writer };

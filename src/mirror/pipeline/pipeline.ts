@@ -1,7 +1,7 @@
-import { isOfSource } from '../../base/errors/error-codes.ts';
+import { isAboutSource } from '../../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
-import { stepsBetween } from '../../base/model/position.ts';
+import { countEntriesBetween } from '../../base/model/position.ts';
 import type { RunContext } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { Fence } from '../../etcd/client/write-gate.ts';
@@ -10,30 +10,30 @@ import { LagClock } from '../../server/status/lag.ts';
 import type { Phase, Progress } from '../../server/status/phase.ts';
 import type { Stall, StallSample } from '../../server/status/stall.ts';
 import { StallMonitor } from '../../server/status/stall-monitor.ts';
-import type { KeptState } from '../../storage/data-dir/storage.ts';
-import { tellRevisions } from '../guards/revisions.ts';
+import type { LocalState } from '../../storage/data-dir/storage.ts';
+import { logLowRevision } from '../guards/revisions.ts';
 import { UpstreamWatch } from '../guards/upstream-watch.ts';
 import type { OpenedSource } from '../source/driver.ts';
-import type { End, GivenUp, SourceStream } from '../source/stream.ts';
+import type { ReplicationEnd, RetireResult, SourceStream } from '../source/stream.ts';
 import { logUnmatchedPrefixes } from '../source/unmatched-prefixes.ts';
 import { settleAtStart } from '../writer/auth/settle-held.ts';
 import { LeaseSweep } from '../writer/lease-sweep.ts';
 import { ownershipOf } from '../writer/ownership.ts';
 import { renamedAuth } from '../writer/planner/renamed-auth.ts';
-import { ReturningKeys } from '../writer/returning-keys.ts';
+import { KeyRestorer } from '../writer/returning-keys.ts';
 import type { Checkpoint } from '../writer/types.ts';
 import { ApplyLoop } from './apply-loop.ts';
 import { buildDestination, type Destination } from './destination.ts';
 import { OutcomeCounts } from './outcome-counts.ts';
 import { SnapshotInstall } from './snapshot-install.ts';
-import { StateCommits } from './state-commits.ts';
+import { StateCommitter } from './state-commits.ts';
 
 /*
  * The data path from a source to the destination. Read this file, then apply-loop.ts. It depends
  * only on the source interface (source.ts), never on a particular source.
  */
 
-const DRAIN_MS = 10_000;
+const DRAIN_TIMEOUT_MS = 10_000;
 
 interface PipelineOptions {
   readonly source: OpenedSource;
@@ -63,7 +63,7 @@ interface PipelineOptions {
  * local state and turns them into effects, which DestinationWriter sends in batches.
  */
 export class Pipeline {
-  readonly storage: KeptState;
+  readonly storage: LocalState;
   readonly destination: Destination;
   readonly source: SourceStream;
   readonly lag = new LagClock();
@@ -75,7 +75,7 @@ export class Pipeline {
   confirmedEntries = 0;
   readonly #context: RunContext;
   readonly #options: PipelineOptions;
-  readonly #stateCommits: StateCommits;
+  readonly #stateCommitter: StateCommitter;
   readonly #apply: ApplyLoop;
   readonly #catchUp: CatchUp;
   readonly #install: SnapshotInstall;
@@ -94,7 +94,7 @@ export class Pipeline {
   #isNew = false;
   #isPromoted = false;
   /** True if the checkpoint must be deleted on shutdown. */
-  #isWithdrawn = false;
+  #mustWithdraw = false;
   #isFrozen = false;
   #applying: Promise<void> = Promise.resolve();
   #writing: Promise<void> = Promise.resolve();
@@ -107,9 +107,9 @@ export class Pipeline {
     this.#context = context;
     this.#options = options;
     this.storage = storage;
-    this.#stateCommits = new StateCommits(state);
+    this.#stateCommitter = new StateCommitter(state);
     this.#catchUp = new CatchUp(logger, () => {
-      tellRevisions(this, this.#isNew, logger);
+      logLowRevision(this, this.#isNew, logger);
       logUnmatchedPrefixes(config, state, logger);
       options.onCaughtUp?.();
     });
@@ -119,13 +119,13 @@ export class Pipeline {
     });
     this.source = options.source.openStream({
       signal: this.#abort.signal,
-      isStandingBy: () => false,
+      isPassive: () => false,
       isCaughtUp: () => this.phase === 'replicating',
       checkpoint: () => this.destination.writer.checkpoint,
       held: () => this.destination.auth?.held ?? [],
       onCommitted: commit => this.#onCommitted(commit),
-      onStand: () => this.#followStand(),
-      onPicture: () => this.#apply.wake(),
+      onSourceProgress: () => this.#onSourceProgress(),
+      onSnapshotReady: () => this.#apply.wake(),
       onFailed: error => this.#fail(error),
     });
     this.destination = buildDestination(config, client, this.source.identity.clusterId, logger, {
@@ -134,12 +134,12 @@ export class Pipeline {
       onBatch: (_, seconds) => metrics.observe('etcd_syncer_batch_seconds', seconds),
       onRetry: error => {
         this.#isBlocked = true;
-        errors.note(error);
+        errors.record(error);
       },
       onRecovered: () => {
         this.#isBlocked = false;
       },
-      onTrouble: error => errors.note(error),
+      onError: error => errors.record(error),
       fence: options.fence,
     });
     this.#install = new SnapshotInstall({
@@ -149,21 +149,21 @@ export class Pipeline {
       former: storage.former,
       logger,
       signal: this.#abort.signal,
-      onInstalled: index => this.#reached(index),
+      onInstalled: index => this.#onReached(index),
     });
     this.#apply = new ApplyLoop({
       install: this.#install,
       sourceIndex: () => this.#catchUp.barrier,
-      steps: this.source.steps,
+      entries: this.source.entries,
       state,
       writer: this.destination.writer,
       filter: this.destination.filter,
       onApplied: ({ outcome, changes }) => {
         this.outcomes.count(outcome);
-        if (outcome.kind === 'left-out') this.source.steps.skipped?.();
-        this.#upstream?.applied(changes);
+        if (outcome.kind === 'left-out') this.source.entries.skipped?.();
+        this.#upstream?.onApplied(changes);
       },
-      onReady: () => this.#reached(state.confirmed.index),
+      onReady: () => this.#onReached(state.confirmed.index),
     });
   }
 
@@ -171,8 +171,8 @@ export class Pipeline {
     if (this.stall !== undefined) return 'stalled';
     if (this.progress !== undefined) return 'bootstrapping';
     if (this.#isDraining) return 'draining';
-    const isToCompare = this.destination.writer.checkpoint?.seeding !== undefined;
-    return this.#catchUp.isDone && !isToCompare ? 'replicating' : 'catching-up';
+    const isSeeding = this.destination.writer.checkpoint?.seeding !== undefined;
+    return this.#catchUp.isDone && !isSeeding ? 'replicating' : 'catching-up';
   }
 
   /** undefined unless the source is ahead and the destination has stopped making progress. */
@@ -211,7 +211,7 @@ export class Pipeline {
   }
 
   /** Aborted when the pipeline ends, for whatever reason. */
-  get ending(): AbortSignal {
+  get endSignal(): AbortSignal {
     return this.#abort.signal;
   }
 
@@ -253,8 +253,8 @@ export class Pipeline {
     return this.source.contact.silentMs;
   }
 
-  get sinceLevelMs(): number | undefined {
-    return this.source.progress.sinceLevelMs;
+  get msSinceCaughtUp(): number | undefined {
+    return this.source.progress.msSinceCaughtUp;
   }
 
   get sourceRate(): number {
@@ -292,7 +292,7 @@ export class Pipeline {
     this.#isPromoted = true;
   }
 
-  async giveUp(end: End, signal: AbortSignal): Promise<GivenUp> {
+  async retire(end: ReplicationEnd, signal: AbortSignal): Promise<RetireResult> {
     return await this.source.retire(end, signal);
   }
 
@@ -303,9 +303,9 @@ export class Pipeline {
   /** Replicates until `stop` is called. Rejects with the first error that a retry cannot fix. */
   async run(signal: AbortSignal): Promise<void> {
     try {
-      if (this.#options.source.isStarted === true) this.#joinSource();
+      if (this.#options.source.isStarted === true) this.#attachToSource();
       else await this.source.start(signal);
-      this.#write(signal);
+      this.#startWriting(signal);
       this.#stalls.start(this.#abort.signal);
       const error = await this.#ended;
       if (error !== undefined) throw error;
@@ -333,13 +333,13 @@ export class Pipeline {
    * Reads the positions of a source that is already running. Its earlier events went to the passive
    * follower.
    */
-  #joinSource(): void {
+  #attachToSource(): void {
     this.#onCommitted(this.committed);
-    this.#followStand();
+    this.#onSourceProgress();
   }
 
   /** Starts writing in the background. Any error other than an abort fails the pipeline. */
-  #write(signal: AbortSignal): void {
+  #startWriting(signal: AbortSignal): void {
     this.#writing = this.#writeToDestination().catch((error: unknown) => {
       if (error !== signal.reason && !isAbort(error)) this.#fail(toSyncerError(error));
     });
@@ -353,7 +353,7 @@ export class Pipeline {
     const checkpoint = await writer.open({
       clusterId,
       source: kind,
-      seat: memberId,
+      learnerId: memberId,
       confirmed: storage.state.confirmed,
       checkpointIndex: storage.state.checkpointIndex,
       history: storage.history,
@@ -365,12 +365,12 @@ export class Pipeline {
     this.#isNew = checkpoint.index === 0;
     this.#watchUpstream(this.#isNew);
     if (ownershipOf(this.destination.filter, checkpoint).leases) void this.#sweepLeases();
-    if (this.destination.filter.sharesKeys) void this.#bringBackKeys();
-    await this.#settleHeld(checkpoint);
+    if (this.destination.filter.sharesKeys) void this.#restoreDeletedKeys();
+    await this.#retryHeldAuth(checkpoint);
     // Entries that the destination has are known to be committed, even if the source has no leader
     // to confirm it.
-    const isHere = this.source.holds(checkpoint);
-    this.#apply.committed(Math.max(this.committed, isHere ? checkpoint.index : 0));
+    const hasEntries = this.source.holds(checkpoint);
+    this.#apply.committed(Math.max(this.committed, hasEntries ? checkpoint.index : 0));
     this.#applying = this.#apply.run(checkpoint);
     const done = Promise.all([writer.run(), this.#applying]);
     this.#options.onWriting?.();
@@ -381,11 +381,11 @@ export class Pipeline {
    * Retries held auth changes, but only if the state matches the destination. An older state would
    * undo later changes.
    */
-  async #settleHeld({ index, partsDone, seeding, isChangingAuth }: Checkpoint): Promise<void> {
+  async #retryHeldAuth({ index, partsDone, seeding, isChangingAuth }: Checkpoint): Promise<void> {
     const { client, auth, filter } = this.destination;
     const { confirmedReader, checkpointIndex } = this.storage.state;
-    const isWhole = partsDone === 0 && seeding === undefined && isChangingAuth === undefined;
-    if (auth === undefined || !isWhole || checkpointIndex !== index) return;
+    const isConsistent = partsDone === 0 && seeding === undefined && isChangingAuth === undefined;
+    if (auth === undefined || !isConsistent || checkpointIndex !== index) return;
     const wanted = renamedAuth(confirmedReader.auth, filter);
     await settleAtStart({ client, auth, wanted, logger: this.#context.logger });
   }
@@ -408,15 +408,15 @@ export class Pipeline {
       state,
       isCurrent: () => {
         const { barrier } = this.#catchUp;
-        const isLevel = barrier !== undefined && state.resolved.index >= barrier;
-        return isLevel && !this.#isFrozen;
+        const isCaughtUp = barrier !== undefined && state.resolved.index >= barrier;
+        return isCaughtUp && !this.#isFrozen;
       },
-      onUpstream: clusterIds => writer.nameUpstream(clusterIds),
+      onUpstream: clusterIds => writer.setUpstream(clusterIds),
     });
     const watch = this.#upstream;
     watch.run(isNew, signal).then(
       error => {
-        this.#isWithdrawn = watch.isIntruder;
+        this.#mustWithdraw = watch.hasCausedLoop;
         this.abandon(error);
       },
       (error: unknown) => {
@@ -435,7 +435,7 @@ export class Pipeline {
     await sweep.run();
   }
 
-  async #bringBackKeys(): Promise<void> {
+  async #restoreDeletedKeys(): Promise<void> {
     const { client, filter, writer } = this.destination;
     const { state } = this.storage;
     const options = {
@@ -443,11 +443,11 @@ export class Pipeline {
       filter,
       logger: this.#context.logger,
       signal: this.#abort.signal,
-      isThere: (key: ByteString) => !this.#isFrozen && state.getKeyHead(key) !== undefined,
+      existsAtSource: (key: ByteString) => !this.#isFrozen && state.getKeyHead(key) !== undefined,
       repair: (keys: readonly ByteString[]) =>
         writer.repair({ keys, leases: [], users: [], roles: [] }),
     };
-    await new ReturningKeys(options, writer.revision).run();
+    await new KeyRestorer(options, writer.revision).run();
   }
 
   #onCommitted(commit: number): void {
@@ -456,33 +456,33 @@ export class Pipeline {
   }
 
   async #onConfirmed(index: number, checkpointIndex: number): Promise<void> {
-    this.confirmedEntries += stepsBetween(this.confirmed, index);
+    this.confirmedEntries += countEntriesBetween(this.confirmed, index);
     this.#confirmedIndex = index;
-    this.#reached(index);
+    this.#onReached(index);
     try {
-      await this.#stateCommits.confirm(index, checkpointIndex);
+      await this.#stateCommitter.confirm(index, checkpointIndex);
       await this.source.confirmed();
     } catch (error) {
       this.#fail(toSyncerError(error));
     }
   }
 
-  #reached(index: number): void {
+  #onReached(index: number): void {
     this.lag.confirmed(index);
     this.#context.metrics.set('etcd_syncer_last_confirmed_timestamp_seconds', Date.now() / 1000);
     this.#catchUp.confirmed(this.confirmed);
     const { memberId, isMemberProven } = this.source.identity;
     const { writer } = this.destination;
     if (memberId !== undefined && isMemberProven === true && writer.checkpoint?.seat !== memberId)
-      writer.nameSeat(memberId);
+      writer.setLearnerId(memberId);
   }
 
-  #followStand(): void {
+  #onSourceProgress(): void {
     const { index, isMissing } = this.source.progress;
     // A progress event can arrive before the source has reported its first index.
     if (index > 0) {
       this.lag.committed(index, Math.floor(performance.now()));
-      this.#catchUp.told(index, isMissing);
+      this.#catchUp.sourceCommitted(index, isMissing);
       this.#catchUp.confirmed(this.confirmed);
     }
     // The apply loop may be waiting for the source's position.
@@ -492,12 +492,12 @@ export class Pipeline {
   #stallSample(): StallSample {
     const { source, confirmed, progress } = this;
     const { writer, leases } = this.destination;
-    const isHere = source.committed > confirmed || this.#install.progress !== undefined;
-    const isBehind = !this.#isFrozen && (isHere || this.sourceCommitted > confirmed);
-    const side = isHere || this.isBlocked ? 'destination' : 'source';
+    const hasEntries = source.committed > confirmed || this.#install.progress !== undefined;
+    const isBehind = !this.#isFrozen && (hasEntries || this.sourceCommitted > confirmed);
+    const side = hasEntries || this.isBlocked ? 'destination' : 'source';
     // Leases are also polled, so lease activity does not show that the missing entries are
     // arriving.
-    const leaseWork = isHere || !this.isReady ? leases.stats.granted + leases.stats.revoked : 0;
+    const leaseWork = hasEntries || !this.isReady ? leases.stats.granted + leases.stats.revoked : 0;
     const incoming = source.incomingSnapshot;
     return {
       waitingFor: isBehind ? side : undefined,
@@ -513,19 +513,19 @@ export class Pipeline {
     const { writer } = this.destination;
     this.#isDraining = true;
     this.#apply.stop();
-    const drained = writer.checkpoint !== undefined && (await writer.drain(DRAIN_MS));
+    const drained = writer.checkpoint !== undefined && (await writer.drain(DRAIN_TIMEOUT_MS));
     writer.stop();
     this.#abort.abort();
     await this.#writing;
-    if (this.#isWithdrawn) await writer.withdraw();
-    await this.#stateCommits.idle();
+    if (this.#mustWithdraw) await writer.withdraw();
+    await this.#stateCommitter.idle();
     await this.source.stop();
     logger.info({ drained, confirmed: storage.state.confirmed.index }, 'stopped');
   }
 
   #fail(error: SyncerError): void {
     // After a promotion, errors of the source or the learner no longer matter.
-    if (this.#isPromoted && isOfSource(error.code)) return;
+    if (this.#isPromoted && isAboutSource(error.code)) return;
     // Queued entries may belong to the diverged history, and must not reach the destination.
     if (error.code === 'SOURCE_HISTORY_DIVERGED') this.destination.writer.stop();
     this.#failure ??= error;

@@ -1,13 +1,13 @@
 import type { Logger } from '../../base/logger.ts';
 import type { Progress } from '../../server/status/phase.ts';
 import type { FormerState } from '../../storage/data-dir/former-state.ts';
-import { openPicture } from '../../storage/snapshot/key-snapshot-file.ts';
+import { openKeySnapshot } from '../../storage/snapshot/key-snapshot-file.ts';
 import { finishLoad, loadLeases, loadRows, loadState } from '../../storage/snapshot/load-state.ts';
 import type {
   PendingSnapshot,
   PendingSnapshots,
 } from '../../storage/snapshot/pending-snapshots.ts';
-import type { Picture, SnapshotRow } from '../../storage/snapshot/snapshot-file.ts';
+import type { KeySnapshot, SnapshotRow } from '../../storage/snapshot/snapshot-file.ts';
 import type { State } from '../../storage/state/state.ts';
 import { storeReader, type TableReader } from '../../storage/state/state-tables.ts';
 import type { Store } from '../../storage/state/store.ts';
@@ -61,15 +61,15 @@ export class SnapshotInstall {
     const { index } = snapshot.position;
     // Older snapshots are obsolete. A newer one is installed after this one.
     await pending.removeUpTo(index - 1);
-    await this.bring(snapshot);
+    await this.apply(snapshot);
     await pending.removeUpTo(index);
     onInstalled(index);
   }
 
   /** Brings both the local state and the destination to a snapshot. */
-  async bring(snapshot: PendingSnapshot): Promise<void> {
+  async apply(snapshot: PendingSnapshot): Promise<void> {
     const { state, writer } = this.#options;
-    await this.#progress.during(async () => {
+    await this.#progress.track(async () => {
       const store = await state.openGeneration(snapshot.position.index);
       try {
         const isLoaded = store.meta.position.index === snapshot.position.index;
@@ -80,7 +80,7 @@ export class SnapshotInstall {
         }
         await state.switchTo(store, writer.checkpoint?.index ?? 0);
       } catch (error) {
-        await state.leaveGeneration(store);
+        await state.closeGeneration(store);
         throw error;
       }
     });
@@ -95,7 +95,7 @@ export class SnapshotInstall {
     ) => Promise<T>,
   ): Promise<T> {
     const { state } = this.#options;
-    return await this.#progress.during(async () => {
+    return await this.#progress.track(async () => {
       const store = await state.openGeneration(snapshot.position.index);
       try {
         if (store.meta.position.index !== snapshot.position.index)
@@ -105,7 +105,7 @@ export class SnapshotInstall {
           this.#progress.report(done, writes),
         );
       } finally {
-        await state.leaveGeneration(store);
+        await state.closeGeneration(store);
       }
     });
   }
@@ -117,7 +117,7 @@ export class SnapshotInstall {
    */
   async compareWithState(): Promise<void> {
     const { state, writer, former, logger } = this.#options;
-    await this.#progress.during(async () => {
+    await this.#progress.track(async () => {
       this.#progress.start('comparing', state.confirmed.index, state.keyCount);
       await writer.seed({
         position: state.confirmed,
@@ -136,8 +136,8 @@ export class SnapshotInstall {
   #choose(): PendingSnapshot | undefined {
     const { pending, writer } = this.#options;
     const seeding = writer.checkpoint?.seeding;
-    const begun = seeding === undefined ? undefined : pending.find(seeding.index);
-    return begun?.position.term === seeding?.term ? (begun ?? pending.find()) : pending.find();
+    const inProgress = seeding === undefined ? undefined : pending.find(seeding.index);
+    return inProgress?.position.term === seeding?.term ? (inProgress ?? pending.find()) : pending.find();
   }
 
   async #load(pending: PendingSnapshot, store: Store): Promise<void> {
@@ -171,8 +171,8 @@ export class SnapshotInstall {
     });
   }
 
-  async #open(pending: PendingSnapshot): Promise<Picture> {
-    const snapshot = await openPicture(pending);
+  async #open(pending: PendingSnapshot): Promise<KeySnapshot> {
+    const snapshot = await openKeySnapshot(pending);
     const { position, rows } = pending;
     const { bytes } = snapshot.meta;
     this.#options.logger.info({ ...position, bytes }, 'loading a snapshot');
@@ -188,8 +188,8 @@ export class SnapshotInstall {
     await writer.seed({
       position,
       state: storeReader(store),
-      before: () => (this.#isStateThere() ? state.confirmedReader : undefined),
-      ours: () => state.confirmedReader,
+      before: () => (this.#destinationMatchesState() ? state.confirmedReader : undefined),
+      owned: () => state.confirmedReader,
       former: await former?.read(logger),
       releaseMapped: () => store.releaseMapped(),
       onProgress: (compared, writes) => this.#progress.report(compared, writes),
@@ -205,7 +205,7 @@ export class SnapshotInstall {
    * state matches a partly written entry, and before the first entry all data at the destination is
    * foreign.
    */
-  #isStateThere(): boolean {
+  #destinationMatchesState(): boolean {
     const { state, writer } = this.#options;
     const { index = 0, seeding, partsDone = 0, isChangingAuth } = writer.checkpoint ?? {};
     if (index === 0 || partsDone > 0 || isChangingAuth === true) return false;

@@ -5,13 +5,13 @@ import type { State } from '../../storage/state/state.ts';
  * between two threads. Entries lost in a crash are replayed from the log, without writing to the
  * destination.
  */
-const SPACING_MS = 50;
+const MIN_INTERVAL_MS = 50;
 
 /**
  * Commits the destination's confirmed position to the local state: immediately the first time, then
  * at most once per MIN_INTERVAL_MS.
  */
-export class StateCommits {
+export class StateCommitter {
   readonly #state: Pick<State, 'confirm'>;
   #index = 0;
   #checkpointIndex = 0;
@@ -28,7 +28,7 @@ export class StateCommits {
     this.#index = Math.max(this.#index, index);
     this.#checkpointIndex = Math.max(this.#checkpointIndex, checkpointIndex);
     if (this.#pending === undefined) {
-      this.#pending = this.#turn().then(() => this.#commit());
+      this.#pending = this.#waitForInterval().then(() => this.#commit());
       // The caller of `confirm` receives the failure; `idle` only waits.
       this.#last = this.#pending.catch(() => undefined);
     }
@@ -40,13 +40,13 @@ export class StateCommits {
     await this.#last;
   }
 
-  async #turn(): Promise<void> {
+  async #waitForInterval(): Promise<void> {
     const waitMs = this.#nextMs - performance.now();
     if (waitMs > 0) await new Promise(resolve => setTimeout(resolve, waitMs));
   }
 
   async #commit(): Promise<void> {
-    this.#nextMs = performance.now() + SPACING_MS;
+    this.#nextMs = performance.now() + MIN_INTERVAL_MS;
     this.#pending = undefined;
     await this.#state.confirm(this.#index, this.#checkpointIndex);
   }

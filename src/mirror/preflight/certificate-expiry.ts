@@ -1,10 +1,10 @@
 import { type Finding, failed, ok, warning } from '../../base/errors/finding.ts';
 import {
-  type CertificateEnd,
-  describeEnd,
-  endOfServer,
-  endsOfFiles,
-  endsSoon,
+  type CertificateExpiry,
+  describeExpiry,
+  fetchServerExpiry,
+  readFileExpiries,
+  expiresSoon,
 } from '../../base/tls/certificate-expiry.ts';
 import type { CertificateConfig } from '../../server/status/certificate-watch.ts';
 import { filesInUse, type SecureServer } from '../../server/status/certificate-watch.ts';
@@ -13,39 +13,39 @@ import { filesInUse, type SecureServer } from '../../server/status/certificate-w
  * Checks the expiry of the certificates that etcd-syncer presents and trusts. Throws TLS_FILES if a
  * file is unusable.
  */
-export async function lookAtOwnEnds(config: CertificateConfig): Promise<readonly Finding[]> {
+export async function checkLocalCertificates(config: CertificateConfig): Promise<readonly Finding[]> {
   const nowMs = Date.now();
-  const ends = await endsOfFiles(filesInUse(config));
+  const expiries = await readFileExpiries(filesInUse(config));
   // An expired peer certificate is reported by a separate check.
-  const others = ends.filter(({ at, endMs }) => at !== config.peerCertFile || endMs > nowMs);
-  return judge('local certificates', others, nowMs);
+  const others = expiries.filter(({ location, expiresAtMs }) => location !== config.peerCertFile || expiresAtMs > nowMs);
+  return expiryFindings('local certificates', others, nowMs);
 }
 
 /**
  * Checks the expiry of the servers' certificates. Unreachable servers are left to other checks.
  * Throws TLS_FILES if a local file is unusable.
  */
-export async function lookAtServerEnds(
+export async function checkServerCertificates(
   side: 'source' | 'destination' | 'standby',
   servers: readonly SecureServer[],
 ): Promise<readonly Finding[]> {
-  const ends = await Promise.all(servers.map(({ url, files }) => endOfServer(url, files)));
-  return judge(
+  const expiries = await Promise.all(servers.map(({ url, files }) => fetchServerExpiry(url, files)));
+  return expiryFindings(
     `${side} certificates`,
-    ends.flatMap(end => end ?? []),
+    expiries.flatMap(expiry => expiry ?? []),
     Date.now(),
   );
 }
 
-function judge(check: string, ends: readonly CertificateEnd[], nowMs: number): readonly Finding[] {
-  const [first] = ends.toSorted((a, b) => a.endMs - b.endMs);
+function expiryFindings(check: string, expiries: readonly CertificateExpiry[], nowMs: number): readonly Finding[] {
+  const [first] = expiries.toSorted((a, b) => a.expiresAtMs - b.expiresAtMs);
   if (first === undefined) return [];
-  if (!endsSoon(first, nowMs)) return [ok(check, `${describeEnd(first, nowMs)} (the first to expire)`)];
-  return ends
-    .filter(end => endsSoon(end, nowMs))
-    .map(end =>
-      end.endMs < nowMs
-        ? failed(check, 'TLS_EXPIRED', describeEnd(end, nowMs))
-        : warning(check, 'TLS_ENDS_SOON', describeEnd(end, nowMs)),
+  if (!expiresSoon(first, nowMs)) return [ok(check, `${describeExpiry(first, nowMs)} (the first to expire)`)];
+  return expiries
+    .filter(expiry => expiresSoon(expiry, nowMs))
+    .map(expiry =>
+      expiry.expiresAtMs < nowMs
+        ? failed(check, 'TLS_EXPIRED', describeExpiry(expiry, nowMs))
+        : warning(check, 'TLS_ENDS_SOON', describeExpiry(expiry, nowMs)),
     );
 }

@@ -1,4 +1,4 @@
-import { isForbiddenAtSource } from '../../base/errors/error-codes.ts';
+import { isSourceAccessDenied } from '../../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { type Finding, failed, notice, ok, unknown, warning } from '../../base/errors/finding.ts';
 import { ROOT } from '../../base/model/auth.ts';
@@ -12,9 +12,9 @@ import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
-import { isCutOver, readWriters, type Writers } from '../guards/refuse-reversed.ts';
-import { judgeRevisions, readRevisions } from '../guards/revisions.ts';
-import { isActive, pairReversed, wayBack } from '../guards/upstream.ts';
+import { isFailback, readClusterCheckpoints, type ClusterCheckpoints } from '../guards/refuse-reversed.ts';
+import { compareRevisions, readRevisions } from '../guards/revisions.ts';
+import { isActive, pairReversedError, findLoop } from '../guards/upstream.ts';
 import { checkpointKey, readCheckpoint } from '../writer/checkpoint.ts';
 import { mayCompact } from '../writer/may-compact.ts';
 import { neededSeeding } from '../writer/on-nonempty.ts';
@@ -29,13 +29,13 @@ import { type Limit, maxRequestBytes, maxTxnOps } from './limits.ts';
 const NEVER_WRITTEN = '__etcd_syncer_preflight__' as ByteString;
 
 /** Checks that the destination has a leader, has no alarms, and is not the source. */
-export async function lookAtHealth(
+export async function checkDestinationHealth(
   config: DestinationConfig,
   client: EtcdClient,
   source: SourceIdentity | undefined,
 ): Promise<Finding> {
   const check = 'destination health';
-  const status = await statusOf(client);
+  const status = await statusIfAllowed(client);
   const id = status?.header
     ? toId(status.header.cluster_id)
     : (await readHeader(client, utf8ToByteString(config.checkpointPrefix))).clusterId;
@@ -55,7 +55,7 @@ export async function lookAtHealth(
 }
 
 /** Returns undefined if the user lacks permission. */
-async function statusOf(client: EtcdClient): Promise<pb.StatusResponse | undefined> {
+async function statusIfAllowed(client: EtcdClient): Promise<pb.StatusResponse | undefined> {
   try {
     return await client.status();
   } catch (error) {
@@ -68,7 +68,7 @@ async function statusOf(client: EtcdClient): Promise<pb.StatusResponse | undefin
  * Checks write permission with a transaction that has a put for each prefix, and a condition that
  * is always false. It changes nothing, but etcd checks its permissions as usual.
  */
-export async function lookAtDestRights(
+export async function checkDestinationPermissions(
   config: FilterConfig & DestinationConfig,
   client: EtcdClient,
 ): Promise<Finding> {
@@ -85,23 +85,23 @@ export async function lookAtDestRights(
       request_put: { key: fromByteString(key), value: new Uint8Array(0) },
     })),
   });
-  const lacks = (await mayCompact(client))
+  const limitations = (await mayCompact(client))
     ? []
     : ['the destination cannot be compacted, so its database will grow', 'promote refuses --bump-revision'];
   const user = client.user ?? 'the destination user';
   if (client.user !== undefined) {
-    if (!(await client.authIsOn())) return ok(check, 'auth is off');
+    if (!(await client.isAuthEnabled())) return ok(check, 'auth is off');
     const roles = await client.userRoles(utf8ToByteString(client.user));
     if (config.auth !== 'skip' && roles?.includes(ROOT) !== true) {
-      lacks.push('users and roles cannot be replicated (--auth=skip turns that off)');
+      limitations.push('users and roles cannot be replicated (--auth=skip turns that off)');
     }
   }
-  if (lacks.length === 0 && client.user !== undefined && !(await renewsLeases(client))) {
+  if (limitations.length === 0 && client.user !== undefined && !(await renewsLeases(client))) {
     const text = `${client.endpoint} does not renew leases, which is typical of a grpc-proxy with auth enabled: list the members themselves in --dest-endpoints`;
     return warning(check, 'DEST_LEASES_END', text);
   }
-  if (lacks.length === 0) return ok(check, `${user} has the required write permissions`);
-  const text = `${user} can write, but lacks the root role: ${lacks.join('; ')}`;
+  if (limitations.length === 0) return ok(check, `${user} has the required write permissions`);
+  const text = `${user} can write, but lacks the root role: ${limitations.join('; ')}`;
   return warning(check, 'DEST_PERMISSION', text);
 }
 
@@ -109,7 +109,7 @@ export async function lookAtDestRights(
  * Checks the data that `run` would find at the destination. Throws DEST_PROMOTED if it was
  * promoted, and DEST_CHECKPOINT_FORMAT if its checkpoint is unreadable.
  */
-export async function lookAtContents(
+export async function checkDestinationContents(
   config: FilterConfig & DestinationConfig & ProgramConfig,
   client: EtcdClient,
   sourceId: bigint | undefined,
@@ -144,7 +144,7 @@ export async function lookAtContents(
  * Checks that the destination's revision is high enough for clients that hold revisions of the
  * source.
  */
-export async function lookAtRevisions(
+export async function checkDestinationRevision(
   config: FilterConfig & DestinationConfig,
   source: EtcdClient | undefined,
   client: EtcdClient,
@@ -152,46 +152,46 @@ export async function lookAtRevisions(
   const check = 'revisions';
   const revisions = await readRevisions(config, source, client);
   if (revisions.source === 0) return unknown(check, "the source's revision is not available");
-  const { state, text } = judgeRevisions(revisions.source, revisions.destination);
+  const { state, text } = compareRevisions(revisions.source, revisions.destination);
   return state === 'high' ? ok(check, text) : notice(check, 'DEST_REVISION_LOW', text);
 }
 
 /** Checks the configured request limits, and the source's, against those of the destination. */
-export async function lookAtLimits(
+export async function checkRequestLimits(
   config: DestinationConfig,
   source: EtcdClient | undefined,
   destination: EtcdClient,
 ): Promise<readonly Finding[]> {
   const bytes = await maxRequestBytes(destination);
   const ops = await maxTxnOps(destination);
-  const ofSource = source === undefined ? undefined : await maxRequestBytes(source);
-  return [opsFinding(config, ops), bytesFinding(config, bytes, ofSource)];
+  const sourceLimit = source === undefined ? undefined : await maxRequestBytes(source);
+  return [opsFinding(config, ops), bytesFinding(config, bytes, sourceLimit)];
 }
 
-function opsFinding({ maxTxnOps: ours }: DestinationConfig, theirs: Limit): Finding {
+function opsFinding({ maxTxnOps: configured }: DestinationConfig, destinationLimit: Limit): Finding {
   const check = 'limit of operations';
-  const text = `--max-txn-ops is ${ours}, the destination accepts ${shown(theirs, formatCount)}`;
-  return ours > theirs.value && theirs.isExact
+  const text = `--max-txn-ops is ${configured}, the destination accepts ${formatLimit(destinationLimit, formatCount)}`;
+  return configured > destinationLimit.value && destinationLimit.isExact
     ? failed(check, 'DEST_LIMITS', text)
     : ok(check, text);
 }
 
 function bytesFinding(
-  { maxRequestBytes: ours }: DestinationConfig,
-  theirs: Limit,
-  ofSource: Limit | undefined,
+  { maxRequestBytes: configured }: DestinationConfig,
+  destinationLimit: Limit,
+  sourceLimit: Limit | undefined,
 ): Finding {
   const check = 'limit of bytes';
-  const source = ofSource === undefined ? '' : `, the source accepts ${shown(ofSource, formatBytes)}`;
-  const text = `--max-request-bytes is ${formatBytes(ours)}, the destination accepts ${shown(theirs, formatBytes)}${source}`;
-  if (ours > theirs.value && theirs.isExact) return failed(check, 'DEST_LIMITS', text);
-  if (theirs.isExact && (ofSource?.value ?? 0) > theirs.value) {
+  const source = sourceLimit === undefined ? '' : `, the source accepts ${formatLimit(sourceLimit, formatBytes)}`;
+  const text = `--max-request-bytes is ${formatBytes(configured)}, the destination accepts ${formatLimit(destinationLimit, formatBytes)}${source}`;
+  if (configured > destinationLimit.value && destinationLimit.isExact) return failed(check, 'DEST_LIMITS', text);
+  if (destinationLimit.isExact && (sourceLimit?.value ?? 0) > destinationLimit.value) {
     return warning(check, 'LIMITS_DIFFER', text);
   }
   return ok(check, text);
 }
 
-function shown({ value, isExact }: Limit, format: (value: number) => string): string {
+function formatLimit({ value, isExact }: Limit, format: (value: number) => string): string {
   return isExact ? format(value) : `${format(value)} or more`;
 }
 
@@ -199,7 +199,7 @@ function shown({ value, isExact }: Limit, format: (value: number) => string): st
  * Must be below 5 s. After that, `etcd grpc-proxy` answers even a keepalive that the members
  * rejected.
  */
-const ANSWER_MS = 4_000;
+const KEEPALIVE_TIMEOUT_MS = 4_000;
 /** An ID that no lease has, so that the trial keepalive renews nothing. */
 const NO_LEASE = 0x7e7c_d57a_6e5b_1001n;
 
@@ -209,7 +209,7 @@ async function renewsLeases(client: Pick<EtcdClient, 'keepAlive'>): Promise<bool
   let timer: NodeJS.Timeout | undefined;
   try {
     return await new Promise<boolean>(resolve => {
-      timer = setTimeout(() => resolve(false), ANSWER_MS);
+      timer = setTimeout(() => resolve(false), KEEPALIVE_TIMEOUT_MS);
       stream.on('data', () => resolve(true));
       stream.on('error', () => resolve(false));
       stream.on('end', () => resolve(false));
@@ -229,14 +229,14 @@ const CHECK = 'other etcd-syncers';
  * Checks for other etcd-syncers that write to the destination, or that replicate from the
  * destination to the source.
  */
-export async function lookAtOtherPairs(
+export async function checkOtherPairs(
   { checkpointPrefix, destIsClone }: Pick<DestinationConfig, 'checkpointPrefix' | 'destIsClone'>,
   source: Reader | undefined,
   destination: Reader,
   sourceId: bigint,
 ): Promise<readonly Finding[]> {
-  const there = await readWriters(destination, checkpointPrefix);
-  const others = there.checkpoints.filter(
+  const atDestination = await readClusterCheckpoints(destination, checkpointPrefix);
+  const others = atDestination.checkpoints.filter(
     checkpoint => checkpoint.clusterId !== sourceId && isActive(checkpoint),
   );
   const ids = others.map(({ clusterId }) => clusterId.toString(16));
@@ -245,14 +245,14 @@ export async function lookAtOtherPairs(
       ? ok(CHECK, 'none with this --checkpoint-prefix')
       : warning(CHECK, 'DEST_SHARED', `cluster ${ids.join(', ')} is also replicated to this destination`);
   if (source === undefined || destIsClone) return [shared];
-  const here = await writersIfAllowed(source, checkpointPrefix);
-  if (here === undefined) {
+  const atSource = await writersIfAllowed(source, checkpointPrefix);
+  if (atSource === undefined) {
     const text = `cannot check for replication in the opposite direction: the source user may not read ${JSON.stringify(checkpointPrefix)}`;
     return [shared, unknown(CHECK, text)];
   }
-  const found = wayBack(here.checkpoints, there.clusterId);
-  if (found === undefined || isCutOver(here, there)) return [shared];
-  const { code, message } = pairReversed(found, there.clusterId, checkpointPrefix);
+  const found = findLoop(atSource.checkpoints, atDestination.clusterId);
+  if (found === undefined || isFailback(atSource, atDestination)) return [shared];
+  const { code, message } = pairReversedError(found, atDestination.clusterId, checkpointPrefix);
   return [failed(CHECK, code, message)];
 }
 
@@ -260,12 +260,12 @@ export async function lookAtOtherPairs(
  * Returns undefined if the source user may not read the prefix. Replication itself does not need
  * that permission.
  */
-async function writersIfAllowed(source: Reader, prefix: string): Promise<Writers | undefined> {
+async function writersIfAllowed(source: Reader, prefix: string): Promise<ClusterCheckpoints | undefined> {
   try {
-    return await readWriters(source, prefix);
+    return await readClusterCheckpoints(source, prefix);
   } catch (error) {
     const { code } = toSyncerError(error);
-    if (isForbiddenAtSource(code)) return undefined;
+    if (isSourceAccessDenied(code)) return undefined;
     throw error;
   }
 }

@@ -13,7 +13,7 @@ import { HttpServer } from '../../server/http/server.ts';
 import { percentilesOf } from '../check/percentiles.ts';
 
 const SYNCS = 20;
-const ENOUGH_MS = 1_000;
+const MAX_MEASURE_MS = 1_000;
 const BLOCK_BYTES = 8 * 1024;
 /**
  * The median fsync time above which the disk counts as slow. etcd needs a p99 below 10 ms. This
@@ -22,7 +22,7 @@ const BLOCK_BYTES = 8 * 1024;
 const SLOW_MS = 100;
 
 /** Adds a notice if a promotion can only be requested from this host. */
-export function lookAtOperators({
+export function checkRemoteAdmin({
   httpTokenFile,
   httpClientCaFile,
 }: HttpConfig): readonly Finding[] {
@@ -35,7 +35,7 @@ export function lookAtOperators({
  * Checks that `run` could listen on its HTTP port. Throws HTTP_LISTEN for any failure except a port
  * in use.
  */
-export async function lookAtHttpPort({
+export async function checkHttpPort({
   httpListen: listen,
 }: HttpConfig): Promise<readonly Finding[]> {
   const silent = createLogger({ level: 'silent', format: 'json' });
@@ -56,12 +56,12 @@ export async function lookAtHttpPort({
  * Checks the free space and fsync latency of the disk that holds, or will hold, the data directory.
  * Throws DATA_DIR on a file system error.
  */
-export async function lookAtDisk(config: Config): Promise<readonly Finding[]> {
+export async function checkDisk(config: Config): Promise<readonly Finding[]> {
   const dir = resolve(config.dataDir.path);
   try {
-    return await nearestThere(dir, async existing => [
-      await lookAtSpace(existing, config),
-      await lookAtSync(existing),
+    return await inNearestExisting(dir, async existing => [
+      await checkFreeSpace(existing, config),
+      await checkFsync(existing),
     ]);
   } catch (error) {
     throw new SyncerError('DATA_DIR', `${dir}: ${errorText(error)}`, {}, { cause: error });
@@ -71,27 +71,27 @@ export async function lookAtDisk(config: Config): Promise<readonly Finding[]> {
 /**
  * Checks that there is space for a snapshot of this size, and for the local state built from it.
  */
-export async function lookAtSnapshotSpace(
+export async function checkSnapshotSpace(
   { dataDir }: ProgramConfig,
   bytes: number,
 ): Promise<Finding> {
   const check = 'snapshot space';
-  const free = await nearestThere(resolve(dataDir.path), freeBytes);
+  const free = await inNearestExisting(resolve(dataDir.path), freeBytes);
   const text = `${formatBytes(free)} free; a snapshot of the source and the state built from it need ${formatBytes(2 * bytes)}`;
   return free < 2 * bytes ? warning(check, 'DISK_SPACE', text) : ok(check, text);
 }
 
 /** Runs `work` on the directory, or on its nearest ancestor that exists. */
-async function nearestThere<T>(dir: string, work: (dir: string) => Promise<T>): Promise<T> {
+async function inNearestExisting<T>(dir: string, work: (dir: string) => Promise<T>): Promise<T> {
   try {
     return await work(dir);
   } catch (error) {
     if (systemCode(error) !== 'ENOENT' || dir === dirname(dir)) throw error;
-    return await nearestThere(dirname(dir), work);
+    return await inNearestExisting(dirname(dir), work);
   }
 }
 
-async function lookAtSpace(dir: string, config: Config): Promise<Finding> {
+async function checkFreeSpace(dir: string, config: Config): Promise<Finding> {
   const free = await freeBytes(dir);
   if (!appliesIn('logMaxSize', config))
     return ok('disk space', `${formatBytes(free)} free at ${dir}`);
@@ -100,7 +100,7 @@ async function lookAtSpace(dir: string, config: Config): Promise<Finding> {
   return free < logMaxSize ? warning('disk space', 'DISK_SPACE', text) : ok('disk space', text);
 }
 
-async function lookAtSync(dir: string): Promise<Finding> {
+async function checkFsync(dir: string): Promise<Finding> {
   const path = join(dir, `.etcd-syncer-preflight-${process.pid}`);
   // A killed process may have left the file behind.
   await rm(path, { force: true });
@@ -108,7 +108,7 @@ async function lookAtSync(dir: string): Promise<Finding> {
   const durations: number[] = [];
   try {
     const start = performance.now();
-    while (durations.length < SYNCS && performance.now() - start < ENOUGH_MS) {
+    while (durations.length < SYNCS && performance.now() - start < MAX_MEASURE_MS) {
       const begin = performance.now();
       await file.write(Buffer.alloc(BLOCK_BYTES, durations.length), 0, BLOCK_BYTES, 0);
       await file.datasync();

@@ -4,8 +4,8 @@ import { openStream } from '../../base/http/client.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import type { SourceConfig } from '../../config/options/source.ts';
-import { isSupported, patchFirst } from '../../etcd/client/supported-releases.ts';
-import { hasV2Keys, v2KeysLeftOut } from '../source/v2-keys.ts';
+import { isSupported, checkPatchLevel } from '../../etcd/client/supported-releases.ts';
+import { hasV2Keys, v2KeysSkippedError } from '../source/v2-keys.ts';
 
 const MAX_BYTES = 4_096;
 /**
@@ -14,7 +14,7 @@ const MAX_BYTES = 4_096;
  */
 const SKEW_SECONDS = 3;
 
-interface Answer {
+interface VersionResponse {
   readonly url: string;
   readonly version: string;
   /** The member's clock minus the local clock. Undefined if the response has no Date header. */
@@ -25,27 +25,27 @@ interface Answer {
  * Checks the reachability, version and clock of a cluster's members, by requesting /version from
  * each URL.
  */
-export async function lookAtMembers(
+export async function checkMembers(
   side: 'source' | 'destination' | 'standby',
   urls: readonly string[],
   tls: TlsSource,
   signal: AbortSignal,
 ): Promise<readonly Finding[]> {
   const results = await Promise.all(
-    urls.map(url => ask(url, tls, signal).catch((error: unknown) => toSyncerError(error))),
+    urls.map(url => fetchVersion(url, tls, signal).catch((error: unknown) => toSyncerError(error))),
   );
-  const answers = results.flatMap(result => (result instanceof SyncerError ? [] : [result]));
+  const responses = results.flatMap(result => (result instanceof SyncerError ? [] : [result]));
   const failures = results.flatMap((result, i) =>
     result instanceof SyncerError ? [{ url: urls[i], failure: result }] : [],
   );
   return [
-    ...failures.map(({ url, failure }) => unreachable(side, url, failure, answers.length > 0)),
-    ...(answers.length === 0 ? [] : [versions(side, answers), clocks(side, answers)]),
-    ...(side === 'source' ? lookAtPatches(answers.map(({ version }) => version)) : []),
+    ...failures.map(({ url, failure }) => unreachableFinding(side, url, failure, responses.length > 0)),
+    ...(responses.length === 0 ? [] : [versionFinding(side, responses), clockFinding(side, responses)]),
+    ...(side === 'source' ? checkUpgradePath(responses.map(({ version }) => version)) : []),
   ];
 }
 
-async function ask(url: string, tls: TlsSource, signal: AbortSignal): Promise<Answer> {
+async function fetchVersion(url: string, tls: TlsSource, signal: AbortSignal): Promise<VersionResponse> {
   const beforeMs = Date.now();
   const response = await openStream(url, { path: '/version', tls, signal });
   const middleMs = (beforeMs + Date.now()) / 2;
@@ -73,56 +73,56 @@ function versionOf(text: string, url: string): string {
   throw new SyncerError('PEER_UNREACHABLE', `${url}/version did not return an etcd version`);
 }
 
-function unreachable(
+function unreachableFinding(
   side: string,
   url: string | undefined,
   { code, message }: SyncerError,
-  othersAnswer: boolean,
+  othersRespond: boolean,
 ): Finding {
   const check = `${side} members`;
   const known =
     code === 'STATUS_UNREACHABLE' || code === 'HTTP_REQUEST' ? 'PEER_UNREACHABLE' : code;
   const text = message.includes(String(url)) ? message : `${url}: ${message}`;
-  return othersAnswer ? warning(check, known, text) : failed(check, known, text);
+  return othersRespond ? warning(check, known, text) : failed(check, known, text);
 }
 
-function versions(side: string, answers: readonly Answer[]): Finding {
-  const found = [...new Set(answers.map(({ version }) => version))].toSorted();
-  const text = `${answers.length} reachable, version ${found.join(' and ')}`;
+function versionFinding(side: string, responses: readonly VersionResponse[]): Finding {
+  const found = [...new Set(responses.map(({ version }) => version))].toSorted();
+  const text = `${responses.length} reachable, version ${found.join(' and ')}`;
   const refused = found.filter(version => !isSupported(version));
   if (refused.length === 0) return ok(`${side} members`, text);
   return failed(`${side} members`, 'SOURCE_UNSUPPORTED_VERSION', text);
 }
 
 /** Warns if an upgrade of the source would fail while the learner is a member. */
-function lookAtPatches(found: readonly string[]): readonly Finding[] {
-  const needed = patchFirst(found);
+function checkUpgradePath(found: readonly string[]): readonly Finding[] {
+  const needed = checkPatchLevel(found);
   return needed === undefined ? [] : [warning('source upgrade', needed.code, needed.message)];
 }
 
-function clocks(side: string, answers: readonly Answer[]): Finding {
-  const known = answers.flatMap(({ url, skewSeconds }) =>
+function clockFinding(side: string, responses: readonly VersionResponse[]): Finding {
+  const known = responses.flatMap(({ url, skewSeconds }) =>
     skewSeconds === undefined ? [] : [{ url, skewSeconds }],
   );
   const worst = known.toSorted((a, b) => Math.abs(b.skewSeconds) - Math.abs(a.skewSeconds))[0];
   const check = `${side} clocks`;
   if (worst === undefined) return ok(check, 'no member reports its time');
-  const off = Math.abs(worst.skewSeconds);
-  if (off <= SKEW_SECONDS)
+  const skew = Math.abs(worst.skewSeconds);
+  if (skew <= SKEW_SECONDS)
     return ok(check, 'in sync with this host (measured to the second)');
-  const way = worst.skewSeconds > 0 ? 'ahead of' : 'behind';
-  return warning(check, 'CLOCK_SKEW', `${worst.url} is ${Math.round(off)} s ${way} this host`);
+  const direction = worst.skewSeconds > 0 ? 'ahead of' : 'behind';
+  return warning(check, 'CLOCK_SKEW', `${worst.url} is ${Math.round(skew)} s ${direction} this host`);
 }
 
 /** Warns if the source has keys in the v2 API, which are not replicated. */
-export async function lookAtV2Keys(
+export async function checkV2Keys(
   config: SourceConfig,
   logger: Logger,
   signal: AbortSignal,
 ): Promise<Finding> {
   const check = 'source v2 API';
-  const areThere = await hasV2Keys(config, logger, signal);
-  if (areThere === undefined) return ok(check, 'not served');
-  const { code, message } = v2KeysLeftOut();
-  return areThere ? warning(check, code, message) : ok(check, 'served, but has no keys');
+  const hasKeys = await hasV2Keys(config, logger, signal);
+  if (hasKeys === undefined) return ok(check, 'not served');
+  const { code, message } = v2KeysSkippedError();
+  return hasKeys ? warning(check, code, message) : ok(check, 'served, but has no keys');
 }

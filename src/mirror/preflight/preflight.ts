@@ -1,4 +1,4 @@
-import { type Finding, look, ok, unknown } from '../../base/errors/finding.ts';
+import { type Finding, collectFindings, ok, unknown } from '../../base/errors/finding.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
 import { tlsFilesOf } from '../../config/load.ts';
@@ -7,20 +7,20 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
 import { serversOfDestination } from '../../server/status/certificate-watch.ts';
 import { hasRevisions } from '../guards/revisions.ts';
-import type { LookAtSourceOptions, Source } from '../source/source.ts';
+import type { SourcePreflightOptions, Source } from '../source/source.ts';
 import { checkPrefixes } from '../source/unmatched-prefixes.ts';
 import type { SourceIdentity } from '../writer/refuse-source.ts';
-import { lookAtOwnEnds, lookAtServerEnds } from './certificate-expiry.ts';
+import { checkLocalCertificates, checkServerCertificates } from './certificate-expiry.ts';
 import {
-  lookAtContents,
-  lookAtDestRights,
-  lookAtHealth,
-  lookAtLimits,
-  lookAtOtherPairs,
-  lookAtRevisions,
+  checkDestinationContents,
+  checkDestinationPermissions,
+  checkDestinationHealth,
+  checkRequestLimits,
+  checkOtherPairs,
+  checkDestinationRevision,
 } from './destination.ts';
-import { lookAtDisk, lookAtHttpPort, lookAtOperators } from './local.ts';
-import { lookAtMembers } from './members.ts';
+import { checkDisk, checkHttpPort, checkRemoteAdmin } from './local.ts';
+import { checkMembers } from './members.ts';
 
 /*
  * Preflight checks change nothing in either cluster, and yield each finding as soon as it is known.
@@ -29,17 +29,17 @@ import { lookAtMembers } from './members.ts';
  */
 
 /** Checks this host, in any mode. */
-export async function* hostPreflight(options: LookAtSourceOptions): AsyncGenerator<Finding> {
+export async function* hostPreflight(options: SourcePreflightOptions): AsyncGenerator<Finding> {
   const { config } = options;
-  yield* await look('disk', () => lookAtDisk(config));
-  yield* lookAtOperators(config);
+  yield* await collectFindings('disk', () => checkDisk(config));
+  yield* checkRemoteAdmin(config);
   // `run` already holds the port when it runs these checks.
-  if (options.withInbound) yield* await look('http port', () => lookAtHttpPort(config));
-  yield* await look('local certificates', () => lookAtOwnEnds(config));
+  if (options.withInbound) yield* await collectFindings('http port', () => checkHttpPort(config));
+  yield* await collectFindings('local certificates', () => checkLocalCertificates(config));
 }
 
 export async function* mirrorPreflight(
-  options: LookAtSourceOptions,
+  options: SourcePreflightOptions,
   { preflight }: Pick<Source, 'preflight'>,
 ): AsyncGenerator<Finding> {
   const { config, logger, signal } = options;
@@ -59,7 +59,7 @@ export async function* mirrorPreflight(
   try {
     // `run` checks the prefixes against its local copy of the source instead.
     if (options.withInbound && identity !== undefined && config.source !== 'zookeeper') {
-      yield* await look('prefixes', () =>
+      yield* await collectFindings('prefixes', () =>
         checkPrefixes(
           config,
           source === undefined
@@ -68,53 +68,53 @@ export async function* mirrorPreflight(
         ),
       );
     }
-    if (!signal.aborted) yield* lookAtDestination(options, source, destination, destTls, identity);
+    if (!signal.aborted) yield* checkDestination(options, source, destination, destTls, identity);
   } finally {
     signal.removeEventListener('abort', close);
     close();
   }
 }
 
-async function* lookAtDestination(
-  { config, signal }: LookAtSourceOptions,
+async function* checkDestination(
+  { config, signal }: SourcePreflightOptions,
   source: EtcdClient | undefined,
   destination: EtcdClient,
   tls: TlsSource,
   identity: SourceIdentity | undefined,
 ): AsyncGenerator<Finding> {
   const urls = config.destEndpoints.map(url => (url.includes('://') ? url : `http://${url}`));
-  const members = await look('destination members', () =>
-    lookAtMembers('destination', urls, tls, signal),
+  const members = await collectFindings('destination members', () =>
+    checkMembers('destination', urls, tls, signal),
   );
   if (signal.aborted) return;
-  const isSilent = members.every(({ state }) => state === 'error');
+  const allFailed = members.every(({ state }) => state === 'error');
   // With --listen-client-http-urls, or behind a proxy, the port may serve only gRPC. That is all
   // that replication needs.
-  const version = isSilent ? await versionByGrpc(destination) : undefined;
+  const version = allFailed ? await versionByGrpc(destination) : undefined;
   if (version === undefined) yield* members;
   else yield ok('destination members', `${version}; the endpoint does not serve /version`);
-  if (isSilent && version === undefined) {
+  if (allFailed && version === undefined) {
     yield unknown('destination', 'remaining checks skipped: the destination is unreachable');
     return;
   }
-  yield* await look('destination certificates', () =>
-    lookAtServerEnds('destination', serversOfDestination(config)),
+  yield* await collectFindings('destination certificates', () =>
+    checkServerCertificates('destination', serversOfDestination(config)),
   );
-  yield* await look('destination health', () => lookAtHealth(config, destination, identity));
-  yield* await look('destination rights', () => lookAtDestRights(config, destination));
-  yield* await look('destination contents', () =>
-    lookAtContents(config, destination, identity?.clusterId),
+  yield* await collectFindings('destination health', () => checkDestinationHealth(config, destination, identity));
+  yield* await collectFindings('destination rights', () => checkDestinationPermissions(config, destination));
+  yield* await collectFindings('destination contents', () =>
+    checkDestinationContents(config, destination, identity?.clusterId),
   );
   if (hasRevisions(config.source)) {
-    yield* await look('revisions', () => lookAtRevisions(config, source, destination));
+    yield* await collectFindings('revisions', () => checkDestinationRevision(config, source, destination));
   }
   const sourceId = identity?.clusterId;
   if (sourceId !== undefined) {
-    yield* await look('other etcd-syncers', () =>
-      lookAtOtherPairs(config, source, destination, sourceId),
+    yield* await collectFindings('other etcd-syncers', () =>
+      checkOtherPairs(config, source, destination, sourceId),
     );
   }
-  yield* await look('limits', () => lookAtLimits(config, source, destination));
+  yield* await collectFindings('limits', () => checkRequestLimits(config, source, destination));
 }
 
 /** Requests the version over gRPC. Returns undefined if that fails too. */

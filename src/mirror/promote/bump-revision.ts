@@ -12,12 +12,12 @@ import { writeCreateCompare, writePutOp, writeVersionCompare } from '../../etcd/
  */
 const IN_FLIGHT = 128;
 const BYTES_IN_FLIGHT = 1024 * 1024;
-const TRIAL_MS = 500;
+const MEASURE_MS = 500;
 /**
  * Bytes written between two compactions. The destination keeps every write until then, and has a
  * quota.
  */
-const KEPT_BYTES = 16 * 1024 * 1024;
+const BYTES_PER_COMPACTION = 16 * 1024 * 1024;
 
 interface BumpOptions {
   readonly client: Pick<EtcdClient, 'txn' | 'range' | 'deleteRange' | 'compact'>;
@@ -67,9 +67,9 @@ export class RevisionBump {
     const { client, retry } = this.#options;
     const startedMs = performance.now();
     let done = 0;
-    await this.#atOnce(
+    await this.#runConcurrently(
       request,
-      () => done < count && performance.now() - startedMs < TRIAL_MS,
+      () => done < count && performance.now() - startedMs < MEASURE_MS,
       async () => {
         await retry("measure the destination's write rate", () => client.txn(request));
         done += 1;
@@ -84,19 +84,19 @@ export class RevisionBump {
    * Throws DEST_CHECKPOINT_LOST if the checkpoint is deleted or recreated.
    */
   async raise(target: number): Promise<void> {
-    const request = await this.#begin();
-    const atOnce = Math.ceil(KEPT_BYTES / request.length);
+    const request = await this.#prepareRequest();
+    const writesPerCompaction = Math.ceil(BYTES_PER_COMPACTION / request.length);
     this.#from = this.#revision;
     this.#target = target;
     while (this.#revision <= target) {
-      await this.#write(request, Math.min(target, this.#revision + atOnce));
+      await this.#write(request, Math.min(target, this.#revision + writesPerCompaction));
       await this.#compact();
     }
-    await this.#clean();
+    await this.#deleteScratchKey();
     await this.#compact();
   }
 
-  async #clean(): Promise<void> {
+  async #deleteScratchKey(): Promise<void> {
     const { client, retry } = this.#options;
     const { header } = await retry('delete the scratch key that raised the revision', () =>
       client.deleteRange({ key: Buffer.from(this.#scratchKey, 'latin1') }),
@@ -128,7 +128,7 @@ export class RevisionBump {
   }
 
   /** Reads the current revision, and returns the conditional transaction that raises it by one. */
-  async #begin(): Promise<Uint8Array> {
+  async #prepareRequest(): Promise<Uint8Array> {
     const { client, checkpointKey, retry } = this.#options;
     const { kvs, header } = await retry('read the checkpoint', () =>
       client.range({ key: Buffer.from(checkpointKey, 'latin1') }),
@@ -146,7 +146,7 @@ export class RevisionBump {
 
   async #write(request: Uint8Array, target: number): Promise<void> {
     const { client, onProgress, retry } = this.#options;
-    await this.#atOnce(
+    await this.#runConcurrently(
       request,
       () => this.#revision <= target,
       async () => {
@@ -165,15 +165,15 @@ export class RevisionBump {
    * Runs `work` repeatedly and concurrently while `shouldContinue` returns true. The size of
    * `request`, which `work` sends, limits the concurrency.
    */
-  async #atOnce(
+  async #runConcurrently(
     request: Uint8Array,
-    isWanted: () => boolean,
+    shouldContinue: () => boolean,
     work: () => Promise<void>,
   ): Promise<void> {
     const { signal } = this.#options;
     let failed = false;
     const worker = async (): Promise<void> => {
-      while (!failed && isWanted()) {
+      while (!failed && shouldContinue()) {
         signal.throwIfAborted();
         try {
           await work();

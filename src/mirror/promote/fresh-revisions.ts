@@ -13,10 +13,10 @@ const IN_FLIGHT = 16;
  * Keys and bytes rewritten between two compactions. Until then the destination stores each value
  * twice, and it has a quota.
  */
-const KEPT_KEYS = 100_000;
-const KEPT_BYTES = 64 * 1024 * 1024;
+const KEYS_PER_COMPACTION = 100_000;
+const BYTES_PER_COMPACTION = 64 * 1024 * 1024;
 
-export interface FreshRevisionsOptions {
+export interface StaleKeysOptions {
   readonly client: Pick<EtcdClient, 'txn' | 'range'>;
   readonly filter: KeyFilter;
   readonly maxTxnOps: number;
@@ -40,7 +40,7 @@ export interface FreshRevisionsOptions {
  */
 export async function* staleKeys(
   limit: number,
-  options: FreshRevisionsOptions,
+  options: StaleKeysOptions,
 ): AsyncGenerator<readonly ByteString[]> {
   const { client, filter, sourceRevision, sourceRevisionOf, retry } = options;
   const isStale = (key: ByteString, revision: number): boolean => {
@@ -69,20 +69,20 @@ export async function* staleKeys(
  * @param onWritten called with the number of keys rewritten so far
  * @param compact compacts the destination's history
  */
-export async function refreshRevisions(
+export async function rewriteStaleKeys(
   limit: number,
-  options: FreshRevisionsOptions,
+  options: StaleKeysOptions,
   onWritten: (keys: number) => void,
   compact: () => Promise<void>,
 ): Promise<void> {
   const { bytesOf, signal } = options;
-  let [done, keptKeys, keptBytes] = [0, 0, 0];
+  let [done, uncompactedKeys, uncompactedBytes] = [0, 0, 0];
   for await (const page of staleKeys(limit, options)) {
     let from = 0;
     for (const [at, key] of page.entries()) {
-      keptKeys += 1;
-      keptBytes += bytesOf(key);
-      const isFull = keptKeys >= KEPT_KEYS || keptBytes >= KEPT_BYTES;
+      uncompactedKeys += 1;
+      uncompactedBytes += bytesOf(key);
+      const isFull = uncompactedKeys >= KEYS_PER_COMPACTION || uncompactedBytes >= BYTES_PER_COMPACTION;
       if (!isFull && at + 1 < page.length) continue;
       signal.throwIfAborted();
       await rewriteAll(page.slice(from, at + 1), options);
@@ -90,7 +90,7 @@ export async function refreshRevisions(
       from = at + 1;
       onWritten(done);
       if (!isFull) continue;
-      [keptKeys, keptBytes] = [0, 0];
+      [uncompactedKeys, uncompactedBytes] = [0, 0];
       await compact();
     }
   }
@@ -99,7 +99,7 @@ export async function refreshRevisions(
 
 async function rewriteAll(
   keys: readonly ByteString[],
-  { client, maxTxnOps, retry }: FreshRevisionsOptions,
+  { client, maxTxnOps, retry }: StaleKeysOptions,
 ): Promise<void> {
   const parts: ByteString[][] = [];
   for (let from = 0; from < keys.length; from += maxTxnOps) {
@@ -114,8 +114,8 @@ async function rewriteAll(
  */
 async function rewrite(
   keys: readonly ByteString[],
-  client: FreshRevisionsOptions['client'],
-  retry: FreshRevisionsOptions['retry'],
+  client: StaleKeysOptions['client'],
+  retry: StaleKeysOptions['retry'],
 ): Promise<void> {
   const writer = new Writer(16 * 1_024);
   for (const key of keys) writeTouchOp(writer, key);

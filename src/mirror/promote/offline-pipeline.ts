@@ -2,41 +2,41 @@ import type { ErrorLog } from '../../base/errors/error-log.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { Fence } from '../../etcd/client/write-gate.ts';
-import type { KeptState } from '../../storage/data-dir/storage.ts';
+import type { LocalState } from '../../storage/data-dir/storage.ts';
 import { ApplyLoop } from '../pipeline/apply-loop.ts';
 import { buildDestination, type Destination } from '../pipeline/destination.ts';
 import { SnapshotInstall } from '../pipeline/snapshot-install.ts';
-import type { LeftOver, LeftOverOptions, OpenLeftOver } from '../source/source.ts';
-import type { End, GivenUp } from '../source/stream.ts';
+import type { OfflineSource, OfflineSourceOptions, OpenOfflineSource } from '../source/source.ts';
+import type { ReplicationEnd, RetireResult } from '../source/stream.ts';
 import type { Checkpoint } from '../writer/types.ts';
-import type { CutOverPipeline } from './promotion-pipeline.ts';
+import type { PromotionPipeline } from './promotion-pipeline.ts';
 
-interface OfflineOptions extends LeftOverOptions {
+interface OfflineOptions extends OfflineSourceOptions {
   readonly errors: ErrorLog;
   readonly fence?: (() => Fence) | undefined;
   /**
    * Returns true if the source responds. A dry run needs this, because it adds no learner through
    * which to ask.
    */
-  readonly isSourceThere?: () => Promise<boolean>;
+  readonly isSourceReachable?: () => Promise<boolean>;
 }
 
 /**
  * Writes the entries that remain in the data directory to the destination, without a connection to
  * the source.
  */
-export class OfflinePipeline implements CutOverPipeline {
+export class OfflinePipeline implements PromotionPipeline {
   readonly destination: Destination;
   readonly sourceRate: number | undefined;
   readonly #options: OfflineOptions;
-  readonly #leftOver: LeftOver;
+  readonly #source: OfflineSource;
   /** When the source's last message arrived, by performance.now(), if known. */
-  readonly #heardMs: number | undefined;
+  readonly #lastContactMs: number | undefined;
   /**
    * When the local data last had everything that the source had committed, by performance.now(), if
    * known.
    */
-  readonly #levelMs: number | undefined;
+  readonly #caughtUpMs: number | undefined;
   readonly #abort = new AbortController();
   #apply: ApplyLoop | undefined;
   #starting: Promise<void> = Promise.resolve();
@@ -46,37 +46,37 @@ export class OfflinePipeline implements CutOverPipeline {
 
   private constructor(
     options: OfflineOptions,
-    leftOver: LeftOver,
+    source: OfflineSource,
     silentMs: number | undefined,
-    sinceLevelMs: number | undefined,
+    msSinceCaughtUp: number | undefined,
     sourceRate: number | undefined,
   ) {
     const { config, clusterId, client, logger, errors, fence } = options;
-    const { state } = leftOver.kept;
+    const { state } = source.local;
     this.#options = options;
-    this.#leftOver = leftOver;
-    this.#heardMs = silentMs === undefined ? undefined : performance.now() - silentMs;
+    this.#source = source;
+    this.#lastContactMs = silentMs === undefined ? undefined : performance.now() - silentMs;
     this.sourceRate = sourceRate;
-    this.#levelMs = sinceLevelMs === undefined ? undefined : performance.now() - sinceLevelMs;
+    this.#caughtUpMs = msSinceCaughtUp === undefined ? undefined : performance.now() - msSinceCaughtUp;
     this.destination = buildDestination(config, client, clusterId, logger, {
       onConfirmed: (position, checkpointIndex) => state.confirm(position.index, checkpointIndex),
-      onRetry: error => errors.note(error),
-      onTrouble: error => errors.note(error),
+      onRetry: error => errors.record(error),
+      onError: error => errors.record(error),
       fence,
     });
   }
 
-  static async open(options: OfflineOptions, openLeftOver: OpenLeftOver): Promise<OfflinePipeline> {
+  static async open(options: OfflineOptions, openOffline: OpenOfflineSource): Promise<OfflinePipeline> {
     const { dataDir } = options.config;
-    const silentMs = await dataDir.sourceHeard.sinceMs();
-    const sinceLevelMs = await dataDir.sourceLevel.sinceMs();
-    const rate = await dataDir.sourceLevel.rate();
-    const leftOver = await openLeftOver(options);
-    return new OfflinePipeline(options, leftOver, silentMs, sinceLevelMs, rate);
+    const silentMs = await dataDir.lastContact.sinceMs();
+    const msSinceCaughtUp = await dataDir.lastCaughtUp.sinceMs();
+    const rate = await dataDir.lastCaughtUp.rate();
+    const source = await openOffline(options);
+    return new OfflinePipeline(options, source, silentMs, msSinceCaughtUp, rate);
   }
 
-  get storage(): KeptState {
-    return this.#leftOver.kept;
+  get storage(): LocalState {
+    return this.#source.local;
   }
 
   /** Aborted with the error that stopped the writer or the apply loop. */
@@ -85,11 +85,11 @@ export class OfflinePipeline implements CutOverPipeline {
   }
 
   get silentMs(): number | undefined {
-    return this.#heardMs === undefined ? undefined : performance.now() - this.#heardMs;
+    return this.#lastContactMs === undefined ? undefined : performance.now() - this.#lastContactMs;
   }
 
-  get sinceLevelMs(): number | undefined {
-    return this.#levelMs === undefined ? undefined : performance.now() - this.#levelMs;
+  get msSinceCaughtUp(): number | undefined {
+    return this.#caughtUpMs === undefined ? undefined : performance.now() - this.#caughtUpMs;
   }
 
   get isSnapshotComing(): boolean {
@@ -97,15 +97,15 @@ export class OfflinePipeline implements CutOverPipeline {
   }
 
   get received(): number {
-    return this.#leftOver.received;
+    return this.#source.received;
   }
 
   get committed(): number {
-    return this.#leftOver.committed;
+    return this.#source.committed;
   }
 
   get sourceCommitted(): number {
-    return this.#leftOver.sourceCommitted;
+    return this.#source.sourceCommitted;
   }
 
   /** True before `start` too, since there is nothing to wait for. */
@@ -145,7 +145,7 @@ export class OfflinePipeline implements CutOverPipeline {
       checkpointIndex: state.checkpointIndex,
       history: storage.history,
     });
-    this.#leftOver.met(checkpoint);
+    this.#source.onCheckpoint(checkpoint);
     const install = new SnapshotInstall({
       pending: snapshots,
       state,
@@ -159,38 +159,38 @@ export class OfflinePipeline implements CutOverPipeline {
       // Never seed a destination that has no position from the local log. The log may be
       // incomplete, and keys would be deleted.
       sourceIndex: () => (checkpoint.index > 0 ? this.committed : undefined),
-      steps: this.#leftOver.steps,
+      entries: this.#source.entries,
       state,
       writer,
       filter: destination.filter,
       onApplied: () => undefined,
     });
-    this.#writing = this.#watch(writer.run());
+    this.#writing = this.#abortOnFailure(writer.run());
     if (this.committed < checkpoint.index) {
-      await this.#followDestination(apply, checkpoint);
+      await this.#catchUpWithDestination(apply, checkpoint);
       return;
     }
     this.#apply = apply;
     apply.committed(this.committed);
-    this.#applying = this.#watch(apply.run(checkpoint));
+    this.#applying = this.#abortOnFailure(apply.run(checkpoint));
   }
 
   /**
    * Handles a destination that is ahead of the local data. Either a killed process had not saved
    * everything that it sent, or another instance has written since.
    */
-  async #followDestination(apply: ApplyLoop, checkpoint: Checkpoint): Promise<void> {
+  async #catchUpWithDestination(apply: ApplyLoop, checkpoint: Checkpoint): Promise<void> {
     this.#options.logger.warn(
       { checkpoint: checkpoint.index, committed: this.committed },
       'the destination is ahead of the local data: there is nothing to send',
     );
     if (this.storage.snapshots.find() === undefined) {
-      await apply.moveState(this.committed, checkpoint);
+      await apply.replayTo(this.committed, checkpoint);
     }
   }
 
   async readIndex(): Promise<number | undefined> {
-    return (await this.#options.isSourceThere?.()) === true ? this.committed : undefined;
+    return (await this.#options.isSourceReachable?.()) === true ? this.committed : undefined;
   }
 
   async freeze(): Promise<void> {
@@ -206,8 +206,8 @@ export class OfflinePipeline implements CutOverPipeline {
     // There is no learner whose removal would have to be ignored.
   }
 
-  async giveUp(end: End, signal: AbortSignal): Promise<GivenUp> {
-    return await this.#leftOver.giveUp(end, signal);
+  async retire(end: ReplicationEnd, signal: AbortSignal): Promise<RetireResult> {
+    return await this.#source.retire(end, signal);
   }
 
   async writesAfter(): Promise<undefined> {
@@ -223,10 +223,10 @@ export class OfflinePipeline implements CutOverPipeline {
     this.#apply?.stop();
     await this.#applying;
     await this.#writing;
-    await this.#leftOver.close();
+    await this.#source.close();
   }
 
-  async #watch(work: Promise<void>): Promise<void> {
+  async #abortOnFailure(work: Promise<void>): Promise<void> {
     try {
       await work;
     } catch (error) {

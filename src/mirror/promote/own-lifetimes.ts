@@ -27,9 +27,9 @@ import type { LeaseKeeper } from '../writer/lease-keeper.ts';
 /** Requests in flight. Enough for the server to batch its fsyncs. */
 const IN_FLIGHT = 128;
 /** Lease groups that are recreated concurrently. They share the IN_FLIGHT requests. */
-const GROUPS_AT_ONCE = 8;
+const GROUPS_IN_FLIGHT = 8;
 /** Leases that are recreated between two checks of the deadline. */
-const AT_ONCE = 2_048;
+const LEASES_PER_ROUND = 2_048;
 /** Maximum keys in a group of leases, unless a single lease has more. */
 const GROUP_KEYS = 100;
 /**
@@ -38,24 +38,24 @@ const GROUP_KEYS = 100;
  */
 const KEEPALIVES_PER_SECOND = 5_000;
 /** Keepalives per TTL that a restored lease gets until the destination opens to clients. */
-const KEEPALIVES = 2;
+const KEEPALIVES_PER_TTL = 2;
 /**
  * Time after which etcd has certainly dropped an unanswered request. Its own timeout is 5 s plus
  * two election timeouts.
  */
-const LATE_MS = 15_000;
+const REQUEST_EXPIRY_MS = 15_000;
 /**
  * Version of an intent key while the keys that it lists are detached from their leases. The next
  * version means reattached.
  */
-const UNBOUND = 1;
+const DETACHED = 1;
 
-interface OwnLifetimesOptions {
+interface LeaseTtlRestorerOptions {
   readonly client: Pick<
     EtcdClient,
     'txn' | 'range' | 'deleteRange' | 'leaseGrant' | 'leaseRevoke' | 'leaseTimeToLive'
   >;
-  readonly leases: Pick<LeaseKeeper, 'forget' | 'hold'>;
+  readonly leases: Pick<LeaseKeeper, 'forget' | 'trackGranted'>;
   /** Key of the promoted checkpoint. Intents are stored under it. */
   readonly checkpointKey: ByteString;
   readonly limits: TxnLimits;
@@ -84,37 +84,37 @@ interface OwnLifetimesOptions {
  *
  * Methods throw DEST_CHECKPOINT_LOST if another process changes the checkpoint.
  */
-export class OwnLifetimes {
+export class LeaseTtlRestorer {
   /** The restored leases: ID to TTL in seconds, as granted by the destination. */
-  readonly own = new Map<bigint, number>();
-  readonly #options: OwnLifetimesOptions;
+  readonly restored = new Map<bigint, number>();
+  readonly #options: LeaseTtlRestorerOptions;
   /** Key prefix of the intents. */
-  readonly #notes: ByteString;
+  readonly #intentPrefix: ByteString;
   #checkpointVersion: number | undefined;
 
-  constructor(options: OwnLifetimesOptions) {
+  constructor(options: LeaseTtlRestorerOptions) {
     this.#options = options;
-    this.#notes = (options.checkpointKey + utf8ToByteString('/unbound/')) as ByteString;
+    this.#intentPrefix = (options.checkpointKey + utf8ToByteString('/unbound/')) as ByteString;
   }
 
   /** Reattaches the keys that an earlier process left detached from their leases. */
-  async finish(): Promise<void> {
+  async recover(): Promise<void> {
     const { client, retry } = this.#options;
     const { kvs } = await retry('find keys that are detached from their leases', () =>
-      client.range(keysUnder(this.#notes)),
+      client.range(keysUnder(this.#intentPrefix)),
     );
     for (const { key, value, version } of kvs ?? []) {
-      if (toNumber(version) !== UNBOUND) continue;
-      const leases = decodeUnbound(value ?? EMPTY_BYTES);
+      if (toNumber(version) !== DETACHED) continue;
+      const leases = decodeIntent(value ?? EMPTY_BYTES);
       await inParallel(leases, IN_FLIGHT, lease => this.#grant(lease));
-      await this.#bind(leases, toByteString(key ?? EMPTY_BYTES));
+      await this.#reattach(leases, toByteString(key ?? EMPTY_BYTES));
     }
   }
 
   /** Deletes the intents. They must be kept until the destination has opened to clients. */
   async clear(): Promise<void> {
     const { client, retry } = this.#options;
-    await retry('delete the records of detached keys', () => client.deleteRange(keysUnder(this.#notes)));
+    await retry('delete the records of detached keys', () => client.deleteRange(keysUnder(this.#intentPrefix)));
   }
 
   /**
@@ -126,24 +126,24 @@ export class OwnLifetimes {
    * @param untilMs the deadline, by performance.now()
    * @param onProgress called with the number of leases processed, and the total
    */
-  async give(
+  async restore(
     raised: readonly (readonly [bigint, number])[],
     untilMs: number,
     onProgress: (done: number, total: number) => void = () => undefined,
   ): Promise<void> {
     const queue = raised.toSorted(([, a], [, b]) => a - b);
     let keepalives = 0;
-    for (let from = 0; from < queue.length; from += AT_ONCE) {
-      const slice = queue.slice(from, from + AT_ONCE);
-      for (const [, ttl] of slice) keepalives += KEEPALIVES / Math.max(1, ttl);
+    for (let from = 0; from < queue.length; from += LEASES_PER_ROUND) {
+      const slice = queue.slice(from, from + LEASES_PER_ROUND);
+      for (const [, ttl] of slice) keepalives += KEEPALIVES_PER_TTL / Math.max(1, ttl);
       if (performance.now() > untilMs || keepalives > KEEPALIVES_PER_SECOND) return;
       const leases: Lease[] = [];
       await inParallel(slice, IN_FLIGHT, async ([id, ttl]) => {
         const keys = await this.#keysOf(id);
         if (keys === undefined || this.#options.ownsKeys?.(keys) === false) return;
-        if (this.#fit(keys)) leases.push({ id, ttl, keys });
+        if (this.#fitsOneTxn(keys)) leases.push({ id, ttl, keys });
       });
-      await inParallel(inGroups(leases), GROUPS_AT_ONCE, group => this.#makeAnew(group));
+      await inParallel(inGroups(leases), GROUPS_IN_FLIGHT, group => this.#recreate(group));
       onProgress(from + slice.length, queue.length);
     }
   }
@@ -157,33 +157,33 @@ export class OwnLifetimes {
    * Returns true if the keys fit into one transaction, in which the intent repeats each key in
    * base64.
    */
-  #fit(keys: readonly ByteString[]): boolean {
+  #fitsOneTxn(keys: readonly ByteString[]): boolean {
     const { maxOps, batchBytes } = this.#options.limits;
     const bytes = keys.reduce((sum, key) => sum + 3 * key.length, 0);
     return keys.length < maxOps && bytes < batchBytes;
   }
 
-  async #makeAnew(group: readonly Lease[]): Promise<void> {
+  async #recreate(group: readonly Lease[]): Promise<void> {
     const { leases, ownsKeys, signal } = this.#options;
     signal.throwIfAborted();
     // The name is unique, so a transaction that finds the intent already present is a retry of one
     // that was applied.
     const name = randomBytes(16).toString('hex');
-    const note = (this.#notes + utf8ToByteString(name)) as ByteString;
-    const isUnbound = await this.#write(note, UNBOUND - 1, [
-      writer => writePutOp(writer, note, encodeUnbound(group), 0n),
-      ...group.flatMap(({ keys }) => keys.map(key => bindOf(key, 0n))),
+    const intentKey = (this.#intentPrefix + utf8ToByteString(name)) as ByteString;
+    const isDetached = await this.#write(intentKey, DETACHED - 1, [
+      writer => writePutOp(writer, intentKey, encodeIntent(group), 0n),
+      ...group.flatMap(({ keys }) => keys.map(key => bindOperation(key, 0n))),
     ]);
     // One of the leases has just expired, and its keys with it.
-    if (!isUnbound) return;
-    await inParallel(group, IN_FLIGHT / GROUPS_AT_ONCE, async lease => {
+    if (!isDetached) return;
+    await inParallel(group, IN_FLIGHT / GROUPS_IN_FLIGHT, async lease => {
       // Another pair may have attached a key since the first lookup, which can be seconds old.
       if (ownsKeys !== undefined && (await this.#keysOf(lease.id))?.length !== 0) return;
       leases.forget(lease.id);
       await this.#revoke(lease.id);
       await this.#grant(lease);
     });
-    await this.#bind(group, note);
+    await this.#reattach(group, intentKey);
   }
 
   /**
@@ -201,7 +201,7 @@ export class OwnLifetimes {
         throw error;
       }
     });
-    if (!isAnswered) await pause(LATE_MS, signal);
+    if (!isAnswered) await pause(REQUEST_EXPIRY_MS, signal);
   }
 
   async #grant({ id, ttl }: Lease): Promise<void> {
@@ -218,38 +218,38 @@ export class OwnLifetimes {
       }
     });
     // etcd raises a TTL that is below its minimum, so a new lease can exceed `ttl`.
-    if (isNew || granted <= ttl) this.own.set(id, granted);
-    leases.hold(id, granted, KEEPALIVES);
+    if (isNew || granted <= ttl) this.restored.set(id, granted);
+    leases.trackGranted(id, granted, KEEPALIVES_PER_TTL);
   }
 
   /**
    * Reattaches keys to their leases. If a key is gone, etcd rejects the transaction, and the keys
    * are then attached one by one.
    */
-  async #bind(group: readonly Lease[], note: ByteString): Promise<void> {
-    const binds = group.flatMap(({ id, keys }) => keys.map(key => bindOf(key, id)));
-    const done: Operation = writer => writePutOp(writer, note, EMPTY_BYTES, 0n);
-    if (await this.#write(note, UNBOUND, [...binds, done])) return;
-    for (const bind of binds) await this.#write(note, UNBOUND, [bind]);
-    await this.#write(note, UNBOUND, [done]);
+  async #reattach(group: readonly Lease[], intentKey: ByteString): Promise<void> {
+    const binds = group.flatMap(({ id, keys }) => keys.map(key => bindOperation(key, id)));
+    const done: Operation = writer => writePutOp(writer, intentKey, EMPTY_BYTES, 0n);
+    if (await this.#write(intentKey, DETACHED, [...binds, done])) return;
+    for (const bind of binds) await this.#write(intentKey, DETACHED, [bind]);
+    await this.#write(intentKey, DETACHED, [done]);
   }
 
   /**
    * Runs the operations in one transaction if the intent has the given version, so that a repeat
    * has no effect. Returns false, having changed nothing, if a key is gone.
    */
-  async #write(note: ByteString, noteVersion: number, ops: readonly Operation[]): Promise<boolean> {
+  async #write(intentKey: ByteString, intentVersion: number, ops: readonly Operation[]): Promise<boolean> {
     const { client, checkpointKey, limits, retry } = this.#options;
     const version = await this.#versionOfCheckpoint();
     const writer = new Writer(4_096);
     writeVersionCompare(writer, checkpointKey, version);
-    writeVersionCompare(writer, note, noteVersion);
+    writeVersionCompare(writer, intentKey, intentVersion);
     writeOps(writer, ops, limits.childOps);
     const request = writer.finish();
     return await retry('change the lease bindings of keys', async () => {
       try {
         const { succeeded } = await client.txn(request);
-        if (succeeded !== true) await this.#requireMark(version);
+        if (succeeded !== true) await this.#requireCheckpointVersion(version);
         return true;
       } catch (error) {
         if (isEtcdError(error, 'key not found')) return false;
@@ -258,7 +258,7 @@ export class OwnLifetimes {
     });
   }
 
-  async #requireMark(version: number): Promise<void> {
+  async #requireCheckpointVersion(version: number): Promise<void> {
     if ((await this.#readVersion()) === version) return;
     const text = 'another process changed the promotion record';
     throw new SyncerError('DEST_CHECKPOINT_LOST', text);
@@ -281,7 +281,7 @@ export class OwnLifetimes {
 /** Encodes one operation into the success list of a transaction. */
 type Operation = (writer: Writer) => void;
 
-function bindOf(key: ByteString, lease: bigint): Operation {
+function bindOperation(key: ByteString, lease: bigint): Operation {
   return writer => writeBindOp(writer, key, lease);
 }
 
@@ -327,7 +327,7 @@ interface Lease {
 }
 
 /** Encodes an intent: the leases, and the keys that are temporarily detached from them. */
-function encodeUnbound(leases: readonly Lease[]): Uint8Array {
+function encodeIntent(leases: readonly Lease[]): Uint8Array {
   const rows = leases.map(({ id, ttl, keys }) => ({
     // A JSON number cannot hold 64 bits.
     id: id.toString(),
@@ -338,7 +338,7 @@ function encodeUnbound(leases: readonly Lease[]): Uint8Array {
 }
 
 /** Throws DEST_CHECKPOINT_FORMAT if the bytes are not an intent in the current format. */
-function decodeUnbound(bytes: Uint8Array): Lease[] {
+function decodeIntent(bytes: Uint8Array): Lease[] {
   try {
     const { format, leases } = JSON.parse(Buffer.from(bytes).toString('utf8')) as {
       format: unknown;

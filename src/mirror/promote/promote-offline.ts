@@ -4,21 +4,21 @@ import { orAborted } from '../../base/util/or-aborted.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { Fence } from '../../etcd/client/write-gate.ts';
-import type { IsAnswering, OpenLeftOver } from '../source/source.ts';
+import type { IsAnswering, OpenOfflineSource } from '../source/source.ts';
 import { OfflinePipeline } from './offline-pipeline.ts';
 import type { PromotedCheckpoint } from './promoted-mark.ts';
-import type { CutOver } from './promotion.ts';
+import type { MirrorPromotion } from './promotion.ts';
 
-export interface WithoutSource {
+export interface OfflinePromotionTarget {
   readonly clusterId: bigint;
   readonly client: EtcdClient;
   readonly fence: (() => Fence) | undefined;
   readonly signal: AbortSignal;
 }
 
-interface PromoteOfflineOptions extends Context, WithoutSource {
+interface PromoteOfflineOptions extends Context, OfflinePromotionTarget {
   readonly errors: ErrorLog;
-  readonly openLeftOver: OpenLeftOver;
+  readonly openOffline: OpenOfflineSource;
   readonly isAnswering: IsAnswering;
   /** True if this process is `etcd-syncer promote` rather than `run`. */
   readonly isPromoteCommand: boolean;
@@ -30,20 +30,20 @@ interface PromoteOfflineOptions extends Context, WithoutSource {
  * run.
  */
 export async function promoteOffline(
-  promotion: CutOver,
+  promotion: MirrorPromotion,
   options: PromoteOfflineOptions,
 ): Promise<boolean> {
   const { client, signal, isPromoteCommand } = options;
   const { dryRun } = promotion.request;
   const replication = await OfflinePipeline.open(
-    dryRun ? { ...options, isSourceThere: () => options.isAnswering(options) } : options,
-    options.openLeftOver,
+    dryRun ? { ...options, isSourceReachable: () => options.isAnswering(options) } : options,
+    options.openOffline,
   );
-  const until = AbortSignal.any([signal, replication.failed, promotion.calledOff]);
+  const until = AbortSignal.any([signal, replication.failed, promotion.cancelled]);
   try {
-    const found = await promotion.findMark(client, until);
+    const found = await promotion.findRecord(client, until);
     if (found !== undefined) {
-      reportOver(found, options);
+      reportAlreadyPromoted(found, options);
       await promotion.resume(replication, found, until);
     } else {
       if (!dryRun) await orAborted(replication.start(), until);
@@ -54,7 +54,7 @@ export async function promoteOffline(
   } catch (thrown) {
     const error = toSyncerError(thrown);
     promotion.failed(error);
-    if (isPromoteCommand || promotion.isMarked || signal.aborted) throw thrown;
+    if (isPromoteCommand || promotion.isRecorded || signal.aborted) throw thrown;
     options.errors.report(error);
     return false;
   } finally {
@@ -66,7 +66,7 @@ export async function promoteOffline(
  * Reports DEST_PROMOTED if `run` finds a promotion that is already complete. The record may be an
  * old one, and a process that was started to replicate must not look healthy while it does nothing.
  */
-function reportOver(
+function reportAlreadyPromoted(
   { index, promoted }: PromotedCheckpoint,
   { isPromoteCommand, errors }: PromoteOfflineOptions,
 ): void {

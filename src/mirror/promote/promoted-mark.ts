@@ -10,7 +10,7 @@ export type PromotedCheckpoint = Checkpoint & { readonly promoted: Promoted };
  * Reads the promotion record, which is the `promoted` field of the checkpoint, and updates it by
  * compare-and-swap.
  */
-export class PromotedMark {
+export class PromotionRecordStore {
   readonly key: ByteString;
   readonly #client: Pick<EtcdClient, 'range' | 'txn'>;
 

@@ -1,23 +1,23 @@
-import { ERROR_CODES, type ErrorCode, isOfSource } from '../../base/errors/error-codes.ts';
+import { ERROR_CODES, type ErrorCode, isAboutSource } from '../../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { untilAborted } from '../../base/util/pause.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { ModeContext } from '../../server/mode.ts';
-import { FINISH, type Promotion } from '../../server/promotion/queue.ts';
+import { FINISH_REQUEST, type Promotion } from '../../server/promotion/queue.ts';
 import type { PromotionRequest, PromotionStatus } from '../../server/promotion/types.ts';
 import type { HaStatus } from '../../server/status/ha-status.ts';
 import type { State } from '../../storage/state/state.ts';
 import type { Pipeline } from '../pipeline/pipeline.ts';
 import type { Source } from '../source/source.ts';
-import { promoteOffline, type WithoutSource } from './promote-offline.ts';
-import { CutOver, type CutOverOptions } from './promotion.ts';
-import { compareAll } from './promotion-check.ts';
+import { promoteOffline, type OfflinePromotionTarget } from './promote-offline.ts';
+import { MirrorPromotion, type PromotionOptions } from './promotion.ts';
+import { countDifferences } from './promotion-check.ts';
 
 /**
  * How long a promotion waits for a connection to the source. After that, it continues without one
  * or is refused.
  */
-const SEAT_MS = { withLoss: 5_000, withoutLoss: 10_000 };
+const CONNECT_TIMEOUT_MS = { withLoss: 5_000, withoutLoss: 10_000 };
 
 type PromoterContext = Omit<ModeContext, 'signal' | 'metrics'>;
 
@@ -41,15 +41,15 @@ const SOURCE_NOT_REACHED =
 class WaitingPromotion implements Promotion {
   readonly phase = undefined;
   readonly hasEnded = false;
-  readonly isMarked = false;
+  readonly isRecorded = false;
   readonly request: PromotionRequest;
   /** The status of an earlier attempt that a source failure interrupted. */
   readonly status: PromotionStatus | undefined;
-  readonly callOff: () => boolean;
+  readonly cancel: () => boolean;
 
-  constructor(request: PromotionRequest, callOff: () => boolean, interrupted?: PromotionStatus) {
+  constructor(request: PromotionRequest, cancel: () => boolean, interrupted?: PromotionStatus) {
     this.request = request;
-    this.callOff = callOff;
+    this.cancel = cancel;
     this.status = interrupted;
   }
 }
@@ -59,7 +59,7 @@ export class Promoter {
   readonly #context: PromoterContext;
   readonly #options: PromoterOptions;
   /** Aborted when the waiting promotion stops waiting for the source. */
-  #search = new AbortController();
+  #connecting = new AbortController();
   /**
    * True if this process is `etcd-syncer promote`. `run`, in contrast, keeps replicating after a
    * refused promotion.
@@ -88,7 +88,7 @@ export class Promoter {
     // may promote.
     const mayLead = request.acceptLoss && status?.halted !== undefined;
     if (status !== undefined && status.role !== 'writer' && !mayLead) {
-      throw new SyncerError('PROMOTE_STANDBY', `this instance is passive; ${writerOf(status)}`);
+      throw new SyncerError('PROMOTE_STANDBY', `this instance is passive; ${describeActiveInstance(status)}`);
     }
     const current = pipeline();
     if (current?.isWriting === true) {
@@ -98,12 +98,12 @@ export class Promoter {
     if (!request.acceptLoss) {
       // If the source is connected, the destination is what is missing, and --accept-loss would not
       // help.
-      throw current?.ending.aborted === false
+      throw current?.endSignal.aborted === false
         ? new SyncerError('DEST_UNREACHABLE', 'the destination has not accepted a write from this process yet')
         : new SyncerError('PROMOTE_SOURCE_SILENT', SOURCE_NOT_REACHED);
     }
     this.#wait(request);
-    this.#endSearch('promoting without the source');
+    this.#abortConnect('promoting without the source');
   }
 
   /**
@@ -113,19 +113,19 @@ export class Promoter {
   beginAtStart(request: PromotionRequest): void {
     this.#wait(request);
     this.#isPromoteCommand = true;
-    if (request.dryRun) this.#endSearch('a dry run does not start replication');
+    if (request.dryRun) this.#abortConnect('a dry run does not start replication');
   }
 
   /**
    * Runs `work`, which identifies the source, connects to it, or replicates. Its signal is aborted
    * with `until`, or after a short timeout if a promotion is waiting for the source.
    */
-  async limitSeatSearch<T>(
+  async withConnectTimeout<T>(
     until: AbortSignal,
     work: (signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
-    const { signal } = this.#search;
-    const timer = this.awaitsSeat ? this.#startSearchTimer() : undefined;
+    const { signal } = this.#connecting;
+    const timer = this.isAwaitingSource ? this.#startConnectTimer() : undefined;
     try {
       return await work(AbortSignal.any([until, signal]));
     } finally {
@@ -141,18 +141,18 @@ export class Promoter {
     const waiting = this.#waiting;
     if (waiting === undefined || this.#isPromoteCommand) return;
     const text = 'this instance is no longer active: send the request to the active instance';
-    const promotion = this.#new(waiting.request, NO_CLUSTER);
+    const promotion = this.#create(waiting.request, NO_CLUSTER);
     promotion.failed(new SyncerError('PROMOTE_STANDBY', text));
   }
 
   /** True while a promotion waits for the connection to the source to succeed or time out. */
-  get awaitsSeat(): boolean {
+  get isAwaitingSource(): boolean {
     return this.#waiting !== undefined;
   }
 
   /** True if this process should finish a promotion that another process left unfinished. */
   get finishesPromotion(): boolean {
-    return this.#context.config.afterPromote || this.awaitsSeat;
+    return this.#context.config.afterPromote || this.isAwaitingSource;
   }
 
   /** Starts the waiting promotion, if any, now that a pipeline is writing. */
@@ -168,31 +168,31 @@ export class Promoter {
    * Called when `error` has ended the attempt to connect to the source. Returns the promotion to
    * run offline, if one is due.
    */
-  beginWithoutSeat(error: unknown, clusterId: bigint): CutOver | undefined {
+  beginOffline(error: unknown, clusterId: bigint): MirrorPromotion | undefined {
     const { code, message } = toSyncerError(error);
-    const request = this.#dueWithoutSeat(code);
+    const request = this.#dueOffline(code);
     if (request === undefined) return undefined;
     this.#context.logger.info({ code, reason: message }, 'promoting without a connection to the source');
-    const seatless = ERROR_CODES[code].about === 'seat' ? { code, text: message } : undefined;
+    const noLearnerReason = ERROR_CODES[code].about === 'seat' ? { code, text: message } : undefined;
     const diverged = code === 'SOURCE_HISTORY_DIVERGED' ? message : undefined;
-    const isLeftOver = code === 'DEST_PROMOTED';
-    return this.#new(request, clusterId, { seatless, diverged, isLeftOver });
+    const isResumed = code === 'DEST_PROMOTED';
+    return this.#create(request, clusterId, { noLearnerReason, diverged, isResumed });
   }
 
   /**
    * Returns true if a failed promotion interrupted replication, or the attempt to connect, which
    * should then start again.
    */
-  shouldSeekSeatAgain(error: unknown): boolean {
-    const isOfPromotion = ERROR_CODES[toSyncerError(error).code].about === 'promotion';
-    return isOfPromotion && !this.awaitsSeat && !this.#isPromoteCommand;
+  shouldReconnect(error: unknown): boolean {
+    const isPromotionError = ERROR_CODES[toSyncerError(error).code].about === 'promotion';
+    return isPromotionError && !this.isAwaitingSource && !this.#isPromoteCommand;
   }
 
   /**
    * True if an outdated data directory may be emptied. Never true for `promote`, which has no other
    * data to use.
    */
-  get mayBeginAnew(): boolean {
+  get mayDiscardData(): boolean {
     return !this.#isPromoteCommand;
   }
 
@@ -209,18 +209,18 @@ export class Promoter {
    * data directory has nothing to promote from. Returns other errors unchanged.
    */
   explainEmptyDataDir(error: unknown): unknown {
-    if (!this.awaitsSeat || !this.#search.signal.aborted) return error;
+    if (!this.isAwaitingSource || !this.#connecting.signal.aborted) return error;
     return this.#emptyDataDir(toSyncerError(error).message, error);
   }
 
   /** See `promoteOffline`. */
-  async withoutSource(promotion: CutOver, without: WithoutSource): Promise<boolean> {
+  async runOffline(promotion: MirrorPromotion, target: OfflinePromotionTarget): Promise<boolean> {
     const isPromoteCommand = this.#isPromoteCommand;
-    const { openOffline: openLeftOver, isAnswering } = this.#options.source;
+    const { openOffline: openOffline, isAnswering } = this.#options.source;
     return await promoteOffline(promotion, {
       ...this.#context,
-      ...without,
-      openLeftOver,
+      ...target,
+      openOffline,
       isAnswering,
       isPromoteCommand,
     });
@@ -252,9 +252,9 @@ export class Promoter {
     await this.#context.promotions.idle();
   }
 
-  get #promotion(): CutOver | undefined {
+  get #promotion(): MirrorPromotion | undefined {
     const { current } = this.#context.promotions;
-    return current instanceof CutOver ? current : undefined;
+    return current instanceof MirrorPromotion ? current : undefined;
   }
 
   get #waiting(): WaitingPromotion | undefined {
@@ -263,8 +263,8 @@ export class Promoter {
   }
 
   #wait(request: PromotionRequest, interrupted?: PromotionStatus): void {
-    const callOff = (): boolean => this.#new(request, NO_CLUSTER).callOff();
-    this.#context.promotions.add(new WaitingPromotion(request, callOff, interrupted));
+    const cancel = (): boolean => this.#create(request, NO_CLUSTER).cancel();
+    this.#context.promotions.add(new WaitingPromotion(request, cancel, interrupted));
   }
 
   #emptyDataDir(reason: string, cause?: unknown): SyncerError {
@@ -276,56 +276,56 @@ export class Promoter {
   /**
    * Returns the request to run offline, if any, after the attempt to connect failed with `code`.
    */
-  #dueWithoutSeat(code: ErrorCode): PromotionRequest | undefined {
+  #dueOffline(code: ErrorCode): PromotionRequest | undefined {
     const waiting = this.#waiting;
     if (waiting === undefined) {
-      return code === 'DEST_PROMOTED' && this.#context.config.afterPromote ? FINISH : undefined;
+      return code === 'DEST_PROMOTED' && this.#context.config.afterPromote ? FINISH_REQUEST : undefined;
     }
-    const isDue = this.#search.signal.aborted || endsSource(code) || code === 'DEST_PROMOTED';
+    const isDue = this.#connecting.signal.aborted || isFatalSourceError(code) || code === 'DEST_PROMOTED';
     return isDue ? waiting.request : undefined;
   }
 
-  #startSearchTimer(): NodeJS.Timeout {
+  #startConnectTimer(): NodeJS.Timeout {
     const waiting = this.#waiting;
-    const waitMs = waiting?.request.acceptLoss === true ? SEAT_MS.withLoss : SEAT_MS.withoutLoss;
+    const waitMs = waiting?.request.acceptLoss === true ? CONNECT_TIMEOUT_MS.withLoss : CONNECT_TIMEOUT_MS.withoutLoss;
     return setTimeout(() => {
-      if (this.#waiting === waiting) this.#endSearch(`could not connect to the source within ${waitMs / 1_000} s`);
+      if (this.#waiting === waiting) this.#abortConnect(`could not connect to the source within ${waitMs / 1_000} s`);
     }, waitMs);
   }
 
-  #endSearch(reason: string): void {
-    this.#search.abort(new SyncerError('PROMOTE_SOURCE_SILENT', reason));
+  #abortConnect(reason: string): void {
+    this.#connecting.abort(new SyncerError('PROMOTE_SOURCE_SILENT', reason));
   }
 
   /** Creates a promotion and makes it the current one, replacing the waiting request. */
-  #new(
+  #create(
     request: PromotionRequest,
     clusterId: bigint,
-    more: Pick<CutOverOptions, 'seatless' | 'diverged' | 'isLate' | 'isLeftOver'> = {},
-  ): CutOver {
+    more: Pick<PromotionOptions, 'noLearnerReason' | 'diverged' | 'isLate' | 'isResumed'> = {},
+  ): MirrorPromotion {
     const { promotions } = this.#context;
     const { pipeline } = this.#options;
     const confirmedIndex = (): number | undefined => pipeline()?.confirmed;
-    const promotion = new CutOver(this.#context, {
+    const promotion = new MirrorPromotion(this.#context, {
       ...more,
       request,
       clusterId,
-      compare: signal => compareAll(this.#context, this.#options.source, confirmedIndex, signal),
+      compare: signal => countDifferences(this.#context, this.#options.source, confirmedIndex, signal),
     });
     promotions.add(promotion);
     // Replication may continue after this promotion, and have to connect to the source again.
-    this.#search = new AbortController();
+    this.#connecting = new AbortController();
     return promotion;
   }
 
   #runWith(request: PromotionRequest, pipeline: Pipeline, isLate: boolean): void {
-    const promotion = this.#new(request, pipeline.source.identity.clusterId, { isLate });
+    const promotion = this.#create(request, pipeline.source.identity.clusterId, { isLate });
     this.#context.promotions.add(promotion, () => this.#run(promotion, pipeline));
   }
 
-  async #run(promotion: CutOver, pipeline: Pipeline): Promise<void> {
+  async #run(promotion: MirrorPromotion, pipeline: Pipeline): Promise<void> {
     try {
-      await promotion.run(pipeline, AbortSignal.any([pipeline.ending, promotion.calledOff]));
+      await promotion.run(pipeline, AbortSignal.any([pipeline.endSignal, promotion.cancelled]));
       if (promotion.isOpen) pipeline.stop();
     } catch (thrown) {
       if (isInterruptedBySource(promotion, pipeline)) {
@@ -336,31 +336,31 @@ export class Promoter {
       }
       const error = toSyncerError(thrown);
       promotion.failed(error);
-      if (pipeline.ending.aborted) return;
+      if (pipeline.endSignal.aborted) return;
       this.#context.errors.report(error);
       // A failed dry run changed nothing, and another promotion may be in progress.
       if (promotion.request.dryRun) return;
       // Replication has already ended, so this pipeline cannot resume the remaining steps.
-      if (promotion.isMarked || pipeline.isFrozen) pipeline.abandon(error);
+      if (promotion.isRecorded || pipeline.isFrozen) pipeline.abandon(error);
     }
   }
 }
 
 /** Returns true if a source failure stopped replication during a promotion with --accept-loss. */
-function isInterruptedBySource(promotion: CutOver, { failure }: Pipeline): boolean {
-  const isWanted = promotion.request.acceptLoss && !promotion.calledOff.aborted;
-  return isWanted && failure !== undefined && endsSource(failure.code);
+function isInterruptedBySource(promotion: MirrorPromotion, { failure }: Pipeline): boolean {
+  const shouldContinue = promotion.request.acceptLoss && !promotion.cancelled.aborted;
+  return shouldContinue && failure !== undefined && isFatalSourceError(failure.code);
 }
 
 /**
  * Returns true for a source error that stops replication. An error that is only reported leads to a
  * new learner instead.
  */
-function endsSource(code: ErrorCode): boolean {
-  return isOfSource(code) && ERROR_CODES[code].effect !== 'reported';
+function isFatalSourceError(code: ErrorCode): boolean {
+  return isAboutSource(code) && ERROR_CODES[code].effect !== 'reported';
 }
 
-function writerOf({ writer, halted }: HaStatus): string {
+function describeActiveInstance({ writer, halted }: HaStatus): string {
   if (writer !== undefined) return `the active instance is ${writer.name} at ${writer.url}`;
   return halted === undefined
     ? 'no instance is active'

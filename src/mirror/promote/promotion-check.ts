@@ -2,12 +2,12 @@ import type { Context } from '../../config/context.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
 import { requireClientPorts } from '../../config/required.ts';
 import { openSourceClient } from '../../config/source-client.ts';
-import { Check, type CheckOptions, checkOptionsOf } from '../check/check.ts';
+import { Check, type CheckOptions, defaultCheckOptions } from '../check/check.ts';
 import type { CheckReport } from '../check/report.ts';
 import type { Source } from '../source/source.ts';
 
 /** Number of differences named in the log. */
-const LIMIT = 10;
+const MAX_NAMED = 10;
 
 /**
  * Compares the whole source with the destination for `promote --check`, and returns the number of
@@ -16,7 +16,7 @@ const LIMIT = 10;
  * @param confirmedIndex the index that a running pipeline has confirmed; the checkpoint can trail
  *   it by a minute
  */
-export async function compareAll(
+export async function countDifferences(
   context: Context,
   { check }: Pick<Source, 'check'>,
   confirmedIndex: () => number | undefined,
@@ -26,9 +26,9 @@ export async function compareAll(
   requireClientPorts(config);
   using destination = await openDestinationClient(context);
   const options = {
-    ...checkOptionsOf(config),
+    ...defaultCheckOptions(config),
     destination,
-    limit: LIMIT,
+    limit: MAX_NAMED,
     confirmedIndex: async () => confirmedIndex(),
     logger,
     signal,

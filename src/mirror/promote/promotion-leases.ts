@@ -16,19 +16,19 @@ import type { LeaseKeeper } from '../writer/lease-keeper.ts';
 import { type ConfirmedState, leasedKeys } from '../writer/lease-recovery.ts';
 import { LeaseScope } from '../writer/lease-scope.ts';
 import type { Checkpoint } from '../writer/types.ts';
-import { OwnLifetimes } from './own-lifetimes.ts';
-import type { CutOverPipeline } from './promotion-pipeline.ts';
+import { LeaseTtlRestorer } from './own-lifetimes.ts';
+import type { PromotionPipeline } from './promotion-pipeline.ts';
 import type { OnProgress } from './promotion-revisions.ts';
 import { QUIET_MS } from './settle-leases.ts';
 
 /** Fraction of its TTL that a lease is assumed to have left, at least, since its last keepalive. */
-const FRESH_SHARE = 2 / 3;
-const FRESH_SECONDS = 10;
+const MIN_REMAINING_FRACTION = 2 / 3;
+const MARGIN_SECONDS = 10;
 /**
  * The longest pause in keepalives before the destination opens to clients. After a longer one, all
  * leases are renewed again.
  */
-const MAX_SILENT_MS = 10_000;
+const MAX_PAUSE_MS = 10_000;
 /**
  * Number of leases, shortest TTL first, that get a final keepalive just before the destination
  * opens. It takes about a second.
@@ -38,8 +38,8 @@ const LAST_KEEPALIVES = 10_000;
 /** Decides whether a lease needs renewing, given its ID and its TTL at the source. */
 type IsDue = (id: bigint, ttl: number) => boolean;
 
-interface CutOverLeasesOptions {
-  readonly replication: CutOverPipeline;
+interface PromotionLeasesOptions {
+  readonly replication: PromotionPipeline;
   readonly config: DestinationConfig & ReplicationConfig;
   /** Key of the promoted checkpoint. */
   readonly checkpointKey: ByteString;
@@ -58,23 +58,23 @@ interface CutOverLeasesOptions {
  * expire in that time. At the end, etcd-syncer's keepalives must pause, so that later keepalives
  * are known to come from clients.
  */
-export class CutOverLeases {
-  readonly #options: CutOverLeasesOptions & { readonly scope: LeaseScope };
-  readonly #lifetimes: OwnLifetimes;
-  #silentSinceMs = 0;
+export class PromotionLeases {
+  readonly #options: PromotionLeasesOptions & { readonly scope: LeaseScope };
+  readonly #restorer: LeaseTtlRestorer;
+  #pausedAtMs = 0;
 
-  constructor(options: CutOverLeasesOptions) {
+  constructor(options: PromotionLeasesOptions) {
     const { replication, config, checkpointKey, checkpoint, retry, signal } = options;
     const { client, leases, filter } = replication.destination;
-    const { many } = client;
+    const { bulk } = client;
     const limits = txnLimits(config.maxTxnOps, config.maxRequestBytes, filter.sharesKeys);
     const { confirmedReader: state } = replication.storage.state;
     const scope = new LeaseScope(filter, checkpoint);
     this.#options = { ...options, scope };
     // A resumed promotion has not opened the writer, which would have set the scope.
     if (scope.isShared) leases.setScope(scope);
-    this.#lifetimes = new OwnLifetimes({
-      client: many,
+    this.#restorer = new LeaseTtlRestorer({
+      client: bulk,
       leases,
       checkpointKey,
       limits,
@@ -85,8 +85,8 @@ export class CutOverLeases {
   }
 
   /** The leases whose source TTL was restored: ID to TTL in seconds. */
-  get own(): ReadonlyMap<bigint, number> {
-    return this.#lifetimes.own;
+  get restored(): ReadonlyMap<bigint, number> {
+    return this.#restorer.restored;
   }
 
   /**
@@ -94,32 +94,32 @@ export class CutOverLeases {
    * destination is open to clients.
    */
   async clear(): Promise<void> {
-    await this.#lifetimes.clear();
+    await this.#restorer.clear();
   }
 
   /** Renews the leases that have had no keepalive since a crash. Call it before any slow step. */
   async renewUnseen(): Promise<void> {
     const { replication, config, scope } = this.#options;
     const { leases } = replication.destination;
-    await this.#lifetimes.finish();
-    await this.#renew(id => leases.isUnseen(id));
+    await this.#restorer.recover();
+    await this.#renew(id => leases.isUnverified(id));
     // Pick up the leases that an earlier process restored. They need the same handling as those
     // restored here.
     for (const [id, { ttl }] of scope.neededLeases(replication.storage.state.confirmedReader)) {
-      const isOwn = ttl < config.leaseTtlFloor && leases.has(id) && leases.ttlOf(id, ttl) <= ttl;
-      if (isOwn) this.#lifetimes.own.set(id, ttl);
+      const isRestored = ttl < config.leaseTtlFloor && leases.has(id) && leases.ttlOf(id, ttl) <= ttl;
+      if (isRestored) this.#restorer.restored.set(id, ttl);
     }
   }
 
   /** Restores the source TTLs of raised leases, as many as the time limit allows. */
-  async giveOwnLifetimes(limitSeconds: number, onProgress: OnProgress): Promise<void> {
+  async restoreTtls(limitSeconds: number, onProgress: OnProgress): Promise<void> {
     const { replication, scope, logger } = this.#options;
-    const raised = raisedLeases(replication, scope).filter(([id]) => !this.own.has(id));
+    const raised = raisedLeases(replication, scope).filter(([id]) => !this.restored.has(id));
     if (raised.length === 0 || limitSeconds === 0) return;
     const startedMs = performance.now();
-    await this.#lifetimes.give(raised, startedMs + limitSeconds * 1_000, onProgress);
+    await this.#restorer.restore(raised, startedMs + limitSeconds * 1_000, onProgress);
     const seconds = Math.round(performance.now() - startedMs) / 1_000;
-    const leases = this.own.size;
+    const leases = this.restored.size;
     logger.info({ leases, raised: raised.length, seconds }, 'restored the source TTLs of leases');
   }
 
@@ -127,17 +127,17 @@ export class CutOverLeases {
    * Renews the leases that may have less time left than their source TTL plus the grace period,
    * then stops all keepalives.
    */
-  async fallSilent(): Promise<void> {
+  async stopKeepalives(): Promise<void> {
     const { replication, scope, graceSeconds } = this.#options;
     const { leases } = replication.destination;
-    await this.#fallSilent((id, ttl) => {
+    await this.#stopKeepalives((id, ttl) => {
       // Restored leases get their last keepalive after the quiet period.
-      if (this.own.has(id)) return false;
+      if (this.restored.has(id)) return false;
       // Renewing a lease without keys tells other pairs that clients may be using it here: see
       // SharedLeases.mayRevoke.
       if (!scope.needs(id, replication.storage.state.confirmedReader)) return true;
-      const isFading = ttl + graceSeconds + FRESH_SECONDS > leases.ttlOf(id, ttl) * FRESH_SHARE;
-      return isFading || leases.isUnseen(id);
+      const mayExpireEarly = ttl + graceSeconds + MARGIN_SECONDS > leases.ttlOf(id, ttl) * MIN_REMAINING_FRACTION;
+      return mayExpireEarly || leases.isUnverified(id);
     });
   }
 
@@ -145,18 +145,18 @@ export class CutOverLeases {
    * Renews all leases again if the destination was unreachable for so long that they could expire
    * before clients arrive.
    */
-  async renewIfSilentForLong(): Promise<void> {
-    if (performance.now() - this.#silentSinceMs <= MAX_SILENT_MS) return;
-    await this.#fallSilent(() => true);
+  async renewIfPausedTooLong(): Promise<void> {
+    if (performance.now() - this.#pausedAtMs <= MAX_PAUSE_MS) return;
+    await this.#stopKeepalives(() => true);
   }
 
-  async #fallSilent(isDue: IsDue): Promise<void> {
+  async #stopKeepalives(isDue: IsDue): Promise<void> {
     const { replication, signal } = this.#options;
     const { leases } = replication.destination;
     await this.#renew(isDue);
-    this.#silentSinceMs = performance.now();
+    this.#pausedAtMs = performance.now();
     const raised = [...replication.storage.state.confirmedReader.leases()].filter(
-      ([id]) => !this.own.has(id),
+      ([id]) => !this.restored.has(id),
     );
     if (raised.length > 0) {
       for (const [id] of raised) leases.forget(id);
@@ -164,8 +164,8 @@ export class CutOverLeases {
     }
     // A restored lease expires by itself, regardless of who renewed it last, so restart its TTL as
     // late as possible.
-    const last = [...this.own].toSorted(([, a], [, b]) => a - b).slice(0, LAST_KEEPALIVES);
-    for (const [id, ttl] of this.own) if (!leases.has(id)) leases.hold(id, ttl);
+    const last = [...this.restored].toSorted(([, a], [, b]) => a - b).slice(0, LAST_KEEPALIVES);
+    for (const [id, ttl] of this.restored) if (!leases.has(id)) leases.trackGranted(id, ttl);
     const ids = last.map(([id]) => id);
     if (ids.length > 0) await leases.renew(ids, signal);
     leases.pause();
@@ -192,10 +192,10 @@ export class CutOverLeases {
     const lost = due.filter(id => !leases.has(id) && scope.needs(id, state));
     if (lost.length === 0) return;
     // They are recreated with a raised TTL.
-    for (const id of lost) this.#lifetimes.own.delete(id);
+    for (const id of lost) this.#restorer.restored.delete(id);
     const { filter } = replication.destination;
     const limits = txnLimits(config.maxTxnOps, config.maxRequestBytes, filter.sharesKeys);
-    await bringBackLeases(lost, { ...replication.destination, limits, state, logger, retry });
+    await recreateExpiredLeases(lost, { ...replication.destination, limits, state, logger, retry });
     // Recreating them may have taken minutes.
     await leases.renew(due, signal);
   }
@@ -206,7 +206,7 @@ export class CutOverLeases {
  * than at the source.
  */
 export function raisedLeases(
-  { storage, destination }: CutOverPipeline,
+  { storage, destination }: PromotionPipeline,
   scope: LeaseScope,
 ): [bigint, number][] {
   return scope
@@ -221,15 +221,15 @@ export function raisedLeases(
  * leases do not count, because they are kept alive through the grace period.
  */
 export function leasesCutShort(
-  { storage, destination }: CutOverPipeline,
+  { storage, destination }: PromotionPipeline,
   { leaseGrace, leaseLimit }: PromotionRequest,
   scope: LeaseScope,
 ): number {
   if (leaseGrace === 0) return 0;
   return scope.neededLeases(storage.state.confirmedReader).filter(([id, { ttl }]) => {
-    const there = destination.leases.ttlOf(id, ttl);
-    const isMadeAnew = there > ttl && leaseLimit > 0;
-    return !isMadeAnew && ttl + leaseGrace > there;
+    const destinationTtl = destination.leases.ttlOf(id, ttl);
+    const willBeRestored = destinationTtl > ttl && leaseLimit > 0;
+    return !willBeRestored && ttl + leaseGrace > destinationTtl;
   }).length;
 }
 
@@ -237,7 +237,7 @@ export function leasesCutShort(
  * Leases granted per round before their keys are put. A crash in between leaves at most this many
  * without their keys.
  */
-const AT_ONCE = 256;
+const LEASES_PER_ROUND = 256;
 const IN_FLIGHT = 64;
 
 interface LostLeasesOptions {
@@ -262,20 +262,20 @@ interface LostLeasesOptions {
  * Call this only after the promotion record is written. Replication would not know about the
  * recreated keys.
  */
-export async function bringBackLeases(
+export async function recreateExpiredLeases(
   lost: readonly bigint[],
   { client, leases, filter, limits, state, logger, retry }: LostLeasesOptions,
 ): Promise<void> {
   let keys = 0;
-  for (let from = 0; from < lost.length; from += AT_ONCE) {
+  for (let from = 0; from < lost.length; from += LEASES_PER_ROUND) {
     const grants = new Map<bigint, number>();
-    for (const id of lost.slice(from, from + AT_ONCE)) grants.set(id, state.getLease(id)?.ttl ?? 0);
+    for (const id of lost.slice(from, from + LEASES_PER_ROUND)) grants.set(id, state.getLease(id)?.ttl ?? 0);
     await retry('grant lost leases again', () => leases.grant(grants));
     for (const ops of leasedKeys(grants.keys(), state, filter, limits)) {
       await inParallel([...ops], IN_FLIGHT, async ([key, op]) => {
         if (op.kind !== 'put') return;
         const request = putIfAbsent(key, op.value, op.lease);
-        if (await retry('put a key of a lost lease', () => isDone(client, request))) keys += 1;
+        if (await retry('put a key of a lost lease', () => tryPut(client, request))) keys += 1;
       });
     }
   }
@@ -285,7 +285,7 @@ export async function bringBackLeases(
   );
 }
 
-async function isDone(client: Pick<EtcdClient, 'txn'>, request: Uint8Array): Promise<boolean> {
+async function tryPut(client: Pick<EtcdClient, 'txn'>, request: Uint8Array): Promise<boolean> {
   try {
     return (await client.txn(request)).succeeded === true;
   } catch (error) {

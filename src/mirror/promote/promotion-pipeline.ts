@@ -1,14 +1,14 @@
 import type { ByteString } from '../../base/model/bytes.ts';
-import type { KeptState } from '../../storage/data-dir/storage.ts';
+import type { LocalState } from '../../storage/data-dir/storage.ts';
 import type { Destination } from '../pipeline/destination.ts';
-import type { End, GivenUp } from '../source/stream.ts';
+import type { ReplicationEnd, RetireResult } from '../source/stream.ts';
 
 /**
  * The replication that a promotion ends: a running pipeline, or the data that a stopped one left on
  * disk.
  */
-export interface CutOverPipeline {
-  readonly storage: Pick<KeptState, 'state'>;
+export interface PromotionPipeline {
+  readonly storage: Pick<LocalState, 'state'>;
   readonly destination: Destination;
   /** Last index received from the source. */
   readonly received: number;
@@ -32,7 +32,7 @@ export interface CutOverPipeline {
   /**
    * Milliseconds since the local data last had everything that the source had committed, if known.
    */
-  readonly sinceLevelMs: number | undefined;
+  readonly msSinceCaughtUp: number | undefined;
   /** The source's recent commit rate in entries per second, if known. */
   readonly sourceRate: number | undefined;
   /** True while a snapshot is being received, or written to the destination. */
@@ -46,7 +46,7 @@ export interface CutOverPipeline {
    */
   promoted(): void;
   /** See SourceStream.retire. */
-  giveUp(end: End, signal: AbortSignal): Promise<GivenUp>;
+  retire(end: ReplicationEnd, signal: AbortSignal): Promise<RetireResult>;
   /**
    * Counts the received entries after `index` that are client writes. Returns undefined if that is
    * unknown.

@@ -3,11 +3,11 @@ import type { DestinationConfig } from '../../config/options/destination.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
-import type { Rates, RevisionWork } from '../../server/promotion/types.ts';
+import type { WriteRates, RevisionWork } from '../../server/promotion/types.ts';
 import { RevisionBump } from './bump-revision.ts';
-import { type FreshRevisionsOptions, refreshRevisions, staleKeys } from './fresh-revisions.ts';
-import type { CutOverPipeline } from './promotion-pipeline.ts';
-import { isLittle } from './revisions.ts';
+import { type StaleKeysOptions, rewriteStaleKeys, staleKeys } from './fresh-revisions.ts';
+import type { PromotionPipeline } from './promotion-pipeline.ts';
+import { isSmallWork } from './revisions.ts';
 
 /**
  * Number of keys that can be rewritten in the time of one single write, because they are batched.
@@ -17,8 +17,8 @@ const KEYS_PER_REVISION = 10;
 /** Called with the amount done so far, and the total. */
 export type OnProgress = (done: number, total: number) => void;
 
-interface CutOverRevisionsOptions {
-  readonly replication: CutOverPipeline;
+interface PromotionRevisionsOptions {
+  readonly replication: PromotionPipeline;
   readonly config: DestinationConfig;
   readonly checkpointKey: ByteString;
   readonly mayCompact: boolean;
@@ -32,18 +32,18 @@ interface CutOverRevisionsOptions {
  * Prepares the destination for clients that hold revisions of the source, so that no revision is
  * reused for different data. Methods throw DEST_CHECKPOINT_LOST if the checkpoint disappears.
  */
-export class CutOverRevisions {
-  readonly #options: CutOverRevisionsOptions;
+export class PromotionRevisions {
+  readonly #options: PromotionRevisionsOptions;
   readonly #bump: RevisionBump;
 
-  constructor(options: CutOverRevisionsOptions) {
+  constructor(options: PromotionRevisionsOptions) {
     this.#options = options;
-    const { many: client } = options.replication.destination.client;
+    const { bulk: client } = options.replication.destination.client;
     this.#bump = new RevisionBump({ ...options, client });
   }
 
   /** Measures the destination's write rates with at most this many requests. Changes nothing. */
-  async measure(requests: number): Promise<Rates> {
+  async measure(requests: number): Promise<WriteRates> {
     const revisions = await this.#bump.measure(requests);
     return { revisions, keys: KEYS_PER_REVISION * revisions };
   }
@@ -54,25 +54,25 @@ export class CutOverRevisions {
    * @param limitSeconds if rewriting all keys would take longer than this, they are only counted,
    *   not examined individually
    */
-  async look(target: number, limitSeconds: number): Promise<RevisionWork> {
+  async estimate(target: number, limitSeconds: number): Promise<RevisionWork> {
     const { created, revision } = await this.#readCheckpoint();
     const revisions = Math.max(0, target + 1 - revision);
-    const isPastKept = revisions === 0 && (await this.#hasRevision(target + 1));
+    const hasOldRevisions = revisions === 0 && (await this.#hasRevision(target + 1));
     // Keys older than the checkpoint key were equal to the source's, and all other keys have later
     // revisions.
-    if (created > target) return { revisions, keys: 0, isPastKept, rates: undefined };
+    if (created > target) return { revisions, keys: 0, hasOldRevisions, rates: undefined };
     const keys = await this.#countKeys();
-    const rates = isLittle({ revisions, keys }) ? undefined : await this.measure(revisions + keys);
-    const isLong = rates !== undefined && keys > limitSeconds * rates.keys;
-    if (revisions > 0 || isLong) return { revisions, keys, isPastKept, rates };
+    const rates = isSmallWork({ revisions, keys }) ? undefined : await this.measure(revisions + keys);
+    const exceedsLimit = rates !== undefined && keys > limitSeconds * rates.keys;
+    if (revisions > 0 || exceedsLimit) return { revisions, keys, hasOldRevisions, rates };
     let stale = 0;
     for await (const page of staleKeys(target, this.#keyOptions())) stale += page.length;
-    return { revisions, keys: stale, isPastKept, rates };
+    return { revisions, keys: stale, hasOldRevisions, rates };
   }
 
   /** Returns true if this many more revisions can be written within `seconds`. */
-  async isWithin(revisions: number, seconds: number): Promise<boolean> {
-    if (isLittle({ revisions, keys: 0 })) return true;
+  async canWriteWithin(revisions: number, seconds: number): Promise<boolean> {
+    if (isSmallWork({ revisions, keys: 0 })) return true;
     return revisions <= seconds * (await this.measure(revisions)).revisions;
   }
 
@@ -82,12 +82,12 @@ export class CutOverRevisions {
   }
 
   /** Rewrites the stale keys with revisions up to `target`, and compacts the earlier history. */
-  async refreshKeys(target: number): Promise<void> {
+  async rewriteKeys(target: number): Promise<void> {
     const { onProgress } = this.#options;
     const { created } = await this.#readCheckpoint();
     if (created > target) return;
     const total = await this.#countKeys();
-    await refreshRevisions(
+    await rewriteStaleKeys(
       target,
       this.#keyOptions(),
       done => onProgress(done, total),
@@ -95,19 +95,19 @@ export class CutOverRevisions {
     );
   }
 
-  #keyOptions(): FreshRevisionsOptions {
+  #keyOptions(): StaleKeysOptions {
     const { replication, config, retry, signal } = this.#options;
     const { client, filter, writer } = replication.destination;
     const { confirmed, confirmedReader: state } = replication.storage.state;
     // A local state that is behind the destination does not know the latest source revisions of its
     // keys.
-    const isLevel = confirmed.index >= (writer.checkpoint?.index ?? Number.POSITIVE_INFINITY);
+    const isStateCurrent = confirmed.index >= (writer.checkpoint?.index ?? Number.POSITIVE_INFINITY);
     return {
       client,
       filter,
       maxTxnOps: config.maxTxnOps,
       sourceRevision: state.revision,
-      sourceRevisionOf: key => (isLevel ? state.getKeyHead(key)?.modRevision : undefined),
+      sourceRevisionOf: key => (isStateCurrent ? state.getKeyHead(key)?.modRevision : undefined),
       bytesOf: key => key.length + (state.getKey(filter.unmap(key))?.value.length ?? 0),
       retry,
       signal,

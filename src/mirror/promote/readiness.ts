@@ -6,33 +6,33 @@ import { pause } from '../../base/util/pause.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
-import type { PromotionRequest, Standing, Verdict } from '../../server/promotion/types.ts';
+import type { PromotionRequest, PromotionFacts, PromotionVerdict } from '../../server/promotion/types.ts';
 import { readCheckpoint } from '../writer/checkpoint.ts';
 import { mayCompact } from '../writer/may-compact.ts';
 import { neededSeeding } from '../writer/on-nonempty.ts';
-import { PromotedMark } from './promoted-mark.ts';
-import type { CutOverPipeline } from './promotion-pipeline.ts';
-import { judge } from './verdict.ts';
+import { PromotionRecordStore } from './promoted-mark.ts';
+import type { PromotionPipeline } from './promotion-pipeline.ts';
+import { evaluatePromotion } from './verdict.ts';
 
 /** Timeout for reading the source's commit index. */
-const ASK_MS = 5_000;
+const QUERY_TIMEOUT_MS = 5_000;
 /** How long the source is observed for client writes. */
-const LOOK_MS = 1_000;
+const OBSERVE_MS = 1_000;
 /**
  * If the source's last response is older than this, it is queried again before the promotion record
  * is written.
  */
-const FRESH_MS = 10_000;
+const MAX_RESPONSE_AGE_MS = 10_000;
 const POLL_MS = 20;
 /** A source that has been silent for this long is assumed to send nothing more. */
 const SILENT_MS = 5_000;
 
-const NOWHERE: Standing = {
+const INITIAL_FACTS: PromotionFacts = {
   isSourceAnswering: false,
   isWriting: false,
   lateWrites: 0,
   silentMs: undefined,
-  sinceLevelMs: undefined,
+  msSinceCaughtUp: undefined,
   sourceCommitted: 0,
   received: 0,
   committed: 0,
@@ -41,19 +41,19 @@ const NOWHERE: Standing = {
   confirmed: 0,
   revision: 0,
   destinationRevision: 0,
-  isWhole: true,
+  isConsistent: true,
   differences: undefined,
   held: [],
   leasesRaised: 0,
   leasesCutShort: 0,
 };
 
-interface OutlookContext {
+interface PromotionReadinessContext {
   readonly config: Pick<DestinationConfig, 'checkpointPrefix'>;
   readonly logger: Logger;
 }
 
-interface OutlookOptions {
+interface PromotionReadinessOptions {
   readonly request: PromotionRequest;
   /**
    * True if the promotion had to wait before it queried the source. The source's state when
@@ -69,26 +69,26 @@ interface OutlookOptions {
  * Collects the facts about both clusters that decide whether a promotion can proceed. It queries
  * and waits, but writes nothing.
  */
-export class Outlook {
-  readonly #context: OutlookContext;
-  readonly #options: OutlookOptions;
-  #standing: Standing = NOWHERE;
+export class PromotionReadiness {
+  readonly #context: PromotionReadinessContext;
+  readonly #options: PromotionReadinessOptions;
+  #facts: PromotionFacts = INITIAL_FACTS;
   /**
    * When the source was last queried, and the index after which all entries are newer than that
    * query.
    */
-  #asked = { atMs: 0, index: 0 };
+  #lastQuery = { atMs: 0, index: 0 };
   /** Whether the source responded to the first query. Undefined until it is queried. */
   #hasAnswered: boolean | undefined;
 
-  constructor(context: OutlookContext, options: OutlookOptions) {
+  constructor(context: PromotionReadinessContext, options: PromotionReadinessOptions) {
     this.#context = context;
     this.#options = options;
     if (options.isLate === true) this.#hasAnswered = false;
   }
 
-  get standing(): Standing {
-    return this.#standing;
+  get facts(): PromotionFacts {
+    return this.#facts;
   }
 
   /**
@@ -96,64 +96,64 @@ export class Outlook {
    * saw it: down, or still receiving writes. A source that has come back since may have clients
    * that the operator did not know of, so the flag is then ignored.
    */
-  judge(): Verdict {
+  evaluate(): PromotionVerdict {
     const { request } = this.#options;
-    const isBack = this.#hasAnswered === false && this.#standing.isSourceAnswering;
+    const isBack = this.#hasAnswered === false && this.#facts.isSourceAnswering;
     const acceptLoss = request.acceptLoss && !isBack;
-    return judge(this.#standing, { ...request, acceptLoss });
+    return evaluatePromotion(this.#facts, { ...request, acceptLoss });
   }
 
   /** Throws if there are blockers, with the code of the first one. */
   requireReady(): void {
-    const { hindrances } = this.judge();
+    const { hindrances } = this.evaluate();
     const [first] = hindrances;
     if (first === undefined) return;
-    const text = hindrances.map(hindrance => hindrance.text).join('; ');
+    const text = hindrances.map(blocker => blocker.text).join('; ');
     throw new SyncerError(first.code ?? 'INTERNAL', text);
   }
 
   /** Records facts that were established elsewhere. */
-  note(change: Partial<Standing>): void {
-    this.#standing = { ...this.#standing, ...change };
+  record(change: Partial<PromotionFacts>): void {
+    this.#facts = { ...this.#facts, ...change };
   }
 
   /** Records the pipeline's current positions. */
-  look(replication: CutOverPipeline, change: Partial<Standing> = {}): void {
+  sample(replication: PromotionPipeline, change: Partial<PromotionFacts> = {}): void {
     const { state } = replication.storage;
     const { checkpoint } = replication.destination.writer;
-    this.note({
+    this.record({
       silentMs: replication.silentMs,
-      sinceLevelMs: replication.sinceLevelMs,
+      msSinceCaughtUp: replication.msSinceCaughtUp,
       sourceRate: replication.sourceRate,
       received: replication.received,
       committed: replication.committed,
       confirmed: Math.max(state.confirmed.index, checkpoint?.index ?? 0),
       revision: Math.max(state.confirmedReader.revision, checkpoint?.revision ?? 0),
       isWriting: checkpoint !== undefined,
-      isWhole: replication.destination.writer.consistent,
+      isConsistent: replication.destination.writer.consistent,
       held: replication.destination.auth?.held ?? [],
       ...change,
     });
   }
 
   /** Reads the source's current commit index. Returns undefined on timeout. */
-  async ask(replication: CutOverPipeline, signal: AbortSignal): Promise<number | undefined> {
+  async query(replication: PromotionPipeline, signal: AbortSignal): Promise<number | undefined> {
     // The indexes of a diverged source are not comparable with the local ones.
-    const isOther = this.#standing.diverged !== undefined;
-    const barrier = isOther ? undefined : await this.#readIndex(replication, signal);
-    this.#asked = { atMs: performance.now(), index: barrier ?? replication.committed };
+    const isDiverged = this.#facts.diverged !== undefined;
+    const barrier = isDiverged ? undefined : await this.#readIndex(replication, signal);
+    this.#lastQuery = { atMs: performance.now(), index: barrier ?? replication.committed };
     this.#hasAnswered ??= barrier !== undefined;
     const sourceCommitted = barrier ?? replication.sourceCommitted;
-    this.look(replication, { isSourceAnswering: barrier !== undefined, sourceCommitted });
+    this.sample(replication, { isSourceAnswering: barrier !== undefined, sourceCommitted });
     return barrier;
   }
 
   /** With --accept-loss, a source that rejects the request counts as unresponsive. */
-  async #readIndex(replication: CutOverPipeline, signal: AbortSignal): Promise<number | undefined> {
+  async #readIndex(replication: PromotionPipeline, signal: AbortSignal): Promise<number | undefined> {
     const { logger } = this.#context;
     const { request } = this.#options;
     try {
-      return await replication.readIndex(ASK_MS, signal);
+      return await replication.readIndex(QUERY_TIMEOUT_MS, signal);
     } catch (error) {
       const { code, message } = toSyncerError(error);
       if (!request.acceptLoss || !isSourceFailure(code)) throw error;
@@ -169,7 +169,7 @@ export class Outlook {
    * @param barrier the index that `query` returned
    */
   async drain(
-    replication: CutOverPipeline,
+    replication: PromotionPipeline,
     barrier: number | undefined,
     limitMs: number,
     signal: AbortSignal,
@@ -177,8 +177,8 @@ export class Outlook {
     await this.#drainTo(replication, barrier ?? replication.committed, limitMs, signal);
     if (barrier === undefined) return;
     const before = replication.writes;
-    await pause(LOOK_MS, signal);
-    const target = await this.ask(replication, signal);
+    await pause(OBSERVE_MS, signal);
+    const target = await this.query(replication, signal);
     const isSent = await this.#drainTo(
       replication,
       target ?? replication.committed,
@@ -189,17 +189,17 @@ export class Outlook {
     const isSourceAnswering = target !== undefined && isSent;
     const lateWrites = replication.writes - before;
     const lateKeys = lateWrites === 0 ? [] : replication.writtenKeys(lateWrites);
-    this.look(replication, { isSourceAnswering, lateWrites, lateKeys });
+    this.sample(replication, { isSourceAnswering, lateWrites, lateKeys });
   }
 
   /**
    * Queries the source again if its last response is stale. Waiting for the destination can take
    * hours.
    */
-  async lookAgain(replication: CutOverPipeline, signal: AbortSignal): Promise<void> {
-    const { atMs, index } = this.#asked;
-    if (performance.now() - atMs < FRESH_MS) return;
-    const barrier = await this.ask(replication, signal);
+  async recheckSource(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
+    const { atMs, index } = this.#lastQuery;
+    if (performance.now() - atMs < MAX_RESPONSE_AGE_MS) return;
+    const barrier = await this.query(replication, signal);
     if (barrier === undefined) return;
     // Committed entries may still be in flight.
     const untilMs = performance.now() + MISSING_MS;
@@ -209,7 +209,7 @@ export class Outlook {
     // If the entries can no longer be counted, there were enough of them to be replaced by a
     // snapshot, so assume a write.
     const lateWrites = (await replication.writesAfter(index).catch(() => undefined)) ?? 1;
-    this.look(replication, { lateWrites, lateKeys: [] });
+    this.sample(replication, { lateWrites, lateKeys: [] });
   }
 
   /**
@@ -218,7 +218,7 @@ export class Outlook {
    * source went silent before it had sent everything.
    */
   async #drainTo(
-    replication: CutOverPipeline,
+    replication: PromotionPipeline,
     target: number,
     limitMs: number,
     signal: AbortSignal,
@@ -229,30 +229,30 @@ export class Outlook {
     const untilMs = performance.now() + limitMs;
     // After a crash, the destination may be ahead of the local state, which then never reaches the
     // target.
-    const there = (): number =>
+    const destinationIndex = (): number =>
       Math.max(state.confirmed.index, replication.destination.writer.checkpoint?.index ?? 0);
-    const hasCome = (): boolean => there() >= target && replication.isReady;
-    const isLost = (): boolean =>
+    const hasArrived = (): boolean => destinationIndex() >= target && replication.isReady;
+    const isSourceGone = (): boolean =>
       replication.isDrained && (replication.silentMs ?? SILENT_MS) >= SILENT_MS;
-    const arrivals = new Arrivals(replication, performance.now());
-    const isMissing = (): boolean => arrivals.haveStopped(replication, target, performance.now());
-    while (!hasCome() && !isLost() && !isMissing() && performance.now() < untilMs) {
-      this.look(replication);
+    const arrivals = new ArrivalMonitor(replication, performance.now());
+    const isMissing = (): boolean => arrivals.hasStalled(replication, target, performance.now());
+    while (!hasArrived() && !isSourceGone() && !isMissing() && performance.now() < untilMs) {
+      this.sample(replication);
       await pause(POLL_MS, signal);
     }
-    this.look(replication);
-    return hasCome() || !isLost();
+    this.sample(replication);
+    return hasArrived() || !isSourceGone();
   }
 
   /**
    * Reads the checkpoint directly, since the writer may not have claimed it. Throws
    * DEST_CHECKPOINT_LOST or DEST_NOT_EMPTY if the destination is not a copy of this source.
    */
-  async readCheckpoint(replication: CutOverPipeline, signal: AbortSignal): Promise<void> {
+  async readCheckpoint(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
     const { client } = replication.destination;
     const { config } = this.#context;
     const { clusterId, retry } = this.#options;
-    const { key } = new PromotedMark(client, config.checkpointPrefix, clusterId);
+    const { key } = new PromotionRecordStore(client, config.checkpointPrefix, clusterId);
     const { checkpoint } = await retry(
       'read the checkpoint',
       () => readCheckpoint(client, key),
@@ -266,14 +266,14 @@ export class Outlook {
     }
     // A dry run must report the errors that would block a real promotion.
     await neededSeeding(checkpoint, client, replication.destination.filter, 'refuse');
-    const { revision, isWhole } = this.#standing;
-    const confirmed = Math.max(this.#standing.confirmed, checkpoint.index);
-    const isHalf = checkpoint.seeding !== undefined || checkpoint.partsDone > 0;
-    this.note({
+    const { revision, isConsistent } = this.#facts;
+    const confirmed = Math.max(this.#facts.confirmed, checkpoint.index);
+    const isPartial = checkpoint.seeding !== undefined || checkpoint.partsDone > 0;
+    this.record({
       confirmed,
       revision: Math.max(revision, checkpoint.revision),
       // A destination that was claimed but has received nothing counts as empty.
-      isWhole: isWhole && !isHalf && confirmed > 0,
+      isConsistent: isConsistent && !isPartial && confirmed > 0,
     });
   }
 
@@ -281,18 +281,18 @@ export class Outlook {
    * Checks whether the destination user may compact. Later steps need that, so it must be known
    * before the promotion record is written.
    */
-  async readRights(client: EtcdClient, signal: AbortSignal): Promise<void> {
-    const ask = (): Promise<boolean> => mayCompact(client);
-    this.note({ mayCompact: await this.#options.retry('check the permission to compact', ask, signal) });
+  async readPermissions(client: EtcdClient, signal: AbortSignal): Promise<void> {
+    const query = (): Promise<boolean> => mayCompact(client);
+    this.record({ mayCompact: await this.#options.retry('check the permission to compact', query, signal) });
   }
 
   async readRevision(client: EtcdClient, signal: AbortSignal): Promise<void> {
     const { config } = this.#context;
     const { retry } = this.#options;
     const prefix = utf8ToByteString(config.checkpointPrefix);
-    const ask = (): ReturnType<typeof readHeader> => readHeader(client, prefix);
-    const { revision } = await retry("read the destination's revision", ask, signal);
-    this.note({ destinationRevision: revision });
+    const query = (): ReturnType<typeof readHeader> => readHeader(client, prefix);
+    const { revision } = await retry("read the destination's revision", query, signal);
+    this.record({ destinationRevision: revision });
   }
 }
 
@@ -301,20 +301,20 @@ export class Outlook {
  */
 const MISSING_MS = 10_000;
 
-type Arriving = Pick<CutOverPipeline, 'committed' | 'isSnapshotComing' | 'isDrained'>;
+type ArrivalState = Pick<PromotionPipeline, 'committed' | 'isSnapshotComing' | 'isDrained'>;
 
 /** Detects that entries which the source has committed have stopped arriving. */
-export class Arrivals {
+export class ArrivalMonitor {
   #committed: number;
   #sinceMs: number;
 
-  constructor({ committed }: Arriving, nowMs: number) {
+  constructor({ committed }: ArrivalState, nowMs: number) {
     this.#committed = committed;
     this.#sinceMs = nowMs;
   }
 
   /** @param target an index that the source has committed */
-  haveStopped(replication: Arriving, target: number, nowMs: number): boolean {
+  hasStalled(replication: ArrivalState, target: number, nowMs: number): boolean {
     const { committed, isSnapshotComing, isDrained } = replication;
     // While the destination is behind, the local log may be full. More entries arrive once it
     // drains.

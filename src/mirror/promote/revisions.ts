@@ -1,66 +1,66 @@
-import { stepsBetween } from '../../base/model/position.ts';
+import { countEntriesBetween } from '../../base/model/position.ts';
 import { formatCount } from '../../base/util/units.ts';
 import type {
   PromotionRequest,
-  Remark,
+  PromotionIssue,
   RevisionWork,
-  Standing,
+  PromotionFacts,
 } from '../../server/promotion/types.ts';
-import { judgeRevisions } from '../guards/revisions.ts';
+import { compareRevisions } from '../guards/revisions.ts';
 
 /**
  * Bounds on the revisions that are skipped beyond the highest known one when the source is
  * unreachable. The margin is small, because a leader sends entries as it appends them, and clients
  * wait for every skipped revision.
  */
-const LEAST_UNHEARD = 1_000;
-const MOST_UNHEARD = 20_000;
+const MIN_UNSEEN_REVISIONS = 1_000;
+const MAX_UNSEEN_REVISIONS = 20_000;
 /**
  * Up to this many writes are always made, without measuring. A destination that is slow for so few
  * is only briefly overloaded, and a measurement would not predict the next few seconds.
  */
-const FEW = 5_000;
+const SMALL_WORK_WRITES = 5_000;
 /**
  * Maximum writes if the destination user cannot compact. They then count against the destination's
  * quota, with about 20 MiB.
  */
-const MOST_KEPT = 50_000;
+const MAX_UNCOMPACTED_WRITES = 50_000;
 
 /**
  * Returns the highest revision that the source is known to have possibly assigned. Each entry that
  * was received but not applied may have created one, and so may each committed entry that never
  * arrived.
  */
-export function highestRevision(standing: Standing): number {
-  const { revision, isSourceAnswering, sourceCommitted, received, confirmed } = standing;
-  if (standing.markedHighest !== undefined) return standing.markedHighest;
+export function highestRevision(facts: PromotionFacts): number {
+  const { revision, isSourceAnswering, sourceCommitted, received, confirmed } = facts;
+  if (facts.recordedHighestRevision !== undefined) return facts.recordedHighestRevision;
   // A responsive source is queried for its final position after replication ends: see `missed`.
-  const neverCame = isSourceAnswering
+  const neverReceived = isSourceAnswering
     ? 0
-    : stepsBetween(Math.max(received, confirmed), sourceCommitted);
-  return revision + unapplied(standing) + neverCame;
+    : countEntriesBetween(Math.max(received, confirmed), sourceCommitted);
+  return revision + unapplied(facts) + neverReceived;
 }
 
 /**
  * Counts the entries that were received but not applied. They are either not known to be committed,
  * so the source may never have acknowledged them, or were written after replication ended.
  */
-export function unapplied({ received, committed, endedAt }: Standing): number {
-  return stepsBetween(endedAt ?? committed, received);
+export function unapplied({ received, committed, endedAt }: PromotionFacts): number {
+  return countEntriesBetween(endedAt ?? committed, received);
 }
 
 /**
  * Estimates how many revisions an unreachable source may have assigned beyond `highestRevision`,
  * assuming that it kept its rate since replication was last caught up.
  */
-function unheard({ isSourceAnswering, sinceLevelMs = 0, sourceRate = 0 }: Standing): number {
-  return isSourceAnswering ? 0 : LEAST_UNHEARD + Math.ceil((sourceRate * sinceLevelMs) / 1_000);
+function unseenRevisions({ isSourceAnswering, msSinceCaughtUp = 0, sourceRate = 0 }: PromotionFacts): number {
+  return isSourceAnswering ? 0 : MIN_UNSEEN_REVISIONS + Math.ceil((sourceRate * msSinceCaughtUp) / 1_000);
 }
 
 /** Returns the revision that the destination must exceed before clients arrive. */
-export function revisionTarget(standing: Standing, { bumpMargin = 0 }: PromotionRequest): number {
+export function revisionTarget(facts: PromotionFacts, { bumpMargin = 0 }: PromotionRequest): number {
   return (
-    highestRevision(standing) + Math.max(bumpMargin, Math.min(MOST_UNHEARD, unheard(standing)))
+    highestRevision(facts) + Math.max(bumpMargin, Math.min(MAX_UNSEEN_REVISIONS, unseenRevisions(facts)))
   );
 }
 
@@ -69,57 +69,57 @@ function secondsFor({ revisions, keys, rates }: RevisionWork): number {
   return rates === undefined ? 0 : revisions / rates.revisions + keys / rates.keys;
 }
 
-function isNeeded({ revisions, keys, isPastKept }: RevisionWork): boolean {
-  return revisions + keys > 0 || isPastKept;
+function isNeeded({ revisions, keys, hasOldRevisions }: RevisionWork): boolean {
+  return revisions + keys > 0 || hasOldRevisions;
 }
 
 /**
  * Returns true if the revision is to be raised: that was requested, or the work fits into the time
  * limit.
  */
-export function isWorkDone({ work, mayCompact }: Standing, request: PromotionRequest): boolean {
+export function shouldRaiseRevision({ work, mayCompact }: PromotionFacts, request: PromotionRequest): boolean {
   if (request.bumpMargin !== undefined) return true;
   if (work === undefined || !isNeeded(work)) return false;
-  if (mayCompact === false && work.revisions + work.keys > MOST_KEPT) return false;
-  return isLittle(work) || secondsFor(work) <= request.bumpLimit;
+  if (mayCompact === false && work.revisions + work.keys > MAX_UNCOMPACTED_WRITES) return false;
+  return isSmallWork(work) || secondsFor(work) <= request.bumpLimit;
 }
 
 /** Returns true if the work is small enough to do without measuring first. */
-export function isLittle({ revisions, keys }: Pick<RevisionWork, 'revisions' | 'keys'>): boolean {
-  return revisions + keys <= FEW;
+export function isSmallWork({ revisions, keys }: Pick<RevisionWork, 'revisions' | 'keys'>): boolean {
+  return revisions + keys <= SMALL_WORK_WRITES;
 }
 
-const RESTART =
+const RESTART_ADVICE =
   'restart all clients that cache revisions (for Kubernetes, the API servers and controllers), and do not write back anything that was read before the promotion';
 
 /**
  * Returns the warnings about clients that hold source revisions. Before replication ends they
  * describe what will be done, and afterwards what was not done.
  */
-export function revisionRemarks(standing: Standing, request: PromotionRequest): Remark[] {
-  const { endedAt, isRaised, work } = standing;
-  if (standing.hasRevisions === false) return [];
+export function revisionWarnings(facts: PromotionFacts, request: PromotionRequest): PromotionIssue[] {
+  const { endedAt, isRaised, work } = facts;
+  if (facts.hasRevisions === false) return [];
   if (endedAt !== undefined) {
-    if (isRaised !== true) return left(standing, RESTART);
-    return [...beyond(standing), ...unkept(standing)];
+    if (isRaised !== true) return lowRevisionWarnings(facts, RESTART_ADVICE);
+    return [...partitionWarnings(facts), ...compactionWarnings(facts)];
   }
   if (request.bumpMargin === undefined && request.bumpLimit === 0) {
-    return left(standing, `remove --bump-limit=0; or ${RESTART}`);
+    return lowRevisionWarnings(facts, `remove --bump-limit=0; or ${RESTART_ADVICE}`);
   }
   if (work === undefined || !isNeeded(work)) return [];
-  if (!isWorkDone(standing, request)) return left(standing, remedy(standing, work, request));
+  if (!shouldRaiseRevision(facts, request)) return lowRevisionWarnings(facts, remedy(facts, work, request));
   const time = work.rates === undefined ? 'a moment' : `about ${Math.ceil(secondsFor(work))} s`;
   const text = `to avoid reusing source revisions, ${formatCount(work.revisions)} revisions will be written and ${formatCount(work.keys)} keys rewritten before clients can switch, which takes ${time}`;
-  return [{ text }, ...(request.bumpMargin === undefined ? unkept(standing) : [])];
+  return [{ text }, ...(request.bumpMargin === undefined ? compactionWarnings(facts) : [])];
 }
 
-function left(standing: Standing, action: string): Remark[] {
-  const { destinationRevision, missed = 0, work } = standing;
-  const highest = highestRevision(standing) + missed;
+function lowRevisionWarnings(facts: PromotionFacts, action: string): PromotionIssue[] {
+  const { destinationRevision, missed = 0, work } = facts;
+  const highest = highestRevision(facts) + missed;
   // The destination has not been queried yet.
   if (destinationRevision === 0) return [];
   if (destinationRevision <= highest) {
-    const { text } = judgeRevisions(highest, destinationRevision);
+    const { text } = compareRevisions(highest, destinationRevision);
     return [{ code: 'DEST_REVISION_LOW', text: `${text}. What to do: ${action}` }];
   }
   if (work === undefined || !isNeeded(work)) return [];
@@ -132,7 +132,7 @@ function left(standing: Standing, action: string): Remark[] {
  * the source is still in use.
  */
 function remedy(
-  { mayCompact }: Standing,
+  { mayCompact }: PromotionFacts,
   work: RevisionWork,
   { bumpLimit }: PromotionRequest,
 ): string {
@@ -145,18 +145,18 @@ function remedy(
     work.revisions === 0
       ? ''
       : 'raise the revision in advance, as described under "Lift the revision of a standby" in docs/procedures.md; or ';
-  return `${lift}${wait}; or, after the promotion, ${RESTART}`;
+  return `${lift}${wait}; or, after the promotion, ${RESTART_ADVICE}`;
 }
 
 /**
  * Warns that a source which was partitioned from etcd-syncer, but not from its clients, may have
  * assigned more revisions.
  */
-function beyond(standing: Standing): Remark[] {
-  const { destinationRevision } = standing;
-  const most = highestRevision(standing) + unheard(standing);
-  if (destinationRevision === 0 || destinationRevision > most) return [];
-  const text = `if clients could still write to the source after contact with it was lost, it may have reached about revision ${formatCount(most)}, and the destination is at ${formatCount(destinationRevision)}: in that case, ${RESTART}`;
+function partitionWarnings(facts: PromotionFacts): PromotionIssue[] {
+  const { destinationRevision } = facts;
+  const estimate = highestRevision(facts) + unseenRevisions(facts);
+  if (destinationRevision === 0 || destinationRevision > estimate) return [];
+  const text = `if clients could still write to the source after contact with it was lost, it may have reached about revision ${formatCount(estimate)}, and the destination is at ${formatCount(destinationRevision)}: in that case, ${RESTART_ADVICE}`;
   return [{ code: 'DEST_REVISION_LOW', text }];
 }
 
@@ -164,7 +164,7 @@ function beyond(standing: Standing): Remark[] {
  * Warns that, without a compaction, a watch from a source revision would be served from the
  * destination's unrelated history.
  */
-function unkept({ mayCompact, destinationRevision, endedAt }: Standing): Remark[] {
+function compactionWarnings({ mayCompact, destinationRevision, endedAt }: PromotionFacts): PromotionIssue[] {
   if (mayCompact !== false) return [];
   const revision = endedAt === undefined ? 'REVISION' : destinationRevision;
   const text = `the destination user may not compact, so watches from an old revision will not be rejected: run \`etcdctl compact ${revision}\` with the root role before switching clients`;

@@ -12,7 +12,7 @@ import { LeaseKeeper } from '../writer/lease-keeper.ts';
 const RATE = 1_000;
 const IN_FLIGHT = 64;
 /** Leases checked between two pauses. */
-const AT_ONCE = 500;
+const LEASES_PER_ROUND = 500;
 const WAIT_MS = 500;
 /** Delay before a due lease is checked, since a last-moment keepalive may still be in flight. */
 const SLACK_MS = 1_000;
@@ -23,7 +23,7 @@ export interface SettleOptions {
   /** The source's leases that this pair needs, with their source TTLs. */
   readonly leases: Iterable<readonly [bigint, { readonly ttl: number }]>;
   /** Leases whose source TTL was restored. They expire by themselves, and need not be revoked. */
-  readonly own: ReadonlyMap<bigint, number>;
+  readonly restored: ReadonlyMap<bigint, number>;
   /**
    * Set for a shared destination: returns true if all of a lease's keys belong to this pair. Other
    * leases are not revoked.
@@ -41,7 +41,7 @@ export interface SettleOptions {
   readonly onProgress: (counts: LeaseCounts) => void;
 }
 
-interface Watched {
+interface TrackedLease {
   readonly id: bigint;
   readonly ttl: number;
   readonly dueMs: number;
@@ -55,30 +55,30 @@ interface Watched {
  */
 export async function settleLeases(options: SettleOptions): Promise<LeaseCounts> {
   const { leases, floorSeconds, graceSeconds, openMs } = options;
-  const raised: Watched[] = [];
-  const long: Watched[] = [];
+  const raised: TrackedLease[] = [];
+  const long: TrackedLease[] = [];
   for (const [id, { ttl }] of leases) {
     const dueMs = openMs + (ttl + graceSeconds) * 1_000 + SLACK_MS;
     (ttl < floorSeconds ? raised : long).push({ id, ttl, dueMs });
   }
   const counts = { watched: 0, alive: 0, revoked: 0, gone: 0, unknown: 0 };
-  const settling = new Settling(options, counts);
+  const settler = new LeaseSettler(options, counts);
   // Record the destination's raft term now. A later election resets all TTLs, which looks like a
   // keepalive.
   const first = raised[0] ?? long[0];
-  if (first !== undefined) await settling.look(first);
-  const settleAll = (watched: readonly Watched[]) =>
-    settleInTime(watched, settling, counts, options);
+  if (first !== undefined) await settler.classify(first);
+  const settleAll = (watched: readonly TrackedLease[]) =>
+    settleWhenDue(watched, settler, counts, options);
   // Run both concurrently, so that a lock whose owner has died need not wait until all long leases
   // are checked.
-  await Promise.all([settleAll(raised), raisedOf(long, settling, options).then(settleAll)]);
+  await Promise.all([settleAll(raised), findRaised(long, settler, options).then(settleAll)]);
   return counts;
 }
 
 /** Settles each lease when it is due. */
-async function settleInTime(
-  watched: readonly Watched[],
-  settling: Settling,
+async function settleWhenDue(
+  watched: readonly TrackedLease[],
+  settler: LeaseSettler,
   counts: Counts,
   options: SettleOptions,
 ): Promise<void> {
@@ -88,13 +88,13 @@ async function settleInTime(
   onProgress({ ...counts });
   for (let next = 0; next < queue.length; ) {
     signal.throwIfAborted();
-    const due: Watched[] = [];
-    for (let lease = queue[next]; due.length < AT_ONCE; lease = queue[next]) {
+    const due: TrackedLease[] = [];
+    for (let lease = queue[next]; due.length < LEASES_PER_ROUND; lease = queue[next]) {
       if (lease === undefined || lease.dueMs > now()) break;
       due.push(lease);
       next += 1;
     }
-    await paced(due, options, lease => settling.settle(lease));
+    await paced(due, options, lease => settler.settle(lease));
     onProgress({ ...counts });
     if (due.length === 0) await pause(WAIT_MS, signal);
   }
@@ -104,15 +104,15 @@ async function settleInTime(
  * Returns the leases that were raised by an earlier, higher --lease-ttl-floor. The others have
  * their source TTL, which may be days, and are not waited for.
  */
-async function raisedOf(
-  long: readonly Watched[],
-  settling: Settling,
+async function findRaised(
+  long: readonly TrackedLease[],
+  settler: LeaseSettler,
   options: SettleOptions,
-): Promise<Watched[]> {
-  const raised: Watched[] = [];
-  for (let from = 0; from < long.length; from += AT_ONCE) {
-    await paced(long.slice(from, from + AT_ONCE), options, async lease => {
-      if ((await settling.look(lease)) !== 'gone') raised.push(lease);
+): Promise<TrackedLease[]> {
+  const raised: TrackedLease[] = [];
+  for (let from = 0; from < long.length; from += LEASES_PER_ROUND) {
+    await paced(long.slice(from, from + LEASES_PER_ROUND), options, async lease => {
+      if ((await settler.classify(lease)) !== 'gone') raised.push(lease);
     });
   }
   return raised;
@@ -120,9 +120,9 @@ async function raisedOf(
 
 /** Runs `work` for each lease, then sleeps as long as RATE requires. */
 async function paced(
-  leases: readonly Watched[],
+  leases: readonly TrackedLease[],
   { now, signal }: SettleOptions,
-  work: (lease: Watched) => Promise<void>,
+  work: (lease: TrackedLease) => Promise<void>,
 ): Promise<void> {
   const startedMs = now();
   await inParallel(leases, IN_FLIGHT, work);
@@ -131,7 +131,7 @@ async function paced(
 
 type Counts = { -readonly [Name in keyof LeaseCounts]: number };
 
-class Settling {
+class LeaseSettler {
   readonly #options: SettleOptions;
   readonly #counts: Counts;
   #term: bigint | undefined;
@@ -141,9 +141,9 @@ class Settling {
     this.#counts = counts;
   }
 
-  async settle(lease: Watched): Promise<void> {
+  async settle(lease: TrackedLease): Promise<void> {
     for (let attempt = 1; ; attempt += 1) {
-      const verdict = await this.look(lease);
+      const verdict = await this.classify(lease);
       if (verdict === 'unsure' && attempt < ATTEMPTS) continue;
       // Another pair's keepalives look like a client's, so for a lease with foreign keys only its
       // absence is conclusive.
@@ -164,38 +164,38 @@ class Settling {
    * Classifies one lease. The first call records the raft term, which all later responses must
    * match.
    */
-  async look({ id, ttl }: Watched): Promise<ReturnType<typeof judgeLease> | 'ended'> {
-    const { client, now, openMs, own, retry } = this.#options;
-    const { answer, sentMs } = await retry("read a lease's remaining TTL", async () => {
-      const asked = now();
-      return { answer: await client.leaseTimeToLive(id, false), sentMs: asked };
+  async classify({ id, ttl }: TrackedLease): Promise<ReturnType<typeof classifyLease> | 'ended'> {
+    const { client, now, openMs, restored, retry } = this.#options;
+    const { response, sentMs } = await retry("read a lease's remaining TTL", async () => {
+      const startMs = now();
+      return { response: await client.leaseTimeToLive(id, false), sentMs: startMs };
     });
     const atMs = now();
     const seen = {
       atMs,
       tookMs: atMs - sentMs,
-      remaining: toNumber(answer.TTL),
-      granted: toNumber(answer.grantedTTL),
+      remaining: toNumber(response.TTL),
+      granted: toNumber(response.grantedTTL),
     };
     const isOver = seen.remaining <= 0;
-    const verdict = own.has(id) ? (isOver ? 'ended' : 'alive') : judgeLease(seen, ttl, openMs);
-    const term = toId(answer.header?.raft_term);
+    const verdict = restored.has(id) ? (isOver ? 'ended' : 'alive') : classifyLease(seen, ttl, openMs);
+    const term = toId(response.header?.raft_term);
     this.#term ??= term;
     // A new leader resets all TTLs (lessor.Promote), which looks like a keepalive.
     return verdict === 'alive' && term !== this.#term ? 'unsure' : verdict;
   }
 
   async #hasForeignKeys(id: bigint): Promise<boolean> {
-    const { client, own, ownsKeys, retry } = this.#options;
-    if (ownsKeys === undefined || own.has(id)) return false;
+    const { client, restored, ownsKeys, retry } = this.#options;
+    if (ownsKeys === undefined || restored.has(id)) return false;
     const keys = await retry('list the keys of a lease', () => leaseKeys(client, id));
     return keys === undefined || !ownsKeys(keys);
   }
 
   async #revoke(id: bigint): Promise<void> {
     const { client, retry } = this.#options;
-    const wasThere = await retry('revoke a lease', () => revokeLease(client, id));
-    if (wasThere) this.#counts.revoked += 1;
+    const existed = await retry('revoke a lease', () => revokeLease(client, id));
+    if (existed) this.#counts.revoked += 1;
     else this.#counts.gone += 1;
   }
 }
@@ -206,7 +206,7 @@ export const QUIET_MS = 2_000;
 const ROUNDING_MS = 1_000;
 
 /** A LeaseTimeToLive response, with its timing. */
-interface LeaseSeen {
+interface LeaseSample {
   /** When the response arrived, on the clock of `openMs`. */
   readonly atMs: number;
   /** The round-trip time. */
@@ -227,8 +227,8 @@ interface LeaseSeen {
  * A keepalive resets the TTL, so the remaining time dates the last keepalive to within a second.
  * etcd-syncer's own last keepalive was at least QUIET_MS before `openMs`.
  */
-export function judgeLease(
-  { atMs, tookMs, remaining, granted }: LeaseSeen,
+export function classifyLease(
+  { atMs, tookMs, remaining, granted }: LeaseSample,
   sourceTtl: number,
   openMs: number,
 ): 'gone' | 'alive' | 'unsure' | 'abandoned' {
@@ -255,7 +255,7 @@ export async function keepThroughGrace(
   // A lease that is gone was revoked by its owner.
   const keeper = new LeaseKeeper(client, 0, logger, () => undefined);
   try {
-    for (const [id, ttl] of leases) keeper.hold(id, ttl);
+    for (const [id, ttl] of leases) keeper.trackGranted(id, ttl);
     keeper.start();
     await pause(graceSeconds * 1_000, signal);
     await keeper.renew([...leases.keys()], signal);

@@ -2,17 +2,17 @@ import type { Logger } from '../../base/logger.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { revokeLease } from '../../etcd/client/leases.ts';
 import type { Promoted } from '../writer/types.ts';
-import type { PromotedCheckpoint, PromotedMark } from './promoted-mark.ts';
+import type { PromotedCheckpoint, PromotionRecordStore } from './promoted-mark.ts';
 import { keepThroughGrace, type SettleOptions, settleLeases } from './settle-leases.ts';
-import { grantedMs } from './witness.ts';
+import { witnessGrantedAtMs } from './witness.ts';
 
 interface SettlePromotedOptions
   extends Pick<
     SettleOptions,
-    'own' | 'ownsKeys' | 'floorSeconds' | 'retry' | 'onProgress' | 'signal'
+    'restored' | 'ownsKeys' | 'floorSeconds' | 'retry' | 'onProgress' | 'signal'
   > {
   readonly client: EtcdClient;
-  readonly mark: PromotedMark;
+  readonly store: PromotionRecordStore;
   /** The promotion record. */
   readonly promoted: Promoted;
   /**
@@ -30,9 +30,9 @@ interface SettlePromotedOptions
  * that fact in the promotion record. Returns the updated checkpoint.
  */
 export async function settlePromoted(options: SettlePromotedOptions): Promise<PromotedCheckpoint> {
-  const { client, mark, promoted, own, retry, onProgress, logger, signal } = options;
+  const { client, store, promoted, restored, retry, onProgress, logger, signal } = options;
   const { leaseGrace, witness } = promoted;
-  const openMs = options.openedMs ?? (await openedBefore(options));
+  const openMs = options.openedMs ?? (await recoverOpenTime(options));
   if (openMs === undefined) {
     logger.warn(
       'cannot determine when the destination opened to clients: abandoned leases are left to expire',
@@ -47,12 +47,12 @@ export async function settlePromoted(options: SettlePromotedOptions): Promise<Pr
   });
   const [counts] = await Promise.all([
     settling,
-    keepThroughGrace(own, leaseGrace, client, logger, signal),
+    keepThroughGrace(restored, leaseGrace, client, logger, signal),
   ]);
   onProgress(counts);
   logger.info({ ...counts }, 'settled the leases');
   const settled = await retry('record that the leases are settled', () =>
-    mark.change({ areLeasesSettled: true, witness: undefined }),
+    store.change({ areLeasesSettled: true, witness: undefined }),
   );
   if (witness !== undefined) await retry('revoke a lease', () => revokeLease(client, witness));
   return settled;
@@ -62,11 +62,11 @@ export async function settlePromoted(options: SettlePromotedOptions): Promise<Pr
  * Uses the witness lease to determine when another process, perhaps on another host, opened the
  * destination. Wall clocks are not used, because skew could make live leases look abandoned.
  */
-async function openedBefore(options: SettlePromotedOptions): Promise<number | undefined> {
+async function recoverOpenTime(options: SettlePromotedOptions): Promise<number | undefined> {
   const { client, promoted, retry, signal } = options;
   const { witness } = promoted;
   if (witness === undefined) return undefined;
-  return await retry('determine when the destination opened to clients', () => grantedMs(client, witness, now, signal));
+  return await retry('determine when the destination opened to clients', () => witnessGrantedAtMs(client, witness, now, signal));
 }
 
 function now(): number {

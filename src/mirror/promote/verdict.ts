@@ -1,11 +1,11 @@
-import { stepsBetween } from '../../base/model/position.ts';
+import { countEntriesBetween } from '../../base/model/position.ts';
 import { formatCount, formatEntries } from '../../base/util/units.ts';
 import { quote } from '../../etcd/wire/describe.ts';
-import type { PromotionRequest, Remark, Standing, Verdict } from '../../server/promotion/types.ts';
-import { revisionRemarks, unapplied } from './revisions.ts';
+import type { PromotionRequest, PromotionIssue, PromotionFacts, PromotionVerdict } from '../../server/promotion/types.ts';
+import { revisionWarnings, unapplied } from './revisions.ts';
 
 /** Restoring a lease's TTL takes three requests: a lookup, a revoke and a grant. */
-const REQUESTS_OF_A_LEASE = 3;
+const REQUESTS_PER_LEASE = 3;
 /** Number of characters of a key that a message shows. */
 const KEY_CHARACTERS = 80;
 
@@ -13,58 +13,58 @@ const KEY_CHARACTERS = 80;
  * Counts the entries that the source reported as committed, but that did not arrive in time. The
  * destination may have received some of them through another instance.
  */
-function missing({ sourceCommitted, committed, confirmed }: Standing): number {
-  return stepsBetween(Math.max(committed, confirmed), sourceCommitted);
+function missingEntries({ sourceCommitted, committed, confirmed }: PromotionFacts): number {
+  return countEntriesBetween(Math.max(committed, confirmed), sourceCommitted);
 }
 
 /** Decides whether the destination can be promoted, and lists the blockers and warnings. */
-export function judge(standing: Standing, request: PromotionRequest): Verdict {
-  const hindrances = hindrancesOf(standing, request);
+export function evaluatePromotion(facts: PromotionFacts, request: PromotionRequest): PromotionVerdict {
+  const hindrances = findBlockers(facts, request);
   return {
     ready: hindrances.length === 0,
     hindrances,
     warnings: [
-      ...startWarnings(standing),
-      ...lossWarnings(standing, request),
-      ...missedWarnings(standing),
-      ...revisionRemarks(standing, request),
-      ...heldWarnings(standing),
-      ...raisedWarnings(standing, request),
-      ...graceWarnings(standing),
+      ...startWarnings(facts),
+      ...lossWarnings(facts, request),
+      ...missedWarnings(facts),
+      ...revisionWarnings(facts, request),
+      ...heldWarnings(facts),
+      ...raisedWarnings(facts, request),
+      ...graceWarnings(facts),
     ],
   };
 }
 
-function hindrancesOf(standing: Standing, request: PromotionRequest): Remark[] {
-  const { isSourceAnswering, lateWrites, isWhole, differences } = standing;
-  const found: Remark[] = [];
-  if (!isWhole) {
+function findBlockers(facts: PromotionFacts, request: PromotionRequest): PromotionIssue[] {
+  const { isSourceAnswering, lateWrites, isConsistent, differences } = facts;
+  const found: PromotionIssue[] = [];
+  if (!isConsistent) {
     found.push({
       code: 'PROMOTE_INCONSISTENT',
       text: 'the destination does not match any single revision of the source: it has received no data yet, or only part of a snapshot or a large entry',
     });
   }
-  if (standing.diverged !== undefined && !request.acceptLoss) {
-    const text = `${standing.diverged}: the source's history has diverged from the destination's. --accept-loss promotes the data from before the divergence`;
+  if (facts.diverged !== undefined && !request.acceptLoss) {
+    const text = `${facts.diverged}: the source's history has diverged from the destination's. --accept-loss promotes the data from before the divergence`;
     found.push({ code: 'SOURCE_HISTORY_DIVERGED', text });
   } else if (!isSourceAnswering && !request.acceptLoss) {
     found.push(
-      standing.seatless ?? {
+      facts.noLearnerReason ?? {
         code: 'PROMOTE_SOURCE_SILENT',
         text: 'the source did not report its position; if it is down for good, use --accept-loss',
       },
     );
   }
-  if (isSourceAnswering && missing(standing) > 0 && !request.acceptLoss) {
+  if (isSourceAnswering && missingEntries(facts) > 0 && !request.acceptLoss) {
     found.push({
       code: 'PROMOTE_BEHIND',
-      text: `${formatEntries(missing(standing))} that the source has committed did not arrive: see the recent errors in \`etcd-syncer status\` for the cause`,
+      text: `${formatEntries(missingEntries(facts))} that the source has committed did not arrive: see the recent errors in \`etcd-syncer status\` for the cause`,
     });
   }
   if (lateWrites > 0 && !request.acceptLoss) {
     found.push({
       code: 'PROMOTE_SOURCE_WRITTEN',
-      text: `the source is still receiving writes (${describeWrites(standing)}): stop its clients first`,
+      text: `the source is still receiving writes (${describeWrites(facts)}): stop its clients first`,
     });
   }
   if (differences !== undefined && differences > 0) {
@@ -73,13 +73,13 @@ function hindrancesOf(standing: Standing, request: PromotionRequest): Remark[] {
       text: `the comparison found ${differences} differences`,
     });
   }
-  if (standing.mayCompact === false && request.bumpMargin !== undefined) {
+  if (facts.mayCompact === false && request.bumpMargin !== undefined) {
     found.push({
       code: 'DEST_PERMISSION',
       text: 'the destination user may not compact, which --bump-revision needs: grant it the root role',
     });
   }
-  const { revisions = 0, rates } = standing.work ?? {};
+  const { revisions = 0, rates } = facts.work ?? {};
   const seconds = Math.ceil(revisions / (rates?.revisions ?? revisions));
   if (request.bumpMargin !== undefined && seconds > request.bumpLimit) {
     const text = `raising the revision would take about ${seconds} s, but --bump-limit is ${request.bumpLimit} s`;
@@ -89,41 +89,41 @@ function hindrancesOf(standing: Standing, request: PromotionRequest): Remark[] {
 }
 
 /** Describes late writes by the start of their keys, which usually identifies the client. */
-function describeWrites({ lateWrites, lateKeys = [] }: Standing): string {
+function describeWrites({ lateWrites, lateKeys = [] }: PromotionFacts): string {
   const count = lateWrites === 1 ? '1 write' : `${formatCount(lateWrites)} writes`;
   const keys = lateKeys.map(key => quote(key.slice(0, KEY_CHARACTERS)));
   if (keys.length === 0) return count;
   return `${count}, ${lateWrites > keys.length ? 'the last ' : ''}to ${keys.join(', ')}`;
 }
 
-function startWarnings({ isSourceAnswering, isWriting }: Standing): Remark[] {
+function startWarnings({ isSourceAnswering, isWriting }: PromotionFacts): PromotionIssue[] {
   if (isWriting || !isSourceAnswering) return [];
   return [{ text: 'replication is not running: the promotion will first connect to the source and catch up' }];
 }
 
-function lossWarnings(standing: Standing, { acceptLoss }: PromotionRequest): Remark[] {
-  const { isSourceAnswering, lateWrites, sinceLevelMs, received, committed, endedAt } = standing;
+function lossWarnings(facts: PromotionFacts, { acceptLoss }: PromotionRequest): PromotionIssue[] {
+  const { isSourceAnswering, lateWrites, msSinceCaughtUp, received, committed, endedAt } = facts;
   if (!acceptLoss) return [];
-  const found: Remark[] = [];
-  if (standing.diverged !== undefined) {
-    const text = `the source's history has diverged (${standing.diverged}): the destination has the earlier history up to source revision ${standing.revision}, and none of the writes since`;
+  const found: PromotionIssue[] = [];
+  if (facts.diverged !== undefined) {
+    const text = `the source's history has diverged (${facts.diverged}): the destination has the earlier history up to source revision ${facts.revision}, and none of the writes since`;
     found.push({ code: 'SOURCE_HISTORY_DIVERGED', text });
   } else if (!isSourceAnswering) {
     const since =
-      sinceLevelMs === undefined
+      msSinceCaughtUp === undefined
         ? '; it is not known when replication was last caught up'
-        : `; replication was last known to be caught up ${Math.round(sinceLevelMs / 1_000)} s ago`;
+        : `; replication was last known to be caught up ${Math.round(msSinceCaughtUp / 1_000)} s ago`;
     found.push({ text: `any writes that the source acknowledged but never sent are lost${since}` });
   }
-  if (missing(standing) > 0) {
+  if (missingEntries(facts) > 0) {
     found.push({
-      text: `${formatEntries(missing(standing))} that the source has committed never arrived: those writes are lost`,
+      text: `${formatEntries(missingEntries(facts))} that the source has committed never arrived: those writes are lost`,
     });
   }
   if (lateWrites > 0) {
     found.push({ text: 'the source is still receiving writes: any from now on are lost' });
   }
-  const count = unapplied(standing);
+  const count = unapplied(facts);
   if (count > 0) {
     found.push({
       text: `entries ${(endedAt ?? committed) + 1} to ${received} were received but not applied: they are not known to be committed, or arrived after replication ended`,
@@ -132,13 +132,13 @@ function lossWarnings(standing: Standing, { acceptLoss }: PromotionRequest): Rem
   return found;
 }
 
-function missedWarnings({ missed = 0 }: Standing): Remark[] {
+function missedWarnings({ missed = 0 }: PromotionFacts): PromotionIssue[] {
   if (missed === 0) return [];
   const text = `the source accepted ${missed} more writes after replication ended, which the destination does not have (the count may include expired leases)`;
   return [{ text }];
 }
 
-function heldWarnings({ held }: Standing): Remark[] {
+function heldWarnings({ held }: PromotionFacts): PromotionIssue[] {
   return held.map(({ code, what }) => ({ code, text: what }));
 }
 
@@ -147,28 +147,28 @@ function heldWarnings({ held }: Standing): Remark[] {
  * afterwards what was not done.
  */
 function raisedWarnings(
-  { leasesRaised: count, endedAt, rates }: Standing,
+  { leasesRaised: count, endedAt, rates }: PromotionFacts,
   request: PromotionRequest,
-): Remark[] {
+): PromotionIssue[] {
   if (count === 0) return [];
   const raised = `${formatCount(count)} leases have a longer TTL at the destination than at the source (--lease-ttl-floor)`;
-  const late =
+  const consequence =
     "an owner's failure is detected that much later, so have clients take new leases, or restart them";
-  if (endedAt !== undefined) return [{ text: `${raised}: ${late}` }];
+  if (endedAt !== undefined) return [{ text: `${raised}: ${consequence}` }];
   const { leaseLimit } = request;
-  if (leaseLimit === 0) return [{ text: `${raised}, and --lease-limit=0 leaves them unchanged: ${late}` }];
-  const back = `${raised}: their source TTLs will be restored before clients can switch`;
+  if (leaseLimit === 0) return [{ text: `${raised}, and --lease-limit=0 leaves them unchanged: ${consequence}` }];
+  const restoring = `${raised}: their source TTLs will be restored before clients can switch`;
   if (rates === undefined) {
-    return [{ text: `${back}, for as many as fit into ${leaseLimit} s (--lease-limit)` }];
+    return [{ text: `${restoring}, for as many as fit into ${leaseLimit} s (--lease-limit)` }];
   }
-  const seconds = Math.ceil((REQUESTS_OF_A_LEASE * count) / rates.revisions);
-  if (seconds <= leaseLimit) return [{ text: `${back}, which takes about ${seconds} s` }];
-  const fitting = formatCount(Math.floor((leaseLimit * rates.revisions) / REQUESTS_OF_A_LEASE));
-  const text = `${back}, but only about ${fitting} fit into --lease-limit (${leaseLimit} s). Restoring all would take about ${seconds} s. For the rest, ${late}`;
+  const seconds = Math.ceil((REQUESTS_PER_LEASE * count) / rates.revisions);
+  if (seconds <= leaseLimit) return [{ text: `${restoring}, which takes about ${seconds} s` }];
+  const fitting = formatCount(Math.floor((leaseLimit * rates.revisions) / REQUESTS_PER_LEASE));
+  const text = `${restoring}, but only about ${fitting} fit into --lease-limit (${leaseLimit} s). Restoring all would take about ${seconds} s. For the rest, ${consequence}`;
   return [{ text }];
 }
 
-function graceWarnings({ leasesCutShort: count }: Standing): Remark[] {
+function graceWarnings({ leasesCutShort: count }: PromotionFacts): PromotionIssue[] {
   if (count === 0) return [];
   const text = `${count} leases will expire before --lease-grace is over: without a keepalive, they last for the --lease-ttl-floor that they were granted with, or for their source TTL if that is longer`;
   return [{ text }];

@@ -22,19 +22,19 @@ export async function grantWitness(client: Client, ttl: number): Promise<bigint>
  * result is never later than the true time. The server truncates the remaining TTL to whole
  * seconds, so this polls until the value ticks over.
  */
-export async function grantedMs(
+export async function witnessGrantedAtMs(
   client: Client,
   witness: bigint,
   now: () => number,
   signal: AbortSignal,
 ): Promise<number | undefined> {
-  let before: { readonly left: number; readonly askedMs: number } | undefined;
+  let previous: { readonly left: number; readonly sentMs: number } | undefined;
   for (;;) {
-    const askedMs = now();
+    const sentMs = now();
     const { granted, left } = await leaseTimes(client, witness);
     if (left <= 0) return undefined;
-    if (before?.left === left + 1) return before.askedMs - (granted - before.left) * 1_000;
-    before = { left, askedMs };
+    if (previous?.left === left + 1) return previous.sentMs - (granted - previous.left) * 1_000;
+    previous = { left, sentMs };
     await sleep(POLL_MS, undefined, { signal });
   }
 }

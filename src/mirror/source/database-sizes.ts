@@ -70,9 +70,9 @@ export class DatabaseSizes {
    * this host.
    */
   async read(members: readonly SizedMember[]): Promise<readonly DatabaseSize[]> {
-    const named = members.flatMap(({ clientUrls }) => clientUrls.filter(isHttp).map(urlOf));
-    const urls = [...new Set([...this.#endpoints, ...named])];
-    const sizes = await Promise.all(urls.map(url => this.#ask(url)));
+    const advertised = members.flatMap(({ clientUrls }) => clientUrls.filter(isHttp).map(urlOf));
+    const urls = [...new Set([...this.#endpoints, ...advertised])];
+    const sizes = await Promise.all(urls.map(url => this.#readSize(url)));
     return members.flatMap(({ id }) => sizes.find(size => size?.memberId === id) ?? []);
   }
 
@@ -91,8 +91,8 @@ export class DatabaseSizes {
 
   /** Counts the streams that clients have open at these members, from /metrics. */
   async clientStreams(members: readonly Member[]): Promise<ClientStreams> {
-    const named = members.flatMap(({ clientUrls }) => clientUrls.filter(isHttp).map(urlOf));
-    const urls = [...new Set([...this.#endpoints, ...named])];
+    const advertised = members.flatMap(({ clientUrls }) => clientUrls.filter(isHttp).map(urlOf));
+    const urls = [...new Set([...this.#endpoints, ...advertised])];
     const pages = await Promise.all(urls.map(url => this.#metrics(url)));
     const streams = { keepalives: 0, watches: 0, isPartial: false };
     for (const { id } of members.filter(({ isLearner }) => !isLearner)) {
@@ -109,15 +109,15 @@ export class DatabaseSizes {
     this.#tls.close();
   }
 
-  async #ask(url: string): Promise<DatabaseSize | undefined> {
-    const told = await this.#status(url).catch(() => undefined);
-    if (told?.quotaBytes !== undefined) return told;
+  async #readSize(url: string): Promise<DatabaseSize | undefined> {
+    const reported = await this.#status(url).catch(() => undefined);
+    if (reported?.quotaBytes !== undefined) return reported;
     const known = this.#quotas.get(url);
-    if (told !== undefined && known !== undefined) return { ...told, quotaBytes: known };
+    if (reported !== undefined && known !== undefined) return { ...reported, quotaBytes: known };
     const metrics = await this.#metrics(url);
-    const measured = metrics && sizeIn(metrics);
+    const measured = metrics && databaseSizeFromMetrics(metrics);
     if (measured?.quotaBytes !== undefined) this.#quotas.set(url, measured.quotaBytes);
-    return told === undefined ? measured : { ...told, quotaBytes: measured?.quotaBytes };
+    return reported === undefined ? measured : { ...reported, quotaBytes: measured?.quotaBytes };
   }
 
   async #status(url: string): Promise<DatabaseSize> {
@@ -156,7 +156,7 @@ export class DatabaseSizes {
 }
 
 /** Extracts the database size from a /metrics page. Returns undefined if the page is not etcd's. */
-export function sizeIn(metrics: MemberMetrics): DatabaseSize | undefined {
+export function databaseSizeFromMetrics(metrics: MemberMetrics): DatabaseSize | undefined {
   const { memberId } = metrics;
   const bytes = metrics.value('etcd_mvcc_db_total_size_in_bytes');
   if (memberId === undefined || bytes === undefined) return undefined;
@@ -170,9 +170,9 @@ export function sizeIn(metrics: MemberMetrics): DatabaseSize | undefined {
 }
 
 /** @param reported 0 if the member does not report a quota, negative if there is none */
-function quotaOf(told: number): number | undefined {
-  if (told === 0) return undefined;
-  return told < 0 ? Number.POSITIVE_INFINITY : told;
+function quotaOf(reported: number): number | undefined {
+  if (reported === 0) return undefined;
+  return reported < 0 ? Number.POSITIVE_INFINITY : reported;
 }
 
 function isHttp(url: string): boolean {

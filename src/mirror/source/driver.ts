@@ -1,8 +1,8 @@
 import type { SyncerError } from '../../base/errors/errors.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { Route } from '../../server/http/routes.ts';
-import type { KeptState } from '../../storage/data-dir/storage.ts';
-import type { Contender, Lead, PassiveRole } from '../ha/contender.ts';
+import type { LocalState } from '../../storage/data-dir/storage.ts';
+import type { Contender, ActiveTerm, PassiveRole } from '../ha/contender.ts';
 import type { Checkpoint } from '../writer/types.ts';
 import type { SourceConsumer, SourceStream } from './stream.ts';
 
@@ -36,8 +36,8 @@ export interface Election {
 }
 
 /** With --ha: a period in which this instance is the active one. */
-export interface Term<Data> extends Lead<Data>, Election {
-  readonly instance: Pick<Contender<Data>, 'isDeaf' | 'recordKey' | 'self'>;
+export interface Term<Data> extends ActiveTerm<Data>, Election {
+  readonly instance: Pick<Contender<Data>, 'hasLostSource' | 'recordKey' | 'self'>;
 }
 
 export interface SourceSession {
@@ -71,7 +71,7 @@ export interface SourceStart {
 }
 
 export interface OpenedSource {
-  readonly storage: KeptState;
+  readonly storage: LocalState;
   readonly openStream: (consumer: SourceConsumer) => SourceStream;
   /** True if the stream was already started while this instance was passive. */
   readonly isStarted?: boolean;

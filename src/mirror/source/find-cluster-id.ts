@@ -1,6 +1,6 @@
 import { retry } from '../../base/util/retry.ts';
 import type { RunContext } from '../../config/context.ts';
-import type { MeetSource } from './source.ts';
+import type { IdentifySource } from './source.ts';
 
 const MAX_DELAY_MS = 2_000;
 
@@ -10,18 +10,18 @@ const MAX_DELAY_MS = 2_000;
  */
 export async function findClusterId(
   context: RunContext,
-  meet: MeetSource,
+  identify: IdentifySource,
   signal: AbortSignal,
 ): Promise<bigint> {
   const { config, logger, errors } = context;
   const known = await config.dataDir.clusterId();
   if (known !== undefined) return known;
-  const { clusterId } = await retry(() => meet(context), {
+  const { clusterId } = await retry(() => identify(context), {
     logger,
     signal,
     what: 'identify the source',
     maxDelayMs: MAX_DELAY_MS,
-    onRetry: error => errors.note(error),
+    onRetry: error => errors.record(error),
   });
   return clusterId;
 }

@@ -2,12 +2,12 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import type { RunContext } from '../../config/context.ts';
 import type { Route } from '../../server/http/routes.ts';
-import { closing } from '../../storage/data-dir/storage.ts';
+import { runThenClose } from '../../storage/data-dir/storage.ts';
 import type { PassiveRole } from '../ha/contender.ts';
-import { SourceStandby } from '../ha/source-follower.ts';
+import { SourceFollower } from '../ha/source-follower.ts';
 import { checkpointKey } from '../writer/checkpoint.ts';
 import type { Election, SourceDriver, SourceSession, Term } from './driver.ts';
-import { KeptSource, type OpenConnection } from './kept-source.ts';
+import { BufferedSource, type OpenConnection } from './kept-source.ts';
 
 /**
  * The interval at which these sources are polled for their position, or report it by themselves.
@@ -30,7 +30,7 @@ const FEED_ROUTES = ['/ha/log', '/ha/state'].map(
  * The driver for a source that any number of clients can read. Under --ha, each instance has its
  * own connection.
  */
-export class IndependentDriver implements SourceDriver<KeptSource> {
+export class IndependentDriver implements SourceDriver<BufferedSource> {
   readonly routes = FEED_ROUTES;
   readonly followers = undefined;
   readonly #context: RunContext;
@@ -41,28 +41,28 @@ export class IndependentDriver implements SourceDriver<KeptSource> {
     this.#connect = connect;
   }
 
-  passive({ clusterId, client }: Election): PassiveRole<KeptSource> {
+  passive({ clusterId, client }: Election): PassiveRole<BufferedSource> {
     const { config, logger, errors } = this.#context;
     const key = checkpointKey(utf8ToByteString(config.checkpointPrefix), clusterId);
-    let follower: SourceStandby | undefined;
+    let follower: SourceFollower | undefined;
     return {
-      heardEachMs: HEARTBEAT_MS,
-      standBy: async () => {
+      heartbeatIntervalMs: HEARTBEAT_MS,
+      openFollower: async () => {
         const source = await this.#open(clusterId);
-        follower = new SourceStandby({ source, client, checkpointKey: key, logger, errors });
+        follower = new SourceFollower({ source, client, checkpointKey: key, logger, errors });
         return follower;
       },
       close: source => source.close(),
-      meetSource: async () => {
-        if (follower?.hearsSource === true) return;
+      probeSource: async () => {
+        if (follower?.isSourceConnected === true) return;
         throw new SyncerError('SOURCE_UNREACHABLE', 'this instance is not connected to the source');
       },
     };
   }
 
-  activate(signal: AbortSignal, term?: Term<KeptSource>): SourceSession {
-    let inherited = term?.has;
-    const take = (): KeptSource | undefined => {
+  activate(signal: AbortSignal, term?: Term<BufferedSource>): SourceSession {
+    let inherited = term?.data;
+    const take = (): BufferedSource | undefined => {
       const source = inherited;
       inherited = undefined;
       return source;
@@ -71,14 +71,14 @@ export class IndependentDriver implements SourceDriver<KeptSource> {
       release: async () => await take()?.close(),
       follow: async start => {
         const source = await this.#open(start.clusterId, take());
-        const opened = { storage: source.kept, openStream: source.open };
+        const opened = { storage: source.local, openStream: source.open };
         const close = async (): Promise<void> => {
           // Resign first, so that the next instance need not wait for this one to close.
           if (signal.aborted) await term?.resign();
           await source.close();
         };
         const replicate = () => start.replicate({ ...opened, isStarted: source.isFollowed });
-        await closing(replicate, close, this.#context.logger);
+        await runThenClose(replicate, close, this.#context.logger);
       },
     };
   }
@@ -87,9 +87,9 @@ export class IndependentDriver implements SourceDriver<KeptSource> {
    * Reuses the source from the passive period, unless it has failed. Reopening a failed source
    * surfaces the error.
    */
-  async #open(clusterId: bigint, inherited?: KeptSource): Promise<KeptSource> {
+  async #open(clusterId: bigint, inherited?: BufferedSource): Promise<BufferedSource> {
     if (inherited?.hasFailed === false) return inherited;
     await inherited?.close();
-    return await KeptSource.open(this.#context, this.#connect, clusterId);
+    return await BufferedSource.open(this.#context, this.#connect, clusterId);
   }
 }

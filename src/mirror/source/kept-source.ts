@@ -1,7 +1,7 @@
 import type { SourceKind } from '../../base/model/position.ts';
 import type { RunContext } from '../../config/context.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
-import { closeKeptState, type KeptState, openKeptState } from '../../storage/data-dir/storage.ts';
+import { closeLocalState, type LocalState, openLocalState } from '../../storage/data-dir/storage.ts';
 import type { SourceConsumer, SourceStream } from './stream.ts';
 
 const RECORD_MS = 1_100;
@@ -15,36 +15,36 @@ export interface Connection {
 export type OpenConnection = (
   context: RunContext,
   clusterId: bigint,
-  kept: KeptState,
+  local: LocalState,
 ) => Promise<Connection>;
 
 /**
  * An open source together with its local data. It can serve two consumers in turn without receiving
  * anything twice: first the follower of a passive instance, then the pipeline after a takeover.
  */
-export class KeptSource {
+export class BufferedSource {
   readonly kind: SourceKind;
-  readonly kept: KeptState;
-  readonly #opened: Connection;
+  readonly local: LocalState;
+  readonly #connection: Connection;
   readonly #recording: NodeJS.Timeout;
   #relay: SourceRelay | undefined;
   #stream: SourceStream | undefined;
   #isFollowed = false;
 
-  private constructor(kind: SourceKind, kept: KeptState, opened: Connection, dataDir: DataDir) {
+  private constructor(kind: SourceKind, local: LocalState, connection: Connection, dataDir: DataDir) {
     this.kind = kind;
-    this.kept = kept;
-    this.#opened = opened;
+    this.local = local;
+    this.#connection = connection;
     // An offline promotion uses these files to estimate how much data may be missing.
-    const { sourceHeard, sourceLevel } = dataDir;
+    const { lastContact, lastCaughtUp } = dataDir;
     this.#recording = setInterval(() => {
       if (this.#stream === undefined) return;
       const {
         contact: { silentMs },
-        progress: stand,
+        progress: sourceProgress,
       } = this.#stream;
-      if (silentMs !== undefined) sourceHeard.note(silentMs);
-      if (stand.sinceLevelMs !== undefined) sourceLevel.note(stand.sinceLevelMs, stand.rate);
+      if (silentMs !== undefined) lastContact.record(silentMs);
+      if (sourceProgress.msSinceCaughtUp !== undefined) lastCaughtUp.record(sourceProgress.msSinceCaughtUp, sourceProgress.rate);
     }, RECORD_MS).unref();
   }
 
@@ -53,13 +53,13 @@ export class KeptSource {
     context: RunContext,
     connect: OpenConnection,
     clusterId: bigint,
-  ): Promise<KeptSource> {
+  ): Promise<BufferedSource> {
     const { dataDir, source } = context.config;
-    const kept = await openKeptState(dataDir, clusterId, source);
+    const local = await openLocalState(dataDir, clusterId, source);
     try {
-      return new KeptSource(source, kept, await connect(context, clusterId, kept), dataDir);
+      return new BufferedSource(source, local, await connect(context, clusterId, local), dataDir);
     } catch (error) {
-      await closeKeptState(kept);
+      await closeLocalState(local);
       throw error;
     }
   }
@@ -80,14 +80,14 @@ export class KeptSource {
   /** Returns the stream, and sends its events to the given consumer from now on. */
   readonly open = (context: SourceConsumer): SourceStream => {
     if (this.#relay === undefined) this.#relay = new SourceRelay(context);
-    else this.#relay.handTo(context);
-    this.#stream ??= this.#opened.open(this.#relay);
+    else this.#relay.switchTo(context);
+    this.#stream ??= this.#connection.open(this.#relay);
     return this.#stream;
   };
 
   /** Starts the stream for a passive instance. If that throws, the source counts as failed. */
-  async follow(context: SourceConsumer, signal: AbortSignal): Promise<SourceStream> {
-    const stream = this.open(context);
+  async follow(consumer: SourceConsumer, signal: AbortSignal): Promise<SourceStream> {
+    const stream = this.open(consumer);
     try {
       await stream.start(signal);
     } catch (error) {
@@ -110,8 +110,8 @@ export class KeptSource {
     try {
       await this.unfollow();
     } finally {
-      this.#opened.close();
-      await closeKeptState(this.kept);
+      this.#connection.close();
+      await closeLocalState(this.local);
     }
   }
 }
@@ -122,23 +122,23 @@ export class KeptSource {
  */
 class SourceRelay implements SourceConsumer {
   readonly #ended = new AbortController();
-  #context: SourceConsumer;
+  #consumer: SourceConsumer;
   #hasFailed = false;
 
-  constructor(context: SourceConsumer) {
-    this.#context = context;
-    this.handTo(context);
+  constructor(consumer: SourceConsumer) {
+    this.#consumer = consumer;
+    this.switchTo(consumer);
   }
 
   get hasFailed(): boolean {
     return this.#hasFailed;
   }
 
-  handTo(context: SourceConsumer): void {
-    this.#context.signal.removeEventListener('abort', this.end);
-    this.#context = context;
-    if (context.signal.aborted) this.end();
-    else context.signal.addEventListener('abort', this.end);
+  switchTo(consumer: SourceConsumer): void {
+    this.#consumer.signal.removeEventListener('abort', this.end);
+    this.#consumer = consumer;
+    if (consumer.signal.aborted) this.end();
+    else consumer.signal.addEventListener('abort', this.end);
   }
 
   readonly end = (): void => this.#ended.abort();
@@ -147,16 +147,16 @@ class SourceRelay implements SourceConsumer {
     return this.#ended.signal;
   }
 
-  readonly isStandingBy = (): boolean => this.#context.isStandingBy();
-  readonly isCaughtUp = (): boolean => this.#context.isCaughtUp();
-  readonly checkpoint: SourceConsumer['checkpoint'] = () => this.#context.checkpoint();
-  readonly held: SourceConsumer['held'] = () => this.#context.held();
-  readonly onCommitted = (index: number): void => this.#context.onCommitted(index);
-  readonly onStand = (): void => this.#context.onStand();
-  readonly onPicture = (): void => this.#context.onPicture();
+  readonly isPassive = (): boolean => this.#consumer.isPassive();
+  readonly isCaughtUp = (): boolean => this.#consumer.isCaughtUp();
+  readonly checkpoint: SourceConsumer['checkpoint'] = () => this.#consumer.checkpoint();
+  readonly held: SourceConsumer['held'] = () => this.#consumer.held();
+  readonly onCommitted = (index: number): void => this.#consumer.onCommitted(index);
+  readonly onSourceProgress = (): void => this.#consumer.onSourceProgress();
+  readonly onSnapshotReady = (): void => this.#consumer.onSnapshotReady();
   readonly onFailed: SourceConsumer['onFailed'] = error => {
     this.fail();
-    this.#context.onFailed(error);
+    this.#consumer.onFailed(error);
   };
 
   fail(): void {

@@ -5,11 +5,11 @@ import { ProgressTracker } from './progress-tracker.ts';
  * Interval for polling the leader. Entries that were committed at one poll count as missing if they
  * have not arrived by the next.
  */
-const ASK_MS = 5_000;
+const POLL_MS = 5_000;
 /** Decay of the peak rate per poll, chosen so that it halves in an hour. */
-const KEPT_SHARE = 0.999;
+const RATE_DECAY = 0.999;
 
-export interface AskedStandOptions {
+export interface PolledProgressOptions {
   /** Returns the source's commit index as of this call, or undefined on timeout. */
   readonly ask: (timeoutMs: number, signal: AbortSignal) => Promise<number | undefined>;
   /** Returns the last local index that is known to be committed. */
@@ -24,11 +24,11 @@ export interface AskedStandOptions {
  * capped at what the learner has acknowledged (raft sendHeartbeat), so they do not reveal entries
  * that the leader has discarded, and that only a snapshot can deliver.
  */
-export class AskedStand extends ProgressTracker {
-  readonly #options: AskedStandOptions;
+export class PolledProgress extends ProgressTracker {
+  readonly #options: PolledProgressOptions;
 
-  constructor(options: AskedStandOptions) {
-    super(options.commit, KEPT_SHARE);
+  constructor(options: PolledProgressOptions) {
+    super(options.commit, RATE_DECAY);
     this.#options = options;
   }
 
@@ -36,27 +36,27 @@ export class AskedStand extends ProgressTracker {
    * `msSinceCaughtUp` in seconds, rounded up to a multiple of ten, so that it stays constant while
    * nothing is missing.
    */
-  get levelSeconds(): number | undefined {
-    const { sinceLevelMs } = this;
-    return sinceLevelMs === undefined ? undefined : 10 * Math.ceil(sinceLevelMs / 10_000);
+  get secondsSinceCaughtUp(): number | undefined {
+    const { msSinceCaughtUp } = this;
+    return msSinceCaughtUp === undefined ? undefined : 10 * Math.ceil(msSinceCaughtUp / 10_000);
   }
 
   /** Polls until the signal is aborted. */
   async run(): Promise<void> {
     const { ask, signal } = this.#options;
     while (!signal.aborted) {
-      const askedMs = performance.now();
-      const index = await ask(ASK_MS, signal);
+      const sentMs = performance.now();
+      const index = await ask(POLL_MS, signal);
       if (index === undefined) continue;
-      this.answered(index, askedMs);
-      await sleep(ASK_MS, undefined, { signal }).catch(() => undefined);
+      this.recordResponse(index, sentMs);
+      await sleep(POLL_MS, undefined, { signal }).catch(() => undefined);
     }
   }
 
   /** Records the leader's response `index` to a poll sent at `sentMs`, by performance.now(). */
-  answered(index: number, askedMs: number): void {
-    this.measureRate(index, askedMs);
-    this.record(Math.max(this.index, index), askedMs);
+  recordResponse(index: number, sentMs: number): void {
+    this.measureRate(index, sentMs);
+    this.record(Math.max(this.index, index), sentMs);
     this.#options.onAnswer();
   }
 }

@@ -1,10 +1,10 @@
-import type { SourceStand } from './stream.ts';
+import type { SourceProgress } from './stream.ts';
 
 /**
  * Tracks the position that a source reports against the local position. Subclasses obtain the
  * reports.
  */
-export abstract class ProgressTracker implements SourceStand {
+export abstract class ProgressTracker implements SourceProgress {
   readonly #localIndex: () => number;
   readonly #rateDecay: number;
   #index = 0;
@@ -30,7 +30,7 @@ export abstract class ProgressTracker implements SourceStand {
     return this.#isMissing;
   }
 
-  get sinceLevelMs(): number | undefined {
+  get msSinceCaughtUp(): number | undefined {
     this.#checkCaughtUp();
     return this.#caughtUpMs === undefined ? undefined : performance.now() - this.#caughtUpMs;
   }

@@ -6,17 +6,17 @@ import { pipeline } from 'node:stream/promises';
 import type { ServiceError } from '@grpc/grpc-js';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { EMPTY_BYTES } from '../../base/model/bytes.ts';
-import { lackOfRoom } from '../../base/util/files.ts';
+import { diskSpaceShortage } from '../../base/util/files.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { fromGrpcError } from '../../etcd/client/grpc-errors.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { Reader } from '../../etcd/wire/cursor.ts';
-import { RECEIVING } from '../../storage/snapshot/pending-snapshots.ts';
+import { RECEIVING_PREFIX } from '../../storage/snapshot/pending-snapshots.ts';
 import type { DatabaseSizes } from './database-sizes.ts';
-import { judgeTransfer, type TransferSample } from './transfer-limit.ts';
+import { transferAbortReason, type TransferSample } from './transfer-limit.ts';
 
-const LOOK_MS = 1_000;
+const QUOTA_POLL_MS = 1_000;
 /** Chunks arrive 32 KB at a time, and are buffered up to this size for the disk. */
 const WRITE_BYTES = 4 * 1024 * 1024;
 
@@ -26,7 +26,7 @@ export interface SaveOptions {
   /** The snapshot directory. The next start removes unfinished files from it. */
   readonly dir: string;
   /** Called with the bytes received so far, and the total. */
-  readonly onProgress: (bytes: number, ofBytes: number) => void;
+  readonly onProgress: (bytes: number, totalBytes: number) => void;
   readonly signal: AbortSignal;
 }
 
@@ -39,39 +39,39 @@ export interface SaveOptions {
  */
 export async function saveSnapshot(options: SaveOptions): Promise<string> {
   const { client, dir, signal } = options;
-  const file = join(dir, `${RECEIVING}${randomUUID()}.db`);
-  const noRoom = new AbortController();
-  const either = AbortSignal.any([signal, noRoom.signal]);
+  const file = join(dir, `${RECEIVING_PREFIX}${randomUUID()}.db`);
+  const quotaAbort = new AbortController();
+  const combined = AbortSignal.any([signal, quotaAbort.signal]);
   const received = { bytes: 0 };
   const { header, dbSize } = await client.status();
   const memberId = toId(header?.member_id);
-  const watching = watchRoom(options, memberId, received, either)
-    .then(reason => noRoom.abort(reason))
+  const watching = watchQuota(options, memberId, received, combined)
+    .then(reason => quotaAbort.abort(reason))
     // It rejects only when the signal is aborted.
     .catch(() => undefined);
   try {
     await mkdir(dir, { recursive: true, mode: 0o700 });
-    const lack = await lackOfRoom(dir, Number(dbSize ?? 0));
-    if (lack !== undefined) throw new SyncerError('SNAPSHOT_WRITE', `${dir}: ${lack}`);
+    const shortage = await diskSpaceShortage(dir, Number(dbSize ?? 0));
+    if (shortage !== undefined) throw new SyncerError('SNAPSHOT_WRITE', `${dir}: ${shortage}`);
     const out = createWriteStream(file, { mode: 0o600, highWaterMark: WRITE_BYTES });
-    await pipeline(partsOf(options, received, either), out);
+    await pipeline(snapshotChunks(options, received, combined), out);
     // A cancelled stream may end as if it were complete.
-    either.throwIfAborted();
+    combined.throwIfAborted();
     return file;
   } catch (error) {
     await rm(file, { force: true });
-    either.throwIfAborted();
+    combined.throwIfAborted();
     if (error instanceof SyncerError) throw error;
     const text = `${file}: ${errorText(error)}`;
     throw new SyncerError('SNAPSHOT_WRITE', text, { file }, { cause: error });
   } finally {
-    noRoom.abort();
+    quotaAbort.abort();
     await watching;
   }
 }
 
 /** Yields the bytes of the database as they arrive, followed by its hash. */
-async function* partsOf(
+async function* snapshotChunks(
   { client, onProgress }: SaveOptions,
   received: { bytes: number },
   signal: AbortSignal,
@@ -81,10 +81,10 @@ async function* partsOf(
   signal.addEventListener('abort', cancel);
   if (signal.aborted) cancel();
   try {
-    for await (const answer of stream) {
-      const { blob, left } = decodePart(answer as Buffer);
+    for await (const response of stream) {
+      const { blob, remaining } = decodeChunk(response as Buffer);
       received.bytes += blob.length;
-      onProgress(received.bytes, received.bytes + left);
+      onProgress(received.bytes, received.bytes + remaining);
       yield blob;
     }
   } catch (error) {
@@ -99,7 +99,7 @@ async function* partsOf(
  * Monitors the member's quota, and resolves with the error that aborts the transfer. Rejects when
  * the signal is aborted.
  */
-async function watchRoom(
+async function watchQuota(
   { sizes }: SaveOptions,
   memberId: bigint,
   received: { readonly bytes: number },
@@ -110,24 +110,24 @@ async function watchRoom(
     const [size] = await sizes.read([{ id: memberId, clientUrls: [] }]);
     const atMs = performance.now();
     if (size !== undefined) samples.push({ atMs, receivedBytes: received.bytes, size });
-    const reason = judgeTransfer(samples, atMs);
+    const reason = transferAbortReason(samples, atMs);
     if (reason !== undefined) {
       const text = `aborted the snapshot of member ${memberId.toString(16)}: ${reason}`;
       return new SyncerError('SOURCE_SPACE', text);
     }
-    await pause(LOOK_MS, signal);
+    await pause(QUOTA_POLL_MS, signal);
   }
 }
 
 /** etcdserverpb.SnapshotResponse: 2 remaining_bytes, 3 blob. */
-function decodePart(answer: Buffer): { readonly blob: Uint8Array; readonly left: number } {
-  const reader = new Reader(answer);
-  let [blob, left] = [EMPTY_BYTES, 0];
+function decodeChunk(response: Buffer): { readonly blob: Uint8Array; readonly remaining: number } {
+  const reader = new Reader(response);
+  let [blob, remaining] = [EMPTY_BYTES, 0];
   while (!reader.done) {
     const tag = reader.tag();
-    if (tag === 0x10) left = reader.uint();
+    if (tag === 0x10) remaining = reader.uint();
     else if (tag === 0x1a) blob = reader.slice();
     else reader.skip(tag);
   }
-  return { blob, left };
+  return { blob, remaining };
 }

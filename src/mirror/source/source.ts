@@ -2,13 +2,13 @@ import type { Finding } from '../../base/errors/finding.ts';
 import type { Context, RunContext } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import type { KeptState } from '../../storage/data-dir/storage.ts';
+import type { LocalState } from '../../storage/data-dir/storage.ts';
 import type { CheckOptions } from '../check/check.ts';
 import type { CheckReport } from '../check/report.ts';
 import type { SourceIdentity } from '../writer/refuse-source.ts';
 import type { Checkpoint } from '../writer/types.ts';
 import type { SourceDriver } from './driver.ts';
-import type { End, GivenUp, Steps } from './stream.ts';
+import type { ReplicationEnd, RetireResult, SourceEntries } from './stream.ts';
 
 /*
  * The interface between mirror mode and a source. Each folder under src/sources exports one Source.
@@ -19,11 +19,11 @@ import type { End, GivenUp, Steps } from './stream.ts';
 
 /** The implementation of one value of --source. */
 export interface Source {
-  readonly identify: MeetSource;
-  readonly preflight: LookAtSource;
+  readonly identify: IdentifySource;
+  readonly preflight: SourcePreflight;
   readonly isAnswering: IsAnswering;
   readonly createDriver: (context: RunContext, options: DriverOptions) => SourceDriver;
-  readonly openOffline: OpenLeftOver;
+  readonly openOffline: OpenOfflineSource;
   /** Compares a source that is not etcd with the destination. */
   readonly check?: (config: Config, options: Omit<CheckOptions, 'source'>) => Promise<CheckReport>;
   /** Fills in the parts of the configuration that must be read from the source. */
@@ -40,7 +40,7 @@ export interface DriverOptions {
   readonly snapshotOut?: string | undefined;
 }
 
-export interface LeftOverOptions extends Context {
+export interface OfflineSourceOptions extends Context {
   readonly clusterId: bigint;
   /** A destination client. */
   readonly client: EtcdClient;
@@ -50,9 +50,9 @@ export interface LeftOverOptions extends Context {
  * The data that a source has left in the data directory, opened for a promotion without that
  * source.
  */
-export interface LeftOver {
-  readonly kept: KeptState;
-  readonly steps: Steps;
+export interface OfflineSource {
+  readonly local: LocalState;
+  readonly entries: SourceEntries;
   /** Last index received. */
   readonly received: number;
   /** Last local index that is known to be committed. */
@@ -63,17 +63,17 @@ export interface LeftOver {
    * Called with the destination's checkpoint, which proves that all entries up to it were
    * committed.
    */
-  met(checkpoint: Checkpoint): void;
+  onCheckpoint(checkpoint: Checkpoint): void;
   /**
    * Same as SourceStream.retire. The source may be up, although this process does not follow it.
    */
-  giveUp(end: End, signal: AbortSignal): Promise<GivenUp>;
+  retire(end: ReplicationEnd, signal: AbortSignal): Promise<RetireResult>;
   close(): Promise<void>;
 }
 
-export type OpenLeftOver = (options: LeftOverOptions) => Promise<LeftOver>;
+export type OpenOfflineSource = (options: OfflineSourceOptions) => Promise<OfflineSource>;
 
-export interface LookAtSourceOptions extends Context {
+export interface SourcePreflightOptions extends Context {
   readonly signal: AbortSignal;
   /**
    * If true, listen on the configured ports to test inbound connections. False when `run` already
@@ -86,22 +86,22 @@ export interface LookAtSourceOptions extends Context {
  * Returns true if a server of the source responds at the configured addresses. Throws if a password
  * or TLS file is unusable.
  */
-export type IsAnswering = (options: Omit<LookAtSourceOptions, 'withInbound'>) => Promise<boolean>;
+export type IsAnswering = (options: Omit<SourcePreflightOptions, 'withInbound'>) => Promise<boolean>;
 
 /**
  * Checks everything that replicating from the source depends on, without changing it. Returns the
  * source's identity, if it responds.
  */
-export type LookAtSource = (
-  options: LookAtSourceOptions,
+export type SourcePreflight = (
+  options: SourcePreflightOptions,
 ) => AsyncGenerator<Finding, SourceIdentity | undefined>;
 
 /**
  * Identifies the source at the configured addresses. Throws a connection error, or CONFIG_INVALID.
  */
-export type MeetSource = (context: Context) => Promise<MetSource>;
+export type IdentifySource = (context: Context) => Promise<IdentifiedSource>;
 
-export interface MetSource {
+export interface IdentifiedSource {
   readonly clusterId: bigint;
   /** Empty if the source does not list its members. */
   readonly memberIds: readonly bigint[];

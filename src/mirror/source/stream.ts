@@ -1,12 +1,12 @@
 import type { SyncerError } from '../../base/errors/errors.ts';
-import type { TotalName } from '../../base/metrics.ts';
+import type { CounterName } from '../../base/metrics.ts';
 import type { Applied } from '../../base/model/changes.ts';
-import type { Position, SourceKind, Step } from '../../base/model/position.ts';
+import type { Position, SourceKind, SourceEntry } from '../../base/model/position.ts';
 import type { SourceSections, SourceStatus } from '../../server/status/source-status.ts';
 import type { Checkpoint, HeldItem } from '../writer/types.ts';
 
 /** The committed entries of a source, as the apply loop reads them. */
-export interface Steps<S extends Step = Step> {
+export interface SourceEntries<S extends SourceEntry = SourceEntry> {
   /**
    * Returns the entries from index `from` up to `to`, in order. It may return fewer, but at least
    * one. Throws STATE_BEHIND_CHECKPOINT if some are gone for good.
@@ -17,18 +17,18 @@ export interface Steps<S extends Step = Step> {
    * completes. Nearly all entries are decided synchronously, because a promise would cost more than
    * most entries do.
    */
-  decide(step: S): Applied | Promise<Applied>;
+  decide(entry: S): Applied | Promise<Applied>;
   /**
    * Returns the source's changes that no entry carries, if any, relative to the current state. They
    * count as part of the last entry. Called between entries, and after `onSourceProgress`.
    */
-  beside?(): Applied | undefined;
+  outOfBandChanges?(): Applied | undefined;
   /** Called for an entry that changes only data that is never replicated. */
   skipped?(): void;
 }
 
 /** The position that the source itself reports, which may be ahead of what has arrived. */
-export interface SourceStand {
+export interface SourceProgress {
   /** Last index that the source has reported as committed, or 0 before its first report. */
   readonly index: number;
   /** True if entries that were committed at the previous report have still not arrived. */
@@ -37,7 +37,7 @@ export interface SourceStand {
    * Milliseconds since the local data last had everything that the source had committed. Undefined
    * if it never has.
    */
-  readonly sinceLevelMs: number | undefined;
+  readonly msSinceCaughtUp: number | undefined;
   /** The source's recent peak commit rate, in entries per second. */
   readonly rate: number;
 }
@@ -47,9 +47,9 @@ export interface SourceEvents {
   /** Entries up to this index can be read. */
   readonly onCommitted: (index: number) => void;
   /** `progress` has changed. */
-  readonly onStand: () => void;
+  readonly onSourceProgress: () => void;
   /** A full snapshot was added to the pending snapshots. */
-  readonly onPicture: () => void;
+  readonly onSnapshotReady: () => void;
   /** The source has failed, and no more entries will arrive. */
   readonly onFailed: (error: SyncerError) => void;
 }
@@ -64,7 +64,7 @@ export interface SourceConsumer extends SourceEvents {
    * True while this instance is passive. The source is followed only for a takeover, and should
    * skip requests that only a writer needs.
    */
-  readonly isStandingBy: () => boolean;
+  readonly isPassive: () => boolean;
   /** True once the destination has everything that was committed before this process connected. */
   readonly isCaughtUp: () => boolean;
   /** The changes to users and roles that could not be replicated. */
@@ -80,7 +80,7 @@ export interface Backlog {
 }
 
 /** The progress of a snapshot that is being read from the source. */
-export interface PictureProgress {
+export interface SnapshotReadProgress {
   /** `reading` counts keys, and `saving` counts the bytes of a database file. */
   readonly step: 'reading' | 'saving';
   /** The index that the snapshot will have. */
@@ -92,13 +92,13 @@ export interface PictureProgress {
 }
 
 /** The source position at which replication ended. */
-export interface End {
+export interface ReplicationEnd {
   readonly index: number;
   readonly revision: number;
 }
 
 /** The outcome of releasing, for good, whatever the source keeps for etcd-syncer. */
-export interface GivenUp {
+export interface RetireResult {
   /** A message for the operator, including anything that is left to do. */
   readonly text: string;
   /**
@@ -130,7 +130,7 @@ export interface SourceContact {
 
 /** A full snapshot that is being received. Each source provides one of the two fields. */
 export interface IncomingSnapshot {
-  readonly progress?: PictureProgress | undefined;
+  readonly progress?: SnapshotReadProgress | undefined;
   readonly bytes?: number;
 }
 
@@ -145,16 +145,16 @@ export interface SourceStats {
   readonly status: SourceStatus;
   readonly sections: SourceSections;
   /** Counters of this kind of source, as totals since the start. */
-  readonly totals: readonly (readonly [TotalName, number])[];
+  readonly totals: readonly (readonly [CounterName, number])[];
 }
 
 /** An open source. */
 export interface SourceStream {
   readonly identity: StreamIdentity;
-  readonly steps: Steps;
+  readonly entries: SourceEntries;
   /** Last index that can be read. */
   readonly committed: number;
-  readonly progress: SourceStand;
+  readonly progress: SourceProgress;
   readonly contact: SourceContact;
   readonly incomingSnapshot: IncomingSnapshot | undefined;
   stats(): SourceStats;
@@ -183,5 +183,5 @@ export interface SourceStream {
    * After a promotion, releases whatever the source keeps for etcd-syncer, such as its learner, if
    * the source is reachable.
    */
-  retire(end: End, signal: AbortSignal): Promise<GivenUp>;
+  retire(end: ReplicationEnd, signal: AbortSignal): Promise<RetireResult>;
 }

@@ -11,12 +11,12 @@ const DEFAULT_QUOTA_BYTES = 2 * 1024 * MIB;
 const RESERVE = 0.05;
 const REACTION_MS = 4_000;
 /** Rates measured over a shorter time than this are not trusted. */
-const MEASURED_MS = 5_000;
+const MIN_MEASURED_MS = 5_000;
 /**
  * The factor by which projected growth must exceed the free space before a transfer that might
  * still succeed is aborted.
  */
-const CERTAINTY = 2;
+const OVERSHOOT_FACTOR = 2;
 /**
  * Database growth per overwrite while a snapshot is being sent, since every changed page is copied.
  */
@@ -25,7 +25,7 @@ export const BYTES_PER_WRITE = 8 * 1024;
  * The estimated growth allowed for a database whose size is unknown: a quarter of the default
  * quota.
  */
-const UNSEEN_ROOM_BYTES = DEFAULT_QUOTA_BYTES / 4;
+const ESTIMATED_ROOM_BYTES = DEFAULT_QUOTA_BYTES / 4;
 
 /** The progress of a snapshot transfer, and the size of the sender's database, at one moment. */
 export interface TransferSample {
@@ -38,9 +38,9 @@ export interface TransferSample {
  * Builds a sample when no member reports its size, from the number of source writes since the
  * transfer started.
  */
-export function unseenSample(atMs: number, receivedBytes: number, writes: number): TransferSample {
+export function estimatedSample(atMs: number, receivedBytes: number, writes: number): TransferSample {
   const grownBytes = writes * BYTES_PER_WRITE;
-  const quotaBytes = UNSEEN_ROOM_BYTES / (1 - RESERVE);
+  const quotaBytes = ESTIMATED_ROOM_BYTES / (1 - RESERVE);
   return { atMs, receivedBytes, size: { bytes: 0, usedBytes: grownBytes, quotaBytes } };
 }
 
@@ -56,7 +56,7 @@ export function assumedQuota({
 }
 
 /** Returns the database size at which a transfer must be aborted. */
-export function limitOf(size: Pick<DatabaseSize, 'bytes' | 'quotaBytes'>): number {
+export function transferSizeLimit(size: Pick<DatabaseSize, 'bytes' | 'quotaBytes'>): number {
   return assumedQuota(size) * (1 - RESERVE);
 }
 
@@ -68,7 +68,7 @@ export function limitOf(size: Pick<DatabaseSize, 'bytes' | 'quotaBytes'>): numbe
  * @param samples all samples of one transfer, oldest first
  * @param nowMs later than the last sample if the member has stopped responding
  */
-export function judgeTransfer(
+export function transferAbortReason(
   samples: readonly TransferSample[],
   nowMs: number,
 ): string | undefined {
@@ -81,16 +81,16 @@ export function judgeTransfer(
   // scattered.
   const isFull = (['usedBytes', 'bytes'] as const).some(what => {
     const rate = Math.max(growthRate(first, last, what), growthRate(before, last, what));
-    return rate > 0 && last.size[what] + rate * aheadMs >= limitOf(last.size);
+    return rate > 0 && last.size[what] + rate * aheadMs >= transferSizeLimit(last.size);
   });
   const rate = growthRate(first, last, 'usedBytes');
   const figures = `its database uses ${formatBytes(last.size.usedBytes)} of ${formatBytes(assumedQuota(last.size))}, and grows by ${formatBytes(1_000 * rate)} per second during the transfer`;
   if (isFull) return figures;
   const elapsedMs = last.atMs - first.atMs;
   const leftBytes = first.size.bytes - last.receivedBytes;
-  if (elapsedMs < MEASURED_MS || leftBytes <= 0) return undefined;
+  if (elapsedMs < MIN_MEASURED_MS || leftBytes <= 0) return undefined;
   const leftMs = (leftBytes * elapsedMs) / Math.max(1, last.receivedBytes - first.receivedBytes);
-  if (rate * leftMs <= CERTAINTY * (limitOf(last.size) - last.size.usedBytes)) return undefined;
+  if (rate * leftMs <= OVERSHOOT_FACTOR * (transferSizeLimit(last.size) - last.size.usedBytes)) return undefined;
   return `${figures}, which would need another ${Math.round(leftMs / 1_000)} s`;
 }
 

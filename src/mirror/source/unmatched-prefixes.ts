@@ -1,4 +1,4 @@
-import { isForbiddenAtSource } from '../../base/errors/error-codes.ts';
+import { isSourceAccessDenied } from '../../base/errors/error-codes.ts';
 import { toSyncerError } from '../../base/errors/errors.ts';
 import { type Finding, ok, unknown, warning } from '../../base/errors/finding.ts';
 import type { Logger } from '../../base/logger.ts';
@@ -21,7 +21,7 @@ export type HasKeys = (prefix: ByteString) => boolean | undefined;
 export function unmatchedPrefixes(config: FilterConfig, hasKeys: HasKeys): string[] {
   const filter = keyFilterOf(config);
   const what = config.source === 'zookeeper' ? 'node' : 'key';
-  const ofPrefixes = config.prefix.flatMap(prefix => {
+  const prefixWarnings = config.prefix.flatMap(prefix => {
     const bytes = utf8ToByteString(prefix);
     if (filter.isExcluded(bytes)) {
       return `--prefix=${prefix} matches no ${what}: --exclude-prefix excludes all of it`;
@@ -32,14 +32,14 @@ export function unmatchedPrefixes(config: FilterConfig, hasKeys: HasKeys): strin
     return `--prefix=${prefix} matches no ${what} of the source, so nothing is replicated for it yet. ${advice}`;
   });
   // Excluding keys that do not exist yet is normal, so only the form of an exclusion is checked.
-  const ofExclusions = config.excludePrefix.flatMap(prefix => {
+  const exclusionWarnings = config.excludePrefix.flatMap(prefix => {
     if (!filter.overlapsPrefixes(utf8ToByteString(prefix))) {
       return `--exclude-prefix=${prefix} excludes nothing: it is outside every --prefix. Give it in full, not relative to --prefix`;
     }
     const advice = wildcardAdvice('exclude-prefix', prefix);
     return advice === undefined ? [] : `--exclude-prefix=${prefix} is taken literally. ${advice}`;
   });
-  return [...ofPrefixes, ...ofExclusions];
+  return [...prefixWarnings, ...exclusionWarnings];
 }
 
 function wildcardAdvice(flag: string, prefix: string): string | undefined {
@@ -68,7 +68,7 @@ export async function checkPrefixes(
     } catch (cause) {
       const { code, message } = toSyncerError(cause);
       // A learner or an observer can replicate without permission to read as a client.
-      if (!isForbiddenAtSource(code)) throw cause;
+      if (!isSourceAccessDenied(code)) throw cause;
       whyUnknown = message;
     }
   }

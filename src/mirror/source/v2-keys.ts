@@ -16,15 +16,15 @@ const MAX_BYTES = 4_096;
  */
 export class V2Keys {
   readonly #report: (error: SyncerError) => void;
-  #areThere = false;
+  #exist = false;
   #writes = 0;
 
   constructor(report: (error: SyncerError) => void) {
     this.#report = report;
   }
 
-  get areThere(): boolean {
-    return this.#areThere;
+  get exist(): boolean {
+    return this.#exist;
   }
 
   /** Number of skipped entries that changed v2 keys. */
@@ -33,19 +33,19 @@ export class V2Keys {
   }
 
   /** Records that an entry which changes v2 keys was skipped. */
-  passedOver(): void {
+  recordSkipped(): void {
     this.#writes += 1;
-    this.found();
+    this.recordFound();
   }
 
   /** Records that the source has v2 keys. */
-  found(): void {
-    if (!this.#areThere) this.#report(v2KeysLeftOut());
-    this.#areThere = true;
+  recordFound(): void {
+    if (!this.#exist) this.#report(v2KeysSkippedError());
+    this.#exist = true;
   }
 }
 
-export function v2KeysLeftOut(): SyncerError {
+export function v2KeysSkippedError(): SyncerError {
   const text = 'the source has keys in the v2 API, which are not replicated';
   return new SyncerError('V2_KEYS_LEFT_OUT', text);
 }
@@ -63,10 +63,10 @@ export async function hasV2Keys(
   try {
     for (const endpoint of config.sourceEndpoints) {
       const url = endpoint.includes('://') ? endpoint : `http://${endpoint}`;
-      const front = await readFront(url, tls, signal).catch(() => undefined);
+      const listing = await readListingStart(url, tls, signal).catch(() => undefined);
       signal.throwIfAborted();
       // An empty directory has no such field.
-      if (front !== undefined) return front.includes('"nodes":[');
+      if (listing !== undefined) return listing.includes('"nodes":[');
     }
     return undefined;
   } finally {
@@ -75,7 +75,7 @@ export async function hasV2Keys(
 }
 
 /** Reads the first bytes of the v2 root directory listing. */
-async function readFront(url: string, tls: TlsSource, signal: AbortSignal): Promise<string> {
+async function readListingStart(url: string, tls: TlsSource, signal: AbortSignal): Promise<string> {
   const response = await openStream(url, { path: PATH, tls, signal });
   let text = '';
   for await (const chunk of response) {

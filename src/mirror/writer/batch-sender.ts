@@ -2,7 +2,7 @@ import { yieldTurn } from '../../base/util/yield-turn.ts';
 import { entryId } from '../../etcd/wire/entry-id.ts';
 import type { GuardedCommits } from './guarded-commits.ts';
 import type { LeaseRecovery } from './lease-recovery.ts';
-import { partsOf } from './oversize.ts';
+import { splitOversize } from './oversize.ts';
 import type { DestinationParts } from './parts.ts';
 import { type Batch, hasEffects, type OversizeEntry } from './planner/batch.ts';
 import type { Checkpoint } from './types.ts';
@@ -54,7 +54,7 @@ export class BatchSender {
     const { index, term } = batch.position;
     const id = batch.last === undefined ? 0n : entryId(batch.last);
     const known = id === 0n ? this.#checkpoint.known : { index, id };
-    const moved = {
+    const advanced = {
       clusterId,
       index,
       term,
@@ -62,31 +62,31 @@ export class BatchSender {
       writer: writerName,
       known,
     };
-    if (hasEffects(batch)) return { ...moved, partsDone: 0 };
+    if (hasEffects(batch)) return { ...advanced, partsDone: 0 };
     // A batch without effects must not mark a half-written entry as complete.
     const { partsDone, isChangingAuth } = this.#checkpoint;
-    return { ...moved, partsDone, isChangingAuth };
+    return { ...advanced, partsDone, isChangingAuth };
   }
 
   async send(batch: Batch): Promise<void> {
     const { leases } = this.#parts;
     const { commits } = this.#options;
-    if (hasEffects(batch) || this.#refreshIsDue(batch)) {
+    if (hasEffects(batch) || this.#isRefreshDue(batch)) {
       await this.#write(batch, async () => {
         await this.#changeAuth(batch);
         await commits.commit(this.checkpointOf(batch), batch.ops);
       });
     } else this.#unwritten = batch;
     await commits.retry('revoke leases left by an earlier process', () =>
-      leases.revokeUnclaimed(batch.brief),
+      leases.revokeUnclaimed(batch.transient),
     );
   }
 
   /** Milliseconds until `refresh` is due if nothing else is sent. */
   get refreshInMs(): number {
     const { checkpoint, ageMs } = this.#options.commits;
-    const isOurs = checkpoint !== undefined && checkpoint.promoted === undefined;
-    return isOurs ? Math.max(0, REFRESH_MS - ageMs) : Number.POSITIVE_INFINITY;
+    const isReplicating = checkpoint !== undefined && checkpoint.promoted === undefined;
+    return isReplicating ? Math.max(0, REFRESH_MS - ageMs) : Number.POSITIVE_INFINITY;
   }
 
   /**
@@ -96,8 +96,8 @@ export class BatchSender {
   async refresh(): Promise<void> {
     const last = this.#unwritten;
     const { index, seeding } = this.#checkpoint;
-    const moves = seeding === undefined && last !== undefined && last.position.index > index;
-    const checkpoint = moves ? this.checkpointOf(last) : this.#checkpoint;
+    const advances = seeding === undefined && last !== undefined && last.position.index > index;
+    const checkpoint = advances ? this.checkpointOf(last) : this.#checkpoint;
     await this.#options.commits.commit(checkpoint, new Map());
   }
 
@@ -114,7 +114,7 @@ export class BatchSender {
     await yieldTurn();
     const keepsForeign = this.#checkpoint.keepsForeign === true;
     const parts = await commits.retry('compare keys', () =>
-      partsOf(oversize, this.#parts, keepsForeign),
+      splitOversize(oversize, this.#parts, keepsForeign),
     );
     const [whole = new Map()] = parts;
     await this.#write(batch, async () => {
@@ -139,9 +139,9 @@ export class BatchSender {
     return this.#options.commits.checkpoint as Checkpoint;
   }
 
-  #refreshIsDue({ position }: Batch): boolean {
-    const behind = position.index - this.#checkpoint.index;
-    return behind >= REFRESH_ENTRIES || this.#options.commits.ageMs >= REFRESH_MS;
+  #isRefreshDue({ position }: Batch): boolean {
+    const entriesBehind = position.index - this.#checkpoint.index;
+    return entriesBehind >= REFRESH_ENTRIES || this.#options.commits.ageMs >= REFRESH_MS;
   }
 
   /** Leases are granted before the batch that uses them, and revoked after the one that deletes their keys. */

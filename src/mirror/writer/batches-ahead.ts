@@ -14,12 +14,12 @@ interface Batch {
  * Sends batches of fixed content without waiting for each response. A batch that is refused because
  * it overtook another is resent unchanged, before any later batch.
  */
-export class BatchesAhead {
+export class PipelinedBatches {
   readonly #commits: GuardedCommits;
   readonly #signal: AbortSignal;
   readonly #paced: PacedCommits;
   /** One promise per batch, in order. Each resolves and is removed when its result is recorded. */
-  readonly #underWay: Promise<void>[] = [];
+  readonly #inFlight: Promise<void>[] = [];
   /** Refused batches that must be resent, in order. */
   #refused: Batch[] = [];
 
@@ -31,20 +31,20 @@ export class BatchesAhead {
 
   /** Resolves when the batch has been sent. May reject with the failure of an earlier batch. */
   async send(batch: Batch): Promise<void> {
-    while (!(await this.#mayBeSent()));
-    const noted = this.#paced.send(batch.checkpoint, batch.ops, result => {
-      this.#underWay.shift();
+    while (!(await this.#waitToSend()));
+    const recorded = this.#paced.send(batch.checkpoint, batch.ops, result => {
+      this.#inFlight.shift();
       if (result === 'refused') this.#refused.push(batch);
     });
     // The next caller that waits receives the failure, `drain` at the latest. Until then it must
     // not count as an unhandled rejection.
-    noted.catch(() => undefined);
-    this.#underWay.push(noted);
+    recorded.catch(() => undefined);
+    this.#inFlight.push(recorded);
   }
 
   /** Resolves when all batches sent so far are committed. */
-  async settle(): Promise<void> {
-    await Promise.all(this.#underWay);
+  async drain(): Promise<void> {
+    await Promise.all(this.#inFlight);
     for (const { checkpoint, ops } of this.#refused) await this.#commits.commit(checkpoint, ops);
     this.#refused = [];
   }
@@ -53,15 +53,15 @@ export class BatchesAhead {
    * Returns true if a batch may be sent now. Otherwise waits and returns false, and the caller must
    * try again.
    */
-  async #mayBeSent(): Promise<boolean> {
-    if (!this.#paced.maySendOnTop || this.#refused.length > 0) {
-      await this.settle();
+  async #waitToSend(): Promise<boolean> {
+    if (!this.#paced.mayPipeline || this.#refused.length > 0) {
+      await this.drain();
       return false;
     }
     const { waitMs } = this.#paced;
     if (waitMs === 0) return true;
     if (Number.isFinite(waitMs)) await sleep(waitMs);
-    else await this.#underWay[0];
+    else await this.#inFlight[0];
     this.#signal.throwIfAborted();
     return false;
   }

@@ -26,7 +26,7 @@ const HISTORIES_FORMAT_VERSION = 3;
  * Format for a source other than the raft log. Releases that support only raft would otherwise
  * mistake its positions for log indexes. A promoted checkpoint uses the promoted format instead.
  */
-const KINDS_FORMAT_VERSION = 4;
+const SOURCE_KIND_FORMAT_VERSION = 4;
 /**
  * Limits the upstream clusters listed in a checkpoint, because every transaction carries the
  * checkpoint.
@@ -55,7 +55,7 @@ export function checkpointKey(prefix: ByteString, clusterId: bigint): ByteString
  * Returns a short hash of a filter. The prefixes themselves could be too long to send with every
  * transaction.
  */
-export function filterMark({ text }: Pick<KeyFilter, 'text'>): string {
+export function filterHash({ text }: Pick<KeyFilter, 'text'>): string {
   return createHash('sha256').update(text).digest('hex').slice(0, 16);
 }
 
@@ -98,9 +98,9 @@ export function encodeCheckpoint(checkpoint: Checkpoint): Uint8Array {
 
 function formatOf({ source, promoted, history, diverged, successor }: Checkpoint): number {
   if (promoted !== undefined) return PROMOTED_FORMAT_VERSION;
-  if (source !== undefined) return KINDS_FORMAT_VERSION;
-  const isFirst = [history, diverged, successor].every(mark => mark === undefined);
-  return isFirst ? FORMAT_VERSION : HISTORIES_FORMAT_VERSION;
+  if (source !== undefined) return SOURCE_KIND_FORMAT_VERSION;
+  const isFirstHistory = [history, diverged, successor].every(value => value === undefined);
+  return isFirstHistory ? FORMAT_VERSION : HISTORIES_FORMAT_VERSION;
 }
 
 function encodePromoted(promoted: Promoted): object {
@@ -190,7 +190,7 @@ const COMMON_FIELDS = z.object({
 
 const STORED = z.discriminatedUnion('format', [
   COMMON_FIELDS.extend({
-    format: z.literal([FORMAT_VERSION, HISTORIES_FORMAT_VERSION, KINDS_FORMAT_VERSION]),
+    format: z.literal([FORMAT_VERSION, HISTORIES_FORMAT_VERSION, SOURCE_KIND_FORMAT_VERSION]),
   }),
   // `promoted` is required in this format, so that replication cannot continue from a checkpoint
   // that lacks it.
@@ -275,11 +275,11 @@ export async function readCheckpoints(
 ): Promise<readonly ExistingCheckpoint[]> {
   const { kvs } = await client.range(keysUnder(prefix));
   return (kvs ?? []).flatMap(({ key, value, version }) => {
-    const checkpoint = decodeIfKnown(value ?? EMPTY_BYTES);
+    const checkpoint = tryDecodeCheckpoint(value ?? EMPTY_BYTES);
     // The prefix also holds the keys of --ha instances.
     if (checkpoint === undefined) return [];
-    const isOwn = toByteString(key ?? EMPTY_BYTES) === checkpointKey(prefix, checkpoint.clusterId);
-    return isOwn ? [{ checkpoint, version: toNumber(version) }] : [];
+    const isAtItsKey = toByteString(key ?? EMPTY_BYTES) === checkpointKey(prefix, checkpoint.clusterId);
+    return isAtItsKey ? [{ checkpoint, version: toNumber(version) }] : [];
   });
 }
 
@@ -287,7 +287,7 @@ export async function readCheckpoints(
  * Returns undefined if the value cannot be decoded. It may have been put manually to block an
  * etcd-syncer, come from a newer release, or not be a checkpoint at all.
  */
-export function decodeIfKnown(value: Uint8Array): Checkpoint | undefined {
+export function tryDecodeCheckpoint(value: Uint8Array): Checkpoint | undefined {
   try {
     return decodeCheckpoint(value);
   } catch {

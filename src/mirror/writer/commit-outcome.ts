@@ -1,15 +1,15 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Checkpoint } from './types.ts';
-import { checkpointGone, judgeHistory } from './validate-checkpoint.ts';
+import { checkpointRollbackError, validateHistory } from './validate-checkpoint.ts';
 
 /** The checkpoint key as read from the destination. If it does not exist, the version is 0. */
-interface Found {
+interface ObservedCheckpoint {
   readonly version: number;
   readonly checkpoint: Checkpoint | undefined;
 }
 
 /** What the writer knows about the checkpoint key while responses are missing. */
-interface Unanswered {
+interface UnansweredCommits {
   readonly writerName: string;
   /**
    * The key's version and the checkpoint's index after the last transaction that is known to be
@@ -19,7 +19,7 @@ interface Unanswered {
   readonly index: number;
   /** Checkpoints of the transactions sent since then, in order. */
   readonly sent: readonly Checkpoint[];
-  readonly lineage: Parameters<typeof judgeHistory>[1];
+  readonly lineage: Parameters<typeof validateHistory>[1];
 }
 
 /**
@@ -29,21 +29,21 @@ interface Unanswered {
  * DEST_CHECKPOINT_LOST if the destination was rolled back. A change of history is reported as by
  * validateHistory.
  */
-export function countLanded({ version, checkpoint }: Found, ours: Unanswered): number {
-  const isOurs = checkpoint?.writer === ours.writerName;
-  const steps = version - ours.version;
+export function countCommitted({ version, checkpoint }: ObservedCheckpoint, unanswered: UnansweredCommits): number {
+  const isOwnWrite = checkpoint?.writer === unanswered.writerName;
+  const versionDelta = version - unanswered.version;
   // A lower version from another writer means that the destination was seeded again, not rolled
   // back.
-  if (steps < 0 && (isOurs || checkpoint === undefined)) {
-    throw checkpointGone(checkpoint, ours.index);
+  if (versionDelta < 0 && (isOwnWrite || checkpoint === undefined)) {
+    throw checkpointRollbackError(checkpoint, unanswered.index);
   }
-  if (isOurs && (steps === 0 || isSame(checkpoint, ours.sent[steps - 1]))) return steps;
-  if (!isOurs && checkpoint !== undefined) judgeHistory(checkpoint, ours.lineage);
+  if (isOwnWrite && (versionDelta === 0 || isSame(checkpoint, unanswered.sent[versionDelta - 1]))) return versionDelta;
+  if (!isOwnWrite && checkpoint !== undefined) validateHistory(checkpoint, unanswered.lineage);
   const { writer = '', index = 0 } = checkpoint ?? {};
-  const isOlder = steps < 0 && index < ours.index;
+  const isOlder = versionDelta < 0 && index < unanswered.index;
   const text = 'another writer has changed the checkpoint';
-  const orPutBack = ', or the destination was restored to an older state: restart etcd-syncer to find out which';
-  throw new SyncerError('DEST_FENCED', isOlder ? text + orPutBack : text, { writer, index });
+  const rollbackHint = ', or the destination was restored to an older state: restart etcd-syncer to find out which';
+  throw new SyncerError('DEST_FENCED', isOlder ? text + rollbackHint : text, { writer, index });
 }
 
 /** Returns true if the checkpoint that was read is the one that was written. */

@@ -6,7 +6,7 @@ import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 const MAX_PAIRS = 8_192;
 
 /** A source revision, and a destination revision that contains nothing newer than it. */
-interface Pair {
+interface RevisionPair {
   readonly source: number;
   readonly destination: number;
 }
@@ -23,21 +23,21 @@ interface Pair {
 export class CompactionMirror {
   readonly #client: Pick<EtcdClient, 'compact'>;
   readonly #logger: Logger;
-  readonly #onTrouble: ((error: SyncerError) => void) | undefined;
-  #pairs: Pair[] = [];
+  readonly #onError: ((error: SyncerError) => void) | undefined;
+  #pairs: RevisionPair[] = [];
   /** Minimum number of source revisions between two pairs. */
-  #distance = 1;
-  #hasSaid = false;
+  #minDistance = 1;
+  #hasLoggedFallback = false;
 
   /** @param onError called for each failed compaction */
   constructor(
     client: Pick<EtcdClient, 'compact'>,
     logger: Logger,
-    onTrouble?: (error: SyncerError) => void,
+    onError?: (error: SyncerError) => void,
   ) {
     this.#client = client;
     this.#logger = logger;
-    this.#onTrouble = onTrouble;
+    this.#onError = onError;
   }
 
   /**
@@ -46,7 +46,7 @@ export class CompactionMirror {
    */
   confirmed(source: number, destination: number): void {
     const last = this.#pairs.at(-1);
-    if (destination === 0 || (last !== undefined && source - last.source < this.#distance)) return;
+    if (destination === 0 || (last !== undefined && source - last.source < this.#minDistance)) return;
     while (this.#pairs.length >= MAX_PAIRS) this.#thinOut();
     this.#pairs.push({ source, destination });
   }
@@ -56,16 +56,16 @@ export class CompactionMirror {
    * the result.
    */
   compact(sourceRevision: number): void {
-    const pair = this.#pairs.findLast(({ source }) => source <= sourceRevision) ?? this.#atStart();
+    const pair = this.#pairs.findLast(({ source }) => source <= sourceRevision) ?? this.#oldestPair();
     if (pair === undefined) return;
     this.#pairs = this.#pairs.filter(({ source }) => source >= pair.source);
-    this.#distance = Math.max(1, this.#distance / 2);
+    this.#minDistance = Math.max(1, this.#minDistance / 2);
     this.#client.compact(pair.destination).catch((error: unknown) => {
       if (isEtcdError(error, 'has been compacted')) return;
       const text = 'could not compact the destination';
       const reason = errorText(error);
       this.#logger.warn({ code: 'DEST_NOT_COMPACTED', reason }, text);
-      this.#onTrouble?.(new SyncerError('DEST_NOT_COMPACTED', `${text}: ${reason}`));
+      this.#onError?.(new SyncerError('DEST_NOT_COMPACTED', `${text}: ${reason}`));
     });
   }
 
@@ -74,10 +74,10 @@ export class CompactionMirror {
    * The destination then keeps less history than the source. Without the fallback it would never be
    * compacted if etcd-syncer restarted more often than the source's retention period.
    */
-  #atStart(): Pair | undefined {
+  #oldestPair(): RevisionPair | undefined {
     const [first] = this.#pairs;
-    if (!this.#hasSaid && first !== undefined) {
-      this.#hasSaid = true;
+    if (!this.#hasLoggedFallback && first !== undefined) {
+      this.#hasLoggedFallback = true;
       const text =
         'the source was compacted at a revision from before etcd-syncer started: compacting the destination at its revision at startup';
       this.#logger.info({ revision: first.destination }, text);
@@ -87,10 +87,10 @@ export class CompactionMirror {
 
   /** Doubles the minimum distance, and drops the pairs that are closer together. */
   #thinOut(): void {
-    this.#distance *= 2;
+    this.#minDistance *= 2;
     let kept = Number.NEGATIVE_INFINITY;
     this.#pairs = this.#pairs.filter(({ source }) => {
-      if (source - kept < this.#distance) return false;
+      if (source - kept < this.#minDistance) return false;
       kept = source;
       return true;
     });

@@ -39,7 +39,7 @@ export class EntryQueue {
   }
 
   /** Marks all unconfirmed entries as waiting again. No batch may be in flight. */
-  sendAgain(): void {
+  requeue(): void {
     this.#sent = 0;
   }
 
@@ -61,14 +61,14 @@ export class EntryQueue {
    * Resolves when the queue has room. Rejects if the signal is aborted; call `onStopped` after
    * aborting it.
    */
-  async room(signal: AbortSignal): Promise<void> {
+  async waitForRoom(signal: AbortSignal): Promise<void> {
     while (this.waiting >= MAX_WAITING_ENTRIES || this.#bytes >= MAX_BYTES) {
       signal.throwIfAborted();
       await new Promise<void>(resolve => this.#roomWaiters.push(resolve));
     }
   }
 
-  stopped(): void {
+  onStopped(): void {
     this.#wakeRoomWaiters();
   }
 

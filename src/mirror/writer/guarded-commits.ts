@@ -10,25 +10,25 @@ import { Writer } from '../../etcd/wire/cursor.ts';
 import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
 import { writeDeleteOp, writeVersionCompare } from '../../etcd/wire/txn-encode.ts';
 import { encodeCheckpoint, readCheckpoint } from './checkpoint.ts';
-import { countLanded } from './commit-outcome.ts';
+import { countCommitted } from './commit-outcome.ts';
 import type { DestinationParts } from './parts.ts';
 import { encodeTxn } from './planner/encode.ts';
 import type { KeyOp, TxnOp } from './planner/key-op.ts';
 import { refuseSource } from './refuse-source.ts';
 import type { Checkpoint } from './types.ts';
 import {
-  checkpointFor,
-  judgeCheckpoint,
+  convertCheckpoint,
+  validateCheckpoint,
   type LocalPosition,
   refusePromoted,
-  toCompare,
+  fullComparisonMark,
 } from './validate-checkpoint.ts';
 
 const MAX_RETRY_DELAY_MS = 2_000;
 /** The longest deadline for a batch, as a multiple of the default. */
-const MAX_PATIENCE = 16;
+const MAX_DEADLINE_FACTOR = 16;
 /** A response within this time resets the deadline to the default. */
-const QUICK_MS = 2_000;
+const FAST_RESPONSE_MS = 2_000;
 
 /** Monotonic counters for metrics and status. */
 export interface CommitStats {
@@ -77,7 +77,7 @@ export interface CommitOptions {
  * Checkpoint fields that do not depend on the position. The claim sets them, and every later
  * checkpoint repeats them.
  */
-export type Scope = Pick<Checkpoint, 'filter' | 'skipsAuth' | 'keepsForeign' | 'upstream'>;
+export type CheckpointScope = Pick<Checkpoint, 'filter' | 'skipsAuth' | 'keepsForeign' | 'upstream'>;
 
 /** Checkpoint fields that a claim inherits from the existing checkpoint. */
 type Lineage = Pick<Checkpoint, 'source' | 'history' | 'diverged' | 'seat'>;
@@ -85,21 +85,21 @@ type Lineage = Pick<Checkpoint, 'source' | 'history' | 'diverged' | 'seat'>;
 type PutOp = Extract<KeyOp, { readonly kind: 'put' }>;
 
 /** The result of a transaction request. */
-type Answer =
+type TxnResult =
   | { readonly kind: 'succeeded'; readonly revision: number; readonly bytes: number }
   | { readonly kind: 'guard-failed'; readonly revision: number }
   | { readonly kind: 'error'; readonly error: unknown };
 
 /** A transaction that was sent without waiting for the responses to earlier ones. */
-interface Ahead {
+interface PipelinedTxn {
   readonly checkpoint: Checkpoint;
   /** The encoded checkpoint. */
   readonly value: Uint8Array;
   readonly ops: ReadonlyMap<ByteString, TxnOp>;
   /** Never rejects. */
-  readonly answer: Promise<Answer>;
+  readonly result: Promise<TxnResult>;
   /** True if another transaction was in flight when this one was sent. */
-  readonly isOnTop: boolean;
+  readonly hasPredecessor: boolean;
 }
 
 /**
@@ -118,17 +118,17 @@ export class GuardedCommits {
   readonly #parts: CommitParts;
   readonly #options: CommitOptions;
   #version = 0;
-  #scope: Scope & Lineage = {};
+  #scope: CheckpointScope & Lineage = {};
   #checkpoint: Checkpoint | undefined;
   #checkpointAtMs = 0;
   /** Destination revision of the last finished transaction; 0 if unknown. */
   #predecessorRevision: number | 'refused' = 0;
   /** Pipelined transactions that have not finished, oldest first. */
-  readonly #ahead: Ahead[] = [];
-  #lastAhead: Promise<unknown> = Promise.resolve();
-  #isRepeating = false;
+  readonly #inFlight: PipelinedTxn[] = [];
+  #lastPipelined: Promise<unknown> = Promise.resolve();
+  #isRetrying = false;
   /** A batch's deadline as a multiple of the default. It grows on a slow link. */
-  #patience = 1;
+  #deadlineFactor = 1;
 
   constructor(parts: CommitParts, options: CommitOptions) {
     this.#parts = parts;
@@ -141,16 +141,16 @@ export class GuardedCommits {
   }
 
   /** The number of pipelined transactions that have not finished. */
-  get underWay(): number {
-    return this.#ahead.length;
+  get inFlight(): number {
+    return this.#inFlight.length;
   }
 
   /**
    * True from the failure of a pipelined transaction until all of them have finished. Sending more
    * is pointless until then.
    */
-  get isRepeating(): boolean {
-    return this.#isRepeating;
+  get isRetrying(): boolean {
+    return this.#isRetrying;
   }
 
   /** Time since the last checkpoint was committed. */
@@ -168,7 +168,7 @@ export class GuardedCommits {
    */
   async claim(
     local: LocalPosition,
-    prepare: (found: Checkpoint | undefined) => Promise<Scope & Pick<Checkpoint, 'seeding'>>,
+    prepare: (found: Checkpoint | undefined) => Promise<CheckpointScope & Pick<Checkpoint, 'seeding'>>,
   ): Promise<Checkpoint> {
     const { refuseReversed = async () => undefined } = local;
     return await this.retry('claim the checkpoint at the destination', async () => {
@@ -176,20 +176,20 @@ export class GuardedCommits {
       const found = await readCheckpoint(client, checkpointKey);
       // Only a live source may convert the position of another kind of source. A backup file would
       // roll the destination back.
-      const there = local.source ? checkpointFor(found.checkpoint, local.source) : found.checkpoint;
-      const isFirst = there === undefined;
+      const existing = local.source ? convertCheckpoint(found.checkpoint, local.source) : found.checkpoint;
+      const isFirst = existing === undefined;
       await refuseSource(client, found.answeredBy, local);
-      judgeCheckpoint(there, local);
+      validateCheckpoint(existing, local);
       if (isFirst) await refuseReversed();
-      const { seeding, ...terms } = await prepare(there);
+      const { seeding, ...prepared } = await prepare(existing);
       const source = local.source === 'raft' ? undefined : local.source;
-      const scope = { ...terms, source };
-      const { history, diverged, seat, upstream = [] } = there ?? {};
-      this.#scope = { ...scope, upstream, history, diverged, seat };
+      const scope = { ...prepared, source };
+      const { history, diverged, seat: learnerId, upstream = [] } = existing ?? {};
+      this.#scope = { ...scope, upstream, history, diverged, seat: learnerId };
       const claimed: Checkpoint = {
-        ...(there ?? { clusterId, index: 0, term: 0, revision: 1, partsDone: 0 }),
+        ...(existing ?? { clusterId, index: 0, term: 0, revision: 1, partsDone: 0 }),
         ...scope,
-        seeding: seeding ?? there?.seeding,
+        seeding: seeding ?? existing?.seeding,
         writer: writerName,
       };
       this.#version = found.version;
@@ -201,8 +201,8 @@ export class GuardedCommits {
         // retry reads it again.
         throw new SyncerError('DEST_UNREACHABLE', 'the checkpoint changed while it was being claimed');
       }
-      this.#committed(claimed, toNumber(header?.revision));
-      if (isFirst) await this.#keepFirstClaim(refuseReversed);
+      this.#recordCommit(claimed, toNumber(header?.revision));
+      if (isFirst) await this.#verifyFirstClaim(refuseReversed);
       return claimed;
     });
   }
@@ -229,7 +229,7 @@ export class GuardedCommits {
         throw error;
       }
       await onTooLarge(checkpoint, key, op).catch((reason: unknown) => {
-        throw tooLarge(reason, ops) ?? reason;
+        throw asTooLargeError(reason, ops) ?? reason;
       });
     }
   }
@@ -247,17 +247,17 @@ export class GuardedCommits {
    *
    * Throws like `commit`. If a transaction fails permanently, all later ones fail with it.
    */
-  commitAhead(next: Checkpoint, ops: ReadonlyMap<ByteString, TxnOp>): Promise<'there' | 'refused'> {
-    const before = this.#ahead.at(-1)?.value;
+  commitPipelined(next: Checkpoint, ops: ReadonlyMap<ByteString, TxnOp>): Promise<'there' | 'refused'> {
+    const before = this.#inFlight.at(-1)?.value;
     const checkpoint = { ...next, ...this.#scope };
     const value = encodeCheckpoint(checkpoint);
-    const version = this.#version + this.#ahead.length;
-    const answer = this.#ask(() => this.#encode(value, ops, version, before));
-    const ahead = { checkpoint, value, ops, answer, isOnTop: before !== undefined };
-    this.#ahead.push(ahead);
-    const known = this.#lastAhead.then(() => this.#finishOldest(ahead));
-    this.#lastAhead = known;
-    return known;
+    const version = this.#version + this.#inFlight.length;
+    const result = this.#trySend(() => this.#encode(value, ops, version, before));
+    const txn = { checkpoint, value, ops, result, hasPredecessor: before !== undefined };
+    this.#inFlight.push(txn);
+    const finished = this.#lastPipelined.then(() => this.#finishOldest(txn));
+    this.#lastPipelined = finished;
+    return finished;
   }
 
   /**
@@ -267,7 +267,7 @@ export class GuardedCommits {
    */
   async whileIncomplete<T>(work: () => Promise<T>): Promise<T> {
     const before = this.#checkpoint as Checkpoint;
-    await this.commit({ ...before, seeding: toCompare(before) }, new Map());
+    await this.commit({ ...before, seeding: fullComparisonMark(before) }, new Map());
     const result = await work();
     await this.commit(before, new Map());
     return result;
@@ -294,7 +294,7 @@ export class GuardedCommits {
    * Sets the upstream clusters (see upstreamOf) for all later checkpoints. A change makes a
    * checkpoint due immediately.
    */
-  nameUpstream(upstream: readonly bigint[]): void {
+  setUpstream(upstream: readonly bigint[]): void {
     if (upstream.join() === this.#scope.upstream?.join()) return;
     this.#scope = { ...this.#scope, upstream };
     this.#checkpointAtMs = Number.NEGATIVE_INFINITY;
@@ -304,9 +304,9 @@ export class GuardedCommits {
    * Sets or clears the learner ID for all later checkpoints. A change makes a checkpoint due
    * immediately.
    */
-  nameSeat(seat: bigint | undefined): void {
-    if (seat === this.#scope.seat) return;
-    this.#scope = { ...this.#scope, seat };
+  setLearnerId(learnerId: bigint | undefined): void {
+    if (learnerId === this.#scope.seat) return;
+    this.#scope = { ...this.#scope, seat: learnerId };
     this.#checkpointAtMs = Number.NEGATIVE_INFINITY;
   }
 
@@ -318,12 +318,12 @@ export class GuardedCommits {
     const { logger } = this.#parts;
     const { signal, sleep, onRetry, onRecovered } = this.#options;
     let hasFailed = false;
-    const attemptAndTell = async (): Promise<T> => {
+    const attemptAndNotify = async (): Promise<T> => {
       const result = await attempt();
       if (hasFailed) onRecovered?.();
       return result;
     };
-    return retry(attemptAndTell, {
+    return retry(attemptAndNotify, {
       logger,
       signal,
       ...(sleep === undefined ? {} : { sleep }),
@@ -344,7 +344,7 @@ export class GuardedCommits {
    * at the same moment, at least one sees the other's claim. It withdraws its own, or every later
    * start of either would be refused.
    */
-  async #keepFirstClaim(refuseReversed: () => Promise<void>): Promise<void> {
+  async #verifyFirstClaim(refuseReversed: () => Promise<void>): Promise<void> {
     try {
       await refuseReversed();
     } catch (error) {
@@ -353,27 +353,27 @@ export class GuardedCommits {
     }
   }
 
-  async #finishOldest({ checkpoint, ops, answer, isOnTop }: Ahead): Promise<'there' | 'refused'> {
-    const answered = await answer;
+  async #finishOldest({ checkpoint, ops, result, hasPredecessor }: PipelinedTxn): Promise<'there' | 'refused'> {
+    const outcome = await result;
     this.#options.signal.throwIfAborted();
-    if (answered.kind === 'succeeded') {
-      this.#committed(checkpoint, answered.revision);
-      this.#count(ops, answered.bytes);
-      this.#ahead.shift();
-      this.#isRepeating &&= this.#ahead.length > 0;
+    if (outcome.kind === 'succeeded') {
+      this.#recordCommit(checkpoint, outcome.revision);
+      this.#count(ops, outcome.bytes);
+      this.#inFlight.shift();
+      this.#isRetrying &&= this.#inFlight.length > 0;
       return 'there';
     }
-    this.#isRepeating = true;
+    this.#isRetrying = true;
     // Nothing may be in flight while the checkpoint is read and the transaction is resent.
-    const answers = await Promise.all(this.#ahead.map(behind => behind.answer));
-    const areRefused = answers.every(({ kind }) => kind === 'guard-failed');
-    const isRefused = isOnTop && areRefused && this.#hasOvertaken(answered);
+    const results = await Promise.all(this.#inFlight.map(txn => txn.result));
+    const areRefused = results.every(({ kind }) => kind === 'guard-failed');
+    const isRefused = hasPredecessor && areRefused && this.#hasOvertaken(outcome);
     if (isRefused) {
       this.stats.guardFailures += 1;
       this.#predecessorRevision = 'refused';
     } else await this.#write(checkpoint, ops, true);
-    this.#ahead.shift();
-    this.#isRepeating = this.#ahead.length > 0;
+    this.#inFlight.shift();
+    this.#isRetrying = this.#inFlight.length > 0;
     return isRefused ? 'refused' : 'there';
   }
 
@@ -382,12 +382,12 @@ export class GuardedCommits {
    * case it definitely had no effect. A later refusal could be the response to a proxy's retry of a
    * request that succeeded.
    */
-  #hasOvertaken(answer: Answer): boolean {
-    if (answer.kind !== 'guard-failed') return false;
-    return this.#predecessorRevision === 'refused' || answer.revision < this.#predecessorRevision;
+  #hasOvertaken(result: TxnResult): boolean {
+    if (result.kind !== 'guard-failed') return false;
+    return this.#predecessorRevision === 'refused' || result.revision < this.#predecessorRevision;
   }
 
-  async #ask(encode: () => Uint8Array): Promise<Answer> {
+  async #trySend(encode: () => Uint8Array): Promise<TxnResult> {
     try {
       const request = encode();
       const { succeeded, header } = await this.#send(request);
@@ -403,8 +403,8 @@ export class GuardedCommits {
     const { client } = this.#parts;
     const { signal } = this.#options;
     const sentMs = performance.now();
-    const response = await client.txn(request, this.#patience, signal);
-    if (performance.now() - sentMs < QUICK_MS) this.#patience = 1;
+    const response = await client.txn(request, this.#deadlineFactor, signal);
+    if (performance.now() - sentMs < FAST_RESPONSE_MS) this.#deadlineFactor = 1;
     return response;
   }
 
@@ -418,10 +418,10 @@ export class GuardedCommits {
     let bytes = 0;
     await this.retry('write a batch', async () => {
       if (isUncertain) {
-        if (await this.#landed(checkpoint)) return;
+        if (await this.#wasCommitted(checkpoint)) return;
         // The destination responds but did not receive the batch, so the link may be too slow for
         // its size.
-        this.#patience = Math.min(MAX_PATIENCE, 2 * this.#patience);
+        this.#deadlineFactor = Math.min(MAX_DEADLINE_FACTOR, 2 * this.#deadlineFactor);
       }
       // Encode on every attempt, because a lease recovery may have advanced the guard's version.
       const request = this.#encode(encodeCheckpoint(checkpoint), ops, this.#version);
@@ -429,7 +429,7 @@ export class GuardedCommits {
       try {
         const { succeeded, header } = await this.#send(request);
         if (succeeded) {
-          this.#committed(checkpoint, toNumber(header?.revision));
+          this.#recordCommit(checkpoint, toNumber(header?.revision));
           return;
         }
       } catch (error) {
@@ -439,10 +439,10 @@ export class GuardedCommits {
           throw new SyncerError('DEST_LEASE_LOST', text, {}, { cause: error });
         }
         isUncertain = true;
-        throw tooLarge(error, ops) ?? error;
+        throw asTooLargeError(error, ops) ?? error;
       }
       this.stats.guardFailures += 1;
-      if (!(await this.#landed(checkpoint))) {
+      if (!(await this.#wasCommitted(checkpoint))) {
         // The checkpoint is unchanged, so the --ha leader key must be gone. Retry, and let
         // `Leadership` decide what happens next.
         throw new SyncerError('DEST_UNREACHABLE', 'the transaction guard failed although the checkpoint is unchanged');
@@ -463,26 +463,26 @@ export class GuardedCommits {
    * Reads the checkpoint to find out whether a transaction was committed although its response was
    * lost. Later transactions may have been committed too.
    */
-  async #landed(checkpoint: Checkpoint): Promise<boolean> {
+  async #wasCommitted(checkpoint: Checkpoint): Promise<boolean> {
     const { client, checkpointKey, writerName } = this.#parts;
     const found = await readCheckpoint(client, checkpointKey);
-    const isFirst = this.#ahead[0]?.checkpoint === checkpoint;
+    const isFirst = this.#inFlight[0]?.checkpoint === checkpoint;
     const { history = 0, diverged } = this.#scope;
-    const steps = countLanded(found, {
+    const committedCount = countCommitted(found, {
       writerName,
       version: this.#version,
       index: this.#checkpoint?.index ?? 0,
-      sent: isFirst ? this.#ahead.map(ahead => ahead.checkpoint) : [checkpoint],
+      sent: isFirst ? this.#inFlight.map(txn => txn.checkpoint) : [checkpoint],
       lineage: { history, isGone: diverged !== undefined },
     });
-    if (steps === 0) return false;
+    if (committedCount === 0) return false;
     // The revision that was read belongs to the last committed transaction. Those of earlier ones
     // are unknown.
-    this.#committed(checkpoint, steps === 1 ? found.revision : 0);
+    this.#recordCommit(checkpoint, committedCount === 1 ? found.revision : 0);
     return true;
   }
 
-  #committed(checkpoint: Checkpoint, destinationRevision: number): void {
+  #recordCommit(checkpoint: Checkpoint, destinationRevision: number): void {
     this.#version += 1;
     this.#checkpoint = checkpoint;
     this.#predecessorRevision = destinationRevision;
@@ -508,14 +508,14 @@ export class GuardedCommits {
  * Returns DEST_TOO_LARGE if a single put exceeds the destination's limit, where a smaller batch
  * would not help.
  */
-function tooLarge(error: unknown, ops: ReadonlyMap<ByteString, TxnOp>): SyncerError | undefined {
+function asTooLargeError(error: unknown, ops: ReadonlyMap<ByteString, TxnOp>): SyncerError | undefined {
   const [[key, op] = []] = ops;
   if (ops.size !== 1 || key === undefined || op?.kind !== 'put') return undefined;
   if (!(error instanceof SyncerError) || error.code !== 'DEST_LIMITS') return undefined;
-  const its = `the value of ${JSON.stringify(key)} is ${op.value.length} bytes`;
+  const sizeText = `the value of ${JSON.stringify(key)} is ${op.value.length} bytes`;
   // If a proxy or load balancer refused it, the client's message already says what to do.
   const text = isEtcdError(error, 'etcdserver: request is too large')
-    ? `${its}, more than ${String(error.details.endpoint)} accepts in one request: raise --max-request-bytes on the destination's members above the source's value`
-    : `${its}: ${error.message}`;
+    ? `${sizeText}, more than ${String(error.details.endpoint)} accepts in one request: raise --max-request-bytes on the destination's members above the source's value`
+    : `${sizeText}: ${error.message}`;
   return new SyncerError('DEST_TOO_LARGE', text, error.details, { cause: error });
 }

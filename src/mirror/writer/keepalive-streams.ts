@@ -9,11 +9,11 @@ import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
  * Several streams are needed because a member handles each stream's keepalives serially, and may
  * have to forward each to the leader.
  */
-const MOST_STREAMS = 8;
+const MAX_STREAMS = 8;
 /** Per stream. Keepalives that the member has not read yet are buffered in this process. */
-const MOST_UNANSWERED = 250;
+const MAX_UNANSWERED = 250;
 /** Another stream is opened when each open one has this many unanswered keepalives. */
-const MANY_UNANSWERED = 20;
+const BUSY_THRESHOLD = 20;
 const RECONNECT_MS = 500;
 /** Gives a proxy time to notice that the old streams have closed. */
 const RESTART_MS = 200;
@@ -34,7 +34,7 @@ interface KeepaliveStreamsOptions {
    * Called with the TTL in seconds from each response. 0 or less means that the destination does
    * not have the lease.
    */
-  readonly onAnswer: (id: bigint, ttl: number) => void;
+  readonly onResponse: (id: bigint, ttl: number) => void;
   /**
    * Called for each lease that had no response when its stream was closed. `isStalled` is true if a
    * stream was open but silent.
@@ -54,11 +54,11 @@ export class KeepaliveStreams {
   /** Streams that accept keepalives. */
   #open: readonly OpenStream[] = [];
   /** Retired streams that are waiting for their last responses. */
-  #spent: readonly OpenStream[] = [];
+  #retired: readonly OpenStream[] = [];
   #reconnectAtMs = 0;
   #connecting = false;
   #stopped = false;
-  #reported = false;
+  #hasLoggedOutage = false;
 
   constructor(options: KeepaliveStreamsOptions) {
     this.#options = options;
@@ -66,7 +66,7 @@ export class KeepaliveStreams {
 
   /** How many keepalives may be sent now. */
   get room(): number {
-    return this.#open.reduce((room, { unanswered }) => room + MOST_UNANSWERED - unanswered.size, 0);
+    return this.#open.reduce((room, { unanswered }) => room + MAX_UNANSWERED - unanswered.size, 0);
   }
 
   /** Call only while `room` is positive. */
@@ -83,16 +83,16 @@ export class KeepaliveStreams {
    *
    * @param lifetimeMs must be shorter than the keepalive interval of every lease
    */
-  tend(stallMs: number, lifetimeMs: number): void {
+  maintain(stallMs: number, lifetimeMs: number): void {
     const now = performance.now();
-    const stalled = [...this.#open, ...this.#spent].find(
+    const stalled = [...this.#open, ...this.#retired].find(
       ({ unanswered, waitingSinceMs }) => unanswered.size > 0 && now - waitingSinceMs > stallMs,
     );
-    if (stalled !== undefined) this.#ended(stalled, `no response within ${stallMs} ms`, true);
+    if (stalled !== undefined) this.#onStreamBroken(stalled, `no response within ${stallMs} ms`, true);
     this.#retire(now - lifetimeMs);
     const { length } = this.#open;
-    if (this.#connecting || length === MOST_STREAMS || now < this.#reconnectAtMs) return;
-    if (this.#open.every(({ unanswered }) => unanswered.size >= MANY_UNANSWERED)) {
+    if (this.#connecting || length === MAX_STREAMS || now < this.#reconnectAtMs) return;
+    if (this.#open.every(({ unanswered }) => unanswered.size >= BUSY_THRESHOLD)) {
       void this.#connect();
     }
   }
@@ -102,7 +102,7 @@ export class KeepaliveStreams {
    * ones.
    */
   restart(): void {
-    if (this.#open.length + this.#spent.length === 0) return;
+    if (this.#open.length + this.#retired.length === 0) return;
     this.#reconnectAtMs = performance.now() + RESTART_MS;
     this.#cancelAll(false);
   }
@@ -118,10 +118,10 @@ export class KeepaliveStreams {
    */
   #retire(openedBeforeMs: number): void {
     const isOld = ({ openedMs }: OpenStream): boolean => openedMs < openedBeforeMs;
-    if (this.#spent.length === 0 && !this.#open.some(isOld)) return;
-    const old = [...this.#spent, ...this.#open.filter(isOld)];
+    if (this.#retired.length === 0 && !this.#open.some(isOld)) return;
+    const old = [...this.#retired, ...this.#open.filter(isOld)];
     this.#open = this.#open.filter(stream => !isOld(stream));
-    this.#spent = old.filter(({ unanswered }) => unanswered.size > 0);
+    this.#retired = old.filter(({ unanswered }) => unanswered.size > 0);
     for (const { call, unanswered } of old) if (unanswered.size === 0) call.cancel();
   }
 
@@ -133,33 +133,33 @@ export class KeepaliveStreams {
       const { endpoint } = client;
       const openedMs = performance.now();
       const stream = { call, endpoint, openedMs, unanswered: new Set<bigint>(), waitingSinceMs: 0 };
-      call.on('data', (answer: pb.LeaseKeepAliveResponse) => this.#answered(stream, answer));
-      call.on('error', (error: ServiceError) => this.#failed(stream, error));
-      call.on('end', () => this.#ended(stream, 'closed by the destination'));
+      call.on('data', (response: pb.LeaseKeepAliveResponse) => this.#onResponse(stream, response));
+      call.on('error', (error: ServiceError) => this.#onStreamError(stream, error));
+      call.on('end', () => this.#onStreamBroken(stream, 'closed by the destination'));
       if (this.#stopped) call.cancel();
       else this.#open = [...this.#open, stream];
     } catch (error) {
       this.#reconnectAtMs = performance.now() + RECONNECT_MS;
-      this.#report(toSyncerError(error).message);
+      this.#logOutage(toSyncerError(error).message);
     } finally {
       this.#connecting = false;
     }
   }
 
-  #answered(stream: OpenStream, answer: pb.LeaseKeepAliveResponse): void {
-    this.#reported = false;
+  #onResponse(stream: OpenStream, response: pb.LeaseKeepAliveResponse): void {
+    this.#hasLoggedOutage = false;
     stream.waitingSinceMs = performance.now();
-    const id = toBigInt(answer.ID);
+    const id = toBigInt(response.ID);
     stream.unanswered.delete(id);
-    this.#options.onAnswer(id, toNumber(answer.TTL));
+    this.#options.onResponse(id, toNumber(response.TTL));
   }
 
-  #failed(stream: OpenStream, error: ServiceError): void {
-    if (!this.#isKnown(stream)) return;
+  #onStreamError(stream: OpenStream, error: ServiceError): void {
+    if (!this.#isLive(stream)) return;
     // Only the auth token was rejected, so keep the shared connection. The next stream gets a new
     // token.
     if (this.#options.client.dropTokenAfter(error)) this.#cancelAll(false);
-    else this.#ended(stream, errorText(error));
+    else this.#onStreamBroken(stream, errorText(error));
   }
 
   /**
@@ -167,32 +167,32 @@ export class KeepaliveStreams {
    * would time out in turn while holding the keepalives that the previous one left unanswered. New
    * streams use another endpoint if there is one.
    */
-  #ended(stream: OpenStream, reason: string, isStalled = false): void {
-    if (!this.#isKnown(stream)) return;
+  #onStreamBroken(stream: OpenStream, reason: string, isStalled = false): void {
+    if (!this.#isLive(stream)) return;
     this.#reconnectAtMs = performance.now() + RECONNECT_MS;
     this.#options.client.failOver(stream.endpoint);
-    this.#report(reason);
+    this.#logOutage(reason);
     this.#cancelAll(isStalled);
   }
 
   /** False for a stream that has already been closed. */
-  #isKnown(stream: OpenStream): boolean {
-    return this.#open.includes(stream) || this.#spent.includes(stream);
+  #isLive(stream: OpenStream): boolean {
+    return this.#open.includes(stream) || this.#retired.includes(stream);
   }
 
   #cancelAll(isStalled: boolean): void {
-    const ended = [...this.#open, ...this.#spent];
+    const ended = [...this.#open, ...this.#retired];
     this.#open = [];
-    this.#spent = [];
+    this.#retired = [];
     for (const { call, unanswered } of ended) {
       call.cancel();
       for (const id of unanswered) this.#options.onUnanswered(id, isStalled);
     }
   }
 
-  #report(reason: string): void {
-    if (this.#reported) return;
-    this.#reported = true;
+  #logOutage(reason: string): void {
+    if (this.#hasLoggedOutage) return;
+    this.#hasLoggedOutage = true;
     this.#options.logger.warn({ code: 'DEST_UNREACHABLE', reason }, 'the keepalive stream is down');
   }
 }

@@ -5,16 +5,16 @@ import type { DestinationParts } from './parts.ts';
 import type { Checkpoint } from './types.ts';
 
 /** Delay from an unanswered request to the first check of its user or role. */
-const FIRST_MS = 30_000;
+const FIRST_DELAY_MS = 30_000;
 /** Checks end once the delay would exceed this. */
-const LAST_MS = 24 * 3_600_000;
+const MAX_DELAY_MS = 24 * 3_600_000;
 
-export interface LateAuthOptions {
+export interface AuthRecheckOptions {
   readonly commits: GuardedCommits;
   /** Aborted when the writer stops. */
   readonly signal: AbortSignal;
   /** Defaults to FIRST_DELAY_MS. */
-  readonly lateAuthMs?: number | undefined;
+  readonly authRecheckMs?: number | undefined;
   readonly onDue: () => void;
 }
 
@@ -24,13 +24,13 @@ export interface LateAuthOptions {
  * cannot be made conditional. The delay doubles after each check, so a late change stays in effect
  * for at most about as long as it took to arrive.
  */
-export class LateAuth {
+export class AuthRecheck {
   readonly #parts: DestinationParts;
-  readonly #options: LateAuthOptions;
+  readonly #options: AuthRecheckOptions;
   readonly #timers = new Map<string, NodeJS.Timeout>();
   readonly #due = new Set<string>();
 
-  constructor(parts: DestinationParts, options: LateAuthOptions) {
+  constructor(parts: DestinationParts, options: AuthRecheckOptions) {
     this.#parts = parts;
     this.#options = options;
     options.signal.addEventListener('abort', () => {
@@ -52,15 +52,15 @@ export class LateAuth {
    *
    * @param subject a user or role, in the form that `auth settle` accepts
    */
-  note(subject: string): void {
-    this.#lookAfter(subject, this.#options.lateAuthMs ?? FIRST_MS);
+  schedule(subject: string): void {
+    this.#scheduleCheck(subject, this.#options.authRecheckMs ?? FIRST_DELAY_MS);
   }
 
   /**
    * Brings the users and roles that are due to their state at the source. No other write may be in
    * flight.
    */
-  async settle(wanted: AuthState): Promise<void> {
+  async run(wanted: AuthState): Promise<void> {
     const { client, auth, logger } = this.#parts;
     const { commits } = this.#options;
     const subjects = new Set(this.#due);
@@ -75,15 +75,15 @@ export class LateAuth {
     logger.info({ subjects: [...subjects] }, text);
   }
 
-  #lookAfter(subject: string, waitMs: number): void {
+  #scheduleCheck(subject: string, waitMs: number): void {
     clearTimeout(this.#timers.get(subject));
     this.#timers.delete(subject);
-    if (waitMs > LAST_MS || this.#options.signal.aborted) return;
-    const look = (): void => {
+    if (waitMs > MAX_DELAY_MS || this.#options.signal.aborted) return;
+    const markDue = (): void => {
       this.#due.add(subject);
-      this.#lookAfter(subject, waitMs * 2);
+      this.#scheduleCheck(subject, waitMs * 2);
       this.#options.onDue();
     };
-    this.#timers.set(subject, setTimeout(look, waitMs).unref());
+    this.#timers.set(subject, setTimeout(markDue, waitMs).unref());
   }
 }

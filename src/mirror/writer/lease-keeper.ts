@@ -7,7 +7,7 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { leaseKeys, leaseTimes, revokeLease } from '../../etcd/client/leases.ts';
 import { KeepaliveStreams } from './keepalive-streams.ts';
-import { LeaseDoubts, type LeaseSeen } from './lease-doubts.ts';
+import { LeaseVerifier, type LeaseObservation } from './lease-doubts.ts';
 import type { LeaseScope } from './lease-scope.ts';
 import { KeepaliveWheel } from './planner/keepalive-wheel.ts';
 import type { TxnOp } from './planner/key-op.ts';
@@ -18,7 +18,7 @@ const TICK_MS = 100;
 const MAX_PER_TICK = 1_000;
 const REQUESTS_IN_FLIGHT = 64;
 /** Three keepalives per TTL, so that two may be lost. */
-const KEEPALIVE_SHARE = 3;
+const KEEPALIVES_PER_TTL = 3;
 /** An adopted lease may be about to expire, so its first keepalive is sent within this time. */
 const FIRST_KEEPALIVE_MS = 1_000;
 /**
@@ -27,21 +27,21 @@ const FIRST_KEEPALIVE_MS = 1_000;
  * endpoint.
  */
 const STALL_MS = 10_000;
-const LEAST_STALL_MS = 1_000;
+const MIN_STALL_MS = 1_000;
 /**
  * A stream is used for this fraction of the keepalive interval. The rest is left for its last
  * responses.
  */
-const STREAM_SHARE = 1 / 2;
+const STREAM_LIFETIME_FRACTION = 1 / 2;
 /**
  * `renew` starts over on new streams after this long without a response, and doubles the timeout
  * each time.
  */
-const RENEW_MS = 2_000;
+const RENEW_TIMEOUT_MS = 2_000;
 /** Minimum interval between two reports that the destination does not renew leases. */
-const TELL_MS = 60_000;
+const REPORT_INTERVAL_MS = 60_000;
 /** Allows time for the server to revoke an expired lease. It checks for them every 500 ms. */
-const ENDED_MS = 1_500;
+const EXPIRY_MARGIN_MS = 1_500;
 
 /** Counters for metrics and status. */
 interface LeaseStats {
@@ -63,22 +63,22 @@ export class LeaseKeeper {
   readonly #floorSeconds: number;
   readonly #logger: Logger;
   readonly #onLost: (id: bigint) => void;
-  readonly #onTrouble: (error: SyncerError) => void;
+  readonly #onError: (error: SyncerError) => void;
   /** The TTL of each lease at the destination in seconds, as far as it is known. */
   readonly #ttls = new Map<bigint, number>();
   readonly #wheel: KeepaliveWheel;
   readonly #streams: KeepaliveStreams;
-  readonly #doubts: LeaseDoubts;
+  readonly #verifier: LeaseVerifier;
   /** When DEST_LEASES_END was last reported. */
-  #toldAtMs = Number.NEGATIVE_INFINITY;
+  #reportedAtMs = Number.NEGATIVE_INFINITY;
   readonly #unclaimed = new Set<bigint>();
   /** Adopted leases for which no response has confirmed a renewal yet. */
-  readonly #unseen = new Set<bigint>();
+  readonly #unverified = new Set<bigint>();
   /**
    * Adopted leases whose TTL is shorter than the source's but at least the floor, which suggests
    * that etcd-syncer granted them.
    */
-  readonly #short = new Set<bigint>();
+  readonly #tooShort = new Set<bigint>();
   /** Leases that `renew` is waiting for. */
   #awaited = new Set<bigint>();
   #timer: NodeJS.Timeout | undefined;
@@ -92,26 +92,26 @@ export class LeaseKeeper {
     floorSeconds: number,
     logger: Logger,
     onLost: (id: bigint) => void,
-    onTrouble: (error: SyncerError) => void = () => undefined,
+    onError: (error: SyncerError) => void = () => undefined,
   ) {
     this.#client = client;
     this.#floorSeconds = floorSeconds;
     this.#logger = logger;
     this.#onLost = onLost;
-    this.#onTrouble = onTrouble;
-    this.#doubts = new LeaseDoubts({
+    this.#onError = onError;
+    this.#verifier = new LeaseVerifier({
       client,
       logger,
-      onSeen: (id, seen) => this.#seen(id, seen),
+      onObserved: (id, observation) => this.#onObserved(id, observation),
     });
     this.#wheel = new KeepaliveWheel(TICK_MS, nowMs());
     this.#streams = new KeepaliveStreams({
       client,
       logger,
-      onAnswer: (id, ttl) => this.#answered(id, ttl),
+      onResponse: (id, ttl) => this.#onKeepaliveResponse(id, ttl),
       onUnanswered: (id, isStalled) => {
         if (this.#ttls.has(id)) this.#wheel.schedule(id, nowMs());
-        if (isStalled) this.#doubts.add(id);
+        if (isStalled) this.#verifier.add(id);
       },
     });
   }
@@ -127,7 +127,7 @@ export class LeaseKeeper {
       client: this.#client,
       scope,
       logger: this.#logger,
-      onDecided: (id, action) => this.#decided(id, action),
+      onDecided: (id, action) => this.#onDecided(id, action),
     });
     this.#shared = { scope, leases };
   }
@@ -179,12 +179,12 @@ export class LeaseKeeper {
     const due = new Set(ids.filter(id => this.#ttls.has(id)));
     this.#awaited = due;
     this.start();
-    for (let patienceMs = RENEW_MS; due.size > 0; patienceMs *= 2) {
+    for (let timeoutMs = RENEW_TIMEOUT_MS; due.size > 0; timeoutMs *= 2) {
       // A proxy responds much later on a stream that has already carried the lease.
       this.#streams.restart();
       for (const id of due) this.#wheel.schedule(id, nowMs());
       let left = due.size;
-      for (let sinceMs = nowMs(); due.size > 0 && nowMs() - sinceMs < patienceMs; ) {
+      for (let sinceMs = nowMs(); due.size > 0 && nowMs() - sinceMs < timeoutMs; ) {
         await pause(TICK_MS, signal);
         if (due.size < left) sinceMs = nowMs();
         left = due.size;
@@ -205,21 +205,21 @@ export class LeaseKeeper {
    * True for a lease that was adopted from an earlier process, and that this process has not
    * renewed yet.
    */
-  isUnseen(id: bigint): boolean {
-    return this.#unseen.has(id);
+  isUnverified(id: bigint): boolean {
+    return this.#unverified.has(id);
   }
 
-  get hasShort(): boolean {
-    return this.#short.size > 0;
+  get hasTooShort(): boolean {
+    return this.#tooShort.size > 0;
   }
 
   /**
    * Returns and clears the leases that an earlier process granted with a shorter TTL than the
    * source now has.
    */
-  takeShort(): readonly bigint[] {
-    const ids = [...this.#short];
-    this.#short.clear();
+  takeTooShort(): readonly bigint[] {
+    const ids = [...this.#tooShort];
+    this.#tooShort.clear();
     return ids;
   }
 
@@ -239,8 +239,8 @@ export class LeaseKeeper {
   /**
    * Returns true if the destination has the lease with exactly the TTL that `sourceTtl` maps to.
    */
-  async isAsWanted(id: bigint, sourceTtl: number): Promise<boolean> {
-    return (await this.#ttlThere(id)) === this.#wantedTtl(sourceTtl);
+  async hasWantedTtl(id: bigint, sourceTtl: number): Promise<boolean> {
+    return (await this.#fetchTtl(id)) === this.#wantedTtl(sourceTtl);
   }
 
   /** Returns true if `ttl` at the destination is at least the TTL that `sourceTtl` maps to. */
@@ -253,8 +253,8 @@ export class LeaseKeeper {
    * keepalive reveals its actual TTL.
    */
   adopt(id: bigint, sourceTtl: number): void {
-    this.#unseen.add(id);
-    this.#note(id, this.#wantedTtl(sourceTtl));
+    this.#unverified.add(id);
+    this.#setTtl(id, this.#wantedTtl(sourceTtl));
     this.#wheel.schedule(id, nowMs() + Math.random() * FIRST_KEEPALIVE_MS);
   }
 
@@ -263,9 +263,9 @@ export class LeaseKeeper {
    *
    * @param divisor the first keepalive is due after `ttl / divisor`
    */
-  hold(id: bigint, ttl: number, share = KEEPALIVE_SHARE): void {
-    this.#note(id, ttl);
-    this.#wheel.schedule(id, nowMs() + (ttl * 1_000) / share);
+  trackGranted(id: bigint, ttl: number, divisor = KEEPALIVES_PER_TTL): void {
+    this.#setTtl(id, ttl);
+    this.#wheel.schedule(id, nowMs() + (ttl * 1_000) / divisor);
   }
 
   /**
@@ -296,7 +296,7 @@ export class LeaseKeeper {
       this.#unclaimed.delete(id);
       if (await this.#grantNew(id, sourceTtl)) return;
       const wanted = this.#wantedTtl(sourceTtl);
-      const ttl = await this.#ttlThere(id);
+      const ttl = await this.#fetchTtl(id);
       // It may have expired in the meantime.
       if (ttl <= 0 && (await this.#grantNew(id, sourceTtl))) return;
       if (ttl < wanted) {
@@ -336,36 +336,36 @@ export class LeaseKeeper {
    */
   async revokeAbandoned(ids: Set<bigint>): Promise<number> {
     if (this.#floorSeconds === 0) return 0;
-    let gone = 0;
+    let revokedCount = 0;
     await inParallel([...ids], REQUESTS_IN_FLIGHT, async id => {
-      const isLong = (await this.#ttlThere(id)) >= this.#floorSeconds;
+      const isLong = (await this.#fetchTtl(id)) >= this.#floorSeconds;
       // The lease may have come into use during the lookups. Revoking it then would delete its keys
       // unnoticed.
       if (isLong && (await this.#isEmpty(id)) && !this.#ttls.has(id)) {
         await this.#revokeOne(id);
-        gone += 1;
+        revokedCount += 1;
       }
       ids.delete(id);
     });
-    return gone;
+    return revokedCount;
   }
 
   forget(id: bigint): void {
     this.#ttls.delete(id);
     this.#awaited.delete(id);
-    this.#unseen.delete(id);
-    this.#short.delete(id);
+    this.#unverified.delete(id);
+    this.#tooShort.delete(id);
     if (this.#ttls.size === 0) this.#shortestTtl = Number.POSITIVE_INFINITY;
     this.#wheel.remove(id);
   }
 
-  #note(id: bigint, ttl: number): void {
+  #setTtl(id: bigint, ttl: number): void {
     this.#ttls.set(id, ttl);
     this.#shortestTtl = Math.min(this.#shortestTtl, ttl);
   }
 
   /** A lease's granted TTL at the destination, in seconds. */
-  async #ttlThere(id: bigint): Promise<number> {
+  async #fetchTtl(id: bigint): Promise<number> {
     return (await leaseTimes(this.#client, id)).granted;
   }
 
@@ -376,15 +376,15 @@ export class LeaseKeeper {
   /** Returns false if a lease with this ID already exists. */
   async #grantNew(id: bigint, sourceTtl: number): Promise<boolean> {
     try {
-      const answer = await this.#client.leaseGrant(id, this.#wantedTtl(sourceTtl));
-      if (answer.error) {
-        throw new SyncerError('DEST_REFUSED', `lease ${id.toString(16)}: ${answer.error}`);
+      const response = await this.#client.leaseGrant(id, this.#wantedTtl(sourceTtl));
+      if (response.error) {
+        throw new SyncerError('DEST_REFUSED', `lease ${id.toString(16)}: ${response.error}`);
       }
       // The server raises a TTL that is below its own minimum.
-      const { ttl } = answer;
-      this.#note(id, ttl);
+      const { ttl } = response;
+      this.#setTtl(id, ttl);
       this.#wheel.schedule(id, nowMs() + Math.random() * intervalMs(ttl));
-      this.#shared?.leases.granted(id);
+      this.#shared?.leases.onGranted(id);
       this.stats.granted += 1;
       return true;
     } catch (error) {
@@ -419,11 +419,11 @@ export class LeaseKeeper {
   #tick(): void {
     if (this.#ttls.size === 0) return;
     const now = nowMs();
-    const stallMs = Math.max(LEAST_STALL_MS, Math.min(STALL_MS, intervalMs(this.#shortestTtl)));
-    this.#streams.tend(stallMs, intervalMs(this.#shortestTtl) * STREAM_SHARE);
-    void this.#doubts.ask();
+    const stallMs = Math.max(MIN_STALL_MS, Math.min(STALL_MS, intervalMs(this.#shortestTtl)));
+    this.#streams.maintain(stallMs, intervalMs(this.#shortestTtl) * STREAM_LIFETIME_FRACTION);
+    void this.#verifier.poll();
     const room = Math.min(MAX_PER_TICK, this.#streams.room);
-    for (const id of this.#wheel.due(now, room)) {
+    for (const id of this.#wheel.takeDue(now, room)) {
       const ttl = this.#ttls.get(id);
       if (ttl === undefined || this.#shared?.leases.requestRenewal(id) === false) continue;
       this.#streams.send(id);
@@ -433,47 +433,47 @@ export class LeaseKeeper {
     void this.#shared?.leases.lookUpQueued();
   }
 
-  #decided(id: bigint, action: LeaseAction): void {
+  #onDecided(id: bigint, action: LeaseAction): void {
     if (!this.#ttls.has(id)) return;
     if (action === 'renew') this.#wheel.schedule(id, nowMs());
     else if (action === 'leave') this.#awaited.delete(id);
     else this.forget(id);
   }
 
-  #answered(id: bigint, ttl: number): void {
+  #onKeepaliveResponse(id: bigint, ttl: number): void {
     const known = this.#ttls.get(id);
     if (known === undefined) return;
-    if (ttl <= 0) this.#lost(id);
+    if (ttl <= 0) this.#handleLost(id);
     // A member responds with the granted TTL, which may be lower than assumed. A proxy that cannot
     // renew responds with the remaining time. A lookup tells the two apart.
-    else if (ttl < known) this.#doubts.add(id, ttl);
-    else this.#renewed(id, ttl);
+    else if (ttl < known) this.#verifier.add(id, ttl);
+    else this.#onRenewed(id, ttl);
   }
 
-  #seen(id: bigint, { granted, left, answered }: LeaseSeen): void {
+  #onObserved(id: bigint, { granted, left, keepaliveTtl }: LeaseObservation): void {
     if (!this.#ttls.has(id)) return;
-    if (left <= 0) this.#lost(id);
-    else if (answered === granted) this.#renewed(id, granted);
+    if (left <= 0) this.#handleLost(id);
+    else if (keepaliveTtl === granted) this.#onRenewed(id, granted);
     // Without a response, less than half the TTL remaining counts as not renewed, since a keepalive
     // is overdue by then.
-    else if (answered !== undefined || left < granted / 2) this.#notRenewed(id, left);
+    else if (keepaliveTtl !== undefined || left < granted / 2) this.#onNotRenewed(id, left);
   }
 
-  #renewed(id: bigint, ttl: number): void {
+  #onRenewed(id: bigint, ttl: number): void {
     this.#awaited.delete(id);
-    const wasSeen = !this.#unseen.delete(id);
+    const wasVerified = !this.#unverified.delete(id);
     const expected = this.#ttls.get(id) ?? 0;
-    this.#shared?.leases.renewed(id);
+    this.#shared?.leases.onRenewed(id);
     if (ttl === expected) return;
     // The TTL changed, so another pair's promotion has recreated the lease. Any key bound to it at
     // that moment is gone.
-    if (wasSeen && this.#shared?.leases.isInUse(id)) this.#onLost(id);
-    if (ttl < expected && ttl >= this.#floorSeconds) this.#short.add(id);
-    this.#note(id, ttl);
+    if (wasVerified && this.#shared?.leases.isInUse(id)) this.#onLost(id);
+    if (ttl < expected && ttl >= this.#floorSeconds) this.#tooShort.add(id);
+    this.#setTtl(id, ttl);
     this.#wheel.schedule(id, nowMs() + intervalMs(ttl));
   }
 
-  #lost(id: bigint): void {
+  #handleLost(id: bigint): void {
     this.forget(id);
     this.stats.lost += 1;
     this.#onLost(id);
@@ -483,17 +483,17 @@ export class LeaseKeeper {
    * Reports a lease that the destination does not renew. It will expire with its keys, and is
    * restored once that is detected. Fails over to another endpoint, which may be able to renew it.
    */
-  #notRenewed(id: bigint, remaining: number): void {
+  #onNotRenewed(id: bigint, remaining: number): void {
     this.#awaited.delete(id);
     const now = nowMs();
-    const endsMs = now + remaining * 1_000 + ENDED_MS;
-    this.#wheel.schedule(id, Math.min(endsMs, now + intervalMs(this.#ttls.get(id) ?? 0)));
-    if (now - this.#toldAtMs < TELL_MS) return;
-    this.#toldAtMs = now;
+    const expiresMs = now + remaining * 1_000 + EXPIRY_MARGIN_MS;
+    this.#wheel.schedule(id, Math.min(expiresMs, now + intervalMs(this.#ttls.get(id) ?? 0)));
+    if (now - this.#reportedAtMs < REPORT_INTERVAL_MS) return;
+    this.#reportedAtMs = now;
     const { endpoint, endpoints } = this.#client;
     const text = `${endpoint} does not renew leases: they expire at the destination after their TTL, and their keys are deleted`;
     this.#logger.error({ code: 'DEST_LEASES_END', lease: id.toString(16), remaining }, text);
-    this.#onTrouble(new SyncerError('DEST_LEASES_END', text));
+    this.#onError(new SyncerError('DEST_LEASES_END', text));
     if (endpoints.length > 1) this.#client.failOver(endpoint);
   }
 }
@@ -509,5 +509,5 @@ function nowMs(): number {
 }
 
 function intervalMs(ttlSeconds: number): number {
-  return (ttlSeconds * 1_000) / KEEPALIVE_SHARE;
+  return (ttlSeconds * 1_000) / KEEPALIVES_PER_TTL;
 }

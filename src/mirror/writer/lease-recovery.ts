@@ -12,7 +12,7 @@ import type { Checkpoint } from './types.ts';
 
 const LOOKUPS_IN_FLIGHT = 64;
 /** Maximum number of lease IDs in a log line. */
-const NAMED_LEASES = 5;
+const MAX_LOGGED_LEASES = 5;
 
 /** The state at the destination's checkpoint. */
 export type ConfirmedState = StateReader & {
@@ -24,7 +24,7 @@ interface LeaseRecoveryOptions {
   /** Returns the TTL in seconds of a lease whose grant is not confirmed yet. */
   readonly queuedTtl: (id: bigint) => number | undefined;
   /** Resolves when the local state has caught up with everything that was confirmed. */
-  readonly stateNoted: () => Promise<void>;
+  readonly stateUpdated: () => Promise<void>;
 }
 
 /**
@@ -56,14 +56,14 @@ export class LeaseRecovery {
   }
 
   /** Sets the state from which lost leases and their keys are restored. */
-  use(state: ConfirmedState): void {
+  setState(state: ConfirmedState): void {
     this.#state = state;
   }
 
   /** Adopts those of the state's leases that exist at the destination. */
   async adopt(state: ConfirmedState): Promise<void> {
     const scope = this.#scope;
-    for (const id of await this.#leasesThere(() => leaseIdsOf(state))) {
+    for (const id of await this.#listDestinationLeases(() => leaseIdsOf(state))) {
       const lease = state.getLease(id);
       if (lease !== undefined) this.#adoptOne(id, lease.ttl, state, scope);
     }
@@ -78,16 +78,16 @@ export class LeaseRecovery {
   async reconcile(state: ConfirmedState): Promise<void> {
     const { leases } = this.#parts;
     const scope = this.#scope;
-    this.use(state);
-    const there = await this.#leasesThere(() => leaseIdsOf(state));
+    this.setState(state);
+    const existing = await this.#listDestinationLeases(() => leaseIdsOf(state));
     const missing: bigint[] = [];
     for (const [id, { ttl }] of [...state.leases()]) {
-      if (there.has(id)) this.#adoptOne(id, ttl, state, scope);
+      if (existing.has(id)) this.#adoptOne(id, ttl, state, scope);
       else missing.push(id);
-      there.delete(id);
+      existing.delete(id);
     }
     // The remaining leases are at the destination but not in the state.
-    leases.noteUnclaimed(there);
+    leases.noteUnclaimed(existing);
     await this.recover(missing);
   }
 
@@ -95,18 +95,18 @@ export class LeaseRecovery {
    * Revokes those of the given leases that still exist at the destination. Their keys must already
    * be deleted.
    */
-  async revokeLeftOver(ids: readonly bigint[]): Promise<void> {
+  async revokeOrphaned(ids: readonly bigint[]): Promise<void> {
     if (ids.length === 0) return;
     const { leases } = this.#parts;
     const { commits } = this.#options;
     await commits.retry('revoke orphaned leases', async () => {
-      const there = await visibleLeaseIds(this.#parts.client, () => ids);
-      await leases.revoke(new Set(ids.filter(id => there.has(id))));
+      const existing = await visibleLeaseIds(this.#parts.client, () => ids);
+      await leases.revoke(new Set(ids.filter(id => existing.has(id))));
     });
   }
 
   /** Recovers any lease that the operations use and the destination has lost. */
-  async recoverOf(ops: ReadonlyMap<ByteString, TxnOp>): Promise<void> {
+  async recoverForOps(ops: ReadonlyMap<ByteString, TxnOp>): Promise<void> {
     const { client } = this.#parts;
     const ids = new Set<bigint>();
     for (const op of ops.values()) if (op.kind !== 'delete' && op.lease !== 0n) ids.add(op.lease);
@@ -131,7 +131,7 @@ export class LeaseRecovery {
     return new LeaseScope(this.#parts.filter, this.#options.commits.checkpoint);
   }
 
-  #leasesThere(candidates: () => Iterable<bigint>): Promise<Set<bigint>> {
+  #listDestinationLeases(candidates: () => Iterable<bigint>): Promise<Set<bigint>> {
     const { client } = this.#parts;
     const { commits } = this.#options;
     return commits.retry('list leases', () => visibleLeaseIds(client, candidates));
@@ -149,8 +149,8 @@ export class LeaseRecovery {
    */
   async #restore(ids: readonly bigint[], isNeeded: (id: bigint) => boolean): Promise<void> {
     const { leases, logger } = this.#parts;
-    const { queuedTtl, stateNoted } = this.#options;
-    await stateNoted();
+    const { queuedTtl, stateUpdated } = this.#options;
+    await stateUpdated();
     const grants = new Map<bigint, number>();
     for (const id of ids) {
       // A lease whose grant is not confirmed yet has no keys at the destination.
@@ -168,7 +168,7 @@ export class LeaseRecovery {
       await commits.retry('grant lost leases again', () => leases.grant(grants));
       return await this.#putKeys(grants.keys());
     });
-    const named = [...grants.keys()].slice(0, NAMED_LEASES).map(id => id.toString(16));
+    const named = [...grants.keys()].slice(0, MAX_LOGGED_LEASES).map(id => id.toString(16));
     logger.warn(
       { code: 'DEST_LEASE_LOST', leases: grants.size, keys, named },
       'restored leases that the destination had lost',
@@ -202,7 +202,7 @@ export function* leasedKeys(
   filter: KeyFilter,
   limits: TxnLimits,
 ): Generator<ReadonlyMap<ByteString, KeyOp>> {
-  const gathered = new OpBuffer(limits);
+  const buffer = new OpBuffer(limits);
   for (const id of ids) {
     // Collect the keys first, because a store cursor must not stay open across a request.
     for (const key of [...state.scanAttachments(id)]) {
@@ -210,9 +210,9 @@ export function* leasedKeys(
       const record: KeyRecord | undefined = state.getKey(key);
       if (mapped === undefined || record === undefined) continue;
       const put = { kind: 'put', value: record.value, lease: id } as const;
-      gathered.add(mapped, filter.sharesKeys ? { ...put, was: id } : put);
-      if (gathered.isFull) yield* splitOps(gathered.take().ops, limits);
+      buffer.add(mapped, filter.sharesKeys ? { ...put, expectedLease: id } : put);
+      if (buffer.isFull) yield* splitOps(buffer.take().ops, limits);
     }
   }
-  yield* splitOps(gathered.take().ops, limits);
+  yield* splitOps(buffer.take().ops, limits);
 }

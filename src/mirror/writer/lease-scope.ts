@@ -1,7 +1,7 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { StateReader } from '../../base/model/changes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
-import { filterMark } from './checkpoint.ts';
+import { filterHash } from './checkpoint.ts';
 import { ownershipOf } from './ownership.ts';
 import type { Checkpoint } from './types.ts';
 
@@ -27,14 +27,14 @@ export class LeaseScope {
    * False when a promotion is resumed with different prefixes from those replicated. No key can be
    * attributed then.
    */
-  readonly #isFilterRight: boolean;
+  readonly #filterMatchesCheckpoint: boolean;
 
   constructor(filter: KeyFilter, checkpoint: ScopeCheckpoint | undefined) {
     this.#filter = filter;
     this.#ownsAllTargets = ownershipOf(filter, checkpoint).keys;
-    this.#isFilterRight =
-      checkpoint?.filter === undefined || checkpoint.filter === filterMark(filter);
-    this.isFiltered = !filter.isIdentity || !this.#isFilterRight;
+    this.#filterMatchesCheckpoint =
+      checkpoint?.filter === undefined || checkpoint.filter === filterHash(filter);
+    this.isFiltered = !filter.isIdentity || !this.#filterMatchesCheckpoint;
     this.isShared = this.isFiltered || !this.#ownsAllTargets;
   }
 
@@ -60,12 +60,12 @@ export class LeaseScope {
 
   /** True when this key of the source is replicated. */
   replicates(sourceKey: ByteString): boolean {
-    return this.#isFilterRight && this.#filter.map(sourceKey) !== undefined;
+    return this.#filterMatchesCheckpoint && this.#filter.map(sourceKey) !== undefined;
   }
 
   /** True if this destination key is in a replicated range. */
   covers(key: ByteString): boolean {
-    return this.#isFilterRight && this.#filter.isTarget(key);
+    return this.#filterMatchesCheckpoint && this.#filter.isTarget(key);
   }
 
   /** True when every one of these destination keys was written by this pair. */

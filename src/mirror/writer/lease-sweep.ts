@@ -5,7 +5,7 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { leaseIds } from '../../etcd/client/leases.ts';
 import type { LeaseKeeper } from './lease-keeper.ts';
 
-const EVERY_MS = 30_000;
+const SWEEP_INTERVAL_MS = 30_000;
 
 interface LeaseSweepOptions {
   readonly client: EtcdClient;
@@ -17,7 +17,7 @@ interface LeaseSweepOptions {
    * it ends, clients grant leases of their own.
    */
   readonly isDue: () => boolean;
-  readonly everyMs?: number;
+  readonly intervalMs?: number;
 }
 
 /**
@@ -36,24 +36,24 @@ export class LeaseSweep {
 
   /** Sweeps until the signal is aborted. A failure is logged, and does not stop the next sweep. */
   async run(): Promise<void> {
-    const { signal, everyMs = EVERY_MS, logger, isDue } = this.#options;
-    let before: ReadonlySet<bigint> = new Set();
+    const { signal, intervalMs = SWEEP_INTERVAL_MS, logger, isDue } = this.#options;
+    let previous: ReadonlySet<bigint> = new Set();
     while (!signal.aborted) {
       try {
-        before = isDue() ? await this.#look(before) : new Set();
+        previous = isDue() ? await this.#sweep(previous) : new Set();
       } catch (error) {
         logger.debug({ reason: errorText(error) }, 'could not check for orphaned leases');
       }
-      await sleep(everyMs, undefined, { signal, ref: false }).catch(() => undefined);
+      await sleep(intervalMs, undefined, { signal, ref: false }).catch(() => undefined);
     }
   }
 
   /** Sweeps once, and returns the destination's untracked leases. */
-  async #look(before: ReadonlySet<bigint>): Promise<ReadonlySet<bigint>> {
+  async #sweep(previous: ReadonlySet<bigint>): Promise<ReadonlySet<bigint>> {
     const { client, leases, logger } = this.#options;
-    const foreign = (await leaseIds(client)).filter(id => !leases.has(id));
-    const revoked = await leases.revokeAbandoned(new Set(foreign.filter(id => before.has(id))));
+    const untracked = (await leaseIds(client)).filter(id => !leases.has(id));
+    const revoked = await leases.revokeAbandoned(new Set(untracked.filter(id => previous.has(id))));
     if (revoked > 0) logger.info({ leases: revoked }, 'revoked orphaned leases');
-    return new Set(foreign);
+    return new Set(untracked);
   }
 }

@@ -20,18 +20,18 @@ const MAX_SMALL_ID = 127;
  * The fence lease lasts a year, because it is never renewed and the destination may be down in the
  * meantime.
  */
-const TTL_SECONDS = 31_536_000;
-const AGAIN_MS = 100;
+const FENCE_TTL_SECONDS = 31_536_000;
+const RETRY_DELAY_MS = 100;
 /**
  * How long an unanswered request may still be applied. A member abandons a client's request after
  * seven seconds.
  */
-const LATE_MS = 15_000;
+const LATE_REQUEST_MS = 15_000;
 /** The value of the fence key after a put was sent without the fence lease. */
 const UNFENCED = Buffer.from('unfenced');
-const NOTHING: ReadonlyMap<ByteString, TxnOp> = new Map();
+const NO_OPS: ReadonlyMap<ByteString, TxnOp> = new Map();
 
-interface LonePutParts {
+interface StandalonePutParts {
   readonly client: Pick<EtcdClient, 'put' | 'range' | 'leaseGrant' | 'leaseRevoke'>;
   readonly checkpointKey: ByteString;
 }
@@ -51,13 +51,13 @@ type Put = Extract<KeyOp, { readonly kind: 'put' }>;
  * Meanwhile, the checkpoint marks the entry as partly written. After a crash, the next process
  * revokes the fence and sends the entry again.
  */
-export class LonePut {
-  readonly #client: LonePutParts['client'];
+export class StandalonePut {
+  readonly #client: StandalonePutParts['client'];
   readonly #commits: Commits;
   /** A key bound to the fence, so that the next process can find a fence that was left behind. */
   readonly #fenceKey: ByteString;
 
-  constructor(parts: LonePutParts, commits: Commits) {
+  constructor(parts: StandalonePutParts, commits: Commits) {
     this.#client = parts.client;
     this.#commits = commits;
     this.#fenceKey = (parts.checkpointKey + utf8ToByteString('/fence')) as ByteString;
@@ -71,53 +71,53 @@ export class LonePut {
   async write(checkpoint: Checkpoint, key: ByteString, op: Put): Promise<void> {
     const commits = this.#commits;
     const before = commits.checkpoint as Checkpoint;
-    const isWhole = before.partsDone === 0 && before.seeding === undefined;
-    const partly = isWhole ? { ...before, partsDone: 1 } : before;
+    const isConsistent = before.partsDone === 0 && before.seeding === undefined;
+    const partial = isConsistent ? { ...before, partsDone: 1 } : before;
     do {
-      const fence = await commits.retry('grant a lease', () => this.#grant());
-      const note = (value: Uint8Array): Promise<void> =>
-        commits.commit(partly, new Map([[this.#fenceKey, { kind: 'put', value, lease: fence }]]));
-      await note(EMPTY_BYTES);
+      const fence = await commits.retry('grant a lease', () => this.#grantFence());
+      const putFenceKey = (value: Uint8Array): Promise<void> =>
+        commits.commit(partial, new Map([[this.#fenceKey, { kind: 'put', value, lease: fence }]]));
+      await putFenceKey(EMPTY_BYTES);
       try {
-        if (!(await this.#isPut(key, op.value, fence))) {
-          await note(UNFENCED);
+        if (!(await this.#tryFencedPut(key, op.value, fence))) {
+          await putFenceKey(UNFENCED);
           const attempts = await this.#put(key, op.value, 0n);
           // The only attempt got a response, so no delayed copy can arrive.
-          if (attempts === 1) await note(EMPTY_BYTES);
+          if (attempts === 1) await putFenceKey(EMPTY_BYTES);
         }
       } catch (error) {
         // A put that is too large is never applied.
-        if (isTooLarge(error)) await note(EMPTY_BYTES);
-        await this.end();
-        await commits.commit(before, NOTHING);
+        if (isTooLarge(error)) await putFenceKey(EMPTY_BYTES);
+        await this.revokeFence();
+        await commits.commit(before, NO_OPS);
         throw error;
       }
-      await commits.commit(partly, new Map([[key, { kind: 'bind', lease: op.lease }]]));
-      await this.end();
+      await commits.commit(partial, new Map([[key, { kind: 'bind', lease: op.lease }]]));
+      await this.revokeFence();
       // A delayed copy may have arrived before the fence was revoked, or a lease recovery may have
       // restored the old value.
-    } while (!(await commits.retry('read a value', () => this.#isThere(key, op))));
-    await commits.commit(checkpoint, NOTHING);
+    } while (!(await commits.retry('read a value', () => this.#isWritten(key, op))));
+    await commits.commit(checkpoint, NO_OPS);
   }
 
   /** Revokes the fence, if there is one, and with it the keys that an unfinished put left bound to it. */
-  async end(): Promise<void> {
+  async revokeFence(): Promise<void> {
     const client = this.#client;
     const commits = this.#commits;
     await commits.retry('revoke the fence lease of a large value', async () => {
       const { kvs } = await client.range({ key: fromByteString(this.#fenceKey) });
       const lease = toBigInt(kvs?.[0]?.lease);
       if (lease === 0n) return;
-      if (kvs?.[0]?.value?.length) await sleep(LATE_MS);
+      if (kvs?.[0]?.value?.length) await sleep(LATE_REQUEST_MS);
       await revokeLease(client, lease);
     });
   }
 
   /** Grants the fence under the smallest free lease ID. */
-  async #grant(): Promise<bigint> {
+  async #grantFence(): Promise<bigint> {
     for (let id = 1n; ; id += 1n) {
       try {
-        await this.#client.leaseGrant(id, TTL_SECONDS);
+        await this.#client.leaseGrant(id, FENCE_TTL_SECONDS);
         return id;
       } catch (error) {
         if (id === BigInt(MAX_SMALL_ID) || !isEtcdError(error, 'lease already exists')) throw error;
@@ -139,7 +139,7 @@ export class LonePut {
   }
 
   /** Puts the value with the fence lease. Returns false if that makes the request too large. */
-  async #isPut(key: ByteString, value: Uint8Array, fence: bigint): Promise<boolean> {
+  async #tryFencedPut(key: ByteString, value: Uint8Array, fence: bigint): Promise<boolean> {
     try {
       await this.#put(key, value, fence);
       return true;
@@ -149,14 +149,14 @@ export class LonePut {
     }
   }
 
-  async #isThere(key: ByteString, op: Put): Promise<boolean> {
+  async #isWritten(key: ByteString, op: Put): Promise<boolean> {
     const { kvs } = await this.#client.range({ key: fromByteString(key) });
     const found = kvs?.[0];
     const isSame =
       found !== undefined &&
       toBigInt(found.lease) === op.lease &&
       Buffer.compare(found.value ?? EMPTY_BYTES, op.value) === 0;
-    if (!isSame) await sleep(AGAIN_MS);
+    if (!isSame) await sleep(RETRY_DELAY_MS);
     return isSame;
   }
 }

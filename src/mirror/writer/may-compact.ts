@@ -2,7 +2,7 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 
 /** A revision that no cluster reaches, and that readers of the log can still decode as a safe integer. */
-const NEVER = Number.MAX_SAFE_INTEGER;
+const UNREACHABLE_REVISION = Number.MAX_SAFE_INTEGER;
 
 /**
  * Returns true if the client's user may compact, which requires the root role from 3.4.42, 3.5.28,
@@ -11,7 +11,7 @@ const NEVER = Number.MAX_SAFE_INTEGER;
  */
 export async function mayCompact(client: Pick<EtcdClient, 'compact'>): Promise<boolean> {
   try {
-    await client.compact(NEVER);
+    await client.compact(UNREACHABLE_REVISION);
     return true;
   } catch (error) {
     if (isEtcdError(error, 'is a future revision')) return true;

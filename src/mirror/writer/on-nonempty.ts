@@ -2,12 +2,12 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { checkpointKey, filterMark, readCheckpoints } from './checkpoint.ts';
-import type { Scope } from './guarded-commits.ts';
+import { checkpointKey, filterHash, readCheckpoints } from './checkpoint.ts';
+import type { CheckpointScope } from './guarded-commits.ts';
 import { targetPages } from './key-pages.ts';
 import type { DestinationParts } from './parts.ts';
-import type { Checkpoint, Seeding } from './types.ts';
-import { toCompare } from './validate-checkpoint.ts';
+import type { Checkpoint, SeedingMark } from './types.ts';
+import { fullComparisonMark } from './validate-checkpoint.ts';
 
 /** The policy for keys that the destination already holds before the first write. */
 export type OnNonempty = 'refuse' | 'merge' | 'prune';
@@ -23,11 +23,11 @@ interface ClaimOptions {
  *
  * @param found the destination's checkpoint
  */
-export async function claimTerms(
+export async function planClaim(
   found: Checkpoint | undefined,
   { client, filter, auth, logger }: DestinationParts,
   { onNonempty, isSourceGone }: ClaimOptions,
-): Promise<Scope & Pick<Checkpoint, 'seeding'>> {
+): Promise<CheckpointScope & Pick<Checkpoint, 'seeding'>> {
   const replicatesAuth = auth !== undefined;
   // A comparison needs the source. In a promotion without it, changed prefixes are an error and
   // nothing is pruned.
@@ -37,8 +37,8 @@ export async function claimTerms(
   const lacksAuth = found?.skipsAuth === true && replicatesAuth;
   // Other clients' leases may have deleted replicated keys while no process was watching. Compare,
   // unless that would delete those clients' keys.
-  const isShared = filter.sharesKeys && (found?.index ?? 0) > 0 && keepsForeign(found, mode);
-  const seeding = (lacksAuth || isShared) && !isSourceGone ? toCompare(found) : needed;
+  const mayLackSharedKeys = filter.sharesKeys && (found?.index ?? 0) > 0 && keepsForeign(found, mode);
+  const seeding = (lacksAuth || mayLackSharedKeys) && !isSourceGone ? fullComparisonMark(found) : needed;
   if (found?.keepsForeign === true && mode === 'prune') {
     logger.warn('--on-nonempty=prune: keys that exist only at the destination will be deleted');
   }
@@ -49,7 +49,7 @@ export async function claimTerms(
     );
   }
   return {
-    filter: filterMark(filter),
+    filter: filterHash(filter),
     skipsAuth: !replicatesAuth || (lacksAuth && isSourceGone),
     keepsForeign: onNonempty === 'merge' || keepsForeign(found, mode),
     seeding,
@@ -58,7 +58,7 @@ export async function claimTerms(
 
 /** Returns true if the destination was written with different prefixes. */
 function hasOtherFilter(found: Checkpoint | undefined, filter: KeyFilter): boolean {
-  return found?.filter !== undefined && found.filter !== filterMark(filter);
+  return found?.filter !== undefined && found.filter !== filterHash(filter);
 }
 
 /**
@@ -83,10 +83,10 @@ export async function neededSeeding(
   client: EtcdClient,
   filter: KeyFilter,
   mode: OnNonempty,
-): Promise<Seeding | undefined> {
+): Promise<SeedingMark | undefined> {
   return found === undefined
     ? await seedingWithoutCheckpoint(client, filter, mode)
-    : seedingBehindCheckpoint(found, filter, mode);
+    : seedingWithCheckpoint(found, filter, mode);
 }
 
 /**
@@ -99,9 +99,9 @@ async function seedingWithoutCheckpoint(
   client: EtcdClient,
   filter: KeyFilter,
   mode: OnNonempty,
-): Promise<Seeding | undefined> {
+): Promise<SeedingMark | undefined> {
   if (mode === 'merge') {
-    await refuseFormer(client, filter);
+    await refuseFormerCluster(client, filter);
     return undefined;
   }
   const pages = targetPages({
@@ -113,7 +113,7 @@ async function seedingWithoutCheckpoint(
     retry: (_, attempt) => attempt(),
   });
   for await (const [first] of pages) {
-    if (mode === 'prune') return toCompare(undefined);
+    if (mode === 'prune') return fullComparisonMark(undefined);
     throw new SyncerError(
       'DEST_NOT_EMPTY',
       `the destination already holds keys, such as ${JSON.stringify(first?.[0])}`,
@@ -128,11 +128,11 @@ async function seedingWithoutCheckpoint(
  * ID. Its former keys would be treated as foreign, and those that it no longer has would stay
  * forever.
  */
-async function refuseFormer(client: EtcdClient, filter: KeyFilter): Promise<void> {
-  const mark = filterMark(filter);
+async function refuseFormerCluster(client: EtcdClient, filter: KeyFilter): Promise<void> {
+  const hash = filterHash(filter);
   const former = (await readCheckpoints(client, filter.checkpointPrefix)).find(
-    ({ checkpoint: { filter: theirs, successor, promoted } }) =>
-      theirs === mark && successor === undefined && promoted === undefined,
+    ({ checkpoint: { filter: otherHash, successor, promoted } }) =>
+      otherHash === hash && successor === undefined && promoted === undefined,
   );
   if (former === undefined) return;
   const id = former.checkpoint.clusterId.toString(16);
@@ -146,15 +146,15 @@ async function refuseFormer(client: EtcdClient, filter: KeyFilter): Promise<void
  * `refuse`, DEST_NOT_EMPTY is thrown instead. It is also compared when foreign keys that were kept
  * so far are now to be pruned.
  */
-function seedingBehindCheckpoint(
+function seedingWithCheckpoint(
   found: Checkpoint,
   filter: KeyFilter,
   mode: OnNonempty,
-): Seeding | undefined {
+): SeedingMark | undefined {
   if (hasOtherFilter(found, filter)) refuseMisjoined(found, filter);
-  if (found.keepsForeign === true && mode === 'prune') return toCompare(found);
+  if (found.keepsForeign === true && mode === 'prune') return fullComparisonMark(found);
   if (!hasOtherFilter(found, filter)) return undefined;
-  if (mode !== 'refuse') return toCompare(found);
+  if (mode !== 'refuse') return fullComparisonMark(found);
   throw new SyncerError(
     'DEST_NOT_EMPTY',
     'the destination was written with a different --prefix, --exclude-prefix or --dest-prefix: use the previous values, or set --on-nonempty to merge or prune to compare it with the source',
@@ -168,7 +168,7 @@ function seedingBehindCheckpoint(
  */
 function refuseMisjoined(found: Checkpoint, filter: KeyFilter): void {
   const text = filter.concatenatedText;
-  if (text === undefined || found.filter !== filterMark({ text })) return;
+  if (text === undefined || found.filter !== filterHash({ text })) return;
   const key = checkpointKey(filter.checkpointPrefix, found.clusterId);
   throw new SyncerError(
     'DEST_PATHS_MISJOINED',

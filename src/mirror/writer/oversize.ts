@@ -6,7 +6,7 @@ import { type KeyOp, splitOps } from './planner/key-op.ts';
 import type { EntryEffects } from './types.ts';
 
 /** Number of keys compared per request. */
-const PIECE_KEYS = 2_000;
+const CHUNK_KEYS = 2_000;
 
 type Operations = ReadonlyMap<ByteString, KeyOp>;
 
@@ -23,7 +23,7 @@ interface OversizeOptions {
  *
  * @param keepsForeign true if keys that exist only at the destination must be kept
  */
-export async function partsOf(
+export async function splitOversize(
   { entry, batch: { ops } }: OversizeEntry,
   options: OversizeOptions,
   keepsForeign: boolean,
@@ -52,17 +52,17 @@ async function asRangeDelete(
   const keys = [...ops.keys()].sort();
   // Each chunk ends at the first key of the next, so that responses stay small and etcd counts
   // every key only once.
-  for (let at = 0; at < keys.length; at += PIECE_KEYS) {
-    const piece = keys.slice(at, at + PIECE_KEYS);
-    const start = at === 0 ? range.start : (piece[0] as ByteString);
+  for (let at = 0; at < keys.length; at += CHUNK_KEYS) {
+    const chunk = keys.slice(at, at + CHUNK_KEYS);
+    const start = at === 0 ? range.start : (chunk[0] as ByteString);
     const { kvs } = await client.range({
       key: Buffer.from(start, 'latin1'),
-      range_end: Buffer.from(keys[at + PIECE_KEYS] ?? rangeEnd, 'latin1'),
+      range_end: Buffer.from(keys[at + CHUNK_KEYS] ?? rangeEnd, 'latin1'),
       keys_only: true,
-      limit: piece.length + 1,
+      limit: chunk.length + 1,
     });
-    const held = (kvs ?? []).map(({ key }) => toByteString(key ?? EMPTY_BYTES));
-    if (held.length !== piece.length || held.some((key, i) => key !== piece[i])) return undefined;
+    const existing = (kvs ?? []).map(({ key }) => toByteString(key ?? EMPTY_BYTES));
+    if (existing.length !== chunk.length || existing.some((key, i) => key !== chunk[i])) return undefined;
   }
   return new Map([[range.start, { kind: 'delete', rangeEnd }]]);
 }

@@ -31,7 +31,7 @@ export function ownershipOf(
  * Returns true for the lease of a service registry's session. Only this pair binds keys to it, even
  * at a shared destination.
  */
-export function isOfSession(
+export function isSessionLease(
   lease: bigint,
   filter: KeyFilter,
   state: Pick<StateReader, 'getLease'>,
@@ -47,11 +47,11 @@ export function isOfSession(
  * @param owned the users and roles of an earlier local state, which are not foreign
  */
 export function foreignAuth(
-  there: AuthState,
+  existing: AuthState,
   source: AuthState,
-  ours?: AuthState,
+  owned?: AuthState,
 ): { readonly users: readonly ByteString[]; readonly roles: readonly ByteString[] } {
-  const foreign = (what: 'users' | 'roles'): ByteString[] =>
-    [...there[what].keys()].filter(name => !source[what].has(name) && !ours?.[what].has(name));
+  const foreign = (kind: 'users' | 'roles'): ByteString[] =>
+    [...existing[kind].keys()].filter(name => !source[kind].has(name) && !owned?.[kind].has(name));
   return { users: foreign('users'), roles: foreign('roles') };
 }

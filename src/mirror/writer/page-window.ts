@@ -3,9 +3,9 @@ import { type ByteString, prefixEnd } from '../../base/model/bytes.ts';
 /**
  * A window narrows above MAX_KEYS keys. It widens below MIN_KEYS, which are hardly worth a request.
  */
-const MOST_KEYS = 8_000;
-const LEAST_KEYS = 1_000;
-const MORE = 16;
+const MAX_KEYS = 8_000;
+const MIN_KEYS = 1_000;
+const WIDEN_FACTOR = 16;
 const LAST_BYTE = 0xff;
 
 /**
@@ -20,7 +20,7 @@ export class PageWindow {
   #depth: number;
   #width = 1;
   /** True if the last window covered all remaining keys at its depth. */
-  #isWhole = true;
+  #coversRest = true;
 
   /** @param prefix the common prefix of all keys to be read */
   constructor(prefix: ByteString) {
@@ -34,29 +34,29 @@ export class PageWindow {
    */
   endOf(start: string): string | undefined {
     this.#depth = Math.min(this.#depth, start.length);
-    const above = Math.max(this.#prefix.length, this.#depth - 1);
-    const code = start.charCodeAt(above) + this.#width;
-    this.#isWhole = this.#depth <= this.#prefix.length || code > LAST_BYTE;
-    const begin = start.slice(0, above) as ByteString;
-    return this.#isWhole ? prefixEnd(begin) : begin + String.fromCharCode(code);
+    const byteIndex = Math.max(this.#prefix.length, this.#depth - 1);
+    const code = start.charCodeAt(byteIndex) + this.#width;
+    this.#coversRest = this.#depth <= this.#prefix.length || code > LAST_BYTE;
+    const head = start.slice(0, byteIndex) as ByteString;
+    return this.#coversRest ? prefixEnd(head) : head + String.fromCharCode(code);
   }
 
   /**
    * Adapts the window to a response. `count` is the number of keys in the window; `first` and
    * `last` are the page's first and last keys, if any.
    */
-  seen(count: number, first = '', last = ''): void {
-    if (count > MOST_KEYS) {
-      this.#depth = Math.max(this.#depth + 1, commonLength(first, last));
+  adapt(count: number, first = '', last = ''): void {
+    if (count > MAX_KEYS) {
+      this.#depth = Math.max(this.#depth + 1, commonPrefixLength(first, last));
       this.#width = 1;
-    } else if (count < LEAST_KEYS && this.#isWhole) {
+    } else if (count < MIN_KEYS && this.#coversRest) {
       this.#depth = Math.max(this.#prefix.length, this.#depth - 1);
       this.#width = 1;
-    } else if (count < LEAST_KEYS) this.#width *= MORE;
+    } else if (count < MIN_KEYS) this.#width *= WIDEN_FACTOR;
   }
 }
 
-function commonLength(a: string, b: string): number {
+function commonPrefixLength(a: string, b: string): number {
   let length = 0;
   while (length < a.length && a[length] === b[length]) length += 1;
   return length;

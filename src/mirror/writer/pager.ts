@@ -74,7 +74,7 @@ export class Pager {
   advance({ count, isMore, keys, bytes, first, last }: PageSummary): void {
     const { maxKeys, pageBytes = PAGE_BYTES } = this.#options;
     const windowEnd = this.#next?.end;
-    this.#window.seen(count, first, last);
+    this.#window.adapt(count, first, last);
     if (isMore && last !== undefined) this.#next = this.#windowFrom(successor(last));
     else if (windowEnd === undefined || windowEnd === this.#end) this.#next = undefined;
     else this.#next = this.#windowFrom(windowEnd);

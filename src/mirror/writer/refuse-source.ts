@@ -4,13 +4,13 @@ import { toId } from '../../etcd/client/int64.ts';
 import { leaseTimes } from '../../etcd/client/leases.ts';
 
 /** TTL of the probe lease, which expires by itself if the check is interrupted. */
-const PROBE_SECONDS = 10;
+const PROBE_TTL_SECONDS = 10;
 
 /** The facts about the source that distinguish it from the destination. */
 export interface SourceIdentity {
   readonly clusterId: bigint;
   /** The member ID of etcd-syncer's learner in the source, if it has one. */
-  readonly seat?: bigint | undefined;
+  readonly learnerId?: bigint | undefined;
   /** True if the source is gone, so that no write can loop back. */
   readonly isGone?: boolean;
 }
@@ -30,16 +30,16 @@ export interface SourceIdentity {
 export async function refuseSource(
   client: Pick<EtcdClient, 'memberList'>,
   answeredBy: bigint,
-  { clusterId, seat, isGone }: SourceIdentity,
+  { clusterId, learnerId, isGone }: SourceIdentity,
 ): Promise<void> {
   if (answeredBy !== clusterId || isGone === true) return;
-  if (seat !== undefined) {
+  if (learnerId !== undefined) {
     const { members } = await client.memberList();
     const ids = (members ?? []).map(({ ID }) => toId(ID)).filter(id => id !== 0n);
     // `etcd grpc-proxy` lists only itself, without an ID, which reveals nothing about the members.
-    if (ids.length > 0 && !ids.includes(seat)) return;
+    if (ids.length > 0 && !ids.includes(learnerId)) return;
   }
-  throw sameCluster(clusterId);
+  throw sameClusterError(clusterId);
 }
 
 /**
@@ -51,15 +51,15 @@ export async function refuseSharedLeases(
   source: Pick<EtcdClient, 'leaseTimeToLive'>,
   clusterId: bigint,
 ): Promise<void> {
-  const { id } = await client.leaseGrant(0n, PROBE_SECONDS);
+  const { id } = await client.leaseGrant(0n, PROBE_TTL_SECONDS);
   try {
-    if ((await leaseTimes(source, id)).granted > 0) throw sameCluster(clusterId);
+    if ((await leaseTimes(source, id)).granted > 0) throw sameClusterError(clusterId);
   } finally {
     await client.leaseRevoke(id);
   }
 }
 
-export function sameCluster(clusterId: bigint): SyncerError {
+export function sameClusterError(clusterId: bigint): SyncerError {
   const text = `the source and the destination are the same cluster, ${clusterId.toString(16)}`;
   return new SyncerError('SAME_CLUSTER', text);
 }

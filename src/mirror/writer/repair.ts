@@ -6,14 +6,14 @@ import { toBigInt } from '../../etcd/client/int64.ts';
 import { leaseKeys, leaseTimes } from '../../etcd/client/leases.ts';
 import { readAuth } from '../../etcd/client/read-auth.ts';
 import { authDifference } from './auth/auth-difference.ts';
-import { isText } from './auth/auth-subject.ts';
+import { isUtf8Name } from './auth/auth-subject.ts';
 import type { GuardedCommits } from './guarded-commits.ts';
 import { type ConfirmedState, type LeaseRecovery, leasedKeys } from './lease-recovery.ts';
 import { LeaseScope } from './lease-scope.ts';
-import { foreignAuth, isOfSession, type Ownership, ownershipOf } from './ownership.ts';
+import { foreignAuth, isSessionLease, type Ownership, ownershipOf } from './ownership.ts';
 import type { DestinationParts } from './parts.ts';
 import { type KeyOp, OpBuffer, opOf, splitOps } from './planner/key-op.ts';
-import type { HeldKey } from './planner/page-cursor.ts';
+import type { KeyContent } from './planner/page-cursor.ts';
 import { renamedAuth } from './planner/renamed-auth.ts';
 import { liveLeases } from './state-pages.ts';
 import type { Checkpoint } from './types.ts';
@@ -73,12 +73,12 @@ export class Repair {
     right: 0,
     kept: 0,
   };
-  readonly #gathered: OpBuffer;
+  readonly #buffer: OpBuffer;
 
   constructor(parts: DestinationParts, options: RepairOptions) {
     this.#parts = parts;
     this.#options = options;
-    this.#gathered = new OpBuffer(parts.limits);
+    this.#buffer = new OpBuffer(parts.limits);
   }
 
   async run({ keys, leases, users, roles }: RepairRequest): Promise<RepairReport> {
@@ -101,23 +101,23 @@ export class Repair {
     const { state, recovery } = this.#options;
     const ttl = state.getLease(id)?.ttl;
     if (ttl === undefined) return;
-    const there = await this.#ttlThere(id);
-    if (there !== undefined && leases.isLongEnough(there, ttl)) this.#report.right += 1;
+    const existing = await this.#fetchTtl(id);
+    if (existing !== undefined && leases.isLongEnough(existing, ttl)) this.#report.right += 1;
     else if (!this.#leaseScope.needs(id, state)) this.#report.kept += 1;
-    else if (there === undefined) {
+    else if (existing === undefined) {
       await recovery.recover([id]);
       this.#report.leasesGranted += 1;
-    } else await this.#renew(id, ttl);
+    } else await this.#recreateLease(id, ttl);
   }
 
   /**
    * etcd cannot change a lease's TTL, so it is revoked and granted again. Its keys are unbound
    * first, or the revoke would delete them.
    */
-  async #renew(id: bigint, ttl: number): Promise<void> {
+  async #recreateLease(id: bigint, ttl: number): Promise<void> {
     const { leases, filter, limits } = this.#parts;
     const { commits, state } = this.#options;
-    const keys = await this.#keysOf(id);
+    const keys = await this.#ownedKeysOf(id);
     if (keys === undefined) {
       this.#report.kept += 1;
       return;
@@ -137,11 +137,11 @@ export class Repair {
     const { leases } = this.#parts;
     const { state, commits } = this.#options;
     if (state.getLease(id) !== undefined) return;
-    if ((await this.#ttlThere(id)) === undefined) {
+    if ((await this.#fetchTtl(id)) === undefined) {
       this.#report.right += 1;
       return;
     }
-    const keys = this.#ownership.leases ? await this.#keysOf(id) : undefined;
+    const keys = this.#ownership.leases ? await this.#ownedKeysOf(id) : undefined;
     if (keys === undefined) {
       this.#report.kept += 1;
       return;
@@ -155,7 +155,7 @@ export class Repair {
    * Returns the keys of a lease that is about to be revoked. Returns undefined if some are foreign
    * or they cannot be listed, in which case the lease must stay.
    */
-  async #keysOf(id: bigint): Promise<readonly ByteString[] | undefined> {
+  async #ownedKeysOf(id: bigint): Promise<readonly ByteString[] | undefined> {
     const { client, logger } = this.#parts;
     const { commits, state } = this.#options;
     const keys = await commits.retry('list the keys of a lease', () => leaseKeys(client, id));
@@ -176,23 +176,23 @@ export class Repair {
   }
 
   async #repairKeys(keys: readonly ByteString[]): Promise<void> {
-    const ours = keys.filter(key => this.#mayWrite(key));
-    this.#report.kept += keys.length - ours.length;
-    for (let at = 0; at < ours.length; at += READS_IN_FLIGHT) {
-      const held = await this.#held(ours.slice(at, at + READS_IN_FLIGHT));
-      for (const [key, there] of held) await this.#repairKey(key, there);
+    const writable = keys.filter(key => this.#mayWrite(key));
+    this.#report.kept += keys.length - writable.length;
+    for (let at = 0; at < writable.length; at += READS_IN_FLIGHT) {
+      const contents = await this.#readKeys(writable.slice(at, at + READS_IN_FLIGHT));
+      for (const [key, existing] of contents) await this.#repairKey(key, existing);
     }
     await this.#flush();
   }
 
-  async #repairKey(key: ByteString, there: HeldKey | undefined): Promise<void> {
+  async #repairKey(key: ByteString, existing: KeyContent | undefined): Promise<void> {
     const { filter } = this.#parts;
     const { state } = this.#options;
-    const was = there?.lease ?? 0n;
-    const isOurs = isOfSession(was, filter, state);
-    const op = isOurs ? { ...this.#opOf(key), was } : this.#opOf(key);
-    if (isAsWanted(op, there)) this.#report.right += 1;
-    else if (op.kind === 'delete' && !isOurs && !this.#ownership.keys) this.#report.kept += 1;
+    const expectedLease = existing?.lease ?? 0n;
+    const isOwned = isSessionLease(expectedLease, filter, state);
+    const op = isOwned ? { ...this.#opOf(key), expectedLease } : this.#opOf(key);
+    if (isAlreadyApplied(op, existing)) this.#report.right += 1;
+    else if (op.kind === 'delete' && !isOwned && !this.#ownership.keys) this.#report.kept += 1;
     else {
       if (op.kind === 'put') this.#report.puts += 1;
       else this.#report.deletes += 1;
@@ -200,19 +200,19 @@ export class Repair {
     }
   }
 
-  async #held(
+  async #readKeys(
     keys: readonly ByteString[],
-  ): Promise<readonly (readonly [ByteString, HeldKey | undefined])[]> {
+  ): Promise<readonly (readonly [ByteString, KeyContent | undefined])[]> {
     const { client } = this.#parts;
     const { commits } = this.#options;
-    const held = new Map<ByteString, HeldKey | undefined>();
+    const contents = new Map<ByteString, KeyContent | undefined>();
     await inParallel(keys, READS_IN_FLIGHT, async key => {
       const request = { key: Buffer.from(key, 'latin1') };
       const { kvs } = await commits.retry('read a key', () => client.range(request));
       const [kv] = kvs ?? [];
-      held.set(key, kv && { value: kv.value ?? EMPTY_BYTES, lease: toBigInt(kv.lease) });
+      contents.set(key, kv && { value: kv.value ?? EMPTY_BYTES, lease: toBigInt(kv.lease) });
     });
-    return [...held];
+    return [...contents];
   }
 
   async #repairAuth(users: readonly ByteString[], roles: readonly ByteString[]): Promise<void> {
@@ -225,18 +225,18 @@ export class Repair {
     }
     // Read only the named users and roles, since each takes a request. Members from 3.7 on refuse
     // names that are not valid UTF-8.
-    const listed = {
-      userNames: async () => users.filter(isText),
+    const reader = {
+      userNames: async () => users.filter(isUtf8Name),
       userRoles: (name: ByteString) => client.userRoles(name),
-      roleNames: async () => roles.filter(isText),
+      roleNames: async () => roles.filter(isUtf8Name),
       rolePermissions: (name: ByteString) => client.rolePermissions(name),
     };
-    const named = await commits.retry('read users and roles', () => readAuth(listed));
-    const wanted = picked(renamedAuth(state.auth, filter), users, roles);
+    const named = await commits.retry('read users and roles', () => readAuth(reader));
+    const wanted = pickAuth(renamedAuth(state.auth, filter), users, roles);
     const foreign = foreignAuth(named, wanted);
     this.#report.kept += foreign.users.length + foreign.roles.length;
     const needed = authDifference(named, wanted, NEW_AUTH_STATE);
-    const changes = await commits.retry('read the version of the destination', () => auth.withoutUnknown(needed));
+    const changes = await commits.retry('read the version of the destination', () => auth.withoutUnknownPasswords(needed));
     for (const change of changes) {
       await commits.retry('change users and roles', () => auth.apply(change));
     }
@@ -248,7 +248,7 @@ export class Repair {
    * Returns a lease's granted TTL at the destination in seconds, or undefined if the lease does not
    * exist.
    */
-  async #ttlThere(id: bigint): Promise<number | undefined> {
+  async #fetchTtl(id: bigint): Promise<number | undefined> {
     const { client } = this.#parts;
     const { commits } = this.#options;
     const { granted, left } = await commits.retry('look up a lease', () => leaseTimes(client, id));
@@ -277,16 +277,16 @@ export class Repair {
     const { filter } = this.#parts;
     const { state } = this.#options;
     const op = opOf(state.getKey(filter.unmap(key)), liveLeases(state));
-    return filter.sharesKeys ? { ...op, was: op.kind === 'put' ? op.lease : 0n } : op;
+    return filter.sharesKeys ? { ...op, expectedLease: op.kind === 'put' ? op.lease : 0n } : op;
   }
 
   async #add(key: ByteString, op: KeyOp): Promise<void> {
-    this.#gathered.add(key, op);
-    if (this.#gathered.isFull) await this.#flush();
+    this.#buffer.add(key, op);
+    if (this.#buffer.isFull) await this.#flush();
   }
 
   async #flush(): Promise<void> {
-    const { ops } = this.#gathered.take();
+    const { ops } = this.#buffer.take();
     for (const part of splitOps(ops, this.#parts.limits)) await this.#commit(part);
   }
 
@@ -296,16 +296,16 @@ export class Repair {
   }
 }
 
-function isAsWanted(op: KeyOp, there: HeldKey | undefined): boolean {
-  if (there === undefined || op.kind === 'delete') return there === undefined && op.kind !== 'put';
-  return op.lease === there.lease && Buffer.compare(op.value, there.value) === 0;
+function isAlreadyApplied(op: KeyOp, existing: KeyContent | undefined): boolean {
+  if (existing === undefined || op.kind === 'delete') return existing === undefined && op.kind !== 'put';
+  return op.lease === existing.lease && Buffer.compare(op.value, existing.value) === 0;
 }
 
 /**
  * Returns the auth state with only these users and roles. Whether auth is enabled does not matter
  * here.
  */
-function picked(
+function pickAuth(
   auth: AuthState,
   users: readonly ByteString[],
   roles: readonly ByteString[],

@@ -15,14 +15,14 @@ import { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
  * Deleted keys are collected for this long, so that keys that vanish together are restored
  * together.
  */
-const GATHER_MS = 1_000;
+const COLLECT_MS = 1_000;
 const MAX_DELAY_MS = 2_000;
 
-interface ReturningKeysOptions {
+interface KeyRestorerOptions {
   readonly client: Pick<EtcdClient, 'watch' | 'endpoint'>;
   readonly filter: KeyFilter;
   /** Returns true if the source currently has the key. */
-  readonly isThere: (key: ByteString) => boolean;
+  readonly existsAtSource: (key: ByteString) => boolean;
   /** Repairs keys at the destination. May throw REPAIR_NOT_NOW, in which case it is retried. */
   readonly repair: (keys: readonly ByteString[]) => Promise<unknown>;
   readonly logger: Logger;
@@ -34,16 +34,16 @@ interface ReturningKeysOptions {
  * registered at the destination as well: it owns the key there, and the key expires with its lease
  * although the source still has it.
  */
-export class ReturningKeys {
-  readonly #options: ReturningKeysOptions;
-  readonly #gone = new Set<ByteString>();
+export class KeyRestorer {
+  readonly #options: KeyRestorerOptions;
+  readonly #deleted = new Set<ByteString>();
   /** For each prefix, the revision up to which its watch has reported all deletes. */
-  readonly #told: Map<ByteString, number>;
+  readonly #watchedRevisions: Map<ByteString, number>;
 
   /** @param revision the destination's revision up to which no key is missing */
-  constructor(options: ReturningKeysOptions, revision: number) {
+  constructor(options: KeyRestorerOptions, revision: number) {
     this.#options = options;
-    this.#told = new Map(options.filter.destinationPrefixes.map(prefix => [prefix, revision]));
+    this.#watchedRevisions = new Map(options.filter.destinationPrefixes.map(prefix => [prefix, revision]));
   }
 
   /** Watches for deleted keys and restores them until the signal is aborted. */
@@ -51,22 +51,22 @@ export class ReturningKeys {
     const { filter, signal } = this.#options;
     const watches = filter.destinationPrefixes.map(prefix => this.#watch(prefix));
     while (!signal.aborted) {
-      await pause(GATHER_MS, signal).catch(() => undefined);
-      await this.#bringBack();
+      await pause(COLLECT_MS, signal).catch(() => undefined);
+      await this.#restore();
     }
     await Promise.all(watches);
   }
 
-  async #bringBack(): Promise<void> {
-    const { filter, isThere, repair, logger } = this.#options;
-    const keys = [...this.#gone].filter(key => isThere(filter.unmap(key)));
+  async #restore(): Promise<void> {
+    const { filter, existsAtSource, repair, logger } = this.#options;
+    const keys = [...this.#deleted].filter(key => existsAtSource(filter.unmap(key)));
     if (keys.length === 0) {
-      this.#gone.clear();
+      this.#deleted.clear();
       return;
     }
     try {
       await repair(keys);
-      for (const key of keys) this.#gone.delete(key);
+      for (const key of keys) this.#deleted.delete(key);
     } catch (error) {
       logger.debug({ reason: toSyncerError(error).message }, 'could not restore deleted keys yet');
     }
@@ -74,7 +74,7 @@ export class ReturningKeys {
 
   async #watch(prefix: ByteString): Promise<void> {
     const { logger, signal } = this.#options;
-    await retry(() => this.#follow(prefix), {
+    await retry(() => this.#watchOnce(prefix), {
       logger,
       signal,
       what: 'watch the destination for deleted keys',
@@ -83,23 +83,23 @@ export class ReturningKeys {
     }).catch(() => undefined);
   }
 
-  async #follow(prefix: ByteString): Promise<never> {
+  async #watchOnce(prefix: ByteString): Promise<never> {
     const { client, signal } = this.#options;
     const { endpoint } = client;
     const stream = await client.watch({
       ...keysUnder(prefix),
-      start_revision: (this.#told.get(prefix) ?? 0) + 1,
+      start_revision: (this.#watchedRevisions.get(prefix) ?? 0) + 1,
       progress_notify: true,
       filters: [pb.WatchCreateRequest.FilterType.NOPUT],
     });
-    const end = (): void => stream.cancel();
-    signal.addEventListener('abort', end, { once: true });
-    if (signal.aborted) end();
+    const cancel = (): void => stream.cancel();
+    signal.addEventListener('abort', cancel, { once: true });
+    if (signal.aborted) cancel();
     try {
       return await new Promise<never>((_, reject) => {
         stream.on('data', (response: pb.WatchResponse) => {
-          if (response.canceled) reject(this.#canceled(prefix, response));
-          else this.#take(prefix, response);
+          if (response.canceled) reject(this.#onCanceled(prefix, response));
+          else this.#onResponse(prefix, response);
         });
         stream.on('error', (error: ServiceError) => {
           reject(fromGrpcError(error, 'Watch/Watch', endpoint, 'destination'));
@@ -107,17 +107,17 @@ export class ReturningKeys {
         stream.on('end', () => reject(new Error('the watch ended')));
       });
     } finally {
-      signal.removeEventListener('abort', end);
+      signal.removeEventListener('abort', cancel);
       stream.cancel();
     }
   }
 
-  #take(prefix: ByteString, { created, events, header }: pb.WatchResponse): void {
-    const { filter, isThere } = this.#options;
+  #onResponse(prefix: ByteString, { created, events, header }: pb.WatchResponse): void {
+    const { filter, existsAtSource } = this.#options;
     for (const { kv } of events ?? []) {
       const key = toByteString(kv?.key ?? EMPTY_BYTES);
       // Ignore replicated deletes: their keys are already gone at the source.
-      if (filter.isTarget(key) && isThere(filter.unmap(key))) this.#gone.add(key);
+      if (filter.isTarget(key) && existsAtSource(filter.unmap(key))) this.#deleted.add(key);
     }
     // The header's revision is safe only in a progress notification. Other responses may be
     // followed by older events.
@@ -126,14 +126,14 @@ export class ReturningKeys {
   }
 
   #advance(prefix: ByteString, revision: number): void {
-    this.#told.set(prefix, Math.max(this.#told.get(prefix) ?? 0, revision));
+    this.#watchedRevisions.set(prefix, Math.max(this.#watchedRevisions.get(prefix) ?? 0, revision));
   }
 
   /**
    * Skips compacted revisions. Keys deleted in them are found at the next start, which compares all
    * keys.
    */
-  #canceled(
+  #onCanceled(
     prefix: ByteString,
     { compact_revision, cancel_reason }: pb.WatchResponse,
   ): SyncerError {

@@ -24,9 +24,9 @@ export interface Rows {
  * Once this fraction of the rows is superseded by later ones, writing every row costs more than
  * comparing.
  */
-const MAX_REPLACED = 0.25;
+const MAX_SUPERSEDED_FRACTION = 0.25;
 /** Below this many superseded rows, the fraction is not meaningful. */
-const LEAST_REPLACED = 10_000;
+const MIN_SUPERSEDED_ROWS = 10_000;
 
 /**
  * Turns a snapshot's rows into operations as they are read, so that an empty destination is filled
@@ -38,7 +38,7 @@ export class RowFill {
   readonly #compactRevision: number;
   readonly #liveLease: (id: bigint) => bigint;
   #rows = 0;
-  #replaced = 0;
+  #superseded = 0;
 
   /** @param state only its leases are read, which are loaded before the rows */
   constructor(filter: KeyFilter, state: StateReader, compactRevision: number) {
@@ -50,18 +50,18 @@ export class RowFill {
   /**
    * True while so few rows have been superseded that writing every row is cheaper than comparing.
    */
-  get pays(): boolean {
-    return this.#replaced < Math.max(LEAST_REPLACED, this.#rows * MAX_REPLACED);
+  get isWorthwhile(): boolean {
+    return this.#superseded < Math.max(MIN_SUPERSEDED_ROWS, this.#rows * MAX_SUPERSEDED_FRACTION);
   }
 
   /** Returns the operation for a row, or undefined if its key is not replicated. */
   op({ key, revision, record }: Row): readonly [ByteString, KeyOp] | undefined {
     this.#rows += 1;
     // This revision is not compacted, so the file also contains the key's previous write.
-    if (revision > this.#compactRevision && record?.version !== 1) this.#replaced += 1;
+    if (revision > this.#compactRevision && record?.version !== 1) this.#superseded += 1;
     const mapped = this.#filter.map(key);
     if (mapped === undefined) return undefined;
     const op = opOf(record, this.#liveLease);
-    return [mapped, this.#filter.sharesKeys ? { ...op, was: 0n } : op];
+    return [mapped, this.#filter.sharesKeys ? { ...op, expectedLease: 0n } : op];
   }
 }

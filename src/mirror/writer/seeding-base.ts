@@ -2,10 +2,10 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import type { AuthState } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
 import type { ConfirmedState } from './lease-recovery.ts';
-import type { Seeding as SeedingMark } from './types.ts';
+import type { SeedingMark as SeedingMark } from './types.ts';
 
 /** The value of `reached` before the first key. */
-export const NONE = '' as ByteString;
+export const NO_KEY = '' as ByteString;
 
 /** The starting point of a seeding. */
 interface SeedingBase {
@@ -30,30 +30,30 @@ interface SeedingBase {
  * @param existingLeases the destination's leases
  */
 export function chooseBase(
-  begun: SeedingMark | undefined,
+  interrupted: SeedingMark | undefined,
   { position, state }: { readonly position: Position; readonly state: ConfirmedState },
   known: ConfirmedState | undefined,
-  there: ReadonlySet<bigint>,
+  existingLeases: ReadonlySet<bigint>,
 ): SeedingBase {
-  const start = (base: SeedingMark['base']): SeedingMark => ({ ...position, reached: NONE, base });
-  if (begun === undefined) {
-    const before = known !== undefined && !hasLost(known, there) ? known : undefined;
+  const start = (base: SeedingMark['base']): SeedingMark => ({ ...position, reached: NO_KEY, base });
+  if (interrupted === undefined) {
+    const before = known !== undefined && !hasLostLease(known, existingLeases) ? known : undefined;
     const mark = start(before === undefined ? 'destination' : 'state');
     return { mark, before, authBefore: known?.auth };
   }
-  const isSame = begun.index === position.index && begun.term === position.term;
-  const before = isSame && begun.base === 'state' ? known : undefined;
+  const isSameSnapshot = interrupted.index === position.index && interrupted.term === position.term;
+  const before = isSameSnapshot && interrupted.base === 'state' ? known : undefined;
   // A resumed run that started from the state also takes users and roles from it, since the
   // destination's passwords cannot be read.
   const authBefore = before?.auth;
-  if (isSame && !hasLost(state, there)) return { mark: begun, before, authBefore };
+  if (isSameSnapshot && !hasLostLease(state, existingLeases)) return { mark: interrupted, before, authBefore };
   return { mark: start('destination'), before: undefined, authBefore };
 }
 
 /** Returns true if a lease that has keys in the state is missing at the destination. */
-function hasLost(state: ConfirmedState, there: ReadonlySet<bigint>): boolean {
+function hasLostLease(state: ConfirmedState, existingLeases: ReadonlySet<bigint>): boolean {
   for (const [id] of state.leases()) {
-    if (there.has(id)) continue;
+    if (existingLeases.has(id)) continue;
     for (const _ of state.scanAttachments(id)) return true;
   }
   return false;

@@ -6,31 +6,31 @@ import type { Position } from '../../base/model/position.ts';
 import { visibleLeaseIds } from '../../etcd/client/leases.ts';
 import { readAuth } from '../../etcd/client/read-auth.ts';
 import { authDifference } from './auth/auth-difference.ts';
-import { BatchesAhead } from './batches-ahead.ts';
+import { PipelinedBatches } from './batches-ahead.ts';
 import type { GuardedCommits } from './guarded-commits.ts';
 import { targetPages } from './key-pages.ts';
 import { type ConfirmedState, leasedKeys, leaseIdsOf } from './lease-recovery.ts';
 import { LeaseScope } from './lease-scope.ts';
-import { foreignAuth, isOfSession, type Ownership, ownershipOf } from './ownership.ts';
+import { foreignAuth, isSessionLease, type Ownership, ownershipOf } from './ownership.ts';
 import type { DestinationParts } from './parts.ts';
-import { type DifferencePiece, difference } from './planner/difference.ts';
+import { type DifferenceChunk, difference } from './planner/difference.ts';
 import { fitsRequest, type KeyOp, OpBuffer, splitOps } from './planner/key-op.ts';
 import type { KeyPage } from './planner/page-cursor.ts';
 import { renamedAuth } from './planner/renamed-auth.ts';
 import { RowFill, type Rows } from './row-fill.ts';
-import { chooseBase, NONE } from './seeding-base.ts';
+import { chooseBase, NO_KEY } from './seeding-base.ts';
 import { statePages } from './state-pages.ts';
-import type { Checkpoint, Seeding as SeedingMark } from './types.ts';
+import type { Checkpoint, SeedingMark as SeedingMark } from './types.ts';
 
 const GRANTS_AT_ONCE = 1_000;
 /** The state file's mapped memory is released after this many chunks, of up to 1 MiB each. */
-const PIECES_MAPPED = 48;
+const CHUNKS_PER_RELEASE = 48;
 /**
  * The mark stores at most this many bytes of a key. It is sent with every batch, in the checkpoint
  * and in the guard, and must fit next to the keys. Truncating is safe, because everything that
  * sorts before a key's prefix also sorts before the key.
  */
-const MARKED_BYTES = 512;
+const MAX_MARK_BYTES = 512;
 
 interface SeedingOptions {
   readonly commits: GuardedCommits;
@@ -52,7 +52,7 @@ export interface SeedingTarget {
    * Used if `before` returns no state. Returns the source's state at another time: destination data
    * that it contains is not foreign.
    */
-  readonly ours?: () => ConfirmedState | undefined;
+  readonly owned?: () => ConfirmedState | undefined;
   /** The source's state in an earlier history, as far as it was written to the destination. */
   readonly former?: ConfirmedState | undefined;
   /**
@@ -98,56 +98,56 @@ export class Seeding {
    * A state that this pair has written to the destination. Its keys, users and roles may be
    * deleted, and its leases revoked.
    */
-  #ours: ConfirmedState | undefined;
+  #owned: ConfirmedState | undefined;
   /**
    * The destination's users and roles, with permissions under the destination's prefix; undefined
    * if they must be read.
    */
   #authBefore: AuthState | undefined;
-  readonly #gathered: OpBuffer;
+  readonly #buffer: OpBuffer;
   #compared = 0;
   #puts = 0;
   #deletes = 0;
   #isFilled = false;
-  #pieces = 0;
-  readonly #ahead: BatchesAhead;
+  #chunks = 0;
+  readonly #batches: PipelinedBatches;
 
   constructor(parts: DestinationParts, options: SeedingOptions, target: SeedingTarget) {
     this.#parts = parts;
     this.#options = options;
     this.#target = target;
-    this.#gathered = new OpBuffer(parts.limits);
-    this.#ahead = new BatchesAhead(options.commits, options.signal);
-    this.#mark = { ...target.position, reached: NONE, base: 'state' };
+    this.#buffer = new OpBuffer(parts.limits);
+    this.#batches = new PipelinedBatches(options.commits, options.signal);
+    this.#mark = { ...target.position, reached: NO_KEY, base: 'state' };
   }
 
   async run(): Promise<void> {
     const { leases, filter, logger } = this.#parts;
     const { commits } = this.#options;
     const known = this.#target.before();
-    const { former, ours } = this.#target;
-    this.#ours = known ?? former ?? (this.#isFirst ? undefined : ours?.());
-    const there = await this.#leasesThere();
+    const { former, owned } = this.#target;
+    this.#owned = known ?? former ?? (this.#isFirst ? undefined : owned?.());
+    const existingLeases = await this.#listDestinationLeases();
     const begun = commits.checkpoint?.seeding;
-    const { mark, before, authBefore } = chooseBase(begun, this.#target, known, there);
+    const { mark, before, authBefore } = chooseBase(begun, this.#target, known, existingLeases);
     this.#mark = mark;
     this.#before = before;
     this.#authBefore = authBefore && renamedAuth(authBefore, filter);
     const { base, reached } = mark;
-    logger.info({ ...this.#target.position, base, resumed: reached !== NONE }, 'seeding');
+    logger.info({ ...this.#target.position, base, resumed: reached !== NO_KEY }, 'seeding');
     this.#warnOfMerge();
     // Write the mark first. Once a lost lease is granted again, nothing else shows that its keys
     // are missing.
-    if (base === 'destination' && reached === NONE) {
+    if (base === 'destination' && reached === NO_KEY) {
       await commits.commit(this.#checkpoint(mark), new Map());
     }
-    await this.#grantLeases(there);
+    await this.#grantLeases(existingLeases);
     leases.start();
     this.#isFilled = await this.#fill();
     if (!this.#isFilled) await this.#writeKeys();
-    await this.#renewLeases();
+    await this.#recreateChangedLeases();
     await this.#writeAuth();
-    await this.#revokeLeases(there);
+    await this.#revokeLeases(existingLeases);
     await commits.commit(this.#checkpoint(undefined), new Map());
     logger.info({ ...this.#target.position, ...this.report }, 'seeded');
   }
@@ -161,10 +161,10 @@ export class Seeding {
     };
   }
 
-  async #leasesThere(): Promise<Set<bigint>> {
+  async #listDestinationLeases(): Promise<Set<bigint>> {
     const { client } = this.#parts;
     const { commits } = this.#options;
-    const known = () => [...leaseIdsOf(this.#target.state), ...leaseIdsOf(this.#ours)];
+    const known = () => [...leaseIdsOf(this.#target.state), ...leaseIdsOf(this.#owned)];
     return await commits.retry('list leases', () => visibleLeaseIds(client, known));
   }
 
@@ -181,7 +181,7 @@ export class Seeding {
     return !this.#isFirst || this.#options.commits.checkpoint?.history !== undefined;
   }
 
-  async #grantLeases(there: ReadonlySet<bigint>): Promise<void> {
+  async #grantLeases(existingLeases: ReadonlySet<bigint>): Promise<void> {
     const { leases } = this.#parts;
     const { commits, signal } = this.#options;
     let missing = new Map<bigint, number>();
@@ -194,7 +194,7 @@ export class Seeding {
     const scope = this.#leaseScope;
     for (const [id, { ttl }] of [...state.leases()]) {
       const isNeeded = scope.needs(id, state);
-      if (there.has(id)) this.#adoptLease(id, ttl, isNeeded);
+      if (existingLeases.has(id)) this.#adoptLease(id, ttl, isNeeded);
       else if (isNeeded || this.#isNewLease(id)) missing.set(id, ttl);
       if (missing.size >= GRANTS_AT_ONCE) await grant();
     }
@@ -216,7 +216,7 @@ export class Seeding {
    */
   #isNewLease(id: bigint): boolean {
     if (!this.#hasWritten) return true;
-    return this.#ours !== undefined && this.#ours.getLease(id) === undefined;
+    return this.#owned !== undefined && this.#owned.getLease(id) === undefined;
   }
 
   get #leaseScope(): LeaseScope {
@@ -237,13 +237,13 @@ export class Seeding {
     if (this.#ownership.keys) return;
     const { logger } = this.#parts;
     const { index } = this.#target.position;
-    const begun = this.#begunElsewhere;
+    const begun = this.#interruptedSnapshotIndex;
     if (begun !== undefined) {
       logger.warn(
         { begun, index },
         'seeding from another snapshot was interrupted: keys that it wrote and the source has since deleted look like foreign keys, and are kept. To remove them, stop, finish seeding from that snapshot, and then use this one',
       );
-    } else if (this.#hasWritten && this.#ours === undefined) {
+    } else if (this.#hasWritten && this.#owned === undefined) {
       logger.warn('keys that the source has deleted in the meantime look like foreign keys, and are kept');
     }
   }
@@ -252,7 +252,7 @@ export class Seeding {
    * The index of another snapshot that was partly written. No local state records which keys it
    * added.
    */
-  get #begunElsewhere(): number | undefined {
+  get #interruptedSnapshotIndex(): number | undefined {
     const { index = 0, seeding } = this.#options.commits.checkpoint ?? {};
     // A mark at or before the checkpoint only requests a full comparison.
     if (seeding === undefined || seeding.index <= index) return undefined;
@@ -263,15 +263,15 @@ export class Seeding {
 
   #mayDelete(key: ByteString, lease: bigint): boolean {
     if (this.#before !== undefined || this.#ownership.keys) return true;
-    if (isOfSession(lease, this.#parts.filter, this.#target.state)) return true;
-    return this.#ours?.getKey(this.#parts.filter.unmap(key)) !== undefined;
+    if (isSessionLease(lease, this.#parts.filter, this.#target.state)) return true;
+    return this.#owned?.getKey(this.#parts.filter.unmap(key)) !== undefined;
   }
 
   /** Returns true if the operation's key is bound to a lease that no local state has. */
-  #isForeign({ was = 0n }: KeyOp): boolean {
-    if (was === 0n) return false;
-    return ![this.#target.state, this.#ours, this.#before].some(
-      state => state?.getLease(was) !== undefined,
+  #isForeign({ expectedLease = 0n }: KeyOp): boolean {
+    if (expectedLease === 0n) return false;
+    return ![this.#target.state, this.#owned, this.#before].some(
+      state => state?.getLease(expectedLease) !== undefined,
     );
   }
 
@@ -293,19 +293,19 @@ export class Seeding {
     let read = 0;
     for await (const batch of rows.batches) {
       for (const row of batch) {
-        if (!isEmpty || !fill.pays) break;
+        if (!isEmpty || !fill.isWorthwhile) break;
         const op = fill.op(row);
         if (op === undefined) continue;
         this.#add(...op);
-        if (this.#gathered.isFull) await this.#flush(NONE);
+        if (this.#buffer.isFull) await this.#flush(NO_KEY);
       }
       read += batch.length;
       onProgress(read, this.#puts + this.#deletes);
       signal.throwIfAborted();
     }
-    await this.#flush(NONE);
-    await this.#ahead.settle();
-    if (!isEmpty || !fill.pays || recoveries() !== before) {
+    await this.#flush(NO_KEY);
+    await this.#batches.drain();
+    if (!isEmpty || !fill.isWorthwhile || recoveries() !== before) {
       this.#target.onComparing?.();
       return false;
     }
@@ -318,7 +318,7 @@ export class Seeding {
     const { commits, signal } = this.#options;
     const { state, onProgress } = this.#target;
     const { reached } = this.#mark;
-    const held =
+    const existing =
       this.#before === undefined
         ? targetPages({
             client,
@@ -328,39 +328,39 @@ export class Seeding {
             retry: (what, attempt) => commits.retry(what, attempt),
           })
         : statePages(this.#before, filter, reached);
-    const wanted = this.#withoutChangedLeases(statePages(state, filter, reached));
+    const wanted = this.#unbindChangedLeases(statePages(state, filter, reached));
     const mayDelete = (key: ByteString, lease: bigint): boolean => this.#mayDelete(key, lease);
-    for await (const piece of difference(held, wanted, mayDelete, filter.sharesKeys)) {
-      for (const [key, op] of piece.ops) {
+    for await (const chunk of difference(existing, wanted, mayDelete, filter.sharesKeys)) {
+      for (const [key, op] of chunk.ops) {
         if (this.#isForeign(op)) continue;
         this.#add(key, op);
-        if (this.#gathered.isFull) await this.#flush(key);
+        if (this.#buffer.isFull) await this.#flush(key);
       }
-      this.#pieceDone(piece);
+      this.#chunkDone(chunk);
       onProgress(this.#compared, this.#puts + this.#deletes);
       await this.#releaseMapped();
       signal.throwIfAborted();
     }
     await this.#flush(this.#mark.reached);
-    await this.#ahead.settle();
+    await this.#batches.drain();
   }
 
   async #releaseMapped(): Promise<void> {
-    this.#pieces += 1;
-    if (this.#pieces % PIECES_MAPPED !== 0) return;
+    this.#chunks += 1;
+    if (this.#chunks % CHUNKS_PER_RELEASE !== 0) return;
     // An in-flight batch may fail because of a lost lease, and its recovery would read the state.
-    await this.#ahead.settle();
+    await this.#batches.drain();
     await this.#target.releaseMapped?.();
   }
 
-  #pieceDone({ reached, compared }: DifferencePiece): void {
+  #chunkDone({ reached, compared }: DifferenceChunk): void {
     this.#compared += compared;
     // Nothing is buffered, so the next batch may record this progress.
-    if (this.#gathered.isEmpty) this.#mark = { ...this.#mark, reached };
+    if (this.#buffer.isEmpty) this.#mark = { ...this.#mark, reached };
   }
 
   #add(key: ByteString, op: KeyOp): void {
-    this.#gathered.add(key, op);
+    this.#buffer.add(key, op);
     if (op.kind === 'put') this.#puts += 1;
     else this.#deletes += 1;
   }
@@ -370,12 +370,12 @@ export class Seeding {
    * one is in flight.
    */
   async #flush(reached: ByteString): Promise<void> {
-    if (this.#gathered.isEmpty) return;
-    const { ops, bytes } = this.#gathered.take();
+    if (this.#buffer.isEmpty) return;
+    const { ops, bytes } = this.#buffer.take();
     this.#mark = { ...this.#mark, reached };
     const checkpoint = this.#checkpoint(this.#mark);
     if (fitsRequest(ops.size, bytes, this.#parts.limits)) {
-      await this.#ahead.send({ checkpoint, ops });
+      await this.#batches.send({ checkpoint, ops });
     } else await this.#commitInParts(checkpoint, ops);
   }
 
@@ -383,10 +383,10 @@ export class Seeding {
   async #commitInParts(done: Checkpoint, ops: ReadonlyMap<ByteString, KeyOp>): Promise<void> {
     const { limits } = this.#parts;
     const { commits } = this.#options;
-    await this.#ahead.settle();
+    await this.#batches.drain();
     const before = {
       ...done,
-      seeding: commits.checkpoint?.seeding ?? { ...this.#mark, reached: NONE },
+      seeding: commits.checkpoint?.seeding ?? { ...this.#mark, reached: NO_KEY },
     };
     const parts = splitOps(ops, limits);
     for (const [i, part] of parts.entries()) {
@@ -398,17 +398,17 @@ export class Seeding {
    * Unbinds the keys of leases whose TTL has changed. Those leases will be recreated, which would
    * delete their keys.
    */
-  async *#withoutChangedLeases(pages: AsyncIterable<KeyPage>): AsyncGenerator<KeyPage> {
+  async *#unbindChangedLeases(pages: AsyncIterable<KeyPage>): AsyncGenerator<KeyPage> {
     for await (const page of pages) {
       yield this.#changedLeases.size === 0
         ? page
-        : page.map(([key, held]) =>
-            this.#changedLeases.has(held.lease) ? [key, { ...held, lease: 0n }] : [key, held],
+        : page.map(([key, existing]) =>
+            this.#changedLeases.has(existing.lease) ? [key, { ...existing, lease: 0n }] : [key, existing],
           );
     }
   }
 
-  async #renewLeases(): Promise<void> {
+  async #recreateChangedLeases(): Promise<void> {
     const { leases, filter, limits } = this.#parts;
     const { commits } = this.#options;
     const { state } = this.#target;
@@ -417,7 +417,7 @@ export class Seeding {
       await commits.retry('recreate a lease', async () => {
         // An interrupted run or an unanswered attempt may have recreated it already, and keys may
         // be bound to it again.
-        if (!(await leases.isAsWanted(id, ttl))) await leases.revoke(new Set([id]));
+        if (!(await leases.hasWantedTtl(id, ttl))) await leases.revoke(new Set([id]));
         await leases.grant(new Map([[id, ttl]]));
       });
       for (const ops of leasedKeys([id], state, filter, limits)) {
@@ -432,21 +432,21 @@ export class Seeding {
     const { commits } = this.#options;
     if (auth === undefined) return;
     const wanted = renamedAuth(this.#target.state.auth, filter);
-    const ours = this.#authBefore ?? this.#ours?.auth ?? NEW_AUTH_STATE;
-    const held = this.#authBefore ?? {
+    const owned = this.#authBefore ?? this.#owned?.auth ?? NEW_AUTH_STATE;
+    const existing = this.#authBefore ?? {
       ...(await commits.retry('read users and roles', () => readAuth(client))),
       // The destination's `enabled` is not read. Auth is disabled only if an earlier source state
       // had it enabled; otherwise etcd-syncer did not enable it, and leaves it alone.
-      enabled: ours.enabled && !wanted.enabled,
+      enabled: owned.enabled && !wanted.enabled,
     };
-    const changes = authDifference(held, wanted, ours);
+    const changes = authDifference(existing, wanted, owned);
     for (const change of changes) {
       // If the destination already has a user with that name, it keeps none of its former settings.
       const after = change.kind === 'user-add' ? wanted : undefined;
       await commits.retry('change users and roles', () => auth.apply(change, after));
     }
     await commits.retry('compare users and roles', () => auth.check(wanted));
-    const { users } = foreignAuth(held, wanted, ours);
+    const { users } = foreignAuth(existing, wanted, owned);
     if (users.length > 0) {
       logger.warn(
         { users: users.map(name => Buffer.from(name, 'latin1').toString('utf8')) },
@@ -460,18 +460,18 @@ export class Seeding {
    * knows may have been granted just before a crash. It is revoked if it looks like one that
    * etcd-syncer granted, unless the destination is shared.
    */
-  async #revokeLeases(there: ReadonlySet<bigint>): Promise<void> {
+  async #revokeLeases(existingLeases: ReadonlySet<bigint>): Promise<void> {
     const { leases } = this.#parts;
     const { commits } = this.#options;
-    const ours = new Set<bigint>();
+    const owned = new Set<bigint>();
     const unknown = new Set<bigint>();
-    for (const id of there) {
+    for (const id of existingLeases) {
       if (this.#target.state.getLease(id) !== undefined) continue;
-      (this.#ours?.getLease(id) === undefined ? unknown : ours).add(id);
+      (this.#owned?.getLease(id) === undefined ? unknown : owned).add(id);
     }
     const scope = this.#leaseScope;
-    for (const id of ours) if (this.#ours && scope.needs(id, this.#ours)) leases.markInUse(id);
-    await commits.retry('revoke leases', () => leases.revoke(ours));
+    for (const id of owned) if (this.#owned && scope.needs(id, this.#owned)) leases.markInUse(id);
+    await commits.retry('revoke leases', () => leases.revoke(owned));
     if (!this.#ownership.leases) return;
     await commits.retry('revoke leases', () => leases.revokeAbandoned(unknown));
   }
@@ -492,11 +492,11 @@ export class Seeding {
     return {
       ...current,
       writer: writerName,
-      seeding: { ...mark, reached: beginningOf(mark.reached) },
+      seeding: { ...mark, reached: truncateKey(mark.reached) },
     };
   }
 }
 
-function beginningOf(key: ByteString): ByteString {
-  return key.slice(0, MARKED_BYTES) as ByteString;
+function truncateKey(key: ByteString): ByteString {
+  return key.slice(0, MAX_MARK_BYTES) as ByteString;
 }

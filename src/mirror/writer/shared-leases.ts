@@ -66,12 +66,12 @@ export class SharedLeases {
     this.#inUse.add(id);
   }
 
-  granted(id: bigint): void {
+  onGranted(id: bigint): void {
     this.#foreign.delete(id);
     if (!this.isInUse(id)) this.#soleRenewalMs.set(id, performance.now());
   }
 
-  renewed(id: bigint): void {
+  onRenewed(id: bigint): void {
     if (this.#soleRenewalMs.has(id)) this.#soleRenewalMs.set(id, performance.now());
   }
 
@@ -126,10 +126,10 @@ export class SharedLeases {
   }
 
   async #lookUp(id: bigint): Promise<LeaseDetails | undefined> {
-    const askedMs = performance.now();
+    const requestedMs = performance.now();
     const details = await leaseDetails(this.#options.client, id);
     const ownMs = this.#soleRenewalMs.get(id);
-    if (ownMs !== undefined && !isUntouchedSince(details, ownMs, askedMs)) {
+    if (ownMs !== undefined && !isUntouchedSince(details, ownMs, requestedMs)) {
       this.#soleRenewalMs.delete(id);
     }
     return details;
@@ -152,9 +152,9 @@ export class SharedLeases {
 function isUntouchedSince(
   details: LeaseDetails | undefined,
   sinceMs: number,
-  askedMs: number,
+  requestedMs: number,
 ): boolean {
   if (details === undefined || details.keys.length > 0) return false;
-  const earliestRenewalMs = askedMs - (details.granted - details.left) * 1_000;
+  const earliestRenewalMs = requestedMs - (details.granted - details.left) * 1_000;
   return earliestRenewalMs <= sinceMs;
 }

@@ -1,7 +1,7 @@
 import { type ByteString, prefixEnd } from '../../base/model/bytes.ts';
 import type { StateReader } from '../../base/model/changes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
-import type { HeldKey, KeyPage } from './planner/page-cursor.ts';
+import type { KeyContent, KeyPage } from './planner/page-cursor.ts';
 
 const PAGE_KEYS = 2_000;
 const PAGE_BYTES = 1024 * 1024;
@@ -24,7 +24,7 @@ export async function* statePages(
   for (const prefix of prefixes) {
     let start: ByteString | undefined = first > prefix ? first : prefix;
     while (start !== undefined) {
-      const { page, next } = onePage(state, filter, start, prefixEnd(prefix), liveLease);
+      const { page, next } = readPage(state, filter, start, prefixEnd(prefix), liveLease);
       if (page.length > 0) yield page;
       start = next;
     }
@@ -32,25 +32,25 @@ export async function* statePages(
 }
 
 /** Reads a page synchronously, because a store cursor must not stay open during writes. */
-function onePage(
+function readPage(
   state: StateReader,
   filter: KeyFilter,
   start: ByteString,
   end: ByteString | undefined,
   liveLease: (id: bigint) => bigint,
 ): { page: KeyPage; next: ByteString | undefined } {
-  const page: (readonly [ByteString, HeldKey])[] = [];
+  const page: (readonly [ByteString, KeyContent])[] = [];
   let bytes = 0;
-  let seen = 0;
+  let scanned = 0;
   if (end !== undefined && start >= end) return { page, next: undefined };
   for (const [key, { value, lease }] of state.scanKeys(start, end)) {
-    seen += 1;
+    scanned += 1;
     const mapped = filter.map(key);
     if (mapped !== undefined) {
       page.push([mapped, { value, lease: liveLease(lease) }]);
       bytes += mapped.length + value.length;
     }
-    if (seen >= PAGE_KEYS || bytes >= PAGE_BYTES) return { page, next: `${key}\0` as ByteString };
+    if (scanned >= PAGE_KEYS || bytes >= PAGE_BYTES) return { page, next: `${key}\0` as ByteString };
   }
   return { page, next: undefined };
 }

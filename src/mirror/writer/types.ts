@@ -1,6 +1,6 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { AuthMutation, AuthState } from '../../base/model/changes.ts';
-import type { Position, SourceKind, Step } from '../../base/model/position.ts';
+import type { Position, SourceKind, SourceEntry } from '../../base/model/position.ts';
 
 /** A change to make at the destination. Keys are already filtered and renamed. */
 export type Effect =
@@ -10,14 +10,14 @@ export type Effect =
       readonly value: Uint8Array;
       readonly lease: bigint;
       /** See KeyOp. */
-      readonly was?: bigint;
+      readonly expectedLease?: bigint;
     }
-  | { readonly kind: 'delete'; readonly key: ByteString; readonly was?: bigint }
+  | { readonly kind: 'delete'; readonly key: ByteString; readonly expectedLease?: bigint }
   /** The compact form of a large number of deletes. */
   | {
       readonly kind: 'delete-keys';
       readonly keys: readonly ByteString[];
-      readonly was?: bigint;
+      readonly expectedLease?: bigint;
     }
   | { readonly kind: 'lease-grant'; readonly id: bigint; readonly ttl: number }
   | { readonly kind: 'lease-revoke'; readonly id: bigint }
@@ -36,7 +36,7 @@ export interface EntryEffects {
   readonly revision: number;
   readonly effects: readonly Effect[];
   /** The entry as it appears in the source's log, if known. */
-  readonly entry?: Step | undefined;
+  readonly entry?: SourceEntry | undefined;
   /**
    * The destination range of a single DeleteRange. Set only if `effects` consists of exactly the
    * deletes in that range.
@@ -81,7 +81,7 @@ export interface Checkpoint {
    * from a snapshot or, if the mark's index is not beyond the checkpoint's, data may be missing and
    * everything must be compared.
    */
-  readonly seeding?: Seeding | undefined;
+  readonly seeding?: SeedingMark | undefined;
   /** Set once the destination is promoted. Nothing is replicated to it afterwards. */
   readonly promoted?: Promoted | undefined;
   /** Hash of the filter that the destination was written with; see filterHash. */
@@ -109,7 +109,7 @@ export interface Checkpoint {
   readonly successor?: bigint | undefined;
   /**
    * The ID of a learner of etcd-syncer that the source's log contained up to this position (see
-   * `expectFormerSeat`). It distinguishes the histories of a source.
+   * `verifyFormerLearner`). It distinguishes the histories of a source.
    */
   readonly seat?: bigint | undefined;
   /** Clusters whose changes the source receives through other etcd-syncers; see upstreamOf. */
@@ -156,7 +156,7 @@ export interface Promoted {
 }
 
 /** The progress of seeding, from the checkpoint's position to that of a snapshot. */
-export interface Seeding {
+export interface SeedingMark {
   readonly index: number;
   readonly term: number;
   /** Destination keys up to and including this one match the snapshot; '' if none do yet. */

@@ -2,7 +2,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { Position, SourceKind } from '../../base/model/position.ts';
 import type { SourceIdentity } from './refuse-source.ts';
-import type { Checkpoint, Seeding } from './types.ts';
+import type { Checkpoint, SeedingMark } from './types.ts';
 
 /**
  * The position and identity of the local state, against which the destination's checkpoint is
@@ -30,10 +30,10 @@ export interface LocalPosition extends SourceIdentity {
  * destination was rolled back, and DEST_CHECKPOINT_FOREIGN if the checkpoint belongs to another
  * source. Also throws like validateHistory.
  */
-export function judgeCheckpoint(found: Checkpoint | undefined, local: LocalPosition): void {
+export function validateCheckpoint(found: Checkpoint | undefined, local: LocalPosition): void {
   if (found === undefined) {
     if (local.checkpointIndex === 0) return;
-    throw checkpointGone(found, local.checkpointIndex);
+    throw checkpointRollbackError(found, local.checkpointIndex);
   }
   if (found.clusterId !== local.clusterId) {
     throw new SyncerError(
@@ -42,10 +42,10 @@ export function judgeCheckpoint(found: Checkpoint | undefined, local: LocalPosit
     );
   }
   refusePromoted(found);
-  judgeHistory(found, local);
+  validateHistory(found, local);
   refuseOtherKind(found, local.source);
   if (found.index < local.checkpointIndex) {
-    throw checkpointGone(found, local.checkpointIndex);
+    throw checkpointRollbackError(found, local.checkpointIndex);
   }
   const terms = [found.term, local.confirmed.term];
   // A position from a 3.4 snapshot file has no term.
@@ -63,11 +63,11 @@ export function judgeCheckpoint(found: Checkpoint | undefined, local: LocalPosit
 
 function refuseOtherKind(
   { source = 'raft', index }: Checkpoint,
-  ours: SourceKind | undefined,
+  localKind: SourceKind | undefined,
 ): void {
   // A checkpoint at index 0 has no position to misinterpret.
-  if (source === (ours ?? 'raft') || index === 0) return;
-  const other = ours === undefined ? 'but a backup file uses raft indexes' : `but this process uses --source=${ours}`;
+  if (source === (localKind ?? 'raft') || index === 0) return;
+  const other = localKind === undefined ? 'but a backup file uses raft indexes' : `but this process uses --source=${localKind}`;
   const text = `the destination was written with --source=${source}, ${other}: the positions are not comparable`;
   throw new SyncerError('DEST_CHECKPOINT_FOREIGN', text);
 }
@@ -83,20 +83,20 @@ function refuseOtherKind(
  * - DEST_CHECKPOINT_OLDER if the destination was rolled back to an older history
  * - SOURCE_HISTORY_DIVERGED if a divergence is recorded and unresolved, unless the source is gone
  */
-export function judgeHistory(
-  { history: there = 0, successor, diverged }: Checkpoint,
-  { history: ours = 0, isGone = false }: Pick<LocalPosition, 'history' | 'isGone'>,
+export function validateHistory(
+  { history: storedHistory = 0, successor, diverged }: Checkpoint,
+  { history: localHistory = 0, isGone = false }: Pick<LocalPosition, 'history' | 'isGone'>,
 ): void {
   if (successor !== undefined) {
     const text = `\`resync\` has switched the destination to cluster ${successor.toString(16)}`;
     throw new SyncerError('HISTORY_SUPERSEDED', text);
   }
-  if (there > ours) {
-    const since = new Date(there).toISOString();
+  if (storedHistory > localHistory) {
+    const since = new Date(storedHistory).toISOString();
     throw new SyncerError('HISTORY_SUPERSEDED', `\`resync\` switched the destination to a new history of the source at ${since}`);
   }
-  if (there < ours) {
-    const text = `the destination holds data from before ${new Date(ours).toISOString()}, when \`resync\` switched to a new history of the source`;
+  if (storedHistory < localHistory) {
+    const text = `the destination holds data from before ${new Date(localHistory).toISOString()}, when \`resync\` switched to a new history of the source`;
     throw new SyncerError('DEST_CHECKPOINT_OLDER', text);
   }
   if (diverged !== undefined && !isGone) throw new SyncerError('SOURCE_HISTORY_DIVERGED', diverged);
@@ -106,7 +106,7 @@ export function judgeHistory(
  * Builds the error for a destination that confirmed a checkpoint at entry `index`, and now has an
  * older one or none.
  */
-export function checkpointGone(found: Checkpoint | undefined, index: number): SyncerError {
+export function checkpointRollbackError(found: Checkpoint | undefined, index: number): SyncerError {
   return found === undefined
     ? new SyncerError(
         'DEST_CHECKPOINT_LOST',
@@ -141,25 +141,25 @@ export function refusePromoted({ index, promoted }: Checkpoint): void {
  *
  * @param kind how this process reads the source
  */
-export function checkpointFor(
+export function convertCheckpoint(
   found: Checkpoint | undefined,
   kind: SourceKind = 'raft',
 ): Checkpoint | undefined {
-  const { source: there = 'raft' } = found ?? {};
-  if (found === undefined || there === kind || found.promoted !== undefined) return found;
+  const { source: storedKind = 'raft' } = found ?? {};
+  if (found === undefined || storedKind === kind || found.promoted !== undefined) return found;
   const { source: _, known: __, isChangingAuth, ...rest } = found;
-  if (there === 'watch' && kind === 'raft') {
-    return { ...rest, index: 0, term: 0, partsDone: 0, seeding: toCompare(undefined) };
+  if (storedKind === 'watch' && kind === 'raft') {
+    return { ...rest, index: 0, term: 0, partsDone: 0, seeding: fullComparisonMark(undefined) };
   }
-  if (there !== 'raft' || kind !== 'watch') return found;
+  if (storedKind !== 'raft' || kind !== 'watch') return found;
   const { index, revision, partsDone, seeding } = found;
-  const isWhole = partsDone === 0 && isChangingAuth === undefined && seeding === undefined;
+  const isConsistent = partsDone === 0 && isChangingAuth === undefined && seeding === undefined;
   const position = { index: index === 0 ? 0 : revision, term: 0, partsDone: 0 };
   return {
     ...rest,
     ...position,
     source: kind,
-    ...(isWhole ? {} : { seeding: toCompare(undefined) }),
+    ...(isConsistent ? {} : { seeding: fullComparisonMark(undefined) }),
   };
 }
 
@@ -170,7 +170,7 @@ export function checkpointFor(
  * @param found the destination's checkpoint. If an entry is only partly written, the mark requests
  *   the newest state instead.
  */
-export function toCompare(found: Checkpoint | undefined): Seeding {
+export function fullComparisonMark(found: Checkpoint | undefined): SeedingMark {
   const { index = 0, partsDone = 0, seeding = { index } } = found ?? {};
   const isKnown = partsDone === 0 && seeding.index > 0;
   return {

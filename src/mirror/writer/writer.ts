@@ -6,14 +6,14 @@ import { CompactionMirror } from './compaction-mirror.ts';
 import { EntryQueue } from './entry-queue.ts';
 import type { CommitOptions } from './guarded-commits.ts';
 import { type CommitStats, GuardedCommits } from './guarded-commits.ts';
-import { LateAuth } from './late-auth.ts';
+import { AuthRecheck } from './late-auth.ts';
 import { type ConfirmedState, LeaseRecovery } from './lease-recovery.ts';
 import { LeaseScope } from './lease-scope.ts';
-import { LonePut } from './lone-put.ts';
-import { claimTerms, type OnNonempty } from './on-nonempty.ts';
+import { StandalonePut } from './lone-put.ts';
+import { planClaim, type OnNonempty } from './on-nonempty.ts';
 import { PacedCommits } from './paced-commits.ts';
 import type { DestinationParts } from './parts.ts';
-import { type Batch, isPlain, type Planned, planBatch } from './planner/batch.ts';
+import { type Batch, isKeysOnly, type Planned, planBatch } from './planner/batch.ts';
 import { renamedAuth } from './planner/renamed-auth.ts';
 import { Repair, type RepairReport, type RepairRequest } from './repair.ts';
 import { Seeding, type SeedingReport, type SeedingTarget } from './seeding.ts';
@@ -41,9 +41,9 @@ export interface WriterOptions
   readonly onConfirmed: (position: Position, checkpointIndex: number) => Promise<void>;
   readonly onBatch?: (batch: Batch, seconds: number) => void;
   /** Called with failures that do not stop the writer, such as a failed compaction. */
-  readonly onTrouble?: ((error: SyncerError) => void) | undefined;
+  readonly onError?: ((error: SyncerError) => void) | undefined;
   /** Delay from an unanswered auth request to its first check; see AuthRecheck. */
-  readonly lateAuthMs?: number | undefined;
+  readonly authRecheckMs?: number | undefined;
 }
 
 /** Work that runs while no other write is in flight. */
@@ -67,44 +67,44 @@ export class DestinationWriter {
   readonly #compaction: CompactionMirror;
   readonly #abort = new AbortController();
   readonly #lostLeases = new Set<bigint>();
-  readonly #lateAuth: LateAuth;
+  readonly #authRecheck: AuthRecheck;
   readonly #queue = new EntryQueue();
-  readonly #lonePut: LonePut;
+  readonly #standalonePut: StandalonePut;
   readonly #paced: PacedCommits;
   readonly #sender: BatchSender;
   /** Notified when the writer may have become idle, or has ended. */
   readonly #progress = new Condition();
   #wake: (() => void) | undefined;
   /** False while the loop is waiting for a response, or for the pacing to allow another batch. */
-  #newEntriesWake = true;
+  #wakesOnSubmit = true;
   /** In order of request. A job stays in the list while it runs. */
   readonly #jobs: Job[] = [];
   /** Resolves when the local state has caught up with everything that was confirmed. */
-  #stateNoted: Promise<void> = Promise.resolve();
+  #stateUpdated: Promise<void> = Promise.resolve();
   #failure: SyncerError | undefined;
   #isRecovering = false;
   #revision = 0;
 
   constructor(options: WriterOptions) {
     this.#options = options;
-    this.#compaction = new CompactionMirror(options.client, options.logger, options.onTrouble);
+    this.#compaction = new CompactionMirror(options.client, options.logger, options.onError);
     this.#commits = new GuardedCommits(options, {
       fence: options.fence,
       onRetry: options.onRetry,
       onRecovered: options.onRecovered,
       signal: this.#abort.signal,
-      onLeaseMissing: ops => this.#recovery.recoverOf(ops),
-      onTooLarge: (checkpoint, key, op) => this.#lonePut.write(checkpoint, key, op),
+      onLeaseMissing: ops => this.#recovery.recoverForOps(ops),
+      onTooLarge: (checkpoint, key, op) => this.#standalonePut.write(checkpoint, key, op),
       onWritten: ops => options.leases.noteWritten(ops),
       onCommitted: (checkpoint, revision) => {
         this.#revision = Math.max(this.#revision, revision);
         this.#compaction.confirmed(checkpoint.revision, revision);
       },
     });
-    this.#lonePut = new LonePut(options, this.#commits);
+    this.#standalonePut = new StandalonePut(options, this.#commits);
     this.#paced = new PacedCommits(this.#commits);
-    this.#lateAuth = new LateAuth(options, {
-      lateAuthMs: options.lateAuthMs,
+    this.#authRecheck = new AuthRecheck(options, {
+      authRecheckMs: options.authRecheckMs,
       commits: this.#commits,
       signal: this.#abort.signal,
       onDue: () => this.#wake?.(),
@@ -112,7 +112,7 @@ export class DestinationWriter {
     this.#recovery = new LeaseRecovery(options, {
       commits: this.#commits,
       queuedTtl: id => this.#queue.leaseTtl(id),
-      stateNoted: () => this.#stateNoted,
+      stateUpdated: () => this.#stateUpdated,
     });
     this.#sender = new BatchSender(options, {
       commits: this.#commits,
@@ -166,12 +166,12 @@ export class DestinationWriter {
     const { leases, filter, onNonempty } = this.#options;
     const options = { onNonempty, isSourceGone: local.isGone === true };
     const claimed = await this.#commits.claim(local, found =>
-      claimTerms(found, this.#options, options),
+      planClaim(found, this.#options, options),
     );
     leases.setScope(new LeaseScope(filter, claimed));
     // The claim fences all transactions, but an earlier process's standalone put may still be in
     // flight.
-    if (claimed.partsDone > 0 || claimed.seeding !== undefined) await this.#lonePut.end();
+    if (claimed.partsDone > 0 || claimed.seeding !== undefined) await this.#standalonePut.revokeFence();
     return claimed;
   }
 
@@ -210,7 +210,7 @@ export class DestinationWriter {
     const seeding = new Seeding(this.#options, options, target);
     await this.#exclusively('at-end', () => {
       // A lease that is lost from now on is restored with the snapshot's keys.
-      this.#recovery.use(target.state);
+      this.#recovery.setState(target.state);
       return seeding.run();
     });
     return seeding.report;
@@ -232,8 +232,8 @@ export class DestinationWriter {
    * Revokes leases that were revoked by entries up to the checkpoint, but that a crashed process
    * left at the destination.
    */
-  async revokeLeftOver(ids: readonly bigint[]): Promise<void> {
-    await this.#recovery.revokeLeftOver(ids);
+  async revokeOrphaned(ids: readonly bigint[]): Promise<void> {
+    await this.#recovery.revokeOrphaned(ids);
   }
 
   /**
@@ -255,9 +255,9 @@ export class DestinationWriter {
    */
   async lengthenLeases(ttls: readonly { id: bigint; ttl: number }[]): Promise<void> {
     const { leases } = this.#options;
-    if (ttls.length === 0 && !leases.hasShort) return;
+    if (ttls.length === 0 && !leases.hasTooShort) return;
     const isIdle = await this.drain(Number.POSITIVE_INFINITY);
-    const found = leases.takeShort();
+    const found = leases.takeTooShort();
     if (!isIdle || !this.consistent || this.checkpoint?.promoted !== undefined) return;
     const short = ttls.filter(({ id, ttl }) => !leases.isLongEnough(leases.ttlOf(id, ttl), ttl));
     const ids = [...new Set([...found, ...short.map(({ id }) => id)])];
@@ -274,8 +274,8 @@ export class DestinationWriter {
    * Records in the checkpoint the clusters whose changes the source receives through other
    * etcd-syncers.
    */
-  nameUpstream(clusterIds: readonly bigint[]): void {
-    this.#commits.nameUpstream(clusterIds);
+  setUpstream(clusterIds: readonly bigint[]): void {
+    this.#commits.setUpstream(clusterIds);
     if (this.#sender.refreshInMs === 0) this.#wake?.();
   }
 
@@ -283,24 +283,24 @@ export class DestinationWriter {
    * Records in the checkpoint the learner through which the data arrived; undefined if there is
    * none, as for a snapshot file.
    */
-  nameSeat(seat: bigint | undefined): void {
-    this.#commits.nameSeat(seat);
+  setLearnerId(learnerId: bigint | undefined): void {
+    this.#commits.setLearnerId(learnerId);
     if (this.#sender.refreshInMs === 0) this.#wake?.();
   }
 
   /** Queues the effects of the next entry. */
   submit(entry: EntryEffects): void {
     this.#queue.push(entry);
-    if (this.#newEntriesWake) this.#wake?.();
+    if (this.#wakesOnSubmit) this.#wake?.();
   }
 
   /** Resolves when the queue has room. Rejects if the writer is stopped. */
-  async room(): Promise<void> {
-    await this.#queue.room(this.#abort.signal);
+  async waitForRoom(): Promise<void> {
+    await this.#queue.waitForRoom(this.#abort.signal);
   }
 
   /** Schedules the recovery of a lease that the destination has lost, along with its keys. */
-  leaseLost(id: bigint): void {
+  onLeaseLost(id: bigint): void {
     // After a promotion, keys and leases belong to the destination's clients.
     if (this.checkpoint?.promoted !== undefined) return;
     this.#lostLeases.add(id);
@@ -308,13 +308,13 @@ export class DestinationWriter {
   }
 
   /** Schedules a recheck of a user or role after a request about it got no response. */
-  authUnanswered(subject: string): void {
-    this.#lateAuth.note(subject);
+  onAuthUnanswered(subject: string): void {
+    this.#authRecheck.schedule(subject);
   }
 
   /** The subjects of unanswered auth requests that may still be applied late. */
   get unansweredAuth(): readonly string[] {
-    return this.#lateAuth.subjects;
+    return this.#authRecheck.subjects;
   }
 
   /** Sends batches until stopped. Rejects with the first error that a retry cannot fix. */
@@ -334,7 +334,7 @@ export class DestinationWriter {
    */
   async drain(timeoutMs: number): Promise<boolean> {
     await this.#progress.until(() => this.isIdle || this.#hasEnded, { timeoutMs });
-    await this.#stateNoted;
+    await this.#stateUpdated;
     return this.isIdle;
   }
 
@@ -345,7 +345,7 @@ export class DestinationWriter {
     this.#abort.abort();
     this.#options.leases.stop();
     this.#wake?.();
-    this.#queue.stopped();
+    this.#queue.onStopped();
     this.#progress.notify();
     for (const job of this.#jobs) job.reject(this.#abort.signal.reason);
   }
@@ -363,22 +363,22 @@ export class DestinationWriter {
    * flight, and due work (see `#dueWork`) then takes priority over the next batch.
    */
   async #nextStep(): Promise<void> {
-    const tooEarlyMs = this.#queue.waiting === 0 ? 0 : this.#paced.waitMs;
-    if (tooEarlyMs > 0) return await this.#sleep(false, tooEarlyMs);
+    const delayMs = this.#queue.waiting === 0 ? 0 : this.#paced.waitMs;
+    if (delayMs > 0) return await this.#sleep(false, delayMs);
     const planned = planBatch(this.#queue.entries, this.#options.limits, this.#queue.sent);
-    const due = this.#due;
-    const isNext = due === undefined && planned !== undefined && 'batch' in planned;
-    if (isNext && this.#maySendAhead(planned.batch)) return this.#sendAhead(planned.batch);
-    if (this.#paced.underWay > 0) return await this.#sleep(planned === undefined);
-    if (due !== undefined) return await due();
+    const dueWork = this.#dueWork;
+    const isNext = dueWork === undefined && planned !== undefined && 'batch' in planned;
+    if (isNext && this.#mayPipeline(planned.batch)) return this.#sendPipelined(planned.batch);
+    if (this.#paced.inFlight > 0) return await this.#sleep(planned === undefined);
+    if (dueWork !== undefined) return await dueWork();
     if (planned === undefined) return await this.#idle();
     await this.#sendAlone(planned);
   }
 
   /** The work to do before the next batch, if any: a lease recovery, an auth recheck or a job. */
-  get #due(): (() => Promise<void>) | undefined {
+  get #dueWork(): (() => Promise<void>) | undefined {
     if (this.#lostLeases.size > 0) return () => this.#recoverLostLeases();
-    if (this.#mayCompareAuth) return () => this.#settleLateAuth();
+    if (this.#isAuthRecheckDue) return () => this.#recheckAuth();
     const isAtEnd = this.#queue.entries.length === 0;
     const job = this.#jobs.find(({ when }) => when === 'next' || isAtEnd);
     return job && (() => this.#runJob(job));
@@ -401,18 +401,18 @@ export class DestinationWriter {
     }
   }
 
-  #maySendAhead(batch: Batch): boolean {
-    const isWhole = (this.checkpoint?.partsDone ?? 0) === 0;
-    return isPlain(batch) && isWhole && this.#paced.maySendOnTop;
+  #mayPipeline(batch: Batch): boolean {
+    const hasNoPartialEntry = (this.checkpoint?.partsDone ?? 0) === 0;
+    return isKeysOnly(batch) && hasNoPartialEntry && this.#paced.mayPipeline;
   }
 
-  #sendAhead(batch: Batch): void {
+  #sendPipelined(batch: Batch): void {
     this.#queue.markSent(batch.entries);
     this.#paced
       .send(this.#sender.checkpointOf(batch), batch.ops, (result, tookMs) => {
         if (result === 'refused') {
           // All later batches are refused too. Their entries are requeued after the last refusal.
-          if (this.#paced.underWay === 0) this.#queue.sendAgain();
+          if (this.#paced.inFlight === 0) this.#queue.requeue();
           return;
         }
         this.#options.onBatch?.(batch, tookMs / 1000);
@@ -436,7 +436,7 @@ export class DestinationWriter {
 
   async #runJob(job: Job): Promise<void> {
     try {
-      await this.#stateNoted;
+      await this.#stateUpdated;
       await job.run();
     } catch (error) {
       job.reject(error);
@@ -446,15 +446,15 @@ export class DestinationWriter {
   }
 
   /** Waits until there may be work, for at most `maxMs`. */
-  async #sleep(newEntriesWake: boolean, maxMs = Number.POSITIVE_INFINITY): Promise<void> {
+  async #sleep(wakesOnSubmit: boolean, maxMs = Number.POSITIVE_INFINITY): Promise<void> {
     const timer = Number.isFinite(maxMs) ? setTimeout(() => this.#wake?.(), maxMs) : undefined;
     await new Promise<void>(resolve => {
-      this.#newEntriesWake = newEntriesWake;
+      this.#wakesOnSubmit = wakesOnSubmit;
       this.#wake = () => {
         this.#wake = undefined;
         resolve();
       };
-      if (this.#hasEnded || (newEntriesWake && this.#hasWork)) this.#wake();
+      if (this.#hasEnded || (wakesOnSubmit && this.#hasWork)) this.#wake();
     });
     clearTimeout(timer);
   }
@@ -464,7 +464,7 @@ export class DestinationWriter {
   }
 
   get #hasWork(): boolean {
-    return this.#queue.waiting > 0 || (this.#paced.underWay === 0 && this.#due !== undefined);
+    return this.#queue.waiting > 0 || (this.#paced.inFlight === 0 && this.#dueWork !== undefined);
   }
 
   async #repairNow(request: RepairRequest): Promise<RepairReport> {
@@ -498,7 +498,7 @@ export class DestinationWriter {
     logger.trace({ index: position.index, entries }, 'batch confirmed');
     this.#queue.confirm(entries, position);
     const checkpointIndex = this.checkpoint?.index ?? 0;
-    this.#stateNoted = onConfirmed(position, checkpointIndex).catch((error: unknown) => {
+    this.#stateUpdated = onConfirmed(position, checkpointIndex).catch((error: unknown) => {
       this.#failure ??= toSyncerError(error);
       this.#wake?.();
     });
@@ -516,16 +516,16 @@ export class DestinationWriter {
     this.#isRecovering = false;
   }
 
-  get #mayCompareAuth(): boolean {
-    if (!this.#lateAuth.isDue || this.#recovery.state === undefined) return false;
+  get #isAuthRecheckDue(): boolean {
+    if (!this.#authRecheck.isDue || this.#recovery.state === undefined) return false;
     return this.consistent && this.checkpoint?.promoted === undefined;
   }
 
-  async #settleLateAuth(): Promise<void> {
-    await this.#stateNoted;
+  async #recheckAuth(): Promise<void> {
+    await this.#stateUpdated;
     const wanted = this.#recovery.state?.auth;
     if (wanted !== undefined) {
-      await this.#lateAuth.settle(renamedAuth(wanted, this.#options.filter));
+      await this.#authRecheck.run(renamedAuth(wanted, this.#options.filter));
     }
   }
 }

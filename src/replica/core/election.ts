@@ -2,15 +2,15 @@ import { type Message, MessageType } from '../../etcd/wire/types.ts';
 import { nextLeadership } from './terms.ts';
 
 /** Interval between requests to a member. Must be shorter than the member's election timeout. */
-const ASK_MS = 250;
+const REQUEST_INTERVAL_MS = 250;
 /**
  * After this long without a vote response, the members are assumed to follow another leader. A
  * member that has a leader ignores vote requests. If that leader was a previous etcd-syncer
  * process, this lasts only one election timeout.
  */
-const FOLLOWED_MS = 10_000;
+const VOTE_TIMEOUT_MS = 10_000;
 /** An index beyond the end of any log. */
-const BEYOND = 2 ** 47;
+const MAX_INDEX = 2 ** 47;
 
 /**
  * The candidate's last entry; undefined if it campaigns to replace the members' logs with a new
@@ -18,7 +18,7 @@ const BEYOND = 2 ** 47;
  */
 export type LogEnd = { readonly index: number; readonly logTerm: number } | undefined;
 
-export type Question = Partial<Message> & Pick<Message, 'type'>;
+export type CampaignRequest = Partial<Message> & Pick<Message, 'type'>;
 
 /**
  * Runs etcd-syncer's campaign to lead the standby. It first learns the real members' terms, then
@@ -26,13 +26,13 @@ export type Question = Partial<Message> & Pick<Message, 'type'>;
  */
 export class Election {
   readonly #size: number;
-  readonly #heard = new Map<bigint, number>();
+  readonly #memberTerms = new Map<bigint, number>();
   readonly #votes = new Map<bigint, boolean>();
   /** The term of the current campaign; undefined if none is running. */
   #term: number | undefined;
-  #askedMs = Number.NEGATIVE_INFINITY;
+  #requestedMs = Number.NEGATIVE_INFINITY;
   /** When the timeout for a vote response was last restarted. */
-  #answeredMs = 0;
+  #waitingSinceMs = 0;
 
   /** @param size the number of real members */
   constructor(size: number) {
@@ -48,56 +48,56 @@ export class Election {
    * term in which a leader was elected.
    */
   get knowsTerms(): boolean {
-    return this.isMajority(this.#heard.size);
+    return this.isMajority(this.#memberTerms.size);
   }
 
   isMajority(count: number): boolean {
     return count > this.#size / 2;
   }
 
-  heard(from: bigint, term: number): void {
-    this.#heard.set(from, Math.max(term, this.#heard.get(from) ?? 0));
+  recordTerm(from: bigint, term: number): void {
+    this.#memberTerms.set(from, Math.max(term, this.#memberTerms.get(from) ?? 0));
   }
 
-  left(member: bigint): void {
-    this.#heard.delete(member);
+  forgetMember(member: bigint): void {
+    this.#memberTerms.delete(member);
   }
 
   /**
    * Picks a term above all reported terms and above `highest`, the last term that etcd-syncer used.
    */
-  nextTerm(highest: number, chance: number): number {
-    return nextLeadership(Math.max(highest, ...this.#heard.values()), chance);
+  nextTerm(highest: number, random: number): number {
+    return nextLeadership(Math.max(highest, ...this.#memberTerms.values()), random);
   }
 
   begin(term: number, nowMs: number): void {
     this.#term = term;
     this.#votes.clear();
-    this.#askedMs = Number.NEGATIVE_INFINITY;
-    this.#answeredMs = nowMs;
+    this.#requestedMs = Number.NEGATIVE_INFINITY;
+    this.#waitingSinceMs = nowMs;
   }
 
   /** Ends the campaign, whether won or lost. The next campaign has to learn the terms again. */
   end(): void {
     this.#term = undefined;
-    this.#heard.clear();
-    this.#askedMs = Number.NEGATIVE_INFINITY;
+    this.#memberTerms.clear();
+    this.#requestedMs = Number.NEGATIVE_INFINITY;
   }
 
   /** Returns the requests that are due, at most once per REQUEST_INTERVAL_MS. */
-  questions(nowMs: number, members: readonly bigint[], log: LogEnd): [bigint, Question][] {
-    if (nowMs - this.#askedMs < ASK_MS) return [];
-    this.#askedMs = nowMs;
+  dueRequests(nowMs: number, members: readonly bigint[], log: LogEnd): [bigint, CampaignRequest][] {
+    if (nowMs - this.#requestedMs < REQUEST_INTERVAL_MS) return [];
+    this.#requestedMs = nowMs;
     const term = this.#term;
     const vote = {
       type: MessageType.Vote,
-      ...(log ?? { index: BEYOND, logTerm: (term ?? 0) - 1 }),
+      ...(log ?? { index: MAX_INDEX, logTerm: (term ?? 0) - 1 }),
     };
-    return members.flatMap((id): [bigint, Question][] => [
+    return members.flatMap((id): [bigint, CampaignRequest][] => [
       // A member responds to a PreVote for term 1 with its current term, without changing its
       // state.
       [id, { type: MessageType.PreVote, term: 1 }],
-      ...(term === undefined || this.#votes.has(id) ? [] : [[id, vote] as [bigint, Question]]),
+      ...(term === undefined || this.#votes.has(id) ? [] : [[id, vote] as [bigint, CampaignRequest]]),
     ]);
   }
 
@@ -106,7 +106,7 @@ export class Election {
    * entries that the candidate lacks. Those members have not cast their vote, and can be asked
    * again.
    */
-  voted({ from, term, reject }: Message): 'won' | 'refused' | undefined {
+  recordVote({ from, term, reject }: Message): 'won' | 'refused' | undefined {
     if (term !== this.#term) return undefined;
     this.#votes.set(from, !reject);
     const votes = [...this.#votes.values()];
@@ -120,11 +120,11 @@ export class Election {
    * Returns `outdated` if a member has a higher term than the campaign, and `ignored` if a majority
    * is connected but follows another leader.
    */
-  judge(nowMs: number): 'outdated' | 'ignored' | undefined {
-    if (Math.max(...this.#heard.values()) > (this.#term ?? 0)) return 'outdated';
-    if (this.#votes.size > 0 || !this.knowsTerms) this.#answeredMs = nowMs;
-    if (nowMs - this.#answeredMs < FOLLOWED_MS) return undefined;
-    this.#answeredMs = nowMs;
+  checkProgress(nowMs: number): 'outdated' | 'ignored' | undefined {
+    if (Math.max(...this.#memberTerms.values()) > (this.#term ?? 0)) return 'outdated';
+    if (this.#votes.size > 0 || !this.knowsTerms) this.#waitingSinceMs = nowMs;
+    if (nowMs - this.#waitingSinceMs < VOTE_TIMEOUT_MS) return undefined;
+    this.#waitingSinceMs = nowMs;
     return 'ignored';
   }
 }

@@ -1,37 +1,37 @@
 import { compareBytes } from '../../base/model/bytes.ts';
 import { message as raftMessage } from '../../etcd/wire/raft-message.ts';
 import { type Message, MessageType } from '../../etcd/wire/types.ts';
-import type { Places } from './log-map.ts';
+import type { LogMap } from './log-map.ts';
 import { Progress } from './progress.ts';
 
-const PROBE_MS = 500;
+const PROBE_INTERVAL_MS = 500;
 /** A member that is probed at this index responds with its commit index. */
-const START = 0;
+const COMMIT_PROBE = 0;
 /**
  * An index beyond the end of any log, but still accepted by etcd. A member that is probed here
  * responds with its last index.
  */
-const BEYOND = 2 ** 47;
+const LAST_INDEX_PROBE = 2 ** 47;
 
 /** The leader's log, as the followers need to see it. */
-export interface LeadersLog {
+export interface LeaderLog {
   /** undefined until a new log has been started. */
-  readonly places: Places | undefined;
-  readonly end: number;
+  readonly logMap: LogMap | undefined;
+  readonly lastIndex: number;
   /** The term that outgoing messages carry. */
   readonly term: number;
   /**
    * The index of the first entry of this leadership. Once a majority has it, all earlier entries
    * are committed too.
    */
-  readonly since: number;
+  readonly leadershipStart: number;
 }
 
 export interface FollowersOptions {
   /** The virtual member that acts as the leader. */
   readonly id: bigint;
   readonly members: readonly bigint[];
-  readonly log: () => LeadersLog;
+  readonly log: () => LeaderLog;
   readonly send: (message: Message) => void;
   /** Called when a member has committed entries that are not in the leader's log. */
   readonly onUnknownHistory: (member: bigint) => void;
@@ -57,7 +57,7 @@ export class Followers {
     return [...this.#members.values()];
   }
 
-  get there(): readonly Progress[] {
+  get connected(): readonly Progress[] {
     return this.all.filter(({ state }) => state !== 'away');
   }
 
@@ -65,7 +65,7 @@ export class Followers {
    * True if at least half of the members are waiting for a snapshot, so that no majority can serve
    * clients.
    */
-  get needDatabases(): boolean {
+  get isWaitingForSnapshots(): boolean {
     const waiting = this.all.filter(({ state }) => state === 'behind' || state === 'installing');
     return 2 * waiting.length >= this.#members.size;
   }
@@ -79,7 +79,7 @@ export class Followers {
    * earlier leadership or log.
    */
   greetAll(): void {
-    for (const member of this.there) this.greet(member);
+    for (const member of this.connected) this.greet(member);
   }
 
   greet(member: Progress): void {
@@ -87,12 +87,12 @@ export class Followers {
     this.#heartbeat(member);
   }
 
-  tick(nowMs: number, isCutOff: boolean): void {
-    for (const member of this.there) {
-      if (!isCutOff || member.state !== 'following') this.#heartbeat(member);
-      if (member.state !== 'probing' || nowMs - member.probedMs < PROBE_MS) continue;
+  tick(nowMs: number, withholdHeartbeats: boolean): void {
+    for (const member of this.connected) {
+      if (!withholdHeartbeats || member.state !== 'following') this.#heartbeat(member);
+      if (member.state !== 'probing' || nowMs - member.probedMs < PROBE_INTERVAL_MS) continue;
       member.probedMs = nowMs;
-      this.#probe(member);
+      this.#sendProbe(member);
     }
   }
 
@@ -100,9 +100,9 @@ export class Followers {
    * Call this when a new log has been started. Probes the members that were asked for their last
    * index against it.
    */
-  begun(): void {
+  onLogStarted(): void {
     for (const member of this.all) {
-      if (member.state === 'probing' && member.probe === BEYOND) this.#compare(member);
+      if (member.state === 'probing' && member.probe === LAST_INDEX_PROBE) this.#probeAgainstLog(member);
     }
   }
 
@@ -110,25 +110,25 @@ export class Followers {
    * Call this when the log is discarded. Asks the members for their last index, so that the new log
    * can start after it.
    */
-  forget(): void {
+  onLogDiscarded(): void {
     for (const member of this.all) {
-      member.end = undefined;
-      if (member.state !== 'away' && member.state !== 'greeting') this.#ask(member, BEYOND);
+      member.lastIndex = undefined;
+      if (member.state !== 'away' && member.state !== 'greeting') this.#startProbe(member, LAST_INDEX_PROBE);
     }
   }
 
   /** Handles a MsgHeartbeatResp or MsgAppResp from a connected member. */
-  answered(member: Progress, answer: Message): void {
-    if (answer.type === MessageType.HeartbeatResp) {
-      const isOfNow = compareBytes(answer.context, contextOf(member)) === 0;
-      if (member.state === 'greeting' && isOfNow) this.#ask(member, START);
-    } else if (member.state === 'following') this.#acknowledged(member, answer);
-    else if (member.state === 'probing') this.#probed(member, answer);
+  handleResponse(member: Progress, response: Message): void {
+    if (response.type === MessageType.HeartbeatResp) {
+      const isCurrentSession = compareBytes(response.context, heartbeatContext(member)) === 0;
+      if (member.state === 'greeting' && isCurrentSession) this.#startProbe(member, COMMIT_PROBE);
+    } else if (member.state === 'following') this.#handleAppendResponse(member, response);
+    else if (member.state === 'probing') this.#handleProbeResponse(member, response);
   }
 
   /** Builds a MsgApp without entries, with `index` as the preceding index. */
-  append(member: Progress, index: number): Message {
-    const logTerm = this.#options.log().places?.termAt(index) ?? 0;
+  emptyAppend(member: Progress, index: number): Message {
+    const logTerm = this.#options.log().logMap?.termAt(index) ?? 0;
     return this.#message(member, { type: MessageType.App, commit: this.#commit, index, logTerm });
   }
 
@@ -138,45 +138,45 @@ export class Followers {
    */
   #heartbeat(member: Progress): void {
     const commit = member.state === 'following' ? Math.min(member.match, this.#commit) : 0;
-    this.#send(member, { type: MessageType.Heartbeat, commit, context: contextOf(member) });
+    this.#send(member, { type: MessageType.Heartbeat, commit, context: heartbeatContext(member) });
   }
 
   /**
    * Continues with a member whose commit index is known: probes it at the leader's last index or,
    * if there is no log yet, asks for the member's own last index.
    */
-  #compare(member: Progress): void {
-    const { places, end } = this.#options.log();
-    if (places === undefined) this.#ask(member, BEYOND);
-    else if (member.committed > end) this.#options.onUnknownHistory(member.id);
-    else this.#ask(member, end);
+  #probeAgainstLog(member: Progress): void {
+    const { logMap, lastIndex } = this.#options.log();
+    if (logMap === undefined) this.#startProbe(member, LAST_INDEX_PROBE);
+    else if (member.committed > lastIndex) this.#options.onUnknownHistory(member.id);
+    else this.#startProbe(member, lastIndex);
   }
 
-  #ask(member: Progress, place: number): void {
-    member.ask(place);
-    this.#probe(member);
+  #startProbe(member: Progress, index: number): void {
+    member.becomeProbing(index);
+    this.#sendProbe(member);
   }
 
-  #probe(member: Progress): void {
+  #sendProbe(member: Progress): void {
     const { probe } = member;
-    const { places, term } = this.#options.log();
-    const logTerm = { [START]: 0, [BEYOND]: term }[probe] ?? places?.termAt(probe);
+    const { logMap, term } = this.#options.log();
+    const logTerm = { [COMMIT_PROBE]: 0, [LAST_INDEX_PROBE]: term }[probe] ?? logMap?.termAt(probe);
     if (logTerm === undefined) member.state = 'behind';
     else this.#send(member, { type: MessageType.App, index: probe, logTerm });
   }
 
-  #probed(member: Progress, answer: Message): void {
-    const { reject, index, rejectHint } = answer;
-    if (member.probe === START) {
+  #handleProbeResponse(member: Progress, response: Message): void {
+    const { reject, index, rejectHint } = response;
+    if (member.probe === COMMIT_PROBE) {
       member.committed = index;
-      this.#compare(member);
+      this.#probeAgainstLog(member);
     } else if (reject && index === member.probe) {
-      member.end = rejectHint;
-      const { places } = this.#options.log();
-      if (places !== undefined) this.#mismatched(member, places, answer);
+      member.lastIndex = rejectHint;
+      const { logMap } = this.#options.log();
+      if (logMap !== undefined) this.#handleMismatch(member, logMap, response);
     } else if (!reject && index === member.probe) {
-      member.follow(index);
-      this.#advance();
+      member.becomeFollowing(index);
+      this.#maybeCommit();
     }
   }
 
@@ -184,42 +184,42 @@ export class Followers {
    * Handles a rejected probe. The member's committed entries must either match the leader's log or
    * precede its base.
    */
-  #mismatched(member: Progress, places: Places, { index, rejectHint, logTerm }: Message): void {
+  #handleMismatch(member: Progress, logMap: LogMap, { index, rejectHint, logTerm }: Message): void {
     const { committed, id } = member;
     if (index <= committed) {
       this.#options.onUnknownHistory(id);
       return;
     }
     const highest = Math.min(rejectHint, index - 1);
-    const hint = places.lastWithTermAtMost(highest, logTerm || places.lastTerm) ?? 0;
+    const hint = logMap.lastWithTermAtMost(highest, logTerm || logMap.lastTerm) ?? 0;
     const next = Math.max(hint, committed);
-    if (next < places.base.index) member.state = 'behind';
-    else this.#ask(member, next);
+    if (next < logMap.base.index) member.state = 'behind';
+    else this.#startProbe(member, next);
   }
 
-  #acknowledged(member: Progress, { reject, index, rejectHint }: Message): void {
+  #handleAppendResponse(member: Progress, { reject, index, rejectHint }: Message): void {
     if (!reject) {
       member.acknowledged(Math.min(index, member.next - 1));
-      this.#advance();
+      this.#maybeCommit();
     } else if (index > member.match) {
       // Entries were lost in transit.
-      this.#ask(member, Math.max(member.match, Math.min(rejectHint, index - 1)));
+      this.#startProbe(member, Math.max(member.match, Math.min(rejectHint, index - 1)));
     }
   }
 
   /**
    * Advances the commit index to the highest entry that a majority has, and notifies the members.
    */
-  #advance(): void {
-    const { since, end } = this.#options.log();
+  #maybeCommit(): void {
+    const { leadershipStart, lastIndex } = this.#options.log();
     const matches = this.all.map(({ match }) => match).sort((a, b) => b - a);
-    const place = matches[Math.floor(matches.length / 2)] ?? 0;
-    if (place <= this.#commit || place < since) return;
-    this.#commit = place;
+    const index = matches[Math.floor(matches.length / 2)] ?? 0;
+    if (index <= this.#commit || index < leadershipStart) return;
+    this.#commit = index;
     for (const member of this.all) {
       // Members that still lack entries get the new commit index with their next append.
-      if (member.state !== 'following' || member.next <= end) continue;
-      this.#options.send(this.append(member, member.next - 1));
+      if (member.state !== 'following' || member.next <= lastIndex) continue;
+      this.#options.send(this.emptyAppend(member, member.next - 1));
     }
   }
 
@@ -237,6 +237,6 @@ export class Followers {
  * Encodes the member's session number as a heartbeat context, which the member echoes in its
  * response.
  */
-function contextOf({ session }: Progress): Uint8Array {
+function heartbeatContext({ session }: Progress): Uint8Array {
   return Uint8Array.of(session >>> 24, session >>> 16, session >>> 8, session);
 }

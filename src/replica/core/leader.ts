@@ -4,7 +4,7 @@ import { message as raftMessage } from '../../etcd/wire/raft-message.ts';
 import { EntryType, type Message, MessageType } from '../../etcd/wire/types.ts';
 import { Election } from './election.ts';
 import { Followers } from './followers.ts';
-import { Places } from './log-map.ts';
+import { LogMap } from './log-map.ts';
 import type { Progress } from './progress.ts';
 import { PromotionState } from './promotion-state.ts';
 import { lastTermOf, leadershipOf } from './terms.ts';
@@ -14,7 +14,7 @@ import type { Batch, LeaderEvent, LeaderReady, LeaderRecord, MemberView } from '
  * etcd's default heartbeat interval. A member starts an election after ten intervals without a
  * heartbeat.
  */
-const BEAT_MS = 100;
+const HEARTBEAT_MS = 100;
 /** Maximum number of spans to keep for disconnected members. */
 const MAX_SPANS = 1_000;
 /**
@@ -30,17 +30,17 @@ export interface LeaderOptions {
   readonly members: readonly bigint[];
   readonly record: LeaderRecord | undefined;
   /** Returns a random number between 0 and 1. */
-  readonly chance: () => number;
+  readonly random: () => number;
 }
 
-interface Own {
+interface InjectedEntry {
   readonly type: number;
   readonly data: Uint8Array;
   /** True for the entries that skip revisions during a failover. */
-  readonly isPayment?: boolean;
+  readonly isRevisionSkip?: boolean;
 }
 
-interface Read {
+interface PendingRead {
   readonly member: bigint;
   readonly context: Uint8Array;
   /** The source index that the read must reflect. */
@@ -71,35 +71,35 @@ export class Leader {
   #isLeading = false;
   /** The term of the campaign and, once elected, of the newest entry. */
   #term: number;
-  #places: Places | undefined;
+  #logMap: LogMap | undefined;
   /**
    * True if there is no log, or the members rejected it in an election. The leader then campaigns
    * to replace their logs.
    */
-  #claims: boolean;
+  #mustReplaceLog: boolean;
   /** The last source entry that is both committed and stored locally. */
-  #source = 0;
+  #sourceIndex = 0;
   /**
    * The source's commit index at the last query; undefined if it must be queried before the next
    * campaign.
    */
-  #floor: number | undefined;
+  #sourceCommit: number | undefined;
   /** The last source entry that has been mapped to a standby index. */
-  #assigned = 0;
+  #lastMapped = 0;
   /** The highest standby index that this process has assigned. */
-  #reached = 0;
-  #since = Number.POSITIVE_INFINITY;
-  #own: Own[] = [];
+  #highestIndex = 0;
+  #leadershipStart = Number.POSITIVE_INFINITY;
+  #injected: InjectedEntry[] = [];
   readonly #promotion: PromotionState;
   /**
    * True once the other virtual members are being removed. From then on a real member can be
    * elected.
    */
   #isLeaving = false;
-  #reads: Read[] = [];
+  #reads: PendingRead[] = [];
   /** Set while a record is being written. Applies the record once it is on disk. */
-  #pending: (() => void) | undefined;
-  #beatMs = Number.NEGATIVE_INFINITY;
+  #onRecorded: (() => void) | undefined;
+  #heartbeatMs = Number.NEGATIVE_INFINITY;
 
   /** The output of the current step, which `#ready` returns. */
   #record: LeaderRecord | undefined;
@@ -110,22 +110,22 @@ export class Leader {
     const { id, members, record } = options;
     this.#options = options;
     this.#term = record?.term ?? 0;
-    this.#places = record?.places && new Places(record.places);
-    this.#claims = this.#places === undefined;
+    this.#logMap = record?.places && new LogMap(record.places);
+    this.#mustReplaceLog = this.#logMap === undefined;
     this.#promotion = new PromotionState(record);
-    this.#assigned = record?.ended ?? 0;
+    this.#lastMapped = record?.ended ?? 0;
     this.#election = new Election(members.length);
     this.#followers = new Followers({
       id,
       members,
       log: () => ({
-        places: this.#places,
-        end: this.end,
+        logMap: this.#logMap,
+        lastIndex: this.lastIndex,
         term: this.term,
-        since: this.#since,
+        leadershipStart: this.#leadershipStart,
       }),
       send: message => void this.#messages.push(message),
-      onUnknownHistory: member => this.#giveUpLog(member),
+      onUnknownHistory: member => this.#discardLog(member),
     });
   }
 
@@ -134,8 +134,8 @@ export class Leader {
   }
 
   /** True if `add` has an effect: the election is won and the log has been started. */
-  get takesEntries(): boolean {
-    return this.#isLeading && this.#places !== undefined;
+  get acceptsEntries(): boolean {
+    return this.#isLeading && this.#logMap !== undefined;
   }
 
   /** The term that outgoing messages carry. */
@@ -144,12 +144,12 @@ export class Leader {
   }
 
   /** The last index of the standby's log. */
-  get end(): number {
-    return this.#places?.end(this.#assigned) ?? 0;
+  get lastIndex(): number {
+    return this.#logMap?.end(this.#lastMapped) ?? 0;
   }
 
   get lastPosition(): Position {
-    return { index: this.end, term: this.#places?.termAt(this.end) ?? this.#term };
+    return { index: this.lastIndex, term: this.#logMap?.termAt(this.lastIndex) ?? this.#term };
   }
 
   /** The standby's commit index. */
@@ -162,16 +162,16 @@ export class Leader {
    * waits for a snapshot.
    */
   get confirmed(): number {
-    const isSeeded = this.commit >= (this.#places?.base.index ?? 0);
-    return isSeeded && !this.#followers.needDatabases ? this.dispensable : 0;
+    const isSeeded = this.commit >= (this.#logMap?.base.index ?? 0);
+    return isSeeded && !this.#followers.isWaitingForSnapshots ? this.trimmableIndex : 0;
   }
 
   /**
    * The last source entry that a majority no longer needs from the local log, because it has the
    * entry or gets it in a snapshot.
    */
-  get dispensable(): number {
-    return this.#places?.sourceAt(this.commit) ?? 0;
+  get trimmableIndex(): number {
+    return this.#logMap?.sourceAt(this.commit) ?? 0;
   }
 
   get members(): readonly MemberView[] {
@@ -193,7 +193,7 @@ export class Leader {
   }
 
   /** The number of revisions that must still be skipped before leadership is transferred. */
-  get owed(): number {
+  get revisionsToSkip(): number {
     return this.#promotion.owed;
   }
 
@@ -208,57 +208,57 @@ export class Leader {
    */
   get beginsWithReset(): boolean {
     const { resetIndex } = this.#promotion;
-    return resetIndex !== undefined && resetIndex === this.#places?.base.index;
+    return resetIndex !== undefined && resetIndex === this.#logMap?.base.index;
   }
 
   /** True if a majority has the whole log and no injected entry is waiting to be appended. */
-  get isSafe(): boolean {
-    const isIdle = this.#pending === undefined && this.#own.length === 0;
-    return this.#isLeading && isIdle && this.commit === this.end;
+  get isMajorityCaughtUp(): boolean {
+    const isIdle = this.#onRecorded === undefined && this.#injected.length === 0;
+    return this.#isLeading && isIdle && this.commit === this.lastIndex;
   }
 
   /** True if all connected members have the whole log and form a majority. */
-  get isEven(): boolean {
-    const { there } = this.#followers;
-    const areEven = there.every(({ state, match }) => state === 'following' && match === this.end);
-    return areEven && this.isSafe;
+  get areAllCaughtUp(): boolean {
+    const { connected } = this.#followers;
+    const haveWholeLog = connected.every(({ state, match }) => state === 'following' && match === this.lastIndex);
+    return haveWholeLog && this.isMajorityCaughtUp;
   }
 
   /**
    * The source index that the local log must reach to derive the standby's log; undefined if there
    * is no log map.
    */
-  get newestSource(): number | undefined {
-    return this.#places?.newestSource;
+  get requiredSourceIndex(): number | undefined {
+    return this.#logMap?.requiredSourceIndex;
   }
 
   /** True if the caller must query the source's commit index and pass it to `setSourceCommit`. */
-  get needsFloor(): boolean {
-    return this.#floor === undefined;
+  get needsSourceCommit(): boolean {
+    return this.#sourceCommit === undefined;
   }
 
   /** True if the caller must obtain a snapshot of the source and call `startLog`. */
-  get needsBase(): boolean {
-    if (!this.#isLeading || this.#places !== undefined || this.#pending !== undefined) return false;
-    const { there } = this.#followers;
-    return this.#election.isMajority(there.length) && there.every(({ end }) => end !== undefined);
+  get needsBaseSnapshot(): boolean {
+    if (!this.#isLeading || this.#logMap !== undefined || this.#onRecorded !== undefined) return false;
+    const { connected } = this.#followers;
+    return this.#election.isMajority(connected.length) && connected.every(({ lastIndex }) => lastIndex !== undefined);
   }
 
   /** The first source entry that a following member may still need. */
-  get neededFrom(): number {
-    return (this.#places?.sourceAt(this.#least) ?? this.#assigned) + 1;
+  get firstNeededIndex(): number {
+    return (this.#logMap?.sourceAt(this.#minMatch) ?? this.#lastMapped) + 1;
   }
 
   /** The last source entry that every connected member has; 0 if any of them is not following. */
   get confirmedByAll(): number {
-    const doAllFollow = this.#followers.there.every(({ state }) => state === 'following');
-    return doAllFollow ? this.neededFrom - 1 : 0;
+    const doAllFollow = this.#followers.connected.every(({ state }) => state === 'following');
+    return doAllFollow ? this.firstNeededIndex - 1 : 0;
   }
 
   /** The highest standby index that all following members have. */
-  get #least(): number {
+  get #minMatch(): number {
     const following = this.#followers.all.filter(({ state }) => state === 'following');
-    return Math.min(this.end, ...following.map(({ match }) => match));
+    return Math.min(this.lastIndex, ...following.map(({ match }) => match));
   }
 
   /** Call this when a member has opened both of its streams. */
@@ -271,13 +271,13 @@ export class Leader {
 
   disconnected(id: bigint): void {
     this.#followers.get(id)?.reset('away');
-    this.#election.left(id);
+    this.#election.forgetMember(id);
   }
 
   /** Call this when source entries up to `index` are committed and stored locally. */
   committed(index: number): LeaderReady {
-    this.#source = Math.max(this.#source, index);
-    this.#assign();
+    this.#sourceIndex = Math.max(this.#sourceIndex, index);
+    this.#mapCommitted();
     return this.#ready();
   }
 
@@ -285,8 +285,8 @@ export class Leader {
    * Reports the source's commit index, queried after `needsSourceCommit` became true. No previous
    * leader can have sent entries beyond it.
    */
-  floor(index: number): void {
-    this.#floor ??= index;
+  setSourceCommit(index: number): void {
+    this.#sourceCommit ??= index;
   }
 
   /**
@@ -294,8 +294,8 @@ export class Leader {
    * unless `acceptsEntries` is true.
    */
   add(data: readonly Uint8Array[], type: number = EntryType.Normal): LeaderReady {
-    if (this.takesEntries) this.#own.push(...data.map(each => ({ type, data: each })));
-    this.#writeNext();
+    if (this.acceptsEntries) this.#injected.push(...data.map(each => ({ type, data: each })));
+    this.#requestNextRecord();
     return this.#ready();
   }
 
@@ -305,9 +305,9 @@ export class Leader {
    *
    * @param revisionsToSkip how many revisions to skip afterwards with `addRevisionSkips`
    */
-  close(owed = 0): LeaderReady {
-    this.#promotion.requestEnd(owed);
-    this.#writeNext();
+  endReplication(revisionsToSkip = 0): LeaderReady {
+    this.#promotion.requestEnd(revisionsToSkip);
+    this.#requestNextRecord();
     return this.#ready();
   }
 
@@ -315,12 +315,12 @@ export class Leader {
    * Injects the entries that skip revisions. After a crash before they are on disk, the next
    * process injects them again.
    */
-  pay(data: readonly Uint8Array[]): LeaderReady {
+  addRevisionSkips(data: readonly Uint8Array[]): LeaderReady {
     const type = EntryType.Normal;
     if (this.#isLeading && this.#promotion.owed > 0) {
-      this.#own.push(...data.map(each => ({ type, data: each, isPayment: true })));
+      this.#injected.push(...data.map(each => ({ type, data: each, isRevisionSkip: true })));
     }
-    this.#writeNext();
+    this.#requestNextRecord();
     return this.#ready();
   }
 
@@ -329,10 +329,10 @@ export class Leader {
    * members' watches. If so, the caller guarantees that the snapshot is on disk and that no later
    * entry changes data.
    */
-  settleReset(hasSnapshot: boolean): LeaderReady {
+  decideReset(hasSnapshot: boolean): LeaderReady {
     if (hasSnapshot) this.#promotion.wantsReset = this.#promotion.isResetDue;
     else this.#promotion.isResetDue = false;
-    this.#writeNext();
+    this.#requestNextRecord();
     return this.#ready();
   }
 
@@ -340,19 +340,19 @@ export class Leader {
    * Injects the configuration changes that remove the other virtual members, after which a real
    * member can be elected. Call `endReplication` first.
    */
-  leave(removals: readonly Uint8Array[]): LeaderReady {
+  removeVirtualMembers(removals: readonly Uint8Array[]): LeaderReady {
     this.#isLeaving = true;
     return this.add(removals, EntryType.ConfChange);
   }
 
   /** Starts a new standby log after a snapshot of the source at index `source`. */
-  begin(source: number): LeaderReady {
-    if (this.needsBase) {
-      const ends = this.#followers.all.map(({ end = 0, committed }) => Math.max(end, committed));
+  startLog(source: number): LeaderReady {
+    if (this.needsBaseSnapshot) {
+      const lastIndexes = this.#followers.all.map(({ lastIndex = 0, committed }) => Math.max(lastIndex, committed));
       // The base must be above the source's index: a simple token contains a raft index of the
       // source, and a member waits for that index before it serves the request.
-      const base = { index: Math.max(source, this.#reached, ...ends) + 1, term: this.#term + 1 };
-      this.#replaceLog(Places.behind(base, source), base.index, source);
+      const base = { index: Math.max(source, this.#highestIndex, ...lastIndexes) + 1, term: this.#term + 1 };
+      this.#replaceLog(LogMap.afterSnapshot(base, source), base.index, source);
     }
     return this.#ready();
   }
@@ -361,8 +361,8 @@ export class Leader {
    * True if source entry `source` has been mapped to a standby index, which `beginInstall`
    * requires.
    */
-  isAssigned(source: number): boolean {
-    return source <= this.#assigned;
+  isMapped(source: number): boolean {
+    return source <= this.#lastMapped;
   }
 
   /**
@@ -370,17 +370,17 @@ export class Leader {
    * snapshot's position in the standby's log, or undefined if it cannot be used: for example, the
    * member has committed more, or the log starts after it.
    */
-  install(id: bigint, source: number): Position | undefined {
+  beginInstall(id: bigint, source: number): Position | undefined {
     const member = this.#followers.get(id);
-    const position = this.#places?.positionOf(source);
-    if (member?.state !== 'behind' || position === undefined || source > this.#assigned) return;
+    const position = this.#logMap?.positionOf(source);
+    if (member?.state !== 'behind' || position === undefined || source > this.#lastMapped) return;
     if (position.index <= member.committed) return undefined;
     member.state = 'installing';
     return position;
   }
 
   /** Call this when a snapshot transfer has ended, successfully or not. */
-  installed(id: bigint): LeaderReady {
+  finishInstall(id: bigint): LeaderReady {
     const member = this.#followers.get(id);
     if (member?.state === 'installing') this.#followers.greet(member);
     return this.#ready();
@@ -392,27 +392,27 @@ export class Leader {
    */
   next(id: bigint): Batch | undefined {
     const member = this.#followers.get(id);
-    if (member?.state !== 'following' || !this.#isLeading || !member.hasRoom) return undefined;
+    if (member?.state !== 'following' || !this.#isLeading || !member.canSend) return undefined;
     const { session, next: first } = member;
-    const run = first <= this.end ? this.#places?.runAt(first) : undefined;
+    const run = first <= this.lastIndex ? this.#logMap?.runAt(first) : undefined;
     if (run === undefined || run.kind === 'own') return run && { session, first, run };
-    return { session, first, run: { ...run, count: Math.min(run.count, this.end - first + 1) } };
+    return { session, first, run: { ...run, count: Math.min(run.count, this.lastIndex - first + 1) } };
   }
 
   /**
    * Returns the MsgApp for the first `count` entries of a batch, which the caller must send
    * immediately; undefined if the batch is stale.
    */
-  sending(id: bigint, batch: Batch, count: number, bytes: number): Message | undefined {
+  prepareAppend(id: bigint, batch: Batch, count: number, bytes: number): Message | undefined {
     const member = this.#followers.get(id);
     const isWanted = member?.state === 'following' && member.session === batch.session;
     if (!isWanted || !this.#isLeading || member.next !== batch.first) return undefined;
     member.sent(batch.first + count - 1, bytes);
-    return this.#followers.append(member, batch.first - 1);
+    return this.#followers.emptyAppend(member, batch.first - 1);
   }
 
   /** Call this when the local log no longer has the entries that a member needs. */
-  lost(id: bigint): void {
+  markBehind(id: bigint): void {
     const member = this.#followers.get(id);
     if (member?.state === 'following') member.state = 'behind';
   }
@@ -428,11 +428,11 @@ export class Leader {
 
   /** Call this when the record from a `LeaderReady` is on disk. */
   recorded(): LeaderReady {
-    const apply = this.#pending;
-    this.#pending = undefined;
+    const apply = this.#onRecorded;
+    this.#onRecorded = undefined;
     apply?.();
-    this.#assign();
-    this.#writeNext();
+    this.#mapCommitted();
+    this.#requestNextRecord();
     return this.#ready();
   }
 
@@ -440,20 +440,20 @@ export class Leader {
    * @param withholdHeartbeats true while the source is lost, so that the members lose their leader
    *   as the source's followers would
    */
-  tick(nowMs: number, isCutOff = false): LeaderReady {
+  tick(nowMs: number, withholdHeartbeats = false): LeaderReady {
     if (!this.#isLeading) this.#campaign(nowMs);
-    else if (nowMs - this.#beatMs >= BEAT_MS) {
-      this.#beatMs = nowMs;
-      this.#followers.tick(nowMs, isCutOff);
+    else if (nowMs - this.#heartbeatMs >= HEARTBEAT_MS) {
+      this.#heartbeatMs = nowMs;
+      this.#followers.tick(nowMs, withholdHeartbeats);
     }
     return this.#ready();
   }
 
   step(received: Message): LeaderReady {
     const member = this.#followers.get(received.from);
-    const isOurs = received.to === this.#options.id && member !== undefined;
-    if (isOurs && member.state !== 'away' && this.#admitTerm(received)) {
-      if (received.type === MessageType.VoteResp) this.#voted(received);
+    const isForLeader = received.to === this.#options.id && member !== undefined;
+    if (isForLeader && member.state !== 'away' && this.#admitTerm(received)) {
+      if (received.type === MessageType.VoteResp) this.#handleVote(received);
       else if (this.#isLeading) this.#dispatch(member, received);
     }
     return this.#ready();
@@ -467,10 +467,10 @@ export class Leader {
     // A PreVote carries a term that the member has not entered yet. It is ignored, so the member
     // gets no vote.
     if (type === MessageType.PreVote) return false;
-    if (!this.#isLeading) this.#election.heard(from, term);
+    if (!this.#isLeading) this.#election.recordTerm(from, term);
     if (type === MessageType.PreVoteResp) return false;
     if (this.#isLeading && term > this.term) {
-      if (this.#isLeaving) this.#giveAway();
+      if (this.#isLeaving) this.#relinquish();
       else this.#stepDown(term);
       return false;
     }
@@ -480,7 +480,7 @@ export class Leader {
   #dispatch(member: Progress, received: Message): void {
     const { type, from, entries } = received;
     if (type === MessageType.AppResp || type === MessageType.HeartbeatResp) {
-      this.#followers.answered(member, received);
+      this.#followers.handleResponse(member, received);
     } else if (type === MessageType.ReadIndex) {
       const context = Uint8Array.from(entries[0]?.data ?? EMPTY_BYTES);
       this.#events.push({ kind: 'read-index', member: from, context });
@@ -492,23 +492,23 @@ export class Leader {
   // --- elections
 
   #campaign(nowMs: number): void {
-    const there = this.#followers.there.map(({ id }) => id);
+    const connected = this.#followers.connected.map(({ id }) => id);
     const log =
-      this.#claims || this.#places === undefined
+      this.#mustReplaceLog || this.#logMap === undefined
         ? undefined
-        : { index: this.end, logTerm: this.#places.lastTerm };
-    for (const [to, question] of this.#election.questions(nowMs, there, log)) {
+        : { index: this.lastIndex, logTerm: this.#logMap.lastTerm };
+    for (const [to, request] of this.#election.dueRequests(nowMs, connected, log)) {
       const from = this.#options.id;
-      this.#messages.push(raftMessage({ from, to, term: this.#term, ...question }));
+      this.#messages.push(raftMessage({ from, to, term: this.#term, ...request }));
     }
-    if (this.#pending !== undefined) return;
+    if (this.#onRecorded !== undefined) return;
     if (this.#election.isRunning) {
-      const verdict = this.#election.judge(nowMs);
+      const verdict = this.#election.checkProgress(nowMs);
       if (verdict === 'outdated') this.#election.end();
       else if (verdict === 'ignored') this.#events.push({ kind: 'led-elsewhere' });
     } else if (this.#mayCampaign) {
-      const term = this.#election.nextTerm(this.#term, this.#options.chance());
-      this.#write(term, this.#places, () => {
+      const term = this.#election.nextTerm(this.#term, this.#options.random());
+      this.#requestRecord(term, this.#logMap, () => {
         this.#term = term;
         this.#election.begin(term, nowMs);
       });
@@ -522,87 +522,87 @@ export class Leader {
    */
   get #mayCampaign(): boolean {
     if (this.hasEnded) return this.#election.knowsTerms;
-    const least = Math.max(
-      this.#floor ?? Number.POSITIVE_INFINITY,
-      this.#places?.newestSource ?? 0,
+    const required = Math.max(
+      this.#sourceCommit ?? Number.POSITIVE_INFINITY,
+      this.#logMap?.requiredSourceIndex ?? 0,
     );
-    return this.#source >= least && this.#election.knowsTerms;
+    return this.#sourceIndex >= required && this.#election.knowsTerms;
   }
 
-  #voted(vote: Message): void {
-    const outcome = this.#election.voted(vote);
-    if (outcome === 'refused' && this.hasEnded) this.#giveAway();
+  #handleVote(vote: Message): void {
+    const outcome = this.#election.recordVote(vote);
+    if (outcome === 'refused' && this.hasEnded) this.#relinquish();
     else if (outcome === 'refused') {
-      if (!this.#claims) this.#events.push({ kind: 'unknown-history', member: undefined });
-      this.#claims = true;
+      if (!this.#mustReplaceLog) this.#events.push({ kind: 'unknown-history', member: undefined });
+      this.#mustReplaceLog = true;
     }
     if (outcome !== 'won') return;
     this.#isLeading = true;
-    this.#since = Number.POSITIVE_INFINITY;
+    this.#leadershipStart = Number.POSITIVE_INFINITY;
     this.#election.end();
     this.#events.push({ kind: 'leading', term: this.#term });
-    if (this.#claims) this.#places = undefined;
+    if (this.#mustReplaceLog) this.#logMap = undefined;
     // A raft leader starts with an empty entry: committing it commits all earlier entries.
-    else this.#own = [{ type: EntryType.Normal, data: EMPTY_BYTES }];
+    else this.#injected = [{ type: EntryType.Normal, data: EMPTY_BYTES }];
     this.#followers.greetAll();
-    this.#writeNext();
+    this.#requestNextRecord();
   }
 
   /**
    * Stops leading for good. The members may hold writes from their own clients, which must never be
    * overwritten.
    */
-  #giveAway(): void {
+  #relinquish(): void {
     this.#isLeading = false;
-    this.#own = [];
+    this.#injected = [];
     this.#events.push({ kind: 'given-away' });
   }
 
   #stepDown(term: number): void {
     this.#isLeading = false;
-    this.#floor = undefined;
-    this.#own = [];
+    this.#sourceCommit = undefined;
+    this.#injected = [];
     this.#reads = [];
     this.#events.push({ kind: 'stepped-down', term });
   }
 
   // --- the log
 
-  #write(term: number, places: Places | undefined, apply: () => void, ended?: number): void {
+  #requestRecord(term: number, places: LogMap | undefined, apply: () => void, ended?: number): void {
     this.#record = { term, places: places?.record, ...this.#promotion.record(ended) };
-    this.#pending = apply;
+    this.#onRecorded = apply;
   }
 
   /** Requests the next pending record. Only one record is written at a time. */
-  #writeNext(): void {
-    const places = this.#places;
-    if (places === undefined || this.#pending !== undefined) return;
+  #requestNextRecord(): void {
+    const places = this.#logMap;
+    if (places === undefined || this.#onRecorded !== undefined) return;
     if (!this.#promotion.wantsEnd || this.hasEnded) {
       if (!this.#isLeading) return;
       if (this.#promotion.wantsReset) this.#reset();
-      else this.#addOwn(places);
+      else this.#appendInjected(places);
       return;
     }
-    const ended = this.#assigned;
+    const ended = this.#lastMapped;
     const apply = (): void => {
       this.#promotion.ended = ended;
     };
-    this.#write(Math.max(this.#term, places.lastTerm), places, apply, ended);
+    this.#requestRecord(Math.max(this.#term, places.lastTerm), places, apply, ended);
   }
 
   /**
    * Maps newly committed source entries to standby indexes. Waits while a record is being written,
    * because its injected entries come first.
    */
-  #assign(): void {
-    if (this.#pending !== undefined || this.hasEnded) return;
-    this.#assigned = Math.max(this.#assigned, this.#source);
-    this.#reached = Math.max(this.#reached, this.end);
+  #mapCommitted(): void {
+    if (this.#onRecorded !== undefined || this.hasEnded) return;
+    this.#lastMapped = Math.max(this.#lastMapped, this.#sourceIndex);
+    this.#highestIndex = Math.max(this.#highestIndex, this.lastIndex);
   }
 
   /** Returns the term of the next span, or steps down if this leadership has used up its terms. */
   #nextTerm(): number | undefined {
-    const isFirst = leadershipOf(this.#places?.lastTerm ?? 0) !== leadershipOf(this.#term);
+    const isFirst = leadershipOf(this.#logMap?.lastTerm ?? 0) !== leadershipOf(this.#term);
     const term = isFirst ? this.#term : this.#term + 1;
     if (leadershipOf(term) === leadershipOf(this.#term)) return term;
     this.#stepDown(term);
@@ -616,45 +616,45 @@ export class Leader {
   #reset(): void {
     const term = this.#nextTerm();
     if (term === undefined) return;
-    const base = { index: this.end + 1, term };
+    const base = { index: this.lastIndex + 1, term };
     this.#promotion.markReset(base.index);
-    this.#replaceLog(Places.behind(base, this.#assigned), base.index, this.#assigned, () =>
+    this.#replaceLog(LogMap.afterSnapshot(base, this.#lastMapped), base.index, this.#lastMapped, () =>
       this.#followers.greetAll(),
     );
   }
 
-  #addOwn(places: Places): void {
-    const [next] = this.#own;
+  #appendInjected(places: LogMap): void {
+    const [next] = this.#injected;
     if (next === undefined) return;
     const term = this.#nextTerm();
     if (term === undefined) return;
-    const other = this.#own.findIndex(({ type }) => type !== next.type);
-    const own = this.#own.splice(0, other < 0 ? this.#own.length : other);
-    if (own.some(({ isPayment }) => isPayment)) this.#promotion.owed = 0;
-    const data = own.map(each => each.data);
-    const span = places.next(term, data, this.#assigned, next.type);
-    const longer = places.with(span);
-    const isSeeding = this.#followers.there.some(({ state }) => state !== 'following');
-    const most = isSeeding ? MAX_SPANS_WHILE_SEEDING : MAX_SPANS;
-    const kept = longer.size > most ? longer.trimmed(this.#least) : longer;
-    this.#replaceLog(kept, Math.min(this.#since, span.first), this.#assigned);
+    const other = this.#injected.findIndex(({ type }) => type !== next.type);
+    const batch = this.#injected.splice(0, other < 0 ? this.#injected.length : other);
+    if (batch.some(({ isRevisionSkip }) => isRevisionSkip)) this.#promotion.owed = 0;
+    const data = batch.map(each => each.data);
+    const span = places.next(term, data, this.#lastMapped, next.type);
+    const extended = places.with(span);
+    const isSeeding = this.#followers.connected.some(({ state }) => state !== 'following');
+    const maxSpans = isSeeding ? MAX_SPANS_WHILE_SEEDING : MAX_SPANS;
+    const kept = extended.size > maxSpans ? extended.trimmed(this.#minMatch) : extended;
+    this.#replaceLog(kept, Math.min(this.#leadershipStart, span.first), this.#lastMapped);
   }
 
-  #replaceLog(places: Places, since: number, source: number, onLeading?: () => void): void {
+  #replaceLog(places: LogMap, leadershipStart: number, source: number, onLeading?: () => void): void {
     const { lastTerm: term } = places;
-    this.#write(term, places, () => {
+    this.#requestRecord(term, places, () => {
       // Another process may be the leader by now. The record is still valid, because none of its
       // new entries has been sent.
-      this.#places = places;
-      this.#claims = false;
+      this.#logMap = places;
+      this.#mustReplaceLog = false;
       if (!this.#isLeading || leadershipOf(this.#term) !== leadershipOf(term)) return;
       this.#term = Math.max(this.#term, term);
-      this.#since = since;
-      this.#assigned = Math.max(this.#assigned, source);
-      this.#assign();
-      this.#followers.begun();
+      this.#leadershipStart = leadershipStart;
+      this.#lastMapped = Math.max(this.#lastMapped, source);
+      this.#mapCommitted();
+      this.#followers.onLogStarted();
       onLeading?.();
-      this.#writeNext();
+      this.#requestNextRecord();
     });
   }
 
@@ -662,23 +662,23 @@ export class Leader {
    * Discards the log, so that all members are reseeded. After replication has ended, gives up
    * leadership instead.
    */
-  #giveUpLog(member: bigint): void {
+  #discardLog(member: bigint): void {
     if (this.hasEnded) {
-      this.#giveAway();
+      this.#relinquish();
       return;
     }
     this.#events.push({ kind: 'unknown-history', member });
-    this.#places = undefined;
-    this.#own = [];
-    this.#since = Number.POSITIVE_INFINITY;
-    this.#followers.forget();
+    this.#logMap = undefined;
+    this.#injected = [];
+    this.#leadershipStart = Number.POSITIVE_INFINITY;
+    this.#followers.onLogDiscarded();
   }
 
   #answerReads(): void {
-    const places = this.#places;
-    if (this.#reads.length === 0 || this.#pending !== undefined || places === undefined) return;
-    const known = this.#reads.filter(({ source }) => source <= this.#assigned);
-    this.#reads = this.#reads.filter(({ source }) => source > this.#assigned);
+    const places = this.#logMap;
+    if (this.#reads.length === 0 || this.#onRecorded !== undefined || places === undefined) return;
+    const known = this.#reads.filter(({ source }) => source <= this.#lastMapped);
+    this.#reads = this.#reads.filter(({ source }) => source > this.#lastMapped);
     for (const { member, context, source } of known) {
       const { index } = places.positionOf(source) ?? places.base;
       const entries = [{ type: EntryType.Normal, term: 0, index: 0, data: context }];

@@ -3,12 +3,12 @@ import { ConfChangeType, decodeConfChange, encodeConfChange } from '../../etcd/w
 import { message as raftMessage } from '../../etcd/wire/raft-message.ts';
 import { type Entry, EntryType, type Message, MessageType } from '../../etcd/wire/types.ts';
 
-const NOBODY = 0n;
-const ASK_MS = 200;
+const NONE = 0n;
+const RETRY_MS = 200;
 /** The leader counts as lost after this long without a message, as it does for a real member. */
-const SILENT_MS = 1_000;
+const LEADER_TIMEOUT_MS = 1_000;
 
-export interface HandOverOptions {
+export interface LeadershipTransferOptions {
   /** The last virtual member. */
   readonly id: bigint;
   /** The position of the last entry that all members are known to have. */
@@ -26,7 +26,7 @@ export interface HandOverOptions {
 }
 
 /** Encodes the ConfChange that removes a member. */
-export function removalOf(nodeId: bigint, id: bigint): Uint8Array {
+export function encodeRemoval(nodeId: bigint, id: bigint): Uint8Array {
   const context = new Uint8Array(0);
   return encodeConfChange({ id, type: ConfChangeType.RemoveNode, nodeId, context });
 }
@@ -37,22 +37,22 @@ export function removalOf(nodeId: bigint, id: bigint): Uint8Array {
  * towards the quorum, so it acknowledges entries like any follower. It stores nothing: only the
  * real members do.
  */
-export class HandOver {
-  readonly #options: HandOverOptions;
+export class LeadershipTransfer {
+  readonly #options: LeadershipTransferOptions;
   #term: number;
   /** The last entry received from a leader. A candidate that lacks it gets no vote. */
   #last: Position;
-  #vote = NOBODY;
-  #leader = NOBODY;
-  #heardMs = Number.NEGATIVE_INFINITY;
-  #askedMs = Number.NEGATIVE_INFINITY;
+  #vote = NONE;
+  #leader = NONE;
+  #leaderContactMs = Number.NEGATIVE_INFINITY;
+  #requestedMs = Number.NEGATIVE_INFINITY;
   /** Client writes that arrived while there was no leader. */
   #held: Entry[] = [];
   readonly #others: Set<bigint>;
   /** Uncommitted removals received from the leader, by log index. */
   readonly #removals = new Map<number, bigint>();
 
-  constructor(options: HandOverOptions) {
+  constructor(options: LeadershipTransferOptions) {
     this.#options = options;
     this.#term = options.term;
     this.#last = options.end;
@@ -65,52 +65,52 @@ export class HandOver {
   }
 
   tick(nowMs: number): readonly Message[] {
-    if (nowMs - this.#heardMs >= SILENT_MS) this.#leader = NOBODY;
-    if (nowMs - this.#askedMs < ASK_MS) return [];
-    this.#askedMs = nowMs;
+    if (nowMs - this.#leaderContactMs >= LEADER_TIMEOUT_MS) this.#leader = NONE;
+    if (nowMs - this.#requestedMs < RETRY_MS) return [];
+    this.#requestedMs = nowMs;
     const { id, successor, requestId } = this.#options;
-    if (this.#leader !== NOBODY) {
+    if (this.#leader !== NONE) {
       const [next = id] = this.#others;
-      const data = removalOf(next, requestId());
+      const data = encodeRemoval(next, requestId());
       return [this.#propose([{ type: EntryType.ConfChange, term: 0, index: 0, data }])];
     }
-    return successor === undefined ? [] : [this.#to(successor, { type: MessageType.TimeoutNow })];
+    return successor === undefined ? [] : [this.#messageTo(successor, { type: MessageType.TimeoutNow })];
   }
 
   step(received: Message, nowMs: number): readonly Message[] {
     const { type, from, term, index, entries, context } = received;
     if (type === MessageType.Prop) this.hold(entries);
     if (type === MessageType.PreVote) {
-      const isFree = this.#leader === NOBODY || from === this.#leader;
-      const granted = isFree && term > this.#term && this.#isUpToDate(received);
-      const answer = { reject: !granted, term: granted ? term : this.#term };
-      return [this.#to(from, { type: MessageType.PreVoteResp, ...answer })];
+      const canVote = this.#leader === NONE || from === this.#leader;
+      const granted = canVote && term > this.#term && this.#isUpToDate(received);
+      const response = { reject: !granted, term: granted ? term : this.#term };
+      return [this.#messageTo(from, { type: MessageType.PreVoteResp, ...response })];
     }
     if (term < this.#term || term === 0) return [];
     if (term > this.#term) {
       this.#term = term;
-      this.#vote = NOBODY;
-      this.#leader = NOBODY;
+      this.#vote = NONE;
+      this.#leader = NONE;
     }
     if (type === MessageType.Vote) {
-      const isFree = this.#vote === from || (this.#vote === NOBODY && this.#leader === NOBODY);
-      const granted = isFree && this.#isUpToDate(received);
+      const canVote = this.#vote === from || (this.#vote === NONE && this.#leader === NONE);
+      const granted = canVote && this.#isUpToDate(received);
       if (granted) this.#vote = from;
-      return [this.#to(from, { type: MessageType.VoteResp, reject: !granted })];
+      return [this.#messageTo(from, { type: MessageType.VoteResp, reject: !granted })];
     }
     if (type !== MessageType.App && type !== MessageType.Heartbeat) return [];
     this.#leader = from;
-    this.#heardMs = nowMs;
-    this.#followRemovals(received);
+    this.#leaderContactMs = nowMs;
+    this.#trackRemovals(received);
     const held = this.#held.splice(0);
     const writes = held.length === 0 ? [] : [this.#propose(held)];
     if (type === MessageType.Heartbeat) {
-      return [this.#to(from, { type: MessageType.HeartbeatResp, context }), ...writes];
+      return [this.#messageTo(from, { type: MessageType.HeartbeatResp, context }), ...writes];
     }
     const last = entries.at(-1);
     if (last !== undefined) this.#last = { index: last.index, term: last.term };
     return [
-      this.#to(from, { type: MessageType.AppResp, index: index + entries.length }),
+      this.#messageTo(from, { type: MessageType.AppResp, index: index + entries.length }),
       ...writes,
     ];
   }
@@ -119,7 +119,7 @@ export class HandOver {
    * Tracks which removals are committed. Raft allows one membership change at a time, so each is
    * proposed only after the previous one.
    */
-  #followRemovals({ entries, commit }: Message): void {
+  #trackRemovals({ entries, commit }: Message): void {
     for (const { type, index, data } of entries) {
       this.#removals.delete(index);
       if (type !== EntryType.ConfChange) continue;
@@ -129,7 +129,7 @@ export class HandOver {
     for (const [index, member] of this.#removals) {
       if (index > commit) continue;
       this.#removals.delete(index);
-      if (this.#others.delete(member)) this.#askedMs = Number.NEGATIVE_INFINITY;
+      if (this.#others.delete(member)) this.#requestedMs = Number.NEGATIVE_INFINITY;
     }
   }
 
@@ -139,10 +139,10 @@ export class HandOver {
   }
 
   #propose(entries: readonly Entry[]): Message {
-    return { ...this.#to(this.#leader, { type: MessageType.Prop, entries }), term: 0 };
+    return { ...this.#messageTo(this.#leader, { type: MessageType.Prop, entries }), term: 0 };
   }
 
-  #to(to: bigint, fields: Partial<Message> & Pick<Message, 'type'>): Message {
+  #messageTo(to: bigint, fields: Partial<Message> & Pick<Message, 'type'>): Message {
     return raftMessage({ from: this.#options.id, to, term: this.#term, ...fields });
   }
 }

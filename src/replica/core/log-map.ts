@@ -20,7 +20,7 @@ export interface Span {
 }
 
 /** The stored form of a log map. */
-export interface PlacesRecord {
+export interface LogMapRecord {
   readonly base: Position;
   readonly spans: readonly Span[];
 }
@@ -49,13 +49,13 @@ export type Run =
  * needs no log of its own. No other process uses a span's term, so a member that has an entry of
  * that term also has the same preceding entries as this map.
  */
-export class Places {
+export class LogMap {
   /** The position just before the first span. Entries up to here exist only in snapshots. */
   #base: Position;
   /** In ascending order, and never empty. */
   #spans: Span[];
 
-  constructor({ base, spans }: PlacesRecord) {
+  constructor({ base, spans }: LogMapRecord) {
     this.#base = base;
     this.#spans = [...spans];
   }
@@ -64,14 +64,14 @@ export class Places {
    * Creates the map of a log that starts with a snapshot at `base`, holding the source's state at
    * index `source`.
    */
-  static behind(base: Position, source: number): Places {
-    return new Places({
+  static afterSnapshot(base: Position, source: number): LogMap {
+    return new LogMap({
       base,
       spans: [{ term: base.term, first: base.index + 1, own: [], type: NORMAL, source }],
     });
   }
 
-  get record(): PlacesRecord {
+  get record(): LogMapRecord {
     return { base: this.#base, spans: [...this.#spans] };
   }
 
@@ -92,47 +92,47 @@ export class Places {
    * The source index at which the last span started. The end of the log cannot be derived with
    * fewer source entries.
    */
-  get newestSource(): number {
+  get requiredSourceIndex(): number {
     return this.#last.source;
   }
 
   /** Returns the last standby index, given that source entries up to `source` are mapped. */
   end(source: number): number {
-    return placeIn(this.#last, source);
+    return standbyIndexOf(this.#last, source);
   }
 
   /** Creates a span that starts after `end(source)`. */
   next(term: number, own: readonly Uint8Array[], source: number, type: number = NORMAL): Span {
-    if (term <= this.lastTerm || source < this.newestSource) {
+    if (term <= this.lastTerm || source < this.requiredSourceIndex) {
       throw new RangeError(`a span in term ${term} at source index ${source} cannot follow the span in term ${this.lastTerm}`);
     }
     return { term, first: this.end(source) + 1, own, type, source };
   }
 
   /** Returns a copy with `span` appended. */
-  with(span: Span): Places {
-    return new Places({ base: this.#base, spans: [...this.#spans, span] });
+  with(span: Span): LogMap {
+    return new LogMap({ base: this.#base, spans: [...this.#spans, span] });
   }
 
   /** Returns the term of the entry at `index`; undefined before the base. */
-  termAt(place: number): number | undefined {
-    if (place < this.#base.index) return undefined;
-    return this.#spanAt(place)?.term ?? this.#base.term;
+  termAt(index: number): number | undefined {
+    if (index < this.#base.index) return undefined;
+    return this.#spanAt(index)?.term ?? this.#base.term;
   }
 
   /**
    * Returns the run that starts at `index`; undefined at or before the base, where no entry can be
    * sent.
    */
-  runAt(place: number): Run | undefined {
-    const at = this.#spans.findLastIndex(({ first }) => first <= place);
+  runAt(index: number): Run | undefined {
+    const at = this.#spans.findLastIndex(({ first }) => first <= index);
     const span = this.#spans[at];
     if (span === undefined) return undefined;
     const { term, first, own, type, source } = span;
-    const skipped = place - first;
+    const skipped = index - first;
     if (skipped < own.length) return { kind: 'own', term, type, data: own.slice(skipped) };
     const end = this.#spans[at + 1]?.first ?? Number.POSITIVE_INFINITY;
-    return { kind: 'source', term, from: source + skipped - own.length + 1, count: end - place };
+    return { kind: 'source', term, from: source + skipped - own.length + 1, count: end - index };
   }
 
   /**
@@ -141,23 +141,23 @@ export class Places {
    */
   positionOf(source: number): Position | undefined {
     const span = this.#spans.findLast(each => each.source < source);
-    if (span !== undefined) return { index: placeIn(span, source), term: span.term };
+    if (span !== undefined) return { index: standbyIndexOf(span, source), term: span.term };
     return source === this.#spans[0]?.source ? this.#base : undefined;
   }
 
   /** Returns the index of the last source entry at or before standby index `index`. */
-  sourceAt(place: number): number {
-    const span = this.#spanAt(place);
+  sourceAt(index: number): number {
+    const span = this.#spanAt(index);
     if (span === undefined) return (this.#spans[0] as Span).source;
-    return span.source + Math.max(0, place - span.first - span.own.length + 1);
+    return span.source + Math.max(0, index - span.first - span.own.length + 1);
   }
 
   /**
    * Returns the highest index up to `index` whose term is at most `term`; undefined if it is before
    * the base.
    */
-  lastWithTermAtMost(place: number, term: number): number | undefined {
-    let last = place;
+  lastWithTermAtMost(index: number, term: number): number | undefined {
+    let last = index;
     for (const span of [...this.#spans].reverse()) {
       if (span.first > last) continue;
       if (span.term <= term) return last;
@@ -167,26 +167,26 @@ export class Places {
   }
 
   /** Returns the map without the spans that end before `index`. */
-  trimmed(place: number): Places {
+  trimmed(index: number): LogMap {
     const keep = Math.max(
       0,
-      this.#spans.findLastIndex(({ first }) => first <= place),
+      this.#spans.findLastIndex(({ first }) => first <= index),
     );
     const [before, first] = [this.#spans[keep - 1], this.#spans[keep]];
     if (before === undefined || first === undefined) return this;
     const base = { index: first.first - 1, term: before.term };
-    return new Places({ base, spans: this.#spans.slice(keep) });
+    return new LogMap({ base, spans: this.#spans.slice(keep) });
   }
 
   get #last(): Span {
     return this.#spans.at(-1) as Span;
   }
 
-  #spanAt(place: number): Span | undefined {
-    return this.#spans.findLast(({ first }) => first <= place);
+  #spanAt(index: number): Span | undefined {
+    return this.#spans.findLast(({ first }) => first <= index);
   }
 }
 
-function placeIn({ first, own, source }: Span, entry: number): number {
-  return first + own.length - 1 + entry - source;
+function standbyIndexOf({ first, own, source }: Span, sourceIndex: number): number {
+  return first + own.length - 1 + sourceIndex - source;
 }

@@ -10,7 +10,7 @@ import type { ConfChange } from '../../etcd/wire/types.ts';
 /** The IDs of the standby's members. */
 export interface StandbyMembers {
   readonly real: readonly bigint[];
-  readonly own: readonly bigint[];
+  readonly virtual: readonly bigint[];
 }
 
 /**
@@ -23,9 +23,9 @@ const ID = /^\s*\{\s*"id"\s*:\s*(\d{1,20})\b/;
  * or undefined if it is allowed. The virtual members must remain the majority, or the real members
  * could elect a second leader. To replace a member, the old one must therefore be removed first.
  */
-export function flawOfChange(data: Uint8Array, members: StandbyMembers): string | undefined {
+export function validateMemberChange(data: Uint8Array, members: StandbyMembers): string | undefined {
   try {
-    return flawOf(decodeConfChange(data), members);
+    return rejectionReason(decodeConfChange(data), members);
   } catch (error) {
     if (error instanceof WireError) return `the request cannot be decoded: ${error.message}`;
     throw error;
@@ -38,7 +38,7 @@ export function flawOfChange(data: Uint8Array, members: StandbyMembers): string 
  * fails with "can only promote a learner member". Tools would treat the alternatives, "member not
  * found" and "already exists", as success.
  */
-export function refusalOfChange(data: Uint8Array, voter: bigint): Uint8Array | undefined {
+export function encodeChangeRejection(data: Uint8Array, voter: bigint): Uint8Array | undefined {
   let id: bigint;
   try {
     ({ id } = decodeConfChange(data));
@@ -51,10 +51,10 @@ export function refusalOfChange(data: Uint8Array, voter: bigint): Uint8Array | u
   return encodeConfChange({ id, type: ConfChangeType.AddNode, nodeId: voter, context });
 }
 
-function flawOf(change: ConfChange, { real, own }: StandbyMembers): string | undefined {
+function rejectionReason(change: ConfChange, { real, virtual }: StandbyMembers): string | undefined {
   const { id, type, nodeId, context } = change;
   if (id === 0n) return 'the request has no ID';
-  if (own.includes(nodeId)) {
+  if (virtual.includes(nodeId)) {
     return `${nodeId.toString(16)} is a virtual member, which etcd-syncer needs to lead the standby`;
   }
   const others = real.filter(member => member !== nodeId);
@@ -63,10 +63,10 @@ function flawOf(change: ConfChange, { real, own }: StandbyMembers): string | und
   }
   if (type === ConfChangeType.AddLearnerNode) return 'replica mode does not replicate to learners';
   // etcd panics if the member ID in the context differs from the node ID.
-  const [, named] = ID.exec(new TextDecoder().decode(context)) ?? [];
-  if (named === undefined || BigInt(named) !== nodeId) return 'the member ID in the request is missing or inconsistent';
+  const [, contextId] = ID.exec(new TextDecoder().decode(context)) ?? [];
+  if (contextId === undefined || BigInt(contextId) !== nodeId) return 'the member ID in the request is missing or inconsistent';
   const { isPromote, isLearner, peerUrls } = decodeConfChangeContext(context);
   if (isPromote || isLearner || peerUrls.length === 0) return 'the request does not describe a voting member';
-  if (type === ConfChangeType.UpdateNode || own.length > others.length + 1) return undefined;
+  if (type === ConfChangeType.UpdateNode || virtual.length > others.length + 1) return undefined;
   return 'the virtual members must remain the majority, so remove the old member before adding its replacement';
 }

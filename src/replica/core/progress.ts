@@ -33,16 +33,16 @@ export class Progress {
   /** The commit index that the member reported, whether or not its entries match the leader's. */
   committed = 0;
   /** The last index of the member's log. A new log must start after it. */
-  end: number | undefined;
-  #underWay: { readonly last: number; readonly bytes: number }[] = [];
-  #underWayBytes = 0;
+  lastIndex: number | undefined;
+  #inFlight: { readonly last: number; readonly bytes: number }[] = [];
+  #inFlightBytes = 0;
 
   constructor(id: bigint) {
     this.id = id;
   }
 
-  get hasRoom(): boolean {
-    return this.#underWayBytes < WINDOW_BYTES;
+  get canSend(): boolean {
+    return this.#inFlightBytes < WINDOW_BYTES;
   }
 
   /** Forgets the member's progress and starts a new session. */
@@ -51,39 +51,39 @@ export class Progress {
     this.session += 1;
     this.match = 0;
     this.committed = 0;
-    this.end = undefined;
-    this.#clear();
+    this.lastIndex = undefined;
+    this.#clearInFlight();
   }
 
-  ask(place: number): void {
+  becomeProbing(index: number): void {
     this.state = 'probing';
-    this.probe = place;
+    this.probe = index;
     this.probedMs = Number.NEGATIVE_INFINITY;
-    this.#clear();
+    this.#clearInFlight();
   }
 
   /** Records that the member's log matches up to `index`, and resumes replication from there. */
-  follow(place: number): void {
+  becomeFollowing(index: number): void {
     this.state = 'following';
-    this.match = place;
-    this.next = place + 1;
+    this.match = index;
+    this.next = index + 1;
   }
 
   sent(last: number, bytes: number): void {
     this.next = last + 1;
-    this.#underWay.push({ last, bytes });
-    this.#underWayBytes += bytes;
+    this.#inFlight.push({ last, bytes });
+    this.#inFlightBytes += bytes;
   }
 
-  acknowledged(place: number): void {
-    this.match = Math.max(this.match, place);
-    while ((this.#underWay[0]?.last ?? Number.POSITIVE_INFINITY) <= place) {
-      this.#underWayBytes -= this.#underWay.shift()?.bytes ?? 0;
+  acknowledged(index: number): void {
+    this.match = Math.max(this.match, index);
+    while ((this.#inFlight[0]?.last ?? Number.POSITIVE_INFINITY) <= index) {
+      this.#inFlightBytes -= this.#inFlight.shift()?.bytes ?? 0;
     }
   }
 
-  #clear(): void {
-    this.#underWay = [];
-    this.#underWayBytes = 0;
+  #clearInFlight(): void {
+    this.#inFlight = [];
+    this.#inFlightBytes = 0;
   }
 }

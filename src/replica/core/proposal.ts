@@ -6,7 +6,7 @@ import { type Entry, EntryType, type Payload, type Request } from '../../etcd/wi
  * Requests that etcd sends through raft although they change no persistent state: auth queries, and
  * logins, which only add a token to the members' memory.
  */
-const QUESTIONS: ReadonlySet<string> = new Set([
+const READ_ONLY_REQUESTS: ReadonlySet<string> = new Set([
   'authenticate',
   'auth-status',
   'user-get',
@@ -34,7 +34,7 @@ const ATTRIBUTES = /^\/0\/members\/([0-9a-f]{1,16})\/attributes$/;
 export type ProposalKind = 'own' | 'write' | 'no-space' | 'alarm' | 'refused';
 
 /** Decides how to handle an entry that the real member `from` has proposed. */
-export function judgeProposal({ type, data }: Entry, from: bigint): ProposalKind {
+export function classifyProposal({ type, data }: Entry, from: bigint): ProposalKind {
   if (type !== EntryType.Normal || data.length === 0) return 'refused';
   let payload: Payload;
   try {
@@ -48,11 +48,11 @@ export function judgeProposal({ type, data }: Entry, from: bigint): ProposalKind
     // Publishing attributes for an unknown member would make all members panic, again at every
     // restart.
     const [, member] = ATTRIBUTES.exec(payload.path) ?? [];
-    const isPublic = payload.method === 'PUT' && member !== undefined;
-    return isPublic && BigInt(`0x${member}`) === from ? 'own' : 'refused';
+    const isPublish = payload.method === 'PUT' && member !== undefined;
+    return isPublish && BigInt(`0x${member}`) === from ? 'own' : 'refused';
   }
   // A request without an ID makes etcd panic.
-  return payload.header.id === 0n ? 'refused' : judgeRequest(payload.request, from);
+  return payload.header.id === 0n ? 'refused' : classifyRequest(payload.request, from);
 }
 
 /**
@@ -65,11 +65,11 @@ export function publishedBy(data: Uint8Array): bigint | undefined {
     const [, member] = ATTRIBUTES.exec(payload.path) ?? [];
     return member === undefined ? undefined : BigInt(`0x${member}`);
   }
-  const isName = payload.kind === 'v3' && payload.request.kind === 'cluster-member-attr-set';
-  return isName ? payload.request.memberId : undefined;
+  const isPublish = payload.kind === 'v3' && payload.request.kind === 'cluster-member-attr-set';
+  return isPublish ? payload.request.memberId : undefined;
 }
 
-function judgeRequest(request: Request, from: bigint): ProposalKind {
+function classifyRequest(request: Request, from: bigint): ProposalKind {
   switch (request.kind) {
     case 'cluster-member-attr-set':
       return request.memberId === from ? 'own' : 'refused';
@@ -83,6 +83,6 @@ function judgeRequest(request: Request, from: bigint): ProposalKind {
     case 'lease-checkpoint':
       return 'refused';
     default:
-      return QUESTIONS.has(request.kind) ? 'own' : 'write';
+      return READ_ONLY_REQUESTS.has(request.kind) ? 'own' : 'write';
   }
 }

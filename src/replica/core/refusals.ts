@@ -6,7 +6,7 @@ import { decodePayload } from '../../etcd/wire/internal-raft-request.ts';
  * Minimum interval between batches. Each batch starts a term and writes a record, which delays
  * source entries by one fsync.
  */
-const BETWEEN_BATCHES_MS = 250;
+const BATCH_INTERVAL_MS = 250;
 const MAX_BATCH = 32;
 /** Fields of InternalRaftRequest. */
 const HEADER = 100;
@@ -20,9 +20,9 @@ const ROLE_GRANT_PERMISSION = 1203;
  *
  * Writes beyond MAX_BATCH per interval get no response and time out.
  */
-export class Refusals {
+export class WriteRejections {
   #waiting: Uint8Array[] = [];
-  #takenMs = Number.NEGATIVE_INFINITY;
+  #lastBatchMs = Number.NEGATIVE_INFINITY;
 
   /** @param write the data of a proposal to reject, as classified by `classifyProposal` */
   add(write: Uint8Array): void {
@@ -43,8 +43,8 @@ export class Refusals {
 
   /** Removes and returns the entries that are due to be injected. */
   take(nowMs: number): readonly Uint8Array[] {
-    if (this.#waiting.length === 0 || nowMs - this.#takenMs < BETWEEN_BATCHES_MS) return [];
-    this.#takenMs = nowMs;
+    if (this.#waiting.length === 0 || nowMs - this.#lastBatchMs < BATCH_INTERVAL_MS) return [];
+    this.#lastBatchMs = nowMs;
     return this.#waiting.splice(0);
   }
 }

@@ -8,7 +8,7 @@ import { type Entry, EntryType } from '../../etcd/wire/types.ts';
  * a different effect. Members may hold entries from the old rules, and a term and index must
  * identify a single effect, so a new version reseeds all members.
  */
-export const RULES = 3;
+export const REWRITE_RULES_VERSION = 3;
 
 /** InternalRaftRequest: 3 range, 6 txn, 11 lease_checkpoint, 100 header. */
 const FIRST_KV_TAG = 0x1a;
@@ -35,7 +35,7 @@ const REVISION_TAG = 0x20;
  * Requests that are replaced by empty entries: those about the source's members and versions, and
  * logins, because a duplicate token makes every member panic.
  */
-const LEFT_OUT: ReadonlySet<string> = new Set([
+const SKIPPED_REQUESTS: ReadonlySet<string> = new Set([
   'cluster-member-attr-set',
   'cluster-version-set',
   'downgrade-info-set',
@@ -62,14 +62,14 @@ export interface GuardTarget {
  * no-op. The effect depends only on the entry (see REWRITE_RULES_VERSION). Throws WireError for an
  * unknown request, which would crash the members.
  */
-export function rewritten({ type, data }: Entry, target: GuardTarget): Uint8Array {
+export function rewriteEntry({ type, data }: Entry, target: GuardTarget): Uint8Array {
   if (type !== EntryType.Normal || data.length === 0) return EMPTY_BYTES;
   const first = data[0] as number;
   if (first === TXN_TAG) return withReadsGuarded(data, target);
   // Fast path: nearly all other entries start with the field of a key or lease request.
   if (first >= FIRST_KV_TAG && first <= LAST_KV_TAG && (first & 7) === WireType.Bytes) return data;
   const payload = decodePayload(data, { v2Requests: true });
-  if (payload.kind !== 'v3' || LEFT_OUT.has(payload.request.kind)) return EMPTY_BYTES;
+  if (payload.kind !== 'v3' || SKIPPED_REQUESTS.has(payload.request.kind)) return EMPTY_BYTES;
   return payload.request.kind === 'txn' ? withReadsGuarded(data, target) : data;
 }
 
@@ -83,7 +83,7 @@ export function rewritten({ type, data }: Entry, target: GuardTarget): Uint8Arra
  * Other requests, and transactions that are already guarded, are returned unchanged.
  */
 export function withReadsGuarded(data: Uint8Array, target: GuardTarget): Uint8Array {
-  const txn = txnIn(data);
+  const txn = findTxn(data);
   if (txn === undefined) return data;
   const guards = new Writer(0);
   for (const branch of BRANCH_TAGS) guardRevisions(txn.bytes, branch, guards);
@@ -94,7 +94,7 @@ export function withReadsGuarded(data: Uint8Array, target: GuardTarget): Uint8Ar
   if ((isNested && !target.checksNested) || hasUser(data)) {
     const isFailureUnseen = (): boolean =>
       fieldsOf(txn.bytes, COMPARE_TAG).length === 0 || !target.isAwaited(requestIdOf(data));
-    guardRights(txn.bytes, guards, target.checksNested, isFailureUnseen);
+    guardPermissions(txn.bytes, guards, target.checksNested, isFailureUnseen);
   }
   if (guards.length === 0) return data;
   return new Writer(data.length + guards.length + 8)
@@ -112,7 +112,7 @@ export function withReadsGuarded(data: Uint8Array, target: GuardTarget): Uint8Ar
  * the failure branch, which repeats them in a branch that never runs. That adds a response to the
  * failure branch, so it is used only if no client can see that response.
  */
-function guardRights(
+function guardPermissions(
   txn: Uint8Array,
   guards: Writer,
   checksNested: boolean,
@@ -172,7 +172,7 @@ function includes(fields: readonly Uint8Array[], wanted: Uint8Array): boolean {
  * them in a nested transaction at the end of their branch.
  */
 function guardRevisions(txn: Uint8Array, branch: number, guards: Writer): void {
-  const ranges = readsOf(txn, branch).filter(namesRevision);
+  const ranges = readsOf(txn, branch).filter(hasRevision);
   if (ranges.length === 0) return;
   // RangeRequest { 9 count_only } avoids fetching the values twice.
   const counts = ranges.map(range => new Writer().raw(range).uintField(9, 1).finish());
@@ -181,7 +181,7 @@ function guardRevisions(txn: Uint8Array, branch: number, guards: Writer): void {
 }
 
 /** Finds the TxnRequest in an InternalRaftRequest, with the start and end offsets of its field. */
-function txnIn(data: Uint8Array): { bytes: Uint8Array; start: number; end: number } | undefined {
+function findTxn(data: Uint8Array): { bytes: Uint8Array; start: number; end: number } | undefined {
   const reader = new Reader(data);
   while (!reader.done) {
     const start = reader.pos;
@@ -230,7 +230,7 @@ function fieldsOf(message: Uint8Array, wanted: number): readonly Uint8Array[] {
   return found;
 }
 
-function namesRevision(range: Uint8Array): boolean {
+function hasRevision(range: Uint8Array): boolean {
   const reader = new Reader(range);
   while (!reader.done) {
     const tag = reader.tag();

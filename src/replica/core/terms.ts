@@ -13,27 +13,27 @@
  * raft's consistency check on each append covers the whole history.
  */
 
-export const TERMS = 2 ** 16;
+export const TERMS_PER_LEADERSHIP = 2 ** 16;
 /**
  * The range of the random gap between leaderships. Two processes that campaign at the same time may
  * have seen the same terms and use the same member ID, so only randomness keeps their terms apart.
  * Both would also have to reach the members, which only the process listening at that member's
  * address can.
  */
-const SPREAD = 2 ** 12;
+const LEADERSHIP_JITTER = 2 ** 12;
 /**
  * etcd-syncer's learner rejects terms from here on, and a promoted standby must remain usable as a
  * source.
  */
-const END = 2 ** 48;
+const TERM_LIMIT = 2 ** 48;
 
 export function leadershipOf(term: number): number {
-  return Math.floor(term / TERMS);
+  return Math.floor(term / TERMS_PER_LEADERSHIP);
 }
 
 /** Returns the last term of the leadership that `term` belongs to. */
 export function lastTermOf(term: number): number {
-  return (leadershipOf(term) + 1) * TERMS - 1;
+  return (leadershipOf(term) + 1) * TERMS_PER_LEADERSHIP - 1;
 }
 
 /**
@@ -42,8 +42,8 @@ export function lastTermOf(term: number): number {
  *
  * @param random a random number between 0 and 1
  */
-export function nextLeadership(heard: number, chance: number): number {
-  const term = (leadershipOf(heard) + 1 + Math.floor(chance * SPREAD)) * TERMS;
-  if (term >= END) throw new RangeError(`no raft term is left after ${heard}`);
+export function nextLeadership(highestTerm: number, random: number): number {
+  const term = (leadershipOf(highestTerm) + 1 + Math.floor(random * LEADERSHIP_JITTER)) * TERMS_PER_LEADERSHIP;
+  if (term >= TERM_LIMIT) throw new RangeError(`no raft term is left after ${highestTerm}`);
   return term;
 }

@@ -1,5 +1,5 @@
 import type { Entry, Message } from '../../etcd/wire/types.ts';
-import type { PlacesRecord, Run } from './log-map.ts';
+import type { LogMapRecord, Run } from './log-map.ts';
 import type { Progress } from './progress.ts';
 import type { PromotionRecord } from './promotion-state.ts';
 
@@ -8,7 +8,7 @@ export interface LeaderRecord extends PromotionRecord {
   /** The highest term in which etcd-syncer has campaigned or led. */
   readonly term: number;
   /** The log map. undefined if it is unknown, in which case the members need a snapshot. */
-  readonly places: PlacesRecord | undefined;
+  readonly places: LogMapRecord | undefined;
 }
 
 export type LeaderEvent =

@@ -45,7 +45,7 @@ export class MemberLink {
       kind: 'message',
       isCongested: () => false,
       onVersion: () => undefined,
-      onArriving: () => undefined,
+      onPartialAppend: () => undefined,
       onTimeout: () => this.#drop(),
       onOpened: () => undefined,
       onLost: () => undefined,

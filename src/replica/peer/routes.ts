@@ -23,10 +23,10 @@ const MAX_BODY_BYTES = 64 * 1024 * 1024;
  */
 export type LeaseResponse = Uint8Array | 'not found' | undefined;
 
-export interface OwnRoutesOptions {
+export interface VirtualMemberRoutesOptions {
   readonly clusterId: bigint;
   /** The IDs of the virtual members. */
-  readonly own: ReadonlySet<bigint>;
+  readonly virtual: ReadonlySet<bigint>;
   readonly isMember: (id: bigint) => boolean;
   /** The real members' etcd version, as served at /version; undefined until one has responded. */
   readonly version: () => { readonly server: string; readonly body: string } | undefined;
@@ -34,7 +34,7 @@ export interface OwnRoutesOptions {
    * Forwards a lease request to the source's leader. Resolves to undefined if there is no leader or
    * forwarding is not allowed.
    */
-  readonly askLeases: (path: string, question: Uint8Array) => Promise<LeaseResponse>;
+  readonly forwardLeaseRequest: (path: string, requestBody: Uint8Array) => Promise<LeaseResponse>;
   readonly logger: Logger;
   /** Called when a member's request starts. The returned function is called when it ends. */
   readonly serveMember: (socket: Socket) => () => void;
@@ -45,10 +45,10 @@ export interface OwnRoutesOptions {
  * The HTTP routes on the virtual members' peer ports. As in transport/routes.ts, two responses are
  * never sent, because they make a member shut down: 403 to a message and 410 to a stream.
  */
-export class OwnRoutes {
-  readonly #options: OwnRoutesOptions;
+export class VirtualMemberRoutes {
+  readonly #options: VirtualMemberRoutesOptions;
 
-  constructor(options: OwnRoutesOptions) {
+  constructor(options: VirtualMemberRoutesOptions) {
     this.#options = options;
   }
 
@@ -64,7 +64,7 @@ export class OwnRoutes {
     } else if (path === '/raft') this.#message(request, response);
     else if (LEASE_PATHS.has(path)) void this.#leases(path, request, response);
     else if (promoted !== undefined) this.#promote(BigInt(promoted), response);
-    else if (request.method !== 'GET') refuse(response, 405, 'Method Not Allowed');
+    else if (request.method !== 'GET') replyError(response, 405, 'Method Not Allowed');
     else this.#get(path, response);
   }
 
@@ -73,19 +73,19 @@ export class OwnRoutes {
    * member retries in a tight loop (etcd, promoteMemberHTTP).
    */
   #promote(id: bigint, response: ServerResponse): void {
-    const { own, isMember } = this.#options;
-    if (!(own.has(id) || isMember(id))) refuse(response, 404, 'membership: ID not found');
-    else refuse(response, 412, 'membership: can only promote a learner member');
+    const { virtual, isMember } = this.#options;
+    if (!(virtual.has(id) || isMember(id))) replyError(response, 404, 'membership: ID not found');
+    else replyError(response, 412, 'membership: can only promote a learner member');
   }
 
   #get(path: string, response: ServerResponse): void {
     const version = this.#options.version();
     if (path === '/raft/probing') {
-      json(response, JSON.stringify({ OK: true, Now: new Date().toISOString() }));
-    } else if (path === '/version' && version !== undefined) json(response, version.body);
+      replyJson(response, JSON.stringify({ OK: true, Now: new Date().toISOString() }));
+    } else if (path === '/version' && version !== undefined) replyJson(response, version.body);
     else if (['/version', '/members', '/downgrade/enabled'].includes(path)) {
-      refuse(response, 503, 'not known here, ask another member');
-    } else refuse(response, 404, '404 page not found');
+      replyError(response, 503, 'not known here, ask another member');
+    } else replyError(response, 404, '404 page not found');
   }
 
   /**
@@ -98,15 +98,15 @@ export class OwnRoutes {
     kind: StreamKind,
     from: bigint,
   ): void {
-    const { own, isMember, version, serveMember, clusterId, onStream } = this.#options;
+    const { virtual, isMember, version, serveMember, clusterId, onStream } = this.#options;
     const to = request.headers['x-raft-to'];
     const target = typeof to === 'string' && ID.test(to) ? BigInt(`0x${to}`) : undefined;
     const running = version();
-    if (request.method !== 'GET') refuse(response, 405, 'Method Not Allowed');
-    else if (!this.#isSameCluster(request)) refuse(response, 412, 'cluster ID mismatch');
-    else if (!isMember(from)) refuse(response, 404, 'error sender not found');
-    else if (target === undefined || !own.has(target)) refuse(response, 412, 'to field mismatch');
-    else if (running === undefined) refuse(response, 503, 'version is not known yet');
+    if (request.method !== 'GET') replyError(response, 405, 'Method Not Allowed');
+    else if (!this.#isSameCluster(request)) replyError(response, 412, 'cluster ID mismatch');
+    else if (!isMember(from)) replyError(response, 404, 'error sender not found');
+    else if (target === undefined || !virtual.has(target)) replyError(response, 412, 'to field mismatch');
+    else if (running === undefined) replyError(response, 503, 'version is not known yet');
     else {
       response.once('close', serveMember(request.socket));
       response.writeHead(200, {
@@ -125,13 +125,13 @@ export class OwnRoutes {
    */
   async #leases(path: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
     try {
-      const answer = await this.#options.askLeases(path, await readBody(request));
+      const result = await this.#options.forwardLeaseRequest(path, await readBody(request));
       // A 404 tells the client that its lease has expired, so send one only if the source did.
-      if (answer === undefined) refuse(response, 503, 'the leader of the source cannot be asked');
-      else if (answer === 'not found') refuse(response, 404, 'lease not found');
-      else response.writeHead(200, { 'Content-Type': 'application/protobuf' }).end(answer);
+      if (result === undefined) replyError(response, 503, 'the leader of the source cannot be asked');
+      else if (result === 'not found') replyError(response, 404, 'lease not found');
+      else response.writeHead(200, { 'Content-Type': 'application/protobuf' }).end(result);
     } catch (error) {
-      refuse(response, 503, errorText(error));
+      replyError(response, 503, errorText(error));
     }
   }
 
@@ -140,8 +140,8 @@ export class OwnRoutes {
    * retransmits what is lost.
    */
   #message(request: IncomingMessage, response: ServerResponse): void {
-    if (request.method !== 'POST') refuse(response, 405, 'Method Not Allowed');
-    else if (!this.#isSameCluster(request)) refuse(response, 412, 'cluster ID mismatch');
+    if (request.method !== 'POST') replyError(response, 405, 'Method Not Allowed');
+    else if (!this.#isSameCluster(request)) replyError(response, 412, 'cluster ID mismatch');
     else {
       let bytes = 0;
       request.on('data', (chunk: Buffer) => {
@@ -157,7 +157,7 @@ export class OwnRoutes {
   }
 }
 
-function refuse(response: ServerResponse, status: number, reason: string): void {
+function replyError(response: ServerResponse, status: number, reason: string): void {
   response.writeHead(status, {
     'Content-Type': 'text/plain; charset=utf-8',
     Connection: 'close',
@@ -165,6 +165,6 @@ function refuse(response: ServerResponse, status: number, reason: string): void 
   response.end(`${reason}\n`);
 }
 
-function json(response: ServerResponse, body: string): void {
+function replyJson(response: ServerResponse, body: string): void {
   response.writeHead(200, { 'Content-Type': 'application/json' }).end(body);
 }

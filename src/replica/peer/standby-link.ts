@@ -12,10 +12,10 @@ import type { TransportStats } from '../../transport/types.ts';
 import { VersionCache } from '../../transport/version-cache.ts';
 import type { StandbyCluster } from '../cluster.ts';
 import { MemberLink } from './member-link.ts';
-import { OwnRoutes, type OwnRoutesOptions } from './routes.ts';
+import { VirtualMemberRoutes, type VirtualMemberRoutesOptions } from './routes.ts';
 
 /** How long to wait for the first member to connect. Members dial ten times per second. */
-const DIALED_MS = 10_000;
+const FIRST_DIAL_TIMEOUT_MS = 10_000;
 
 export interface StandbyLinkEvents {
   onMessage(message: Message): void;
@@ -35,7 +35,7 @@ export interface StandbyLinkOptions {
   readonly tls: TlsSource;
   readonly allowed: AllowedPeers;
   readonly logger: Logger;
-  readonly askLeases: OwnRoutesOptions['askLeases'];
+  readonly forwardLeaseRequest: VirtualMemberRoutesOptions['forwardLeaseRequest'];
   readonly events: StandbyLinkEvents;
 }
 
@@ -58,25 +58,25 @@ export class StandbyLink {
   readonly #options: StandbyLinkOptions;
   readonly #server: PeerServer;
   #isDialed = false;
-  #dialing: NodeJS.Timeout | undefined;
+  #dialTimer: NodeJS.Timeout | undefined;
 
   constructor(options: StandbyLinkOptions) {
     const { cluster, http, tls, allowed, logger, events } = options;
-    const { clusterId, real, own } = cluster;
+    const { clusterId, real, virtual } = cluster;
     this.#options = options;
     this.versions = new VersionCache(http, () => real, { onVersions: () => undefined });
-    this.links = new Map(real.map(member => [member.id, this.#link(member)]));
+    this.links = new Map(real.map(member => [member.id, this.#createLink(member)]));
     const connections = new Connections();
-    const [speaker] = own;
-    const routes = new OwnRoutes({
+    const [leader] = virtual;
+    const routes = new VirtualMemberRoutes({
       clusterId,
-      own: new Set(own.map(({ id }) => id)),
+      virtual: new Set(virtual.map(({ id }) => id)),
       isMember: id => this.links.has(id),
       version: () => {
         const { serverVersion: server, body } = this.versions;
         return server === undefined || body === undefined ? undefined : { server, body };
       },
-      askLeases: options.askLeases,
+      forwardLeaseRequest: options.forwardLeaseRequest,
       logger,
       serveMember: socket => connections.protect(socket),
       onStream: (from, to, kind, response) => {
@@ -84,14 +84,14 @@ export class StandbyLink {
         // How entries are rewritten depends on the member's etcd version, which may have changed
         // since the last poll.
         this.versions.learnVersion(from, response.req.headers['x-server-version']);
-        if (to === speaker.id) this.links.get(from)?.attach(kind, response);
+        if (to === leader.id) this.links.get(from)?.attach(kind, response);
         // The other virtual members exist only to form the majority. Their streams carry nothing
         // but link heartbeats.
         else new ServedStream(kind, response, () => undefined);
       },
     });
     this.#server = new PeerServer(
-      { tls, logger, connections, allowed, onStranger: error => events.onStranger(error) },
+      { tls, logger, connections, allowed, onUntrustedPeer: error => events.onStranger(error) },
       (request, response) => routes.handle(request, response),
     );
   }
@@ -109,21 +109,21 @@ export class StandbyLink {
     // Polls until it is stopped.
     void this.versions.run();
     for (const link of this.links.values()) link.start();
-    this.#dialing = setTimeout(() => {
+    this.#dialTimer = setTimeout(() => {
       if (!this.#isDialed) this.#options.events.onNotDialed();
-    }, DIALED_MS);
+    }, FIRST_DIAL_TIMEOUT_MS);
   }
 
   async stop(): Promise<void> {
-    clearTimeout(this.#dialing);
+    clearTimeout(this.#dialTimer);
     this.versions.stop();
     for (const link of this.links.values()) link.stop();
     await this.#server.close();
   }
 
-  #link(member: Member): MemberLink {
+  #createLink(member: Member): MemberLink {
     const { cluster, http, logger, events } = this.#options;
-    const [{ id: memberId, peerUrls }] = cluster.own;
+    const [{ id: memberId, peerUrls }] = cluster.virtual;
     return new MemberLink({
       member,
       identity: { clusterId: cluster.clusterId, memberId, peerUrls },

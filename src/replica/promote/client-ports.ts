@@ -57,8 +57,8 @@ export class ClientPorts implements Disposable {
     return await Promise.all(
       members.map(async member => {
         const urls = await this.#clientUrls(member);
-        const tries = urls.flatMap(url => identities(url).map(tls => this.#try(member, url, tls)));
-        return (await Promise.all(tries)).filter(port => port !== undefined);
+        const probes = urls.flatMap(url => identities(url).map(tls => this.#probe(member, url, tls)));
+        return (await Promise.all(probes)).filter(port => port !== undefined);
       }),
     );
   }
@@ -80,7 +80,7 @@ export class ClientPorts implements Disposable {
     }
   }
 
-  async #try({ id }: Member, url: string, tls: TlsSource): Promise<ClientPort | undefined> {
+  async #probe({ id }: Member, url: string, tls: TlsSource): Promise<ClientPort | undefined> {
     const metrics = (): Promise<MemberMetrics> => MemberMetrics.fetch(url, tls);
     try {
       // From this host, an advertised URL may lead to a different server, which must not receive
@@ -111,7 +111,7 @@ function isSecure(url: string): boolean {
  * Tries `request` on each port in turn, and returns the first success. Throws the last error if all
  * fail.
  */
-export async function atAnyPort<T>(
+export async function tryEachPort<T>(
   ports: readonly ClientPort[],
   request: (client: EtcdClient, port: ClientPort) => Promise<T>,
 ): Promise<T> {
@@ -130,6 +130,6 @@ export async function atAnyPort<T>(
 
 /** Returns true if the standby has a CORRUPT alarm, which makes it reject all reads and writes. */
 export async function hasCorruptAlarm(ports: readonly ClientPort[]): Promise<boolean> {
-  const { errors } = await atAnyPort(ports, client => client.status());
+  const { errors } = await tryEachPort(ports, client => client.status());
   return (errors ?? []).some(text => text.includes('CORRUPT'));
 }

@@ -2,10 +2,10 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Condition } from '../../base/util/condition.ts';
 import type { Leader } from '../core/leader.ts';
-import { removalOf } from '../core/leadership-transfer.ts';
+import { encodeRemoval } from '../core/leadership-transfer.ts';
 import { leadershipOf } from '../core/terms.ts';
 import type { LeaderReady } from '../core/types.ts';
-import type { DatabaseSupply } from '../seeding/snapshot-supply.ts';
+import type { SnapshotSupply } from '../seeding/snapshot-supply.ts';
 import type { WatchReset } from './watch-reset.ts';
 
 /** How long to wait for lagging members once a majority has caught up. */
@@ -24,15 +24,15 @@ export interface LeaderStepsOptions {
 interface Host {
   /** Notified after each step of the leader, and at least once per tick. */
   readonly stepped: Condition;
-  readonly snapshots: Pick<DatabaseSupply, 'suppliesReset' | 'resetFailure'>;
-  readonly take: (ready: LeaderReady) => void;
+  readonly snapshots: Pick<SnapshotSupply, 'suppliesReset' | 'resetFailure'>;
+  readonly handleReady: (ready: LeaderReady) => void;
   readonly holdWrites: () => void;
   /**
    * True once the leadership transfer has started. It starts automatically if a real member is
    * elected after `end`.
    */
-  readonly isHandingOver: () => boolean;
-  readonly beginHandOver: (successor: bigint | undefined) => void;
+  readonly isTransferringLeadership: () => boolean;
+  readonly startLeadershipTransfer: (successor: bigint | undefined) => void;
 }
 
 /**
@@ -55,24 +55,24 @@ export class LeaderSteps {
    *
    * @param revisionsToSkip how many revisions `skipRevisions` must skip before those writes
    */
-  async end(owed: number, signal: AbortSignal): Promise<void> {
-    this.#host.take(this.#leader.close(owed));
+  async end(revisionsToSkip: number, signal: AbortSignal): Promise<void> {
+    this.#host.handleReady(this.#leader.endReplication(revisionsToSkip));
     await this.#host.stepped.until(() => this.#leader.hasEnded, { signal });
   }
 
   /**
    * Skips the revisions that the source may have issued. Client writes are held until this is done.
    */
-  async leaveOut(
-    entries: (count: number) => Promise<readonly Uint8Array[]>,
+  async skipRevisions(
+    buildEntries: (count: number) => Promise<readonly Uint8Array[]>,
     signal: AbortSignal,
   ): Promise<void> {
-    while (this.#leader.owed > 0 && !this.#host.isHandingOver()) {
-      await this.#untilLevel(signal);
-      const { owed } = this.#leader;
-      if (owed > 0) this.#host.take(this.#leader.pay(await entries(owed)));
+    while (this.#leader.revisionsToSkip > 0 && !this.#host.isTransferringLeadership()) {
+      await this.#waitUntilCaughtUp(signal);
+      const { revisionsToSkip } = this.#leader;
+      if (revisionsToSkip > 0) this.#host.handleReady(this.#leader.addRevisionSkips(await buildEntries(revisionsToSkip)));
     }
-    if (this.#leader.owed === 0) return;
+    if (this.#leader.revisionsToSkip === 0) return;
     const text =
       'the standby elected its own leader before any revisions were skipped: restart all clients that cache revisions';
     this.#options.logger.warn(text);
@@ -85,11 +85,11 @@ export class LeaderSteps {
   async resetWatches(signal: AbortSignal): Promise<void> {
     if (!this.#leader.isResetDue) return;
     this.#host.holdWrites();
-    await this.#untilLevel(signal);
-    if (this.#host.isHandingOver()) return;
-    const hasSnapshot = await this.#options.watchReset.prepare(this.#leader.end, signal);
-    this.#host.take(this.#leader.settleReset(hasSnapshot));
-    const isSettled = (): boolean => !this.#leader.isResetDue || this.#host.isHandingOver();
+    await this.#waitUntilCaughtUp(signal);
+    if (this.#host.isTransferringLeadership()) return;
+    const hasSnapshot = await this.#options.watchReset.prepare(this.#leader.lastIndex, signal);
+    this.#host.handleReady(this.#leader.decideReset(hasSnapshot));
+    const isSettled = (): boolean => !this.#leader.isResetDue || this.#host.isTransferringLeadership();
     await this.#host.stepped.until(isSettled, { signal });
   }
 
@@ -100,38 +100,38 @@ export class LeaderSteps {
    * @param lastRequests returns requests for the members to apply first. They may be applied more
    *   than once.
    */
-  async giveAway(lastRequests: () => readonly Uint8Array[], signal: AbortSignal): Promise<void> {
+  async transferLeadership(lastRequests: () => readonly Uint8Array[], signal: AbortSignal): Promise<void> {
     const { requestId, others } = this.#options;
     // The members would never catch up under continuous writes. Held writes are proposed to the
     // next leader.
     this.#host.holdWrites();
-    let asked: number | undefined;
-    while (!this.#host.isHandingOver()) {
-      await this.#untilLevel(signal);
+    let proposedIn: number | undefined;
+    while (!this.#host.isTransferringLeadership()) {
+      await this.#waitUntilCaughtUp(signal);
       const { isLeading, term } = this.#leader;
       if (!isLeading) continue;
-      if (asked === leadershipOf(term)) break;
+      if (proposedIn === leadershipOf(term)) break;
       // Propose the removals once per leadership: those of an earlier leadership may not have
       // reached the members.
-      asked = leadershipOf(term);
-      this.#host.take(this.#leader.add(lastRequests()));
-      this.#host.take(this.#leader.leave(others.map(id => removalOf(id, requestId()))));
+      proposedIn = leadershipOf(term);
+      this.#host.handleReady(this.#leader.add(lastRequests()));
+      this.#host.handleReady(this.#leader.removeVirtualMembers(others.map(id => encodeRemoval(id, requestId()))));
     }
-    const { members, end } = this.#leader;
-    this.#host.beginHandOver(members.find(({ match }) => match === end)?.id);
+    const { members, lastIndex } = this.#leader;
+    this.#host.startLeadershipTransfer(members.find(({ match }) => match === lastIndex)?.id);
   }
 
   /**
    * Waits until all members have all entries. Once a majority has them, the others get only
    * STRAGGLER_MS: their disks may hang, or they may need a snapshot that is no longer available.
    */
-  async #untilLevel(signal: AbortSignal): Promise<void> {
-    for (let safeMs: number | undefined; !this.#host.isHandingOver(); ) {
-      if (this.#leader.isEven) return;
-      this.#refuseBehind();
+  async #waitUntilCaughtUp(signal: AbortSignal): Promise<void> {
+    for (let majoritySinceMs: number | undefined; !this.#host.isTransferringLeadership(); ) {
+      if (this.#leader.areAllCaughtUp) return;
+      this.#requireRecoverableMajority();
       const nowMs = performance.now();
-      safeMs = this.#leader.isSafe ? (safeMs ?? nowMs) : undefined;
-      if (safeMs !== undefined && nowMs - safeMs >= STRAGGLER_MS) return;
+      majoritySinceMs = this.#leader.isMajorityCaughtUp ? (majoritySinceMs ?? nowMs) : undefined;
+      if (majoritySinceMs !== undefined && nowMs - majoritySinceMs >= STRAGGLER_MS) return;
       await this.#host.stepped.next(signal);
     }
   }
@@ -140,7 +140,7 @@ export class LeaderSteps {
    * Throws PROMOTE_INCONSISTENT if at least half of the members need a snapshot that they cannot
    * get. After replication has ended, no snapshot of the source is sent.
    */
-  #refuseBehind(): void {
+  #requireRecoverableMajority(): void {
     const { members } = this.#leader;
     const { suppliesReset, resetFailure } = this.#host.snapshots;
     if (suppliesReset) return;

@@ -6,23 +6,23 @@ import type { Context } from '../../config/context.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import type { ClientStreams } from '../../mirror/source/database-sizes.ts';
 import { countWrites } from '../../sources/raft/late-writes.ts';
-import type { Seat } from '../../sources/raft/learner-member.ts';
-import { removeSeat } from '../../sources/raft/remove-learner.ts';
+import type { LearnerMembership } from '../../sources/raft/learner-member.ts';
+import { removeLearner } from '../../sources/raft/remove-learner.ts';
 import { requestId } from '../../sources/raft/request-id.ts';
 import type { SourceAccess } from '../../sources/raft/source-access.ts';
 import type { SourceLink } from '../../sources/raft/source-link.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import type { StandbyCluster } from '../cluster.ts';
-import { notePromoted } from '../end-notes.ts';
-import type { HashWatch } from '../hash-watch.ts';
+import { markStandbyPromoted } from '../end-notes.ts';
+import type { HashChecker } from '../hash-watch.ts';
 import type { StandbyNode } from '../standby-node.ts';
 import { ClientPorts, type ClientPortsOptions, hasCorruptAlarm } from './client-ports.ts';
 import { CLIENT_WRITES, type DirectWrite, type DirectWrites } from './direct-writes.ts';
-import type { LedStandby } from './promotion.ts';
+import type { Promotable } from './promotion.ts';
 import {
   clearNoSpace,
   type LostRevisions,
-  lostRevisions,
+  estimateLostRevisions,
   type SourceAlarms,
   skipRevisions,
 } from './raise-revision.ts';
@@ -31,14 +31,14 @@ import type { WatchReset } from './watch-reset.ts';
 /** The parts of a replica session that a promotion uses. */
 interface SessionParts {
   readonly source: SourceAccess;
-  readonly seat: Seat;
+  readonly learner: LearnerMembership;
   readonly cluster: StandbyCluster;
   readonly log: SegmentedLog;
   /** True if the session runs without a connection to the source. */
-  readonly isAlone: boolean;
+  readonly isOffline: boolean;
   readonly link: SourceLink;
   readonly node: StandbyNode;
-  readonly hashes: HashWatch;
+  readonly hashes: HashChecker;
   readonly directWrites: DirectWrites;
   readonly watchReset: WatchReset;
   readonly clientPorts: ClientPortsOptions;
@@ -51,7 +51,7 @@ interface SessionParts {
 }
 
 /** Carries out the steps of a promotion on a running session. promotion.ts decides their order. */
-export class PromotableStandby implements LedStandby {
+export class PromotableStandby implements Promotable {
   readonly #context: Context;
   readonly #parts: SessionParts;
   #revisionAtEnd: number | undefined;
@@ -61,11 +61,11 @@ export class PromotableStandby implements LedStandby {
   constructor(context: Context, parts: SessionParts) {
     this.#context = context;
     this.#parts = parts;
-    this.#isDisconnected = parts.isAlone;
+    this.#isDisconnected = parts.isOffline;
   }
 
   get clusterId(): bigint {
-    return this.#parts.seat.clusterId;
+    return this.#parts.learner.clusterId;
   }
 
   get members(): readonly string[] {
@@ -104,17 +104,17 @@ export class PromotableStandby implements LedStandby {
     return this.#parts.node.leader.isLeading;
   }
 
-  get isWhole(): boolean {
-    const { newestSource } = this.#parts.node.leader;
-    return newestSource !== undefined && newestSource <= this.#parts.log.lastIndex;
+  get hasCompleteLog(): boolean {
+    const { requiredSourceIndex } = this.#parts.node.leader;
+    return requiredSourceIndex !== undefined && requiredSourceIndex <= this.#parts.log.lastIndex;
   }
 
-  get isSafe(): boolean {
-    return this.#parts.node.leader.isSafe;
+  get isMajorityCaughtUp(): boolean {
+    return this.#parts.node.leader.isMajorityCaughtUp;
   }
 
-  get isLevel(): boolean {
-    return this.#parts.node.leader.isEven;
+  get areAllCaughtUp(): boolean {
+    return this.#parts.node.leader.areAllCaughtUp;
   }
 
   get hasEnded(): boolean {
@@ -167,7 +167,7 @@ export class PromotableStandby implements LedStandby {
     return await hasCorruptAlarm((await ports.find()).flat());
   }
 
-  async nextStep(timeoutMs: number, signal: AbortSignal): Promise<void> {
+  async waitForProgress(timeoutMs: number, signal: AbortSignal): Promise<void> {
     await this.#parts.node.stepped.next(signal, timeoutMs);
   }
 
@@ -179,7 +179,7 @@ export class PromotableStandby implements LedStandby {
     this.#parts.node.releaseWrites();
   }
 
-  async end(isSourceLost: boolean, signal: AbortSignal): Promise<LostRevisions | undefined> {
+  async endReplication(isSourceLost: boolean, signal: AbortSignal): Promise<LostRevisions | undefined> {
     if (isSourceLost && !this.isLeading) await this.#disconnect();
     const lost = isSourceLost ? await this.#lostRevisions() : undefined;
     await this.#parts.node.promotion.end(
@@ -189,7 +189,7 @@ export class PromotableStandby implements LedStandby {
     return lost;
   }
 
-  async giveAway(signal: AbortSignal): Promise<void> {
+  async transferLeadership(signal: AbortSignal): Promise<void> {
     const { node, ended, removed } = this.#parts;
     // Nothing more is sent after a failure. The next process resumes from the record.
     const running = AbortSignal.any([signal, ended]);
@@ -199,9 +199,9 @@ export class PromotableStandby implements LedStandby {
       const what = 'skip revisions';
       const skip = (count: number): Promise<readonly Uint8Array[]> =>
         retry(() => this.#skipRevisions(count), { logger, signal: until, what });
-      await node.promotion.leaveOut(skip, until);
+      await node.promotion.skipRevisions(skip, until);
       await node.promotion.resetWatches(until);
-      await node.promotion.giveAway(() => clearNoSpace(this.#alarms), until);
+      await node.promotion.transferLeadership(() => clearNoSpace(this.#alarms), until);
       await untilAborted(until);
       if (!removed.aborted) running.throwIfAborted();
     } catch (error) {
@@ -211,18 +211,18 @@ export class PromotableStandby implements LedStandby {
     }
   }
 
-  async leave(timeoutMs: number, signal: AbortSignal): Promise<boolean> {
-    const { seat, link, watchReset } = this.#parts;
-    const isGone = this.#isDisconnected
-      ? await removeSeat(this.#context, seat).then(
+  async removeLearner(timeoutMs: number, signal: AbortSignal): Promise<boolean> {
+    const { learner, link, watchReset } = this.#parts;
+    const isRemoved = this.#isDisconnected
+      ? await removeLearner(this.#context, learner).then(
           () => true,
           () => false,
         )
       : await link.leave(timeoutMs, signal);
     await watchReset.clear();
     // Write the marker last: until it exists, a restart repeats every unfinished step.
-    await notePromoted(this.#context.config.dataDir);
-    return isGone;
+    await markStandbyPromoted(this.#context.config.dataDir);
+    return isRemoved;
   }
 
   /**
@@ -231,9 +231,9 @@ export class PromotableStandby implements LedStandby {
    * commit index.
    */
   async #disconnect(): Promise<void> {
-    const { isAlone, link, node, log } = this.#parts;
+    const { isOffline, link, node, log } = this.#parts;
     this.#isDisconnected = true;
-    if (!isAlone) {
+    if (!isOffline) {
       await link.transport.stop();
       await link.node.stop();
     }
@@ -245,11 +245,11 @@ export class PromotableStandby implements LedStandby {
    * process never reached the source.
    */
   async #lostRevisions(): Promise<LostRevisions> {
-    const { rate, sinceLevelMs } = this.#parts.link.leaderCommit;
-    if (sinceLevelMs !== undefined) return lostRevisions(rate, sinceLevelMs / 1_000);
-    const { sourceLevel } = this.#context.config.dataDir;
-    const sinceMs = (await sourceLevel.sinceMs()) ?? 0;
-    return lostRevisions(await sourceLevel.rate(), sinceMs / 1_000);
+    const { rate, msSinceCaughtUp } = this.#parts.link.leaderCommit;
+    if (msSinceCaughtUp !== undefined) return estimateLostRevisions(rate, msSinceCaughtUp / 1_000);
+    const { lastCaughtUp } = this.#context.config.dataDir;
+    const sinceMs = (await lastCaughtUp.sinceMs()) ?? 0;
+    return estimateLostRevisions(await lastCaughtUp.rate(), sinceMs / 1_000);
   }
 
   async #skipRevisions(count: number): Promise<readonly Uint8Array[]> {
@@ -264,6 +264,6 @@ export class PromotableStandby implements LedStandby {
   get #alarms(): SourceAlarms {
     const { link, cluster } = this.#parts;
     const sourceMembers = link.members.map(({ id }) => id);
-    return { sourceMembers, requestId: () => requestId(cluster.own[0].id) };
+    return { sourceMembers, requestId: () => requestId(cluster.virtual[0].id) };
   }
 }

@@ -1,9 +1,9 @@
-import type { NotedError } from '../../base/errors/error-log.ts';
+import type { RecordedError } from '../../base/errors/error-log.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { ModeContext } from '../../server/mode.ts';
-import { FINISH } from '../../server/promotion/queue.ts';
+import { FINISH_REQUEST } from '../../server/promotion/queue.ts';
 import type { PromotionRequest } from '../../server/promotion/types.ts';
-import { type LedStandby, StandbyCutOver } from './promotion.ts';
+import { type Promotable, ReplicaPromotion } from './promotion.ts';
 import { WaitingPromotion } from './waiting-promotion.ts';
 
 /** How long a promotion waits for a session. After a restart, an unreachable source delays the session by some seconds. */
@@ -27,12 +27,12 @@ export class Promoter {
    *
    * @param standby undefined until the learner has joined the source, or the source was found to be unreachable
    */
-  start(request: PromotionRequest, standby: LedStandby | undefined): void {
-    refuseMirrorOptions(request);
-    if (this.#wasPromoted) throw promotedEarlier();
+  start(request: PromotionRequest, standby: Promotable | undefined): void {
+    rejectMirrorOptions(request);
+    if (this.#wasPromoted) throw alreadyPromoted();
     // Only a dry run can still be in progress. It changes nothing, so it can be cancelled.
-    this.#context.promotions.current?.callOff();
-    if (standby === undefined) this.#wait(request);
+    this.#context.promotions.current?.cancel();
+    if (standby === undefined) this.#enqueue(request);
     else this.#run(request, standby);
   }
 
@@ -40,10 +40,10 @@ export class Promoter {
    * Call this when a session opens. Resumes a promotion that an earlier process took past the point
    * of no return, or starts the queued one.
    */
-  onSession(standby: LedStandby): void {
+  onSession(standby: Promotable): void {
     const { current } = this.#context.promotions;
     if (current !== undefined && !(current instanceof WaitingPromotion)) return;
-    if (standby.hasEnded) this.#run(FINISH, standby);
+    if (standby.hasEnded) this.#run(FINISH_REQUEST, standby);
     else if (current?.hasEnded === false) this.#run(current.request, standby);
   }
 
@@ -51,16 +51,16 @@ export class Promoter {
    * Rejects all promotions, because an earlier process has completed one and no session will be
    * opened.
    */
-  onPromotedEarlier(): void {
+  onAlreadyPromoted(): void {
     const { current } = this.#context.promotions;
     this.#wasPromoted = true;
-    if (current instanceof WaitingPromotion) current.refuse(promotedEarlier());
+    if (current instanceof WaitingPromotion) current.refuse(alreadyPromoted());
   }
 
-  #run(request: PromotionRequest, standby: LedStandby): void {
+  #run(request: PromotionRequest, standby: Promotable): void {
     const { promotions, logger, signal } = this.#context;
     const previous = promotions.idle();
-    const promotion = new StandbyCutOver({ request, standby, logger });
+    const promotion = new ReplicaPromotion({ request, standby, logger });
     promotions.add(promotion, () => previous.then(() => promotion.run(signal)));
   }
 
@@ -68,7 +68,7 @@ export class Promoter {
    * Queues the request without marking it as running, because the mode opens a session only when
    * the promotion queue is idle.
    */
-  #wait(request: PromotionRequest): void {
+  #enqueue(request: PromotionRequest): void {
     const { promotions, errors } = this.#context;
     const waiting = new WaitingPromotion(request);
     promotions.add(waiting);
@@ -76,17 +76,17 @@ export class Promoter {
   }
 }
 
-function promotedEarlier(): SyncerError {
+function alreadyPromoted(): SyncerError {
   return new SyncerError('STANDBY_REMOVED', 'the standby has already been promoted and has its own leader');
 }
 
-function notConnected(last: NotedError | undefined): SyncerError {
+function notConnected(last: RecordedError | undefined): SyncerError {
   const cause = last === undefined ? '' : ` (last error: ${last.code}: ${last.message})`;
   const text = `could not open a session with the standby within ${SESSION_WAIT_MS / 1_000} s${cause}. If the standby is down, start it and try again. If the source is dead and this data directory has never replicated, see "Without etcd-syncer" in docs/replica-mode.md`;
   return new SyncerError('PROMOTE_INCONSISTENT', text);
 }
 
-function refuseMirrorOptions({ check, bumpMargin, leaseGrace }: PromotionRequest): void {
+function rejectMirrorOptions({ check, bumpMargin, leaseGrace }: PromotionRequest): void {
   const flags = [
     ...(check ? ['--check'] : []),
     ...(bumpMargin === undefined ? [] : ['--bump-revision']),

@@ -9,42 +9,42 @@ import type { Promotion } from '../../server/promotion/queue.ts';
 import type {
   PromotionRequest,
   PromotionStatus,
-  Remark,
-  Step,
+  PromotionIssue,
+  PromotionStep,
 } from '../../server/promotion/types.ts';
 import type { Phase } from '../../server/status/phase.ts';
 import type { DirectWrite } from './direct-writes.ts';
 import type { LostRevisions } from './raise-revision.ts';
 
-const ASK_MS = 5_000;
-const ALARM_MS = 2_000;
+const READ_INDEX_TIMEOUT_MS = 5_000;
+const ALARM_TIMEOUT_MS = 2_000;
 /** How long the source must go without direct writes before a switchover. */
 const QUIET_MS = 1_000;
 /**
  * A direct write this recent means that a client still uses the source. An idle kube-apiserver
  * writes every 10 s.
  */
-export const LOOK_BACK_MS = 30_000;
-const KEY_CHARACTERS = 80;
+export const RECENT_WRITE_MS = 30_000;
+const MAX_KEY_CHARACTERS = 80;
 /** How long the members may take to catch up before the promotion is refused. */
-const LEVEL_MS = 30_000;
+const CATCH_UP_TIMEOUT_MS = 30_000;
 /** How long to wait for lagging members once a majority has caught up. */
 const STRAGGLER_MS = 10_000;
 /** The same wait while client writes are held. */
-const HELD_MS = 200;
+const HELD_STRAGGLER_MS = 200;
 /** Timeout for removing the learner from the source. */
-const LEAVE_MS = 15_000;
+const REMOVAL_TIMEOUT_MS = 15_000;
 /**
  * The shorter timeout for a source that has just failed to respond: operators switch their clients
  * only when `promote` exits.
  */
-const SILENT_LEAVE_MS = 1_000;
+const OFFLINE_REMOVAL_TIMEOUT_MS = 1_000;
 
 /**
  * The view of the standby and the source that a promotion needs. The methods are listed in the
  * order in which they are called.
  */
-export interface LedStandby {
+export interface Promotable {
   readonly clusterId: bigint;
   /** The peer URLs of the real members. */
   readonly members: readonly string[];
@@ -68,11 +68,11 @@ export interface LedStandby {
    */
   readonly isLeading: boolean;
   /** True if the local log has every source entry that the standby's log refers to. */
-  readonly isWhole: boolean;
+  readonly hasCompleteLog: boolean;
   /** True if a majority of the members has all known entries. */
-  readonly isSafe: boolean;
+  readonly isMajorityCaughtUp: boolean;
   /** True if, in addition, every connected member has them. */
-  readonly isLevel: boolean;
+  readonly areAllCaughtUp: boolean;
   /** True once replication has ended for good, in this process or an earlier one. */
   readonly hasEnded: boolean;
   /** The last source entry that the standby receives; undefined until replication has ended. */
@@ -92,26 +92,26 @@ export interface LedStandby {
   /**
    * Resolves when the positions or the members' progress may have changed, or after the timeout.
    */
-  nextStep(timeoutMs: number, signal: AbortSignal): Promise<void>;
+  waitForProgress(timeoutMs: number, signal: AbortSignal): Promise<void>;
   holdWrites(): void;
   releaseWrites(): void;
   /**
    * @param isSourceLost true if the source may have issued revisions that were never replicated.
    *   They will be skipped, and the estimate is returned.
    */
-  end(isSourceLost: boolean, signal: AbortSignal): Promise<LostRevisions | undefined>;
+  endReplication(isSourceLost: boolean, signal: AbortSignal): Promise<LostRevisions | undefined>;
   /** Resolves once a real member leads and all virtual members have been removed. */
-  giveAway(signal: AbortSignal): Promise<void>;
+  transferLeadership(signal: AbortSignal): Promise<void>;
   /**
    * Removes the learner from the source and marks the promotion as complete. Returns false if the
    * removal was not confirmed.
    */
-  leave(timeoutMs: number, signal: AbortSignal): Promise<boolean>;
+  removeLearner(timeoutMs: number, signal: AbortSignal): Promise<boolean>;
 }
 
-export interface StandbyCutOverOptions {
+export interface ReplicaPromotionOptions {
   readonly request: PromotionRequest;
-  readonly standby: LedStandby;
+  readonly standby: Promotable;
   readonly logger: Logger;
 }
 
@@ -120,35 +120,35 @@ export interface StandbyCutOverOptions {
  * has all entries, ends replication, and transfers leadership to a real member. Clients that
  * already use the standby see a pause of a few tenths of a second.
  */
-export class StandbyCutOver implements Promotion {
+export class ReplicaPromotion implements Promotion {
   readonly request: PromotionRequest;
-  readonly #options: StandbyCutOverOptions;
+  readonly #options: ReplicaPromotionOptions;
   readonly #startedMs = performance.now();
-  readonly #calledOff = new AbortController();
-  #step: Step = 'asking the source';
-  #isSourceAnswering = false;
+  readonly #cancellation = new AbortController();
+  #step: PromotionStep = 'asking the source';
+  #isSourceReachable = false;
   /** undefined until the standby accepts writes. */
   #promotedAt: Date | undefined;
   #seconds: number | undefined;
   /** True if clients still write directly to the source, and the loss was accepted. */
-  #isSourceWritten = false;
+  #hasDirectWrites = false;
   /**
    * The number of writes that the source accepted between the end of replication and the removal of
    * the learner; undefined if unknown.
    */
-  #missed: number | undefined;
-  #lost: LostRevisions | undefined;
+  #missedWrites: number | undefined;
+  #lostRevisions: LostRevisions | undefined;
   /**
    * The last source revision that the standby has, and the standby's own revision; 0 if unknown.
    */
   #revision = 0;
   #standbyRevision = 0;
-  readonly #notes: string[] = [];
-  #seat: string | undefined;
-  #hindrances: readonly Remark[] = [];
+  readonly #extraWarnings: string[] = [];
+  #learnerOutcome: string | undefined;
+  #blockers: readonly PromotionIssue[] = [];
   #error: SyncerError | undefined;
 
-  constructor(options: StandbyCutOverOptions) {
+  constructor(options: ReplicaPromotionOptions) {
     this.#options = options;
     this.request = options.request;
   }
@@ -157,7 +157,7 @@ export class StandbyCutOver implements Promotion {
     return this.#step === 'done' || this.#step === 'refused';
   }
 
-  get isMarked(): boolean {
+  get isRecorded(): boolean {
     return this.#step === 'ending replication' || this.#promotedAt !== undefined;
   }
 
@@ -170,16 +170,16 @@ export class StandbyCutOver implements Promotion {
   get status(): PromotionStatus {
     const { standby } = this.#options;
     const { received, committed, confirmed, silentMs, clusterId } = standby;
-    const isComplete = this.#missed === 0 && !this.#isSourceWritten;
+    const isComplete = this.#missedWrites === 0 && !this.#hasDirectWrites;
     return {
       step: this.#step,
       dry_run: this.request.dryRun,
       cluster_id: clusterId.toString(16),
       destination: standby.members.join(),
-      ready: this.#hindrances.length === 0,
-      hindrances: this.#hindrances,
+      ready: this.#blockers.length === 0,
+      hindrances: this.#blockers,
       warnings: this.#warnings,
-      source_answers: this.#isSourceAnswering,
+      source_answers: this.#isSourceReachable,
       ...(silentMs === undefined ? {} : { source_silent_seconds: Math.round(silentMs) / 1_000 }),
       received,
       committed,
@@ -188,7 +188,7 @@ export class StandbyCutOver implements Promotion {
       // learner, for example.
       unapplied: isComplete ? 0 : Math.max(0, received - confirmed),
       revision: this.#revision,
-      highest_revision: this.#revision + (this.#missed ?? 0),
+      highest_revision: this.#revision + (this.#missedWrites ?? 0),
       destination_revision: this.#standbyRevision,
       ...(this.#promotedAt === undefined
         ? {}
@@ -196,7 +196,7 @@ export class StandbyCutOver implements Promotion {
             promoted_at: this.#promotedAt.toISOString(),
             complete: isComplete,
           }),
-      ...(this.#seat === undefined ? {} : { seat: this.#seat }),
+      ...(this.#learnerOutcome === undefined ? {} : { seat: this.#learnerOutcome }),
       ...(this.#seconds === undefined ? {} : { seconds: this.#seconds }),
       ...(this.#error === undefined
         ? {}
@@ -204,44 +204,44 @@ export class StandbyCutOver implements Promotion {
     };
   }
 
-  get #warnings(): readonly Remark[] {
-    const { skipped = 0, beyond = 0 } = this.#lost ?? {};
+  get #warnings(): readonly PromotionIssue[] {
+    const { skipped = 0, excess = 0 } = this.#lostRevisions ?? {};
     const { watchResetFailure } = this.#options.standby;
     const texts = [
-      this.#isSourceWritten && 'the source is still receiving writes, which will not be replicated',
-      (this.#missed ?? 0) > 0 &&
-        `the source accepted ${this.#missed} more writes before the learner was removed; they are missing from the standby`,
-      beyond > 0 &&
-        `only ${formatCount(skipped)} revisions were skipped, but the source may have issued ${formatCount(skipped + beyond)} if it kept serving: restart all clients that cache revisions`,
+      this.#hasDirectWrites && 'the source is still receiving writes, which will not be replicated',
+      (this.#missedWrites ?? 0) > 0 &&
+        `the source accepted ${this.#missedWrites} more writes before the learner was removed; they are missing from the standby`,
+      excess > 0 &&
+        `only ${formatCount(skipped)} revisions were skipped, but the source may have issued ${formatCount(skipped + excess)} if it kept serving: restart all clients that cache revisions`,
       watchResetFailure !== undefined &&
         `could not cancel the watches that were open at the standby (${watchResetFailure}), and they may have seen lost writes: restart the standby's clients, API servers first`,
-      ...this.#notes,
+      ...this.#extraWarnings,
     ];
     return texts.filter(text => text !== false).map(text => ({ text }));
   }
 
   /** Cancels the promotion. Returns false if it is past the point of no return or has finished. */
-  callOff(): boolean {
+  cancel(): boolean {
     if (this.hasEnded || this.#step === 'ending replication') return false;
     const text = 'the promotion was cancelled before replication ended';
-    this.#calledOff.abort(new SyncerError('PROMOTE_CALLED_OFF', text));
+    this.#cancellation.abort(new SyncerError('PROMOTE_CALLED_OFF', text));
     return true;
   }
 
   /** Runs the promotion. Never rejects: the outcome is reported in `status`. */
   async run(until: AbortSignal): Promise<void> {
     const { standby, logger } = this.#options;
-    const signal = AbortSignal.any([until, this.#calledOff.signal]);
+    const signal = AbortSignal.any([until, this.#cancellation.signal]);
     try {
-      let leaveMs = LEAVE_MS;
+      let removalTimeoutMs = REMOVAL_TIMEOUT_MS;
       if (!standby.hasEnded) {
-        await this.#level(signal);
-        if (!this.#isSourceAnswering) leaveMs = SILENT_LEAVE_MS;
+        await this.#drain(signal);
+        if (!this.#isSourceReachable) removalTimeoutMs = OFFLINE_REMOVAL_TIMEOUT_MS;
         if (this.request.dryRun) {
           // Keep this abortable: a real promotion cancels the dry run, and must not wait for the
           // members to read all their keys.
           const read = (): Promise<number> => orAborted(standby.standbyRevision(), signal);
-          if (!this.#isSourceAnswering) await this.#readRevision(read);
+          if (!this.#isSourceReachable) await this.#readRevision(read);
           await this.#checkAlarm(signal);
           this.#step = 'done';
           return;
@@ -249,20 +249,20 @@ export class StandbyCutOver implements Promotion {
         signal.throwIfAborted();
         this.#step = 'ending replication';
         standby.holdWrites();
-        this.#lost = await standby.end(!this.#isSourceAnswering || this.#isSourceWritten, until);
+        this.#lostRevisions = await standby.endReplication(!this.#isSourceReachable || this.#hasDirectWrites, until);
         // Log the warnings now. After a crash, the process that resumes the promotion would not
         // know them.
         for (const { text } of this.#warnings) logger.warn(text);
       }
       this.#step = 'ending replication';
-      await standby.giveAway(until);
+      await standby.transferLeadership(until);
       await this.#countMissed();
       this.#promotedAt = new Date();
       this.#seconds = (performance.now() - this.#startedMs) / 1_000;
       logger.info({ seconds: this.#seconds }, 'the standby has its own leader; switch clients to it now');
       const checking = this.#checkAlarm(until);
       await this.#verifySkip();
-      this.#seat = await this.#leave(leaveMs, until);
+      this.#learnerOutcome = await this.#removeLearner(removalTimeoutMs, until);
       await this.#countMissed();
       await checking;
       this.#step = 'done';
@@ -293,18 +293,18 @@ export class StandbyCutOver implements Promotion {
     const { revisionAtEnd } = standby;
     if (revisionAtEnd === undefined) return;
     this.#revision = revisionAtEnd;
-    const wanted = revisionAtEnd + (this.#lost?.skipped ?? 1);
+    const expected = revisionAtEnd + (this.#lostRevisions?.skipped ?? 1);
     let problem: string;
     try {
       this.#standbyRevision = await standby.standbyRevision();
-      if (this.#standbyRevision >= wanted) return;
-      problem = `the standby is at revision ${this.#standbyRevision} instead of ${wanted}, probably because of a CORRUPT alarm from the source (\`etcdctl alarm list\`)`;
+      if (this.#standbyRevision >= expected) return;
+      problem = `the standby is at revision ${this.#standbyRevision} instead of ${expected}, probably because of a CORRUPT alarm from the source (\`etcdctl alarm list\`)`;
     } catch (error) {
       problem = `could not verify that revisions were skipped (${errorText(error)})`;
     }
     const text = `${problem}: the standby may reuse revisions of the source, so restart all clients that cache revisions`;
     logger.warn(text);
-    this.#notes.push(text);
+    this.#extraWarnings.push(text);
   }
 
   /**
@@ -314,7 +314,7 @@ export class StandbyCutOver implements Promotion {
   async #checkAlarm(signal: AbortSignal): Promise<void> {
     const { standby, logger } = this.#options;
     try {
-      const deadline = withTimeout(signal, ALARM_MS);
+      const deadline = withTimeout(signal, ALARM_TIMEOUT_MS);
       if (!(await orAborted(standby.hasCorruptAlarm(), deadline))) return;
     } catch (error) {
       logger.warn({ reason: errorText(error) }, "could not read the standby's alarms");
@@ -323,7 +323,7 @@ export class StandbyCutOver implements Promotion {
     const text =
       'the standby has inherited a CORRUPT alarm and rejects reads and writes: check its data, then run `etcdctl alarm disarm` against it';
     logger.warn(text);
-    this.#notes.push(text);
+    this.#extraWarnings.push(text);
   }
 
   /**
@@ -332,8 +332,8 @@ export class StandbyCutOver implements Promotion {
    */
   async #countMissed(): Promise<void> {
     const { standby, logger } = this.#options;
-    if (!this.#isSourceAnswering || standby.endedAt === undefined) return;
-    this.#missed = await standby.writesAfter(standby.endedAt).catch((error: unknown) => {
+    if (!this.#isSourceReachable || standby.endedAt === undefined) return;
+    this.#missedWrites = await standby.writesAfter(standby.endedAt).catch((error: unknown) => {
       logger.warn({ reason: errorText(error) }, 'could not count the writes that the source accepted after replication ended');
       return undefined;
     });
@@ -343,10 +343,10 @@ export class StandbyCutOver implements Promotion {
    * Removes the learner from the source, and returns the outcome for the report. Never rejects,
    * because clients already use the standby.
    */
-  async #leave(timeoutMs: number, until: AbortSignal): Promise<string> {
+  async #removeLearner(timeoutMs: number, until: AbortSignal): Promise<string> {
     const { standby, logger } = this.#options;
     try {
-      if (await standby.leave(timeoutMs, until)) return 'removed from the source';
+      if (await standby.removeLearner(timeoutMs, until)) return 'removed from the source';
     } catch (error) {
       logger.warn({ reason: errorText(error) }, 'could not record that the promotion is complete');
     }
@@ -358,68 +358,68 @@ export class StandbyCutOver implements Promotion {
    * still writes directly to the source. Throws PROMOTE_SOURCE_SILENT, PROMOTE_SOURCE_WRITTEN or
    * PROMOTE_INCONSISTENT.
    */
-  async #level(signal: AbortSignal): Promise<void> {
+  async #drain(signal: AbortSignal): Promise<void> {
     const { standby } = this.#options;
     const { acceptLoss, dryRun } = this.request;
-    const first = await standby.readIndex(ASK_MS, signal);
-    this.#isSourceAnswering = first !== undefined;
+    const first = await standby.readIndex(READ_INDEX_TIMEOUT_MS, signal);
+    this.#isSourceReachable = first !== undefined;
     if (first === undefined && !acceptLoss) {
       const text = 'the source did not respond with its commit index';
-      throw this.#refused(new SyncerError('PROMOTE_SOURCE_SILENT', text));
+      throw this.#recordBlocker(new SyncerError('PROMOTE_SOURCE_SILENT', text));
     }
     this.#step = 'draining';
     if (first === undefined) {
-      await this.#levelAlone(signal);
+      await this.#drainOffline(signal);
       return;
     }
     await pause(QUIET_MS, signal);
     // Forwarded writes continue, so the members may never have the very latest entry.
-    const isEnough = (isLate: boolean): boolean => isLate || standby.confirmedByAll >= first;
-    await this.#reach(first, STRAGGLER_MS, signal, isEnough);
+    const isDone = (isLate: boolean): boolean => isLate || standby.confirmedByAll >= first;
+    await this.#waitForIndex(first, STRAGGLER_MS, signal, isDone);
     const quietUpTo = standby.committed;
-    await this.#refuseWritten(first);
-    await this.#refuseSourceInUse();
+    await this.#requireNoWritesAfter(first);
+    await this.#requireSourceUnused();
     // From here on, writes from the standby's clients are held.
     if (!dryRun) standby.holdWrites();
-    const second = await standby.readIndex(ASK_MS, signal);
-    if (second !== undefined) await this.#reach(second, HELD_MS, signal);
+    const second = await standby.readIndex(READ_INDEX_TIMEOUT_MS, signal);
+    if (second !== undefined) await this.#waitForIndex(second, HELD_STRAGGLER_MS, signal);
     const reading = this.#readRevision(() => standby.sourceRevision());
-    const last = await standby.readIndex(ASK_MS, signal);
+    const last = await standby.readIndex(READ_INDEX_TIMEOUT_MS, signal);
     if (second === undefined || last === undefined) {
       // The source may have acknowledged more writes since its first response.
-      this.#isSourceAnswering = false;
+      this.#isSourceReachable = false;
       const text = 'the source stopped responding while its commit index was being read';
-      if (!acceptLoss) throw this.#refused(new SyncerError('PROMOTE_SOURCE_SILENT', text));
-      await this.#levelAlone(signal);
+      if (!acceptLoss) throw this.#recordBlocker(new SyncerError('PROMOTE_SOURCE_SILENT', text));
+      await this.#drainOffline(signal);
       return;
     }
-    await this.#reach(last, HELD_MS, signal);
-    await this.#refuseWritten(quietUpTo);
+    await this.#waitForIndex(last, HELD_STRAGGLER_MS, signal);
+    await this.#requireNoWritesAfter(quietUpTo);
     // Clients are waiting, so limit this wait: the source's client port may be unreachable even
     // though its peer port works.
-    await Promise.race([reading, pause(HELD_MS, signal)]);
+    await Promise.race([reading, pause(HELD_STRAGGLER_MS, signal)]);
   }
 
   /**
    * Throws PROMOTE_SOURCE_WRITTEN if the source has received direct writes after `index`, unless
    * the loss is accepted.
    */
-  async #refuseWritten(index: number): Promise<void> {
+  async #requireNoWritesAfter(index: number): Promise<void> {
     // If the entries can no longer be counted, there were many.
     const writes = (await this.#options.standby.writesAfter(index)) ?? 'many';
     if (writes === 0) return;
-    this.#isSourceWritten = this.request.acceptLoss;
-    if (this.#isSourceWritten) return;
+    this.#hasDirectWrites = this.request.acceptLoss;
+    if (this.#hasDirectWrites) return;
     const last = describeWrite(await this.#options.standby.lastDirectWrite());
     const text = `the source is still receiving writes (${writes}, last: ${last}): stop its clients first, or move them to the standby`;
-    throw this.#refused(new SyncerError('PROMOTE_SOURCE_WRITTEN', text));
+    throw this.#recordBlocker(new SyncerError('PROMOTE_SOURCE_WRITTEN', text));
   }
 
   /**
    * Looks for clients of the source that one second of its log does not reveal. Throws
    * PROMOTE_SOURCE_WRITTEN if they block the promotion; with --accept-loss, only warns.
    */
-  async #refuseSourceInUse(): Promise<void> {
+  async #requireSourceUnused(): Promise<void> {
     const { standby } = this.#options;
     const [write, streams] = await Promise.all([
       standby.lastDirectWrite(),
@@ -427,18 +427,18 @@ export class StandbyCutOver implements Promotion {
     ]);
     const reasons: string[] = [];
     const agoMs = performance.now() - (write?.atMs ?? Number.NEGATIVE_INFINITY);
-    if (agoMs < LOOK_BACK_MS && !this.#isSourceWritten) {
+    if (agoMs < RECENT_WRITE_MS && !this.#hasDirectWrites) {
       const text = `a client wrote directly to the source ${Math.round(agoMs / 1_000)} s ago (${describeWrite(write)})`;
       // Without forwarding this is only a warning: clients must use the source until just before
       // the promotion, and any wait is downtime.
-      if (!standby.forwardsWrites) this.#notes.push(`${text}: make sure that it has stopped`);
+      if (!standby.forwardsWrites) this.#extraWarnings.push(`${text}: make sure that it has stopped`);
       else
         reasons.push(
-          `${text}: move it to the standby, and try again ${LOOK_BACK_MS / 1_000} s after its last write`,
+          `${text}: move it to the standby, and try again ${RECENT_WRITE_MS / 1_000} s after its last write`,
         );
     }
     if (streams.isPartial) {
-      this.#notes.push(
+      this.#extraWarnings.push(
         'could not read /metrics from a source member, so its open client streams are unknown: stop the source after the promotion',
       );
     }
@@ -447,31 +447,31 @@ export class StandbyCutOver implements Promotion {
         `clients are still renewing leases at the source (open keepalive streams: ${streams.keepalives}), so a lock could end up with two holders: close their connections`,
       );
     } else if (streams.watches > 0) {
-      this.#notes.push(
+      this.#extraWarnings.push(
         `clients are still watching the source (open streams: ${streams.watches}) and will miss all later changes: close their connections, or stop the source`,
       );
     }
     if (reasons.length === 0) return;
     if (!this.request.acceptLoss) {
-      throw this.#refused(new SyncerError('PROMOTE_SOURCE_WRITTEN', reasons.join('; ')));
+      throw this.#recordBlocker(new SyncerError('PROMOTE_SOURCE_WRITTEN', reasons.join('; ')));
     }
-    this.#notes.push(...reasons);
+    this.#extraWarnings.push(...reasons);
     // These clients will keep creating revisions at the source, which the standby has to skip.
-    this.#isSourceWritten = true;
+    this.#hasDirectWrites = true;
   }
 
   /**
    * Waits for the members to catch up with the local log while the source is unreachable. If
    * etcd-syncer is not the leader yet, they catch up after `endReplication` instead.
    */
-  async #levelAlone(signal: AbortSignal): Promise<void> {
+  async #drainOffline(signal: AbortSignal): Promise<void> {
     const { standby } = this.#options;
-    const isEnough = (isLate: boolean): boolean => !standby.isLeading || this.#isLevel(isLate);
-    if (standby.isLeading) await this.#reach(standby.committed, STRAGGLER_MS, signal, isEnough);
-    if (!(standby.isLeading || standby.isWhole)) {
+    const isDone = (isLate: boolean): boolean => !standby.isLeading || this.#isCaughtUp(isLate);
+    if (standby.isLeading) await this.#waitForIndex(standby.committed, STRAGGLER_MS, signal, isDone);
+    if (!(standby.isLeading || standby.hasCompleteLog)) {
       const text =
         'the data directory is missing entries that the standby may have: restart one standby member as a new cluster with `etcd --force-new-cluster`';
-      throw this.#refused(new SyncerError('PROMOTE_INCONSISTENT', text));
+      throw this.#recordBlocker(new SyncerError('PROMOTE_INCONSISTENT', text));
     }
   }
 
@@ -480,37 +480,37 @@ export class StandbyCutOver implements Promotion {
    * most `stragglerMs` from the start of the wait: they may hang, or need a snapshot that is not
    * available.
    */
-  async #reach(
+  async #waitForIndex(
     index: number,
-    patienceMs: number,
+    stragglerMs: number,
     signal: AbortSignal,
-    isEnough = this.#isLevel,
+    isDone = this.#isCaughtUp,
   ): Promise<void> {
     const { standby } = this.#options;
     const startedMs = performance.now();
     for (;;) {
       const waitedMs = performance.now() - startedMs;
-      if (standby.confirmed >= index && isEnough(waitedMs >= patienceMs)) return;
-      if (waitedMs >= LEVEL_MS) {
+      if (standby.confirmed >= index && isDone(waitedMs >= stragglerMs)) return;
+      if (waitedMs >= CATCH_UP_TIMEOUT_MS) {
         const text = `the standby members did not catch up with source index ${index} in time`;
-        throw this.#refused(new SyncerError('PROMOTE_INCONSISTENT', text));
+        throw this.#recordBlocker(new SyncerError('PROMOTE_INCONSISTENT', text));
       }
-      await standby.nextStep(LEVEL_MS - waitedMs, signal);
+      await standby.waitForProgress(CATCH_UP_TIMEOUT_MS - waitedMs, signal);
     }
   }
 
-  readonly #isLevel = (isLate: boolean): boolean => {
-    const { isLevel, isSafe } = this.#options.standby;
-    return isLevel || (isSafe && isLate);
+  readonly #isCaughtUp = (isLate: boolean): boolean => {
+    const { areAllCaughtUp, isMajorityCaughtUp } = this.#options.standby;
+    return areAllCaughtUp || (isMajorityCaughtUp && isLate);
   };
 
-  #refused(error: SyncerError): SyncerError {
-    this.#hindrances = [{ code: error.code, text: error.message }];
+  #recordBlocker(error: SyncerError): SyncerError {
+    this.#blockers = [{ code: error.code, text: error.message }];
     return error;
   }
 }
 
 function describeWrite(write: DirectWrite | undefined): string {
   if (write?.key === undefined) return write?.kind ?? 'unknown';
-  return `key ${quote(write.key.slice(0, KEY_CHARACTERS))}`;
+  return `key ${quote(write.key.slice(0, MAX_KEY_CHARACTERS))}`;
 }

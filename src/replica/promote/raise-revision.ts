@@ -4,9 +4,9 @@ import { Writer } from '../../etcd/wire/cursor.ts';
  * The minimum number of revisions to skip. A source that failed without warning may have issued
  * this many that were never replicated.
  */
-const LEAST = 1_000;
+const MIN_SKIPPED_REVISIONS = 1_000;
 /** The maximum number of revisions to skip. Members apply this many in a few seconds. */
-export const MOST_SKIPPED = 100_000;
+export const MAX_SKIPPED_REVISIONS = 100_000;
 /**
  * The user for the injected requests, in case auth is enabled. The highest possible auth revision
  * is never rejected as stale.
@@ -19,7 +19,7 @@ export interface LostRevisions {
   /**
    * The part of the estimate above MAX_SKIPPED_REVISIONS. The standby will reuse these revisions.
    */
-  readonly beyond: number;
+  readonly excess: number;
 }
 
 /**
@@ -29,11 +29,11 @@ export interface LostRevisions {
  * @param rate entries per second; undefined if unknown
  * @param silentSeconds the time since etcd-syncer was last known to have all the source's entries
  */
-export function lostRevisions(rate = 0, silentSeconds = 0): LostRevisions {
-  const estimate = Math.max(LEAST, Math.ceil(2 * rate * (silentSeconds + 1)));
+export function estimateLostRevisions(rate = 0, silentSeconds = 0): LostRevisions {
+  const estimate = Math.max(MIN_SKIPPED_REVISIONS, Math.ceil(2 * rate * (silentSeconds + 1)));
   return {
-    skipped: Math.min(MOST_SKIPPED, estimate),
-    beyond: Math.max(0, estimate - MOST_SKIPPED),
+    skipped: Math.min(MAX_SKIPPED_REVISIONS, estimate),
+    excess: Math.max(0, estimate - MAX_SKIPPED_REVISIONS),
   };
 }
 
@@ -43,7 +43,7 @@ export interface SourceAlarms {
   readonly requestId: () => bigint;
 }
 
-export interface SkippedRevisions extends SourceAlarms {
+export interface SkipRevisionsOptions extends SourceAlarms {
   readonly count: number;
   /** The standby's revision before the skip, or slightly less. */
   readonly revision: number;
@@ -56,16 +56,16 @@ export interface SkippedRevisions extends SourceAlarms {
  * it. A client that presents a source revision which was never replicated gets a "compacted" error
  * and lists again, so an old revision is never mistaken for a new one.
  */
-export function skipRevisions(options: SkippedRevisions): readonly Uint8Array[] {
+export function skipRevisions(options: SkipRevisionsOptions): readonly Uint8Array[] {
   const { count, revision, key, requestId } = options;
   const request = (field: number, body: Uint8Array): Uint8Array => asRoot(field, body, requestId());
-  const named = new Writer().bytesField(1, key).finish();
-  const puts = Array.from({ length: count - 1 }, () => request(PUT, named));
+  const keyRequest = new Writer().bytesField(1, key).finish();
+  const puts = Array.from({ length: count - 1 }, () => request(PUT, keyRequest));
   const compaction = new Writer().uintField(1, revision + count).finish();
   return [
     ...clearNoSpace(options),
     ...puts,
-    request(DELETE, named),
+    request(DELETE, keyRequest),
     request(COMPACTION, compaction),
   ];
 }

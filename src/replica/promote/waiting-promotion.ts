@@ -5,7 +5,7 @@ import type { PromotionRequest, PromotionStatus } from '../../server/promotion/t
 /** A promotion that was requested before a session was open. */
 export class WaitingPromotion implements Promotion {
   readonly phase = undefined;
-  readonly isMarked = false;
+  readonly isRecorded = false;
   readonly request: PromotionRequest;
   #error: SyncerError | undefined;
 
@@ -44,7 +44,7 @@ export class WaitingPromotion implements Promotion {
     this.#error ??= error;
   }
 
-  callOff(): boolean {
+  cancel(): boolean {
     if (this.hasEnded) return false;
     this.refuse(new SyncerError('PROMOTE_CALLED_OFF', 'the promotion was cancelled before it started'));
     return true;

@@ -9,15 +9,15 @@ import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { saveSnapshot } from '../../mirror/source/save-snapshot.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
-import { requireRoom, type SnapshotSender } from '../seeding/snapshot-sender.ts';
+import { requireFreeSpace, type SnapshotSender } from '../seeding/snapshot-sender.ts';
 import {
-  atAnyPort,
+  tryEachPort,
   type ClientPort,
   ClientPorts,
   type ClientPortsOptions,
   hasCorruptAlarm,
 } from './client-ports.ts';
-import { MOST_SKIPPED } from './raise-revision.ts';
+import { MAX_SKIPPED_REVISIONS } from './raise-revision.ts';
 
 const POLL_MS = 50;
 /** Give up on a member that applies no entry, or sends no snapshot data, for this long. */
@@ -83,7 +83,7 @@ export class WatchReset {
       if (current.length === 0 && byMember.flat().length > 0) {
         throw new SyncerError('STANDBY_UNREACHABLE', `no standby member has applied entry ${index}`);
       }
-      await atAnyPort(current, client => this.#save(client, index, signal));
+      await tryEachPort(current, client => this.#save(client, index, signal));
       return true;
     } catch (error) {
       signal.throwIfAborted();
@@ -102,7 +102,7 @@ export class WatchReset {
       members: [...membership.members.values()],
       clusterVersion: membership.clusterVersion || clusterVersion(),
       position,
-      compactedAt: revision + MOST_SKIPPED,
+      compactedAt: revision + MAX_SKIPPED_REVISIONS,
     };
     await sender.send(file, identity, to, term);
   }
@@ -120,18 +120,18 @@ export class WatchReset {
     signal: AbortSignal,
   ): Promise<number | undefined> {
     try {
-      return await watchersAt(port, index, signal);
+      return await countWatchesAfter(port, index, signal);
     } catch (error) {
       if (signal.aborted) return undefined;
-      const facts = { member: member.id.toString(16), reason: errorText(error) };
-      this.#context.logger.warn(facts, 'could not count the open watches of a standby member');
+      const fields = { member: member.id.toString(16), reason: errorText(error) };
+      this.#context.logger.warn(fields, 'could not count the open watches of a standby member');
       return undefined;
     }
   }
 
   async #save(client: EtcdClient, index: number, signal: AbortSignal): Promise<void> {
     const { file, dir } = this.#options;
-    await requireRoom(dir, 2 * Number((await client.status()).dbSize ?? 0));
+    await requireFreeSpace(dir, 2 * Number((await client.status()).dbSize ?? 0));
     // The member receives no writes during the download, so there is no need to monitor its quota.
     const sizes = { read: async () => [] };
     const stalled = new AbortController();
@@ -165,7 +165,7 @@ export class WatchReset {
 }
 
 /** Waits until a member has applied entry `index`, then counts its watches. */
-async function watchersAt(
+async function countWatchesAfter(
   port: ClientPort | undefined,
   index: number,
   signal: AbortSignal,

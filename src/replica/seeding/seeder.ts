@@ -3,12 +3,12 @@ import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { checkSnapshot, leaveForRun } from '../../mirror/bootstrap/given-snapshot.ts';
+import { verifySnapshotFile, stageSnapshot } from '../../mirror/bootstrap/given-snapshot.ts';
 import type { DatabaseSizes } from '../../mirror/source/database-sizes.ts';
 import { saveSnapshot } from '../../mirror/source/save-snapshot.ts';
 import type { PendingSnapshots } from '../../storage/snapshot/pending-snapshots.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
-import { requireRoom, type SnapshotSender } from './snapshot-sender.ts';
+import { requireFreeSpace, type SnapshotSender } from './snapshot-sender.ts';
 
 export interface SeederOptions {
   /** A client for the source. */
@@ -59,12 +59,12 @@ export class Seeder {
     const { client, sizes, snapshots, logger, signal } = this.#options;
     const { dir } = snapshots;
     // Check for space first, to spare the source a useless transfer.
-    await requireRoom(dir, 2 * Number((await client.status()).dbSize ?? 0));
+    await requireFreeSpace(dir, 2 * Number((await client.status()).dbSize ?? 0));
     const onProgress = (bytes: number): void => {
       this.#savedBytes = bytes;
     };
     const file = await saveSnapshot({ client, sizes, dir, onProgress, signal });
-    await leaveForRun(snapshots, await checkSnapshot(file, logger, true));
+    await stageSnapshot(snapshots, await verifySnapshotFile(file, logger, true));
   }
 
   /** Sends the newest snapshot to a member, which installs it at `position` in its log. */

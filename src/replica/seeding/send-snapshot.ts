@@ -3,7 +3,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { Position } from '../../base/model/position.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { MessageType } from '../../etcd/wire/types.ts';
-import { type PeerHttp, peerUrl, refusalCode } from '../../transport/peer-http.ts';
+import { type PeerHttp, peerUrl, peerErrorCode } from '../../transport/peer-http.ts';
 import type { PeerMember } from '../../transport/types.ts';
 
 export interface SnapshotToSend {
@@ -35,11 +35,11 @@ export async function sendSnapshot(
 ): Promise<void> {
   const { to, file, bytes, onProgress } = snapshot;
   const message = encodeSnapshotMessage(snapshot);
-  const front = Buffer.alloc(8);
-  front.writeUInt32BE(message.length, 4);
+  const lengthPrefix = Buffer.alloc(8);
+  lengthPrefix.writeUInt32BE(message.length, 4);
   const url = peerUrl(to.peerUrls[0] ?? '', '/raft/snapshot');
   const body = async function* (): AsyncGenerator<Uint8Array> {
-    yield front;
+    yield lengthPrefix;
     yield message;
     if (bytes === 0) return;
     let sent = 0;
@@ -49,11 +49,11 @@ export async function sendSnapshot(
       onProgress(sent);
     }
   };
-  const length = front.length + message.length + bytes;
-  const { status, body: said } = await http.upload(url, headers, body(), length, signal);
+  const length = lengthPrefix.length + message.length + bytes;
+  const { status, body: responseBody } = await http.upload(url, headers, body(), length, signal);
   if (status === 204) return;
-  const text = said.toString('utf8').trim().slice(0, 200);
-  throw new SyncerError(refusalCode(status, text), `${url} returned status ${status}: ${text}`);
+  const text = responseBody.toString('utf8').trim().slice(0, 200);
+  throw new SyncerError(peerErrorCode(status, text), `${url} returned status ${status}: ${text}`);
 }
 
 /** Encodes the MsgSnap. Every etcd version accepts it with the zero fields omitted. */

@@ -2,8 +2,8 @@ import { open, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
-import { lackOfRoom } from '../../base/util/files.ts';
-import { RECEIVING } from '../../storage/snapshot/pending-snapshots.ts';
+import { diskSpaceShortage } from '../../base/util/files.ts';
+import { RECEIVING_PREFIX } from '../../storage/snapshot/pending-snapshots.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { sendSnapshot } from './send-snapshot.ts';
@@ -45,7 +45,7 @@ export class SnapshotSender {
    */
   constructor(options: SnapshotSenderOptions, name: string) {
     this.#options = options;
-    this.#file = join(options.dir, `${RECEIVING}${name}.db`);
+    this.#file = join(options.dir, `${RECEIVING_PREFIX}${name}.db`);
   }
 
   transferTo(member: bigint): Transfer | undefined {
@@ -93,7 +93,7 @@ export class SnapshotSender {
     const file = this.#file;
     try {
       await rm(file, { force: true });
-      await requireRoom(dir, (await stat(path)).size);
+      await requireFreeSpace(dir, (await stat(path)).size);
       await using snapshot = await SnapshotFile.open(path, 'known');
       const handle = await open(file, 'w+', 0o600);
       try {
@@ -114,7 +114,7 @@ export class SnapshotSender {
  * Throws SNAPSHOT_WRITE unless `bytes` are free. The local log is on the same disk, so filling it
  * would stop replication.
  */
-export async function requireRoom(dir: string, bytes: number): Promise<void> {
-  const lack = await lackOfRoom(dir, bytes);
-  if (lack !== undefined) throw new SyncerError('SNAPSHOT_WRITE', `${dir}: ${lack}`);
+export async function requireFreeSpace(dir: string, bytes: number): Promise<void> {
+  const shortage = await diskSpaceShortage(dir, bytes);
+  if (shortage !== undefined) throw new SyncerError('SNAPSHOT_WRITE', `${dir}: ${shortage}`);
 }

@@ -11,13 +11,13 @@ import type { WatchReset } from '../promote/watch-reset.ts';
 import type { Seeder } from './seeder.ts';
 
 /** Timeout for reading the source's commit index. */
-export const READ_MS = 5_000;
+export const READ_INDEX_TIMEOUT_MS = 5_000;
 /**
  * The initial and maximum delay between attempts. The backoff protects the source, for which a
  * snapshot is expensive.
  */
-const AGAIN_MS = 1_000;
-const MAX_AGAIN_MS = 60_000;
+const RETRY_MS = 1_000;
+const MAX_RETRY_MS = 60_000;
 /** The revision of an etcd cluster that has never been written to. */
 const EMPTY_REVISION = 1;
 /**
@@ -26,7 +26,7 @@ const EMPTY_REVISION = 1;
  */
 const RESET_ATTEMPTS = 5;
 
-export interface DatabaseSupplyOptions {
+export interface SnapshotSupplyOptions {
   /** The real members. */
   readonly members: readonly Member[];
   /** The local copy of the source's log. */
@@ -49,11 +49,11 @@ export interface DatabaseSupplyOptions {
 interface Host {
   /** Notified after each step of the leader. */
   readonly stepped: Condition;
-  readonly take: (ready: LeaderReady) => void;
+  readonly handleReady: (ready: LeaderReady) => void;
   /**
    * Returns true while a membership change may be in progress, which a snapshot would not include.
    */
-  readonly isChanging: () => boolean;
+  readonly isChangingMembers: () => boolean;
   readonly fail: (error: SyncerError) => void;
 }
 
@@ -61,8 +61,8 @@ interface Host {
  * Decides when the standby's members need a snapshot, and which one. All members are seeded when a
  * new log starts. A single member is reseeded when it falls behind the local log.
  */
-export class DatabaseSupply {
-  readonly #options: DatabaseSupplyOptions;
+export class SnapshotSupply {
+  readonly #options: SnapshotSupplyOptions;
   readonly #leader: Leader;
   readonly #host: Host;
   #isBusy = false;
@@ -73,7 +73,7 @@ export class DatabaseSupply {
   /** Each member's consecutive errors from sending it the watch-reset snapshot. */
   readonly #resetErrors = new Map<bigint, readonly SyncerError[]>();
 
-  constructor(options: DatabaseSupplyOptions, leader: Leader, host: Host) {
+  constructor(options: SnapshotSupplyOptions, leader: Leader, host: Host) {
     this.#options = options;
     this.#leader = leader;
     this.#host = host;
@@ -98,25 +98,25 @@ export class DatabaseSupply {
   }
 
   /** Starts sending snapshots to the members that need one. */
-  look(): void {
+  poll(): void {
     for (const id of this.#sent.keys()) {
       if (!this.#leader.isFollowing(id)) continue;
       this.#sent.delete(id);
       this.#rejections = 0;
     }
-    if (!this.#isBusy && this.#needsDatabase) void this.#seed();
+    if (!this.#isBusy && this.#needsSnapshot) void this.#seed();
     if (!this.suppliesReset) return;
     // Clients are waiting, so send this snapshot to all members in parallel.
     for (const member of this.#options.members) {
-      const position = this.#leader.install(member.id, this.#leader.endedAt ?? 0);
+      const position = this.#leader.beginInstall(member.id, this.#leader.endedAt ?? 0);
       if (position !== undefined) void this.#sendReset(member, position);
     }
   }
 
   async #sendReset(member: Member, position: Position): Promise<void> {
     const { watchReset, logger, note, signal } = this.#options;
-    const facts = { member: member.id.toString(16), ...position };
-    logger.info(facts, 'sending snapshot to standby member to cancel its watches');
+    const fields = { member: member.id.toString(16), ...position };
+    logger.info(fields, 'sending snapshot to standby member to cancel its watches');
     try {
       await watchReset.send(member, position, this.#leader.term);
       this.#resetErrors.delete(member.id);
@@ -126,27 +126,27 @@ export class DatabaseSupply {
       const before = this.#resetErrors.get(member.id) ?? [];
       this.#resetErrors.set(member.id, [...before, failure].slice(-RESET_ATTEMPTS));
       note(failure);
-      logger.warn({ ...facts, reason: failure.message }, 'could not send snapshot to standby member');
-      await sleep(AGAIN_MS);
+      logger.warn({ ...fields, reason: failure.message }, 'could not send snapshot to standby member');
+      await sleep(RETRY_MS);
     }
-    this.#host.take(this.#leader.installed(member.id));
+    this.#host.handleReady(this.#leader.finishInstall(member.id));
   }
 
-  get #needsDatabase(): boolean {
+  get #needsSnapshot(): boolean {
     // Once replication has ended, the source's history diverges from the standby's. The standby's
     // next leader sends its own snapshot instead.
-    if (this.#leader.hasEnded || this.#host.isChanging()) return false;
-    return this.#leader.needsBase || this.#leader.members.some(({ state }) => state === 'behind');
+    if (this.#leader.hasEnded || this.#host.isChangingMembers()) return false;
+    return this.#leader.needsBaseSnapshot || this.#leader.members.some(({ state }) => state === 'behind');
   }
 
   async #seed(): Promise<void> {
     this.#isBusy = true;
     const { signal, logger, note } = this.#options;
-    let delayMs = Math.min(AGAIN_MS * 2 ** this.#rejections, MAX_AGAIN_MS);
-    while (this.#needsDatabase && this.#leader.isLeading && !signal.aborted) {
+    let delayMs = Math.min(RETRY_MS * 2 ** this.#rejections, MAX_RETRY_MS);
+    while (this.#needsSnapshot && this.#leader.isLeading && !signal.aborted) {
       try {
         await this.#seedOnce();
-        delayMs = AGAIN_MS;
+        delayMs = RETRY_MS;
       } catch (error) {
         if (signal.aborted) break;
         const failure = toSyncerError(error);
@@ -155,10 +155,10 @@ export class DatabaseSupply {
           break;
         }
         note(failure);
-        const facts = { code: failure.code, reason: failure.message };
-        logger.warn(facts, 'could not seed the standby, trying again');
+        const fields = { code: failure.code, reason: failure.message };
+        logger.warn(fields, 'could not seed the standby, trying again');
         await sleep(delayMs, undefined, { signal }).catch(() => undefined);
-        delayMs = Math.min(2 * delayMs, MAX_AGAIN_MS);
+        delayMs = Math.min(2 * delayMs, MAX_RETRY_MS);
       }
     }
     this.#isBusy = false;
@@ -168,12 +168,12 @@ export class DatabaseSupply {
     const { seeder, source, members, signal, logger } = this.#options;
     // Members may have served clients everything that the source has committed so far, so the
     // snapshot must not be older.
-    const floor = await source.readIndex(READ_MS, signal);
-    if (floor === undefined) return;
-    if (this.#leader.needsBase) {
-      if (!(await this.#isHeldSnapshotEnough())) await this.#save(floor);
-      await this.#refuseNewer();
-      this.#host.take(this.#leader.begin(seeder.newest ?? 0));
+    const minIndex = await source.readIndex(READ_INDEX_TIMEOUT_MS, signal);
+    if (minIndex === undefined) return;
+    if (this.#leader.needsBaseSnapshot) {
+      if (!(await this.#canUseExistingSnapshot())) await this.#ensureSnapshot(minIndex);
+      await this.#requireStandbyNotAhead();
+      this.#host.handleReady(this.#leader.startLog(seeder.newest ?? 0));
       logger.info(
         { source_index: seeder.newest },
         'seeding the standby from a snapshot of the source',
@@ -184,7 +184,7 @@ export class DatabaseSupply {
       const member = members.find(each => each.id === id);
       if (state !== 'behind' || member === undefined) continue;
       this.#checkInstalled(id, committed);
-      await this.#install(member, floor);
+      await this.#install(member, minIndex);
     }
   }
 
@@ -193,11 +193,11 @@ export class DatabaseSupply {
    * It may be older than the source's commit index, which is safe only if the members have never
    * served any data.
    */
-  async #isHeldSnapshotEnough(): Promise<boolean> {
+  async #canUseExistingSnapshot(): Promise<boolean> {
     const { seeder, log, highestRevision } = this.#options;
     if (seeder.newest === undefined || seeder.newest < log.base.index) return false;
-    const areAllKnown = this.#leader.members.every(({ state }) => state !== 'away');
-    return areAllKnown && (await highestRevision()) <= EMPTY_REVISION;
+    const areAllConnected = this.#leader.members.every(({ state }) => state !== 'away');
+    return areAllConnected && (await highestRevision()) <= EMPTY_REVISION;
   }
 
   /**
@@ -218,13 +218,13 @@ export class DatabaseSupply {
    * Downloads a snapshot unless one at or after `minIndex` is on disk. Throws STANDBY_SNAPSHOT_OLD
    * if the download is older.
    */
-  async #save(floor: number): Promise<void> {
+  async #ensureSnapshot(minIndex: number): Promise<void> {
     const { seeder } = this.#options;
-    if ((seeder.newest ?? 0) >= floor) return;
+    if ((seeder.newest ?? 0) >= minIndex) return;
     await seeder.save();
     const { newest = 0 } = seeder;
-    if (newest >= floor) return;
-    const text = `the source member sent a snapshot at index ${newest}, but the source has already committed index ${floor}`;
+    if (newest >= minIndex) return;
+    const text = `the source member sent a snapshot at index ${newest}, but the source has already committed index ${minIndex}`;
     throw new SyncerError('STANDBY_SNAPSHOT_OLD', text);
   }
 
@@ -233,7 +233,7 @@ export class DatabaseSupply {
    * have been restored from a backup, which leaves the standby with the only copy of the newer
    * data.
    */
-  async #refuseNewer(): Promise<void> {
+  async #requireStandbyNotAhead(): Promise<void> {
     const { seeder, highestRevision } = this.#options;
     const [source, standby] = [await seeder.newestRevision(), await highestRevision()];
     if (standby <= source) return;
@@ -241,21 +241,21 @@ export class DatabaseSupply {
     throw new SyncerError('STANDBY_AHEAD', text);
   }
 
-  async #install(member: Member, floor: number): Promise<void> {
+  async #install(member: Member, minIndex: number): Promise<void> {
     const { seeder, log, logger } = this.#options;
     const { id } = member;
     const { newest = 0 } = seeder;
     // The local log has not reached the snapshot yet. A newer snapshot would only make the member
     // wait longer.
     const isAhead = newest > log.lastIndex;
-    const joinsOn = newest >= log.base.index && !isAhead;
-    const position = joinsOn ? this.#leader.install(id, newest) : undefined;
+    const isCoveredByLog = newest >= log.base.index && !isAhead;
+    const position = isCoveredByLog ? this.#leader.beginInstall(id, newest) : undefined;
     if (position === undefined) {
-      const isAssigned = (): boolean => this.#leader.isAssigned(newest);
-      if (newest < floor && !isAhead) await this.#save(floor);
+      const isMapped = (): boolean => this.#leader.isMapped(newest);
+      if (newest < minIndex && !isAhead) await this.#ensureSnapshot(minIndex);
       // Each attempt sends a request to the source, so pause if there is no event to wait for.
-      else if (isAssigned()) await sleep(AGAIN_MS);
-      else await this.#host.stepped.until(isAssigned, { timeoutMs: AGAIN_MS });
+      else if (isMapped()) await sleep(RETRY_MS);
+      else await this.#host.stepped.until(isMapped, { timeoutMs: RETRY_MS });
       return;
     }
     logger.info(
@@ -266,7 +266,7 @@ export class DatabaseSupply {
       await seeder.send(member, position, this.#leader.term);
       this.#sent.set(id, position.index);
     } finally {
-      this.#host.take(this.#leader.installed(id));
+      this.#host.handleReady(this.#leader.finishInstall(id));
     }
   }
 }

@@ -40,8 +40,8 @@ export async function writeStandbyDatabase(
     [BucketName.Meta, await metaElements(snapshot, identity)],
   ]);
   for (const name of Object.values(BucketName)) {
-    const own = changed.get(name);
-    await database.bucket(name, own === undefined ? rowsOf(snapshot, name, signal) : [own]);
+    const replacement = changed.get(name);
+    await database.bucket(name, replacement === undefined ? rowsOf(snapshot, name, signal) : [replacement]);
   }
   return await database.end();
 }

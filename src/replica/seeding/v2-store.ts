@@ -23,28 +23,28 @@ const NEVER = '0001-01-01T00:00:00Z';
  */
 export function encodeV2Store(members: readonly Member[], clusterVersion: string): string {
   const listed = members.map(member => [member.id.toString(16), memberNode(member)] as const);
-  const cluster = folder('/0', {
-    members: folder('/0/members', Object.fromEntries(listed)),
+  const cluster = directory('/0', {
+    members: directory('/0/members', Object.fromEntries(listed)),
     version: leaf('/0/version', clusterVersion),
   });
-  const root = folder('/', { 0: cluster, 1: folder('/1', {}) });
+  const root = directory('/', { 0: cluster, 1: directory('/1', {}) });
   return JSON.stringify({ Root: root, CurrentIndex: 1, CurrentVersion: 2 });
 }
 
 function memberNode({ id, name, peerUrls, clientUrls, isLearner }: Member): V2Node {
   const path = `/0/members/${id.toString(16)}`;
   const raft = { peerURLs: peerUrls, ...(isLearner ? { isLearner } : {}) };
-  const own = {
+  const attributes = {
     ...(name === '' ? {} : { name }),
     ...(clientUrls.length === 0 ? {} : { clientURLs: clientUrls }),
   };
-  return folder(path, {
-    attributes: leaf(`${path}/attributes`, JSON.stringify(own)),
+  return directory(path, {
+    attributes: leaf(`${path}/attributes`, JSON.stringify(attributes)),
     raftAttributes: leaf(`${path}/raftAttributes`, JSON.stringify(raft)),
   });
 }
 
-function folder(path: string, children: Readonly<Record<string, V2Node>>): V2Node {
+function directory(path: string, children: Readonly<Record<string, V2Node>>): V2Node {
   return { ...leaf(path, ''), Children: children };
 }
 

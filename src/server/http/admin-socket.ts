@@ -7,7 +7,7 @@ import { SERVER_OPTIONS } from '../../base/http/limits.ts';
 import { replyJson } from '../../base/http/reply.ts';
 import { pathOf, type RequestHandler, serveRequests } from '../../base/http/requests.ts';
 import type { Logger } from '../../base/logger.ts';
-import { giveToOwner } from '../../base/util/files.ts';
+import { restoreOwnership } from '../../base/util/files.ts';
 import { socketPath } from '../../base/util/socket-path.ts';
 import { ADMIN_SOCKET, type DataDir } from '../../storage/data-dir/data-dir.ts';
 
@@ -48,7 +48,7 @@ export async function openAdminSocket(options: AdminSocketOptions): Promise<Asyn
   };
   try {
     await bindForOwner(server, socket.path, dataDir.path);
-    await giveToOwner(dataDir.path);
+    await restoreOwnership(dataDir.path);
   } catch (cause) {
     await close();
     throw new SyncerError('DATA_DIR', `${dataDir.adminSocket}: ${errorText(cause)}`, {}, { cause });

@@ -13,7 +13,7 @@ const USE_SOCKET =
  * How admin requests are authenticated. With neither a token nor a client CA, the HTTP port rejects
  * all of them.
  */
-interface OperatorAccess {
+interface AdminCredentials {
   readonly tokenFile: string | undefined;
   /** True if --http-client-ca-file is set. */
   readonly hasClientCa: boolean;
@@ -44,7 +44,7 @@ export function readToken(path: string): string {
  * HTTP_UNAUTHORISED if the credentials are missing or wrong, and HTTP_TOKEN if the token file is
  * unusable.
  */
-export function requireOperator(request: IncomingMessage, access: OperatorAccess): void {
+export function authenticateAdmin(request: IncomingMessage, access: AdminCredentials): void {
   const { tokenFile, hasClientCa } = access;
   if (tokenFile === undefined && !hasClientCa) {
     const text = `admin requests are disabled on the HTTP port: ${USE_SOCKET}. For remote access, start it with --http-token-file or --http-client-ca-file`;
@@ -57,19 +57,19 @@ export function requireOperator(request: IncomingMessage, access: OperatorAccess
   if (hasClientCa && hasTrustedCertificate(request)) return;
   if (tokenFile !== undefined && authorization !== undefined) {
     const token = readToken(tokenFile);
-    if (isSame(authorization, `Bearer ${token}`)) return;
+    if (constantTimeEqual(authorization, `Bearer ${token}`)) return;
     throw new SyncerError(
       'HTTP_UNAUTHORISED',
       `the token does not match --http-token-file; to do without a token, ${USE_SOCKET}`,
     );
   }
-  const ways = [
+  const accepted = [
     ...(tokenFile === undefined
       ? []
       : ['the token in --http-token-file (`Authorization: Bearer <token>`)']),
     ...(hasClientCa ? ['a client certificate signed by --http-client-ca-file'] : []),
   ];
-  throw new SyncerError('HTTP_UNAUTHORISED', `this request needs ${ways.join(' or ')}; alternatively, ${USE_SOCKET}`);
+  throw new SyncerError('HTTP_UNAUTHORISED', `this request needs ${accepted.join(' or ')}; alternatively, ${USE_SOCKET}`);
 }
 
 /**
@@ -88,8 +88,8 @@ function hasTrustedCertificate({ socket }: IncomingMessage): boolean {
  * Compares digests, so that the time taken reveals neither the length of the secret nor where the
  * strings differ.
  */
-function isSame(given: string, wanted: string): boolean {
-  return timingSafeEqual(digest(given), digest(wanted));
+function constantTimeEqual(given: string, expected: string): boolean {
+  return timingSafeEqual(digest(given), digest(expected));
 }
 
 function digest(text: string): Buffer {

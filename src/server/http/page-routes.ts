@@ -21,7 +21,7 @@ const FILES = {
  * Forbids external resources, inline scripts and styles, framing, and sending data to other
  * origins.
  */
-const POLICY = [
+const CONTENT_SECURITY_POLICY = [
   "default-src 'none'",
   "script-src 'self'",
   "style-src 'self'",
@@ -59,7 +59,7 @@ function send(
     // The files change with an upgrade, so browsers must revalidate the ETag on every request.
     'Cache-Control': 'no-cache',
     ETag: tag,
-    'Content-Security-Policy': POLICY,
+    'Content-Security-Policy': CONTENT_SECURITY_POLICY,
     'Referrer-Policy': 'no-referrer',
     'X-Content-Type-Options': 'nosniff',
   };

@@ -2,18 +2,18 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { createServer as createSecureServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
-import { Refusals } from '../../base/errors/refusals.ts';
+import { WarningThrottle } from '../../base/errors/refusals.ts';
 import { Connections } from '../../base/http/connections.ts';
 import { SERVER_OPTIONS } from '../../base/http/limits.ts';
 import { RequestError, replyError } from '../../base/http/reply.ts';
 import { pathOf, serveRequests } from '../../base/http/requests.ts';
 import type { Logger } from '../../base/logger.ts';
-import { type OnTlsTrouble, TlsSource } from '../../base/tls/tls.ts';
+import { type TlsErrorHandler, TlsSource } from '../../base/tls/tls.ts';
 import type { TlsFiles } from '../../base/tls/tls-files.ts';
 import { LOOPBACK } from '../../base/util/loopback.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { openAdminSocket } from './admin-socket.ts';
-import { readToken, requireOperator } from './operators.ts';
+import { readToken, authenticateAdmin } from './operators.ts';
 import { type Route, RouteTable } from './routes.ts';
 
 export interface HttpOptions {
@@ -31,14 +31,14 @@ export interface HttpOptions {
 export class HttpServer {
   readonly #options: HttpOptions;
   readonly #logger: Logger;
-  readonly #onTlsTrouble: OnTlsTrouble | undefined;
+  readonly #onTlsTrouble: TlsErrorHandler | undefined;
   readonly #routes = new RouteTable();
-  readonly #refusals = new Refusals();
+  readonly #refusals = new WarningThrottle();
   readonly #connections = new Connections();
   #server: Server | undefined;
   #tls: TlsSource | undefined;
 
-  constructor(options: HttpOptions, logger: Logger, onTlsTrouble?: OnTlsTrouble) {
+  constructor(options: HttpOptions, logger: Logger, onTlsTrouble?: TlsErrorHandler) {
     this.#options = options;
     this.#logger = logger;
     this.#onTlsTrouble = onTlsTrouble;
@@ -73,7 +73,7 @@ export class HttpServer {
         'this port has no TLS, so the admin token is sent in plain text: set --http-cert-file and --http-key-file',
       );
     }
-    this.#server = tls.cert === undefined ? createServer(SERVER_OPTIONS) : this.#secureServer();
+    this.#server = tls.cert === undefined ? createServer(SERVER_OPTIONS) : this.#createHttpsServer();
     this.#connections.track(this.#server);
     serveRequests(this.#server, (request, response) => void this.#handle(request, response, false));
     await this.#open(this.#server, Number(listen.slice(at + 1)), host);
@@ -83,7 +83,7 @@ export class HttpServer {
    * Serves the same routes on the admin socket, where no credentials are needed. The data directory
    * must be locked.
    */
-  async listenLocally(dataDir: DataDir): Promise<AsyncDisposable> {
+  async listenOnAdminSocket(dataDir: DataDir): Promise<AsyncDisposable> {
     return await openAdminSocket({
       dataDir,
       listen: this.#options.listen,
@@ -116,7 +116,7 @@ export class HttpServer {
     });
   }
 
-  #secureServer(): Server {
+  #createHttpsServer(): Server {
     const tls = this.#tls as TlsSource;
     const server = createSecureServer({
       ...SERVER_OPTIONS,
@@ -136,12 +136,12 @@ export class HttpServer {
   async #handle(
     request: IncomingMessage,
     response: ServerResponse,
-    isLocal: boolean,
+    isAdminSocket: boolean,
   ): Promise<void> {
     try {
-      const route = this.#find(request);
-      if (route.access === 'operator' && !isLocal) {
-        this.#admit(request);
+      const route = this.#findRoute(request);
+      if (route.access === 'operator' && !isAdminSocket) {
+        this.#authenticate(request);
         response.once('close', this.#connections.protect(request.socket));
       }
       await route.handle(request, response);
@@ -153,7 +153,7 @@ export class HttpServer {
     }
   }
 
-  #find(request: IncomingMessage): Route {
+  #findRoute(request: IncomingMessage): Route {
     const path = pathOf(request);
     const found = this.#routes.find(request.method ?? '', path);
     if (found === undefined) {
@@ -163,21 +163,21 @@ export class HttpServer {
     throw new RequestError(405, `${path} accepts only ${found.join(' and ')}`);
   }
 
-  #admit(request: IncomingMessage): void {
+  #authenticate(request: IncomingMessage): void {
     const { tls, tokenFile } = this.#options;
     try {
-      requireOperator(request, { tokenFile, hasClientCa: tls.ca !== undefined });
+      authenticateAdmin(request, { tokenFile, hasClientCa: tls.ca !== undefined });
     } catch (error) {
-      this.#refused(request, toSyncerError(error));
+      this.#logRejection(request, toSyncerError(error));
       throw error;
     }
   }
 
-  #refused(request: IncomingMessage, { code, message }: SyncerError): void {
+  #logRejection(request: IncomingMessage, { code, message }: SyncerError): void {
     const address = request.socket.remoteAddress;
-    const facts = { code, address, path: pathOf(request), reason: message };
+    const fields = { code, address, path: pathOf(request), reason: message };
     const text = 'rejected an admin request on the HTTP port';
-    if (this.#refusals.isNews(`${address} ${code}`)) this.#logger.warn(facts, text);
-    else this.#logger.debug(facts, text);
+    if (this.#refusals.shouldWarn(`${address} ${code}`)) this.#logger.warn(fields, text);
+    else this.#logger.debug(fields, text);
   }
 }

@@ -11,7 +11,7 @@ const SHOWN_ERRORS = 10;
 
 /** @typedef {import('../status/status.ts').Status} Status */
 /** @typedef {import('../status/status.ts').Figure} Figure */
-/** @typedef {import('../status/history.ts').HistoryAnswer} HistoryAnswer */
+/** @typedef {import('../status/history.ts').HistoryResponse} HistoryResponse */
 
 const perSecond =
   (/** @type {(value: number) => string} */ format) => (/** @type {number} */ value) =>
@@ -45,9 +45,9 @@ const charts = [
 
 /** @type {import('./chart.js').Point[]} */
 let points = [];
-let answeredMs = Date.now();
+let lastResponseMs = Date.now();
 /** The verdict from the last successful poll. */
-let answered = '';
+let lastVerdict = '';
 
 void repeat(showStatus, STATUS_MS);
 void repeat(showHistory, HISTORY_MS);
@@ -69,32 +69,32 @@ async function repeat(work, everyMs) {
 
 async function showStatus() {
   try {
-    const status = /** @type {Status} */ (await ask('/status'));
+    const status = /** @type {Status} */ (await fetchJson('/status'));
     delete document.body.dataset.stale;
     render(status);
-    answeredMs = Date.now();
-    answered = status.verdict?.text ?? status.phase;
+    lastResponseMs = Date.now();
+    lastVerdict = status.verdict?.text ?? status.phase;
   } catch (error) {
     document.body.dataset.stale = '';
-    const last = answered === '' ? '' : `. The figures below are from then, when the status was “${answered}”`;
+    const last = lastVerdict === '' ? '' : `. The figures below are from then, when the status was “${lastVerdict}”`;
     // fetch throws a TypeError if the connection fails, and its message adds nothing.
     const reason =
       error instanceof TypeError ? '' : ` ${error instanceof Error ? error.message : error}`;
     showVerdict({
       state: 'bad',
       text: 'etcd-syncer is not responding',
-      detail: `Last response at ${timeOf(answeredMs)}${last}.${reason}`,
+      detail: `Last response at ${timeOf(lastResponseMs)}${last}.${reason}`,
       action:
         'Check that the process is running (`systemctl status etcd-syncer` or `kubectl get pods`), and any tunnel to it. If it has exited, the last line of its log has the error code.',
     });
-    put('phase', 'no response');
+    setText('phase', 'no response');
   }
 }
 
 async function showHistory() {
   try {
     const since = points.at(-1)?.at ?? 0;
-    const answer = /** @type {HistoryAnswer} */ (await ask(`/v1/history?since=${since}`));
+    const answer = /** @type {HistoryResponse} */ (await fetchJson(`/v1/history?since=${since}`));
     const fresh = answer.points;
     const end = Math.max(fresh.at(-1)?.at ?? since, Date.now() / 1_000);
     points = [...points, ...fresh].filter(({ at }) => at > end - HOUR);
@@ -105,7 +105,7 @@ async function showHistory() {
 }
 
 /** @param {string} path */
-async function ask(path) {
+async function fetchJson(path) {
   const response = await fetch(path, { signal: AbortSignal.timeout(TIMEOUT_MS) });
   if (!response.ok) throw new Error(`HTTP ${response.status}`);
   return await response.json();
@@ -117,16 +117,16 @@ function render(status) {
   const verdict = status.verdict ?? { state: 'warning', text: status.phase, detail: '' };
   showVerdict(verdict);
   // Showing the phase "replicating" would suggest that all is well.
-  put('phase', verdict.state === 'bad' ? 'trouble' : status.phase);
+  setText('phase', verdict.state === 'bad' ? 'trouble' : status.phase);
   document.body.dataset.phase = status.phase;
   const from = source.kind === 'zookeeper' ? 'ZooKeeper' : `cluster ${source.cluster_id}`;
-  put('route', source.cluster_id === '0' ? '' : `${from} → ${destination.endpoint}`);
+  setText('route', source.cluster_id === '0' ? '' : `${from} → ${destination.endpoint}`);
   renderTiles(status, verdict);
   renderPositions(status);
   renderSource(status);
   renderDestination(status);
   renderLists(status);
-  put('about', `version ${status.version}, up ${seconds(status.uptime_seconds)}`);
+  setText('about', `version ${status.version}, up ${seconds(status.uptime_seconds)}`);
 }
 
 /**
@@ -146,40 +146,40 @@ function renderTiles(status, verdict) {
   const { lag, positions, throughput } = status;
   if (!has(status, 'lag')) {
     for (const id of ['lag-seconds', 'lag-entries', 'rate-entries', 'confirmed'])
-      figure(id, '–', '');
+      setFigure(id, '–', '');
     for (const id of ['lag-about', 'lag-bytes', 'rate-bytes', 'revision'])
-      put(id, 'not replicating');
+      setText(id, 'not replicating');
     return;
   }
   // An empty backlog means nothing while the source is unreachable: entries that never arrived
   // cannot be counted.
-  const isUnheard = verdict.state === 'bad' && verdict.side === 'source' && lag.entries === 0;
-  if (isUnheard) figure('lag-seconds', 'unknown', '');
-  else figure('lag-seconds', ...secondsParts(lag.seconds));
-  put(
+  const isLagUnknown = verdict.state === 'bad' && verdict.side === 'source' && lag.entries === 0;
+  if (isLagUnknown) setFigure('lag-seconds', 'unknown', '');
+  else setFigure('lag-seconds', ...secondsParts(lag.seconds));
+  setText(
     'lag-about',
-    isUnheard ? 'no data from the source' : 'age of the oldest pending entry',
+    isLagUnknown ? 'no data from the source' : 'age of the oldest pending entry',
   );
-  figure('lag-entries', count(lag.entries), entriesWord(lag.entries));
-  put('lag-bytes', bytes(lag.bytes));
-  figure('rate-entries', count(throughput.entries_per_second), 'entries/s');
-  put('rate-bytes', `${bytes(throughput.bytes_per_second)}/s, 10 s average`);
-  figure('confirmed', exact(positions.confirmed), '');
+  setFigure('lag-entries', count(lag.entries), entriesWord(lag.entries));
+  setText('lag-bytes', bytes(lag.bytes));
+  setFigure('rate-entries', count(throughput.entries_per_second), 'entries/s');
+  setText('rate-bytes', `${bytes(throughput.bytes_per_second)}/s, 10 s average`);
+  setFigure('confirmed', exact(positions.confirmed), '');
   // Replica mode polls the revision, so the standby may be past it.
   const orLater = status.mode === 'replica' ? ' or later' : '';
   const revision = `source revision ${exact(positions.source_revision)}${orLater}`;
   const unit = status.source.kind === 'zookeeper' ? 'zxid' : 'source revision unknown';
-  put('revision', has(status, 'positions.source_revision') ? revision : unit);
+  setText('revision', has(status, 'positions.source_revision') ? revision : unit);
 }
 
 /** @param {import('../status/status.ts').Verdict} verdict */
 function showVerdict({ state, text, detail, since, code, action }) {
   byId('verdict').dataset.state = state;
   byId('phase').dataset.state = state;
-  put('verdict-text', text);
+  setText('verdict-text', text);
   const began = since === undefined ? '' : `Since ${timeOf(Date.parse(since))}.`;
-  say('verdict-detail', [began, detail, code ?? ''].filter(words => words !== '').join(' '));
-  say('verdict-action', action === undefined ? '' : `What to do: ${action}`);
+  setTextWithCode('verdict-detail', [began, detail, code ?? ''].filter(words => words !== '').join(' '));
+  setTextWithCode('verdict-action', action === undefined ? '' : `What to do: ${action}`);
   document.title = `${state === 'good' ? '' : '! '}${text} · etcd-syncer`;
 }
 
@@ -224,22 +224,22 @@ function renderPositions(status) {
 /** @param {Status} status */
 function renderSource(status) {
   const { source, phase } = status;
-  list('source', sourceRows(status));
+  setRows('source', sourceRows(status));
   const hasLearner = source.kind === 'raft';
-  const isLeft = phase === 'promoted';
+  const isPromoted = phase === 'promoted';
   byId('peers').replaceChildren(
     ...source.peers.map(peer => {
       const isUp = hasLearner ? peer.msgappStream || peer.messageStream : source.connected;
       const facts = hasLearner
-        ? memberFacts(peer, source.leader)
-        : connectionFacts(peer, isUp === true);
+        ? describeMember(peer, source.leader)
+        : describeConnection(peer, isUp === true);
       const item = node(
         'li',
         '',
         peer.url,
-        node('small', '', isLeft && !isUp ? 'no longer needed' : facts),
+        node('small', '', isPromoted && !isUp ? 'no longer needed' : facts),
       );
-      if (isUp || !isLeft) item.dataset.state = isUp ? 'good' : 'bad';
+      if (isUp || !isPromoted) item.dataset.state = isUp ? 'good' : 'bad';
       return item;
     }),
   );
@@ -249,7 +249,7 @@ function renderSource(status) {
  * @param {Status['source']['peers'][number]} peer
  * @param {string} leader
  */
-function memberFacts({ id, version, msgappStream, messageStream, lastError }, leader) {
+function describeMember({ id, version, msgappStream, messageStream, lastError }, leader) {
   if (msgappStream || messageStream) {
     return `${id}${id === leader ? ', leader' : ''}, ${version ?? 'version unknown'}, streams up`;
   }
@@ -261,7 +261,7 @@ function memberFacts({ id, version, msgappStream, messageStream, lastError }, le
  * @param {Status['source']['peers'][number]} server
  * @param {boolean} isConnected
  */
-function connectionFacts({ version }, isConnected) {
+function describeConnection({ version }, isConnected) {
   return `${version === undefined ? '' : `${version}, `}${isConnected ? '' : 'not '}connected`;
 }
 
@@ -332,18 +332,18 @@ function renderDestination(status) {
   );
   if (replica !== undefined) {
     const leases = row('destination.leases', 'leases', exact(destination.leases));
-    list('destination', [...memberRows(replica), ...leases, ...log]);
+    setRows('destination', [...memberRows(replica), ...leases, ...log]);
     return;
   }
   if (phase === 'standby') {
-    list('destination', writerRows(ha));
+    setRows('destination', haRows(ha));
     return;
   }
   const endpoint = node('span', 'at', destination.endpoint || 'none yet');
   if (destination.endpoint !== '') endpoint.dataset.state = destination.blocked ? 'bad' : 'good';
-  list('destination', [
+  setRows('destination', [
     ['endpoint', endpoint],
-    ...writerRows(ha),
+    ...haRows(ha),
     ...row('destination.leases', 'leases kept alive', exact(destination.leases)),
     ...row('destination.batches', 'transactions', exact(destination.batches)),
     ...row('destination.operations', 'operations', exact(destination.operations)),
@@ -359,7 +359,7 @@ function renderDestination(status) {
  * @param {Status['ha']} ha
  * @returns {[string, string | Node][]}
  */
-function writerRows(ha) {
+function haRows(ha) {
   if (ha === undefined) return [];
   const writer = ha.writer === undefined ? 'none known' : linkTo(ha.writer);
   return [
@@ -390,13 +390,13 @@ function checkRows(check) {
 function renderLists({ last_errors, auth_held }) {
   const errors = last_errors.slice(-SHOWN_ERRORS).toReversed();
   byId('errors').replaceChildren(
-    ...errors.map(error => line(error.at, error.code, error.message, 'bad')),
+    ...errors.map(error => eventItem(error.at, error.code, error.message, 'bad')),
     ...(errors.length === 0 ? [node('li', 'none', 'None.')] : []),
   );
   byId('held-panel').hidden = auth_held.length === 0;
   byId('held').replaceChildren(
     ...auth_held.map(held =>
-      line(held.since, held.code, `${held.subject}: ${held.what}`, 'warning'),
+      eventItem(held.since, held.code, `${held.subject}: ${held.what}`, 'warning'),
     ),
   );
 }
@@ -407,7 +407,7 @@ function renderLists({ last_errors, auth_held }) {
  * @param {string} words
  * @param {string} state
  */
-function line(at, code, words, state) {
+function eventItem(at, code, words, state) {
   const time = /** @type {HTMLTimeElement} */ (node('time', '', new Date(at).toLocaleString()));
   time.dateTime = at;
   const name = node('code', '', code);
@@ -421,7 +421,7 @@ function line(at, code, words, state) {
  * @param {string} id
  * @param {[string, string | Node][]} rows
  */
-function list(id, rows) {
+function setRows(id, rows) {
   byId(id).replaceChildren(
     ...rows.flatMap(([name, value]) => [node('dt', '', name), node('dd', '', value)]),
   );
@@ -432,7 +432,7 @@ function list(id, rows) {
  * @param {string} value
  * @param {string} unit
  */
-function figure(id, value, unit) {
+function setFigure(id, value, unit) {
   byId(id).replaceChildren(value, ...(unit === '' ? [] : [node('small', '', unit)]));
 }
 
@@ -440,7 +440,7 @@ function figure(id, value, unit) {
  * @param {string} id
  * @param {string} words
  */
-function put(id, words) {
+function setText(id, words) {
   const target = byId(id);
   // Skip unchanged text, which screen readers would announce again.
   if (target.textContent !== words) target.textContent = words;
@@ -451,7 +451,7 @@ function put(id, words) {
  * @param {string} id
  * @param {string} words
  */
-function say(id, words) {
+function setTextWithCode(id, words) {
   const parts = words.split('`');
   if (byId(id).textContent === parts.join('')) return;
   byId(id).replaceChildren(
@@ -477,10 +477,10 @@ function linkTo({ name, url }) {
  * @param {...(string | Node)} content
  */
 function node(name, className, ...content) {
-  const made = document.createElement(name);
-  if (className !== '') made.className = className;
-  made.append(...content);
-  return made;
+  const element = document.createElement(name);
+  if (className !== '') element.className = className;
+  element.append(...content);
+  return element;
 }
 
 /** @param {string} id */

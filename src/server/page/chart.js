@@ -3,8 +3,8 @@ import { nearest, runs, ticks, windowFor } from './scale.js';
 const SVG = 'http://www.w3.org/2000/svg';
 const HEIGHT = 190;
 /** The width used until the page has been laid out. */
-const FIRST_WIDTH = 360;
-const EDGE = { left: 74, right: 10, top: 8, bottom: 22 };
+const INITIAL_WIDTH = 360;
+const MARGIN = { left: 74, right: 10, top: 8, bottom: 22 };
 const HOUR = 3_600;
 /** Points that are more than this many intervals apart are not joined. */
 const GAP_INTERVALS = 3;
@@ -23,7 +23,7 @@ export class Chart {
   #options;
   #figure;
   #svg = element('svg', { height: HEIGHT, role: 'img', tabindex: '0' });
-  #width = FIRST_WIDTH;
+  #width = INITIAL_WIDTH;
   /** @type {HTMLElement[]} */
   #readings = [];
   /** @type {Point[]} */
@@ -56,13 +56,13 @@ export class Chart {
     // Draw in CSS pixels instead of scaling, so that labels are the same size as the rest of the
     // page's text.
     new ResizeObserver(([entry]) => {
-      this.#width = Math.max(200, entry?.contentRect.width ?? FIRST_WIDTH);
+      this.#width = Math.max(200, entry?.contentRect.width ?? INITIAL_WIDTH);
       this.#render();
     }).observe(this.#svg);
-    this.#svg.addEventListener('pointermove', event => this.#point(event));
-    this.#svg.addEventListener('pointerleave', () => this.#read(undefined));
-    this.#svg.addEventListener('blur', () => this.#read(undefined));
-    this.#svg.addEventListener('keydown', event => this.#step(event));
+    this.#svg.addEventListener('pointermove', event => this.#onPointerMove(event));
+    this.#svg.addEventListener('pointerleave', () => this.#moveCursor(undefined));
+    this.#svg.addEventListener('blur', () => this.#moveCursor(undefined));
+    this.#svg.addEventListener('keydown', event => this.#onKeyDown(event));
   }
 
   /**
@@ -83,11 +83,11 @@ export class Chart {
     const values = this.#points.flatMap(point => series.map(({ name }) => point[name] ?? 0));
     const marks = ticks(Math.max(least, ...values), units);
     this.#max = marks.at(-1) ?? 1;
-    const parts = marks.flatMap(value => this.#line(value, format(value)));
+    const parts = marks.flatMap(value => this.#gridLine(value, format(value)));
     const { span, step } = this.#window;
     for (let at = Math.ceil((this.#end - span) / step) * step; at <= this.#end; at += step) {
       const x = this.#x(at);
-      if (x > EDGE.left + 14 && x < this.#width - EDGE.right - 14) {
+      if (x > MARGIN.left + 14 && x < this.#width - MARGIN.right - 14) {
         parts.push(text(x, HEIGHT - 6, 'middle', clock(at, false)));
       }
     }
@@ -95,23 +95,23 @@ export class Chart {
       parts.push(...this.#curve(name, i));
     });
     this.#svg.replaceChildren(...parts, ...this.#cursorParts());
-    this.#tell();
+    this.#updateLabels();
   }
 
   /**
    * @param {number} value
    * @param {string} label
    */
-  #line(value, label) {
+  #gridLine(value, label) {
     const y = this.#y(value);
     const line = element('line', {
       class: 'grid',
-      x1: EDGE.left,
-      x2: this.#width - EDGE.right,
+      x1: MARGIN.left,
+      x2: this.#width - MARGIN.right,
       y1: y,
       y2: y,
     });
-    return [line, text(EDGE.left - 8, y + 4, 'end', label.replace(/\.0+(?=\D|$)/, ''))];
+    return [line, text(MARGIN.left - 8, y + 4, 'end', label.replace(/\.0+(?=\D|$)/, ''))];
   }
 
   /**
@@ -123,8 +123,8 @@ export class Chart {
       const at = run.map(point => `${this.#x(point.at)},${this.#y(point[name] ?? 0)}`);
       const [first, last] = [run[0], run.at(-1)];
       if (first === undefined || last === undefined) return [];
-      const ground = this.#y(0);
-      const area = `M${this.#x(first.at)},${ground}L${at.join('L')}L${this.#x(last.at)},${ground}Z`;
+      const baseline = this.#y(0);
+      const area = `M${this.#x(first.at)},${baseline}L${at.join('L')}L${this.#x(last.at)},${baseline}Z`;
       const curve = element('path', { class: `curve series-${number}`, d: `M${at.join('L')}` });
       // Fill the area only for a single series, because overlapping areas are hard to tell apart.
       if (this.#options.series.length > 1) return [curve];
@@ -136,7 +136,7 @@ export class Chart {
     const point = this.#cursor === undefined ? undefined : nearest(this.#points, this.#cursor);
     if (point === undefined) return [];
     const x = this.#x(point.at);
-    const line = { class: 'cursor', x1: x, x2: x, y1: EDGE.top, y2: HEIGHT - EDGE.bottom };
+    const line = { class: 'cursor', x1: x, x2: x, y1: MARGIN.top, y2: HEIGHT - MARGIN.bottom };
     const dots = this.#options.series.map(({ name }, i) =>
       element('circle', { class: `dot series-${i}`, cx: x, cy: this.#y(point[name] ?? 0), r: 3.5 }),
     );
@@ -147,14 +147,14 @@ export class Chart {
    * Updates the caption with the selected point, and the ARIA label with a summary for screen
    * readers.
    */
-  #tell() {
+  #updateLabels() {
     const { series, format, title } = this.#options;
-    const read =
+    const selected =
       this.#cursor === undefined ? this.#points.at(-1) : nearest(this.#points, this.#cursor);
     const when =
-      this.#cursor === undefined || read === undefined ? '' : `, ${clock(read.at, true)}`;
+      this.#cursor === undefined || selected === undefined ? '' : `, ${clock(selected.at, true)}`;
     const words = series.map(({ name, label }, i) => {
-      const now = read === undefined ? 'no data yet' : format(read[name] ?? 0);
+      const now = selected === undefined ? 'no data yet' : format(selected[name] ?? 0);
       const reading = this.#readings[i];
       if (reading !== undefined) reading.textContent = `${label} ${now}${i === 0 ? when : ''}`;
       const highest = Math.max(0, ...this.#points.map(point => point[name] ?? 0));
@@ -167,29 +167,29 @@ export class Chart {
   }
 
   /** @param {PointerEvent} event */
-  #point(event) {
+  #onPointerMove(event) {
     const { left, width } = this.#svg.getBoundingClientRect();
     const x = ((event.clientX - left) / width) * this.#width;
     const { span } = this.#window;
-    this.#read(
-      this.#end - span + ((x - EDGE.left) / (this.#width - EDGE.left - EDGE.right)) * span,
+    this.#moveCursor(
+      this.#end - span + ((x - MARGIN.left) / (this.#width - MARGIN.left - MARGIN.right)) * span,
     );
   }
 
   /** @param {KeyboardEvent} event */
-  #step(event) {
+  #onKeyDown(event) {
     const last = this.#points.at(-1)?.at ?? this.#end;
     const from = this.#cursor ?? last;
-    const far = event.shiftKey ? 12 : 1;
-    if (event.key === 'ArrowLeft') this.#read(from - far * this.#interval);
-    else if (event.key === 'ArrowRight') this.#read(Math.min(last, from + far * this.#interval));
-    else if (event.key === 'Escape') this.#read(undefined);
+    const stride = event.shiftKey ? 12 : 1;
+    if (event.key === 'ArrowLeft') this.#moveCursor(from - stride * this.#interval);
+    else if (event.key === 'ArrowRight') this.#moveCursor(Math.min(last, from + stride * this.#interval));
+    else if (event.key === 'Escape') this.#moveCursor(undefined);
     else return;
     event.preventDefault();
   }
 
   /** @param {number | undefined} at */
-  #read(at) {
+  #moveCursor(at) {
     this.#cursor = at;
     this.#render();
   }
@@ -198,14 +198,14 @@ export class Chart {
   #x(at) {
     const share = 1 - (this.#end - at) / this.#window.span;
     return round(
-      EDGE.left + Math.min(1, Math.max(0, share)) * (this.#width - EDGE.left - EDGE.right),
+      MARGIN.left + Math.min(1, Math.max(0, share)) * (this.#width - MARGIN.left - MARGIN.right),
     );
   }
 
   /** @param {number} value */
   #y(value) {
-    const height = HEIGHT - EDGE.top - EDGE.bottom;
-    return round(EDGE.top + (1 - value / this.#max) * height);
+    const height = HEIGHT - MARGIN.top - MARGIN.bottom;
+    return round(MARGIN.top + (1 - value / this.#max) * height);
   }
 }
 
@@ -215,9 +215,9 @@ export class Chart {
  * @returns {SVGElement}
  */
 function element(name, attributes) {
-  const made = /** @type {SVGElement} */ (document.createElementNS(SVG, name));
-  for (const [key, value] of Object.entries(attributes)) made.setAttribute(key, String(value));
-  return made;
+  const created = /** @type {SVGElement} */ (document.createElementNS(SVG, name));
+  for (const [key, value] of Object.entries(attributes)) created.setAttribute(key, String(value));
+  return created;
 }
 
 /**
@@ -227,9 +227,9 @@ function element(name, attributes) {
  * @param {string} content
  */
 function text(x, y, anchor, content) {
-  const made = element('text', { x, y, 'text-anchor': anchor });
-  made.textContent = content;
-  return made;
+  const created = element('text', { x, y, 'text-anchor': anchor });
+  created.textContent = content;
+  return created;
 }
 
 /**

@@ -1,7 +1,7 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Phase } from '../status/phase.ts';
 import {
-  commandOf,
+  promoteCommandLine,
   LEASE_LIMIT_SECONDS,
   type PromotionRequest,
   type PromotionStatus,
@@ -11,7 +11,7 @@ import {
  * A placeholder request for finishing a promotion that an earlier process started. The real options
  * are stored with that promotion.
  */
-export const FINISH: PromotionRequest = {
+export const FINISH_REQUEST: PromotionRequest = {
   dryRun: false,
   acceptLoss: true,
   check: false,
@@ -31,9 +31,9 @@ export interface Promotion {
   /** True once the promotion has finished or was refused. */
   readonly hasEnded: boolean;
   /** True once the promotion has been recorded, after which it cannot be undone. */
-  readonly isMarked: boolean;
+  readonly isRecorded: boolean;
   /** Cancels the promotion. Returns false if it is too late. */
-  callOff(): boolean;
+  cancel(): boolean;
 }
 
 /** Allows one promotion at a time, and keeps the latest one for /status. */
@@ -72,11 +72,11 @@ export class PromotionQueue {
    * Cancels the promotion with these options, if that is still possible, and waits for it to stop.
    * Returns undefined if no promotion was requested.
    */
-  async callOff(request: PromotionRequest): Promise<PromotionStatus | undefined> {
+  async cancel(request: PromotionRequest): Promise<PromotionStatus | undefined> {
     const current = this.#current;
     if (current === undefined) return undefined;
-    requireSame(current.request, request);
-    const isCancelled = current.callOff();
+    requireSameOptions(current.request, request);
+    const isCancelled = current.cancel();
     // Cancelling a promotion that had not started replaces it with one that has a status.
     const cancelled = this.#current;
     if (isCancelled) await this.#running;
@@ -93,18 +93,18 @@ export class PromotionQueue {
     if (current === undefined) return false;
     // A dry run does not block other requests, and only an identical request joins it.
     if (current.request.dryRun) {
-      return !current.hasEnded && commandOf(current.request) === commandOf(request);
+      return !current.hasEnded && promoteCommandLine(current.request) === promoteCommandLine(request);
     }
     // The remaining steps use the recorded options, so any request joins.
-    if (current.isMarked) return true;
+    if (current.isRecorded) return true;
     if (current.hasEnded) return false;
-    requireSame(current.request, request);
+    requireSameOptions(current.request, request);
     return true;
   }
 }
 
-function requireSame(running: PromotionRequest, request: PromotionRequest): void {
-  const command = commandOf(running);
-  if (running === FINISH || commandOf(request) === command) return;
+function requireSameOptions(running: PromotionRequest, request: PromotionRequest): void {
+  const command = promoteCommandLine(running);
+  if (running === FINISH_REQUEST || promoteCommandLine(request) === command) return;
   throw new SyncerError('PROMOTE_UNDER_WAY', `another promotion is in progress: ${command}`);
 }

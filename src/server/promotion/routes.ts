@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { RequestError, readJson, replyJson } from '../../base/http/reply.ts';
 import type { Route } from '../http/routes.ts';
 import type { PromotionQueue } from './queue.ts';
-import { bumpLimitOf, LEASE_LIMIT_SECONDS, type PromotionRequest } from './types.ts';
+import { defaultBumpLimit, LEASE_LIMIT_SECONDS, type PromotionRequest } from './types.ts';
 
 const count = z.number().int().min(0).max(Number.MAX_SAFE_INTEGER);
 
@@ -20,7 +20,7 @@ const body = z.strictObject({
 });
 
 export const PROMOTE_PATH = '/v1/promote';
-export const CALL_OFF_PATH = '/v1/promote/call-off';
+export const CANCEL_PROMOTION_PATH = '/v1/promote/call-off';
 
 /**
  * POST /v1/promote starts a promotion or joins the one in progress, and /status shows its progress.
@@ -33,19 +33,19 @@ export function promotionRoutes(promotions: PromotionQueue): readonly Route[] {
       path: PROMOTE_PATH,
       access: 'operator',
       handle: async (request, response) =>
-        replyJson(response, promotions.begin(await requestOf(request)) ?? {}, 202),
+        replyJson(response, promotions.begin(await readPromotionRequest(request)) ?? {}, 202),
     },
     {
       method: 'POST',
-      path: CALL_OFF_PATH,
+      path: CANCEL_PROMOTION_PATH,
       access: 'operator',
       handle: async (request, response) =>
-        replyJson(response, (await promotions.callOff(await requestOf(request))) ?? {}),
+        replyJson(response, (await promotions.cancel(await readPromotionRequest(request))) ?? {}),
     },
   ];
 }
 
-async function requestOf(request: IncomingMessage): Promise<PromotionRequest> {
+async function readPromotionRequest(request: IncomingMessage): Promise<PromotionRequest> {
   const parsed = body.safeParse(await readJson(request));
   if (!parsed.success) throw new RequestError(400, z.prettifyError(parsed.error));
   const { dry_run, accept_loss, check, bump_margin, bump_limit, lease_grace, lease_limit } =
@@ -55,7 +55,7 @@ async function requestOf(request: IncomingMessage): Promise<PromotionRequest> {
     acceptLoss: accept_loss,
     check,
     bumpMargin: bump_margin,
-    bumpLimit: bump_limit ?? bumpLimitOf(bump_margin),
+    bumpLimit: bump_limit ?? defaultBumpLimit(bump_margin),
     leaseGrace: lease_grace,
     leaseLimit: lease_limit,
   };

@@ -14,7 +14,7 @@ export const BUMP_LIMIT_SECONDS = 5;
  * Default for --bump-limit with --bump-revision, which refuses the promotion if raising the
  * revision would take longer.
  */
-export const ASKED_BUMP_LIMIT_SECONDS = 60;
+export const EXPLICIT_BUMP_LIMIT_SECONDS = 60;
 
 /** The operator's options for a promotion. */
 export interface PromotionRequest {
@@ -60,28 +60,28 @@ const STEPS = [
   'done',
   'refused',
 ] as const;
-export type Step = (typeof STEPS)[number];
+export type PromotionStep = (typeof STEPS)[number];
 
 /** A blocker or a warning, with advice on what to do. */
-export interface Remark {
+export interface PromotionIssue {
   /** undefined = the issue has no code in the error catalogue. */
   readonly code?: ErrorCode;
   readonly text: string;
 }
 
-export interface Verdict {
+export interface PromotionVerdict {
   readonly ready: boolean;
   /**
    * The blockers: reasons why the promotion cannot proceed. The field name is part of the JSON
    * output.
    */
-  readonly hindrances: readonly Remark[];
+  readonly hindrances: readonly PromotionIssue[];
   /** Issues that do not block the promotion. */
-  readonly warnings: readonly Remark[];
+  readonly warnings: readonly PromotionIssue[];
 }
 
 /** The destination's write rates, per second. */
-export interface Rates {
+export interface WriteRates {
   /** Single writes, each of which creates one revision. */
   readonly revisions: number;
   /** Keys written in batches. */
@@ -98,22 +98,22 @@ export interface RevisionWork {
    * True if the destination can still be read at revisions that the source may have used, and so
    * needs compacting.
    */
-  readonly isPastKept: boolean;
+  readonly hasOldRevisions: boolean;
   /** undefined = not measured, because there is almost no work. */
-  readonly rates: Rates | undefined;
+  readonly rates: WriteRates | undefined;
 }
 
 /**
  * What is known about the source and the destination, from which a promotion's blockers and
  * warnings are derived.
  */
-export interface Standing {
+export interface PromotionFacts {
   readonly isSourceAnswering: boolean;
   /**
    * A fixable reason why there is no learner through which to query the source; undefined = there
    * is one, or the source is not responding.
    */
-  readonly seatless?: Remark | undefined;
+  readonly noLearnerReason?: PromotionIssue | undefined;
   /**
    * Evidence that the source's history has diverged from the destination's, as after a restore;
    * undefined = there is none.
@@ -137,7 +137,7 @@ export interface Standing {
    * Milliseconds since etcd-syncer was last known to have everything that the source had committed;
    * undefined = unknown.
    */
-  readonly sinceLevelMs: number | undefined;
+  readonly msSinceCaughtUp: number | undefined;
   /** The source's recent commit rate, in entries per second; undefined = unknown. */
   readonly sourceRate?: number | undefined;
   /**
@@ -156,7 +156,7 @@ export interface Standing {
    * The highest source revision according to the promotion record; undefined = there is no record
    * yet.
    */
-  readonly markedHighest?: number | undefined;
+  readonly recordedHighestRevision?: number | undefined;
   /** The index at which replication ended; undefined = it has not ended. */
   readonly endedAt: number | undefined;
   /**
@@ -177,7 +177,7 @@ export interface Standing {
    * False while the destination has no data from the source, or only part of a snapshot or an
    * entry.
    */
-  readonly isWhole: boolean;
+  readonly isConsistent: boolean;
   /** The work needed to raise the destination's revision above the source's; undefined = not estimated. */
   readonly work?: RevisionWork | undefined;
   /** Set after replication has ended: true if the revision is being raised or has been. */
@@ -191,7 +191,7 @@ export interface Standing {
   /** The number of leases whose TTL is higher at the destination than at the source. */
   readonly leasesRaised: number;
   /** The destination's write rates; undefined = not measured. */
-  readonly rates?: Rates | undefined;
+  readonly rates?: WriteRates | undefined;
   /** The number of leases that will expire at the destination before --lease-grace has elapsed. */
   readonly leasesCutShort: number;
 }
@@ -214,8 +214,8 @@ export interface LeaseCounts {
 }
 
 /** The state of a promotion, as shown in /status and by `promote --json`. */
-export interface PromotionStatus extends Verdict {
-  readonly step: Step;
+export interface PromotionStatus extends PromotionVerdict {
+  readonly step: PromotionStep;
   readonly progress?: StepProgress | undefined;
   readonly dry_run: boolean;
   /** The source's cluster ID, in hex. */
@@ -271,20 +271,20 @@ export function stepProgress(done: number, total: number, seconds: number): Step
 }
 
 /** Formats progress as "40,000 of 100,000, 6 s left". */
-export function describeStep({ done, total, seconds_left: left }: StepProgress): string {
+export function describeStepProgress({ done, total, seconds_left: left }: StepProgress): string {
   const text = `${formatCount(done)} of ${formatCount(total)}`;
   return left === undefined ? text : `${text}, ${left} s left`;
 }
 
 /** Returns the default for --bump-limit. */
-export function bumpLimitOf(bumpMargin: number | undefined): number {
-  return bumpMargin === undefined ? BUMP_LIMIT_SECONDS : ASKED_BUMP_LIMIT_SECONDS;
+export function defaultBumpLimit(bumpMargin: number | undefined): number {
+  return bumpMargin === undefined ? BUMP_LIMIT_SECONDS : EXPLICIT_BUMP_LIMIT_SECONDS;
 }
 
 /**
  * Returns the command line for a request. Two requests with the same command line are equivalent.
  */
-export function commandOf(request: PromotionRequest): string {
+export function promoteCommandLine(request: PromotionRequest): string {
   const { dryRun, acceptLoss, check, bumpMargin, bumpLimit, leaseGrace, leaseLimit } = request;
   return [
     'etcd-syncer promote',
@@ -292,7 +292,7 @@ export function commandOf(request: PromotionRequest): string {
     ...(acceptLoss ? ['--accept-loss'] : []),
     ...(check ? ['--check'] : []),
     ...(bumpMargin === undefined ? [] : [`--bump-revision=${bumpMargin}`]),
-    ...(bumpLimit === bumpLimitOf(bumpMargin) ? [] : [`--bump-limit=${bumpLimit}`]),
+    ...(bumpLimit === defaultBumpLimit(bumpMargin) ? [] : [`--bump-limit=${bumpLimit}`]),
     ...(leaseGrace === 0 ? [] : [`--lease-grace=${leaseGrace}`]),
     ...(leaseLimit === LEASE_LIMIT_SECONDS ? [] : [`--lease-limit=${leaseLimit}`]),
   ].join(' ');

@@ -29,7 +29,7 @@ export class CatchUp {
    * Records the leader's commit index. `isMissing` is true if entries that it committed several
    * seconds ago have still not arrived.
    */
-  told(index: number, isMissing: boolean): void {
+  sourceCommitted(index: number, isMissing: boolean): void {
     if (this.#isDone && isMissing) {
       this.#isDone = false;
       this.#logger.warn({ index }, 'entries that the source has committed are not arriving');

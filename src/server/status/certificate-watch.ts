@@ -2,18 +2,18 @@ import { toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Metrics } from '../../base/metrics.ts';
 import {
-  type CertificateEnd,
-  describeEnd,
-  endOfServer,
-  endsOfFiles,
-  endsSoon,
+  type CertificateExpiry,
+  describeExpiry,
+  fetchServerExpiry,
+  readFileExpiries,
+  expiresSoon,
 } from '../../base/tls/certificate-expiry.ts';
 import type { TlsFiles } from '../../base/tls/tls-files.ts';
 import { peerFilesOf, standbyFilesOf, tlsFilesOf } from '../../config/load.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { HttpConfig } from '../../config/options/http.ts';
-import type { SeatConfig } from '../../config/options/learner.ts';
-import type { StandbyConfig } from '../../config/options/replica.ts';
+import type { LearnerConfig } from '../../config/options/learner.ts';
+import type { ReplicaModeConfig } from '../../config/options/replica.ts';
 import type { SourceConfig } from '../../config/options/source.ts';
 import { urlOf } from '../../etcd/client/endpoints.ts';
 import { httpOptionsOf } from '../admin-client.ts';
@@ -21,17 +21,17 @@ import { httpOptionsOf } from '../admin-client.ts';
 /**
  * How often certificate files are read. It is short so that an alert clears soon after a renewal.
  */
-const LOOK_MS = 30_000;
-const SERVER_MS = 3_600_000;
+const FILE_CHECK_MS = 30_000;
+const SERVER_CHECK_MS = 3_600_000;
 /** The delay before retrying a server that could not be reached. */
-const AGAIN_MS = 60_000;
-const WARN_MS = 86_400_000;
+const SERVER_RETRY_MS = 60_000;
+const WARN_INTERVAL_MS = 86_400_000;
 
 /** All options that name certificate files or TLS servers. */
 export type CertificateConfig = SourceConfig &
-  SeatConfig &
+  LearnerConfig &
   DestinationConfig &
-  StandbyConfig &
+  ReplicaModeConfig &
   HttpConfig;
 
 interface CertificateWatchOptions {
@@ -49,23 +49,23 @@ interface CertificateWatchOptions {
 export class CertificateWatch {
   readonly #options: CertificateWatchOptions;
   /** By server URL: the last known expiry, and when to check again. */
-  readonly #servers = new Map<string, { end: CertificateEnd | undefined; againMs: number }>();
+  readonly #servers = new Map<string, { end: CertificateExpiry | undefined; nextCheckMs: number }>();
   /**
    * The expiry times of the local certificate files, from the last time that all of them were
    * readable.
    */
-  #files: readonly CertificateEnd[] = [];
+  #files: readonly CertificateExpiry[] = [];
   #timer: NodeJS.Timeout | undefined;
   /** When the next warning is due. The preflight checks give the first one at start-up. */
-  #warnMs = Date.now() + WARN_MS;
+  #nextWarningMs = Date.now() + WARN_INTERVAL_MS;
 
   constructor(options: CertificateWatchOptions) {
     this.#options = options;
   }
 
   start(): void {
-    void this.look(Date.now());
-    this.#timer = setInterval(() => void this.look(Date.now()), LOOK_MS);
+    void this.check(Date.now());
+    this.#timer = setInterval(() => void this.check(Date.now()), FILE_CHECK_MS);
     this.#timer.unref();
   }
 
@@ -74,34 +74,34 @@ export class CertificateWatch {
   }
 
   /** Updates the metrics, and logs any warnings that are due. Never rejects. */
-  async look(nowMs: number): Promise<void> {
+  async check(nowMs: number): Promise<void> {
     const { metrics, logger } = this.#options;
-    const [ours, theirs] = [await this.#ofFiles(), await this.#ofServers(nowMs)];
+    const [local, remote] = [await this.#checkFiles(), await this.#checkServers(nowMs)];
     metrics.replace(
       'etcd_syncer_certificate_expiry_timestamp_seconds',
-      ours.map(({ at, endMs }) => [{ file: at }, endMs / 1_000]),
+      local.map(({ location, expiresAtMs }) => [{ file: location }, expiresAtMs / 1_000]),
     );
     metrics.replace(
       'etcd_syncer_server_certificate_expiry_timestamp_seconds',
-      theirs.map(({ at, endMs }) => [{ url: at }, endMs / 1_000]),
+      remote.map(({ location, expiresAtMs }) => [{ url: location }, expiresAtMs / 1_000]),
     );
-    if (nowMs < this.#warnMs) return;
-    this.#warnMs = nowMs + WARN_MS;
-    for (const end of [...ours, ...theirs].filter(each => endsSoon(each, nowMs))) {
-      logger.warn({ code: 'TLS_ENDS_SOON' }, describeEnd(end, nowMs));
+    if (nowMs < this.#nextWarningMs) return;
+    this.#nextWarningMs = nowMs + WARN_INTERVAL_MS;
+    for (const end of [...local, ...remote].filter(each => expiresSoon(each, nowMs))) {
+      logger.warn({ code: 'TLS_ENDS_SOON' }, describeExpiry(end, nowMs));
     }
   }
 
-  async #ofFiles(): Promise<readonly CertificateEnd[]> {
+  async #checkFiles(): Promise<readonly CertificateExpiry[]> {
     try {
-      this.#files = await endsOfFiles(filesInUse(this.#options.config));
+      this.#files = await readFileExpiries(filesInUse(this.#options.config));
     } catch (error) {
-      this.#say(error);
+      this.#logFailure(error);
     }
     return this.#files;
   }
 
-  async #ofServers(nowMs: number): Promise<readonly CertificateEnd[]> {
+  async #checkServers(nowMs: number): Promise<readonly CertificateExpiry[]> {
     const { config, members } = this.#options;
     const servers = [
       ...serversOfSource(config, members()),
@@ -113,14 +113,14 @@ export class CertificateWatch {
     await Promise.all(
       servers.map(async ({ url, files }) => {
         const last = this.#servers.get(url);
-        if (last !== undefined && nowMs < last.againMs) return;
+        if (last !== undefined && nowMs < last.nextCheckMs) return;
         // Set this first, so that a slow server does not get overlapping checks.
-        this.#servers.set(url, { end: last?.end, againMs: nowMs + AGAIN_MS });
+        this.#servers.set(url, { end: last?.end, nextCheckMs: nowMs + SERVER_RETRY_MS });
         try {
-          const end = await endOfServer(url, files);
-          if (end !== undefined) this.#servers.set(url, { end, againMs: nowMs + SERVER_MS });
+          const end = await fetchServerExpiry(url, files);
+          if (end !== undefined) this.#servers.set(url, { end, nextCheckMs: nowMs + SERVER_CHECK_MS });
         } catch (error) {
-          this.#say(error);
+          this.#logFailure(error);
         }
       }),
     );
@@ -128,7 +128,7 @@ export class CertificateWatch {
   }
 
   /** Logs at debug level only: the code that uses the files reports the same problem as an error. */
-  #say(cause: unknown): void {
+  #logFailure(cause: unknown): void {
     const { code, message } = toSyncerError(cause);
     this.#options.logger.debug({ code }, `could not determine when certificates expire: ${message}`);
   }
@@ -153,7 +153,7 @@ export function filesInUse(config: CertificateConfig): readonly TlsFiles[] {
 
 /** @param members peer URLs of the source's members */
 export function serversOfSource(
-  config: SourceConfig & SeatConfig,
+  config: SourceConfig & LearnerConfig,
   members: readonly string[],
 ): readonly SecureServer[] {
   const files = tlsFilesOf('source', config);
@@ -163,7 +163,7 @@ export function serversOfSource(
   ];
 }
 
-export function serversOfStandby(config: SeatConfig & StandbyConfig): readonly SecureServer[] {
+export function serversOfStandby(config: LearnerConfig & ReplicaModeConfig): readonly SecureServer[] {
   return config.standbyPeers.map(url => ({ url, files: standbyFilesOf(config) }));
 }
 

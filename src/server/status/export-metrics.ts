@@ -1,7 +1,7 @@
 import type { Metrics } from '../../base/metrics.ts';
 import type { Outcome } from '../../base/model/changes.ts';
 import { VERSION } from '../../base/version.ts';
-import { isConnected, POSITIONS, realFigures } from './figures.ts';
+import { isConnected, POSITIONS, figureFilter } from './figures.ts';
 import type { HaStatus } from './ha-status.ts';
 import { ROLES } from './ha-status.ts';
 import { PHASES } from './phase.ts';
@@ -19,32 +19,32 @@ export function exportMetrics(metrics: Metrics, status: () => Status): void {
   metrics.collect(() => exportStatus(metrics, status()));
 }
 
-function exportStatus(metrics: Metrics, now: Status): void {
+function exportStatus(metrics: Metrics, current: Status): void {
   for (const phase of PHASES)
-    metrics.set('etcd_syncer_phase', now.phase === phase ? 1 : 0, { phase });
-  exportFigures(metrics, now);
+    metrics.set('etcd_syncer_phase', current.phase === phase ? 1 : 0, { phase });
+  exportFigures(metrics, current);
   for (const step of ['reading', 'loading', 'comparing']) {
-    const progress = now.bootstrap?.step === step ? now.bootstrap : undefined;
+    const progress = current.bootstrap?.step === step ? current.bootstrap : undefined;
     metrics.set('etcd_syncer_bootstrap_done', progress?.done ?? 0, { step });
     for (const name of ['etcd_syncer_bootstrap_expected', 'etcd_syncer_bootstrap_total'] as const)
       metrics.set(name, progress?.total ?? 0, { step });
   }
-  metrics.set('etcd_syncer_bootstrap_writes', now.bootstrap?.writes ?? 0);
-  exportHa(metrics, now.ha);
-  if (now.replica !== undefined) exportReplica(metrics, now.replica);
+  metrics.set('etcd_syncer_bootstrap_writes', current.bootstrap?.writes ?? 0);
+  exportHa(metrics, current.ha);
+  if (current.replica !== undefined) exportReplica(metrics, current.replica);
   const {
     alive = 0,
     revoked = 0,
     gone = 0,
     unknown = 0,
     watched = 0,
-  } = now.promotion?.leases ?? {};
+  } = current.promotion?.leases ?? {};
   const waiting = watched - alive - revoked - gone - unknown;
   const leases = { waiting, alive, revoked, gone, unknown };
   for (const [outcome, count] of Object.entries(leases))
     metrics.set('etcd_syncer_promotion_leases', count, { outcome });
-  const { peers, silent_seconds } = now.source;
-  metrics.set('etcd_syncer_source_connected', Number(isConnected(now)));
+  const { peers, silent_seconds } = current.source;
+  metrics.set('etcd_syncer_source_connected', Number(isConnected(current)));
   metrics.set('etcd_syncer_source_silent_seconds', silent_seconds);
   metrics.set('etcd_syncer_peer_streams', peers.filter(peer => peer.msgappStream).length, {
     stream: 'msgapp',
@@ -55,41 +55,41 @@ function exportStatus(metrics: Metrics, now: Status): void {
 }
 
 /** Sets the gauges that must have no series while their status field is a placeholder. */
-function exportFigures(metrics: Metrics, now: Status): void {
-  const { positions, destination, lag } = now;
-  const real = realFigures(now);
+function exportFigures(metrics: Metrics, current: Status): void {
+  const { positions, destination, lag } = current;
+  const available = figureFilter(current);
   for (const position of POSITIONS) {
-    metrics.set('etcd_syncer_index', real(`positions.${position}`, positions[position]), {
+    metrics.set('etcd_syncer_index', available(`positions.${position}`, positions[position]), {
       position,
     });
   }
   metrics.set(
     'etcd_syncer_source_revision',
-    real('positions.source_revision', positions.source_revision),
+    available('positions.source_revision', positions.source_revision),
   );
   metrics.set(
     'etcd_syncer_destination_revision',
-    real('destination.revision', destination.revision),
+    available('destination.revision', destination.revision),
   );
-  metrics.set('etcd_syncer_lag_entries', real('lag', lag.entries));
-  metrics.set('etcd_syncer_lag_bytes', real('lag', lag.bytes));
-  metrics.set('etcd_syncer_lag_seconds', real('lag', lag.seconds));
-  metrics.set('etcd_syncer_leases', real('destination.leases', destination.leases));
+  metrics.set('etcd_syncer_lag_entries', available('lag', lag.entries));
+  metrics.set('etcd_syncer_lag_bytes', available('lag', lag.bytes));
+  metrics.set('etcd_syncer_lag_seconds', available('lag', lag.seconds));
+  metrics.set('etcd_syncer_leases', available('destination.leases', destination.leases));
   metrics.set(
     'etcd_syncer_consistent',
-    real('destination.consistent', Number(destination.consistent)),
+    available('destination.consistent', Number(destination.consistent)),
   );
-  metrics.set('etcd_syncer_auth_held', real('auth_held', now.auth_held.length));
-  metrics.set('etcd_syncer_v2_keys', now.v2_keys === undefined ? 0 : 1);
-  metrics.set('etcd_syncer_log_bytes', real('log_bytes', now.log_bytes));
-  metrics.set('etcd_syncer_log_full', real('log_bytes', Number(now.log_full === true)));
+  metrics.set('etcd_syncer_auth_held', available('auth_held', current.auth_held.length));
+  metrics.set('etcd_syncer_v2_keys', current.v2_keys === undefined ? 0 : 1);
+  metrics.set('etcd_syncer_log_bytes', available('log_bytes', current.log_bytes));
+  metrics.set('etcd_syncer_log_full', available('log_bytes', Number(current.log_full === true)));
 }
 
 /** @param ha undefined without --ha */
 function exportHa(metrics: Metrics, ha: HaStatus | undefined): void {
   for (const role of ROLES)
     metrics.set('etcd_syncer_role', ha && Number(ha.role === role), { role });
-  if (ha !== undefined) metrics.total('etcd_syncer_takeovers_total', ha.takeovers);
+  if (ha !== undefined) metrics.setTotal('etcd_syncer_takeovers_total', ha.takeovers);
   metrics.set('etcd_syncer_standby_warm', ha && Number(ha.standby?.warm === true));
   metrics.set('etcd_syncer_standby_lag_entries', ha && (ha.standby?.lag_entries ?? 0));
   metrics.set('etcd_syncer_standbys', ha && (ha.standbys ?? 0));

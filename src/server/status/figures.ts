@@ -38,7 +38,7 @@ const NOT_APPLICABLE: Readonly<Record<Configuration, readonly Figure[]>> = {
 };
 
 /** The figures that exist only while this process is replicating. */
-const OF_REPLICATION: readonly Figure[] = [
+const REPLICATION_FIGURES: readonly Figure[] = [
   ...NOT_APPLICABLE.replica,
   'positions.received',
   'positions.committed',
@@ -86,7 +86,7 @@ export function isSilent({ source }: Status): boolean {
 /** Lists the fields whose values are placeholders: they do not apply, or are not known yet. */
 export function unavailableFigures(status: Status): readonly Figure[] {
   const { source, positions, destination, replica } = status;
-  if (source.cluster_id === '0') return OF_REPLICATION;
+  if (source.cluster_id === '0') return REPLICATION_FIGURES;
   const figures = new Set(NOT_APPLICABLE[configurationIn(status)]);
   if (positions.source_revision === 0) figures.add('positions.source_revision');
   if (destination.revision === 0) figures.add('destination.revision');
@@ -98,7 +98,7 @@ export function unavailableFigures(status: Status): readonly Figure[] {
  * Returns a function that passes a figure's value through, or returns undefined if the figure is a
  * placeholder.
  */
-export function realFigures(status: Status): <T>(figure: Figure, value: T) => T | undefined {
+export function figureFilter(status: Status): <T>(figure: Figure, value: T) => T | undefined {
   const unavailable = unavailableFigures(status);
   return (figure, value) => (unavailable.includes(figure) ? undefined : value);
 }

@@ -22,13 +22,13 @@ export interface HaStatus {
    */
   readonly halted?: string;
   /** Present while this instance is passive. */
-  readonly standby?: StandbyStatus;
+  readonly standby?: PassiveStatus;
   /** The number of passive instances that follow this one. Present while it is active. */
   readonly standbys?: number;
 }
 
 /** The status of a passive instance. */
-export interface StandbyStatus {
+export interface PassiveStatus {
   /**
    * True if it follows the active instance and has its state, so that a takeover can continue from
    * there.

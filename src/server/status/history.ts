@@ -33,7 +33,7 @@ export interface Point extends Throughput {
 }
 
 /** The body of /v1/history. */
-export interface HistoryAnswer {
+export interface HistoryResponse {
   readonly interval_seconds: number;
   readonly points: readonly Point[];
 }
@@ -47,7 +47,7 @@ export const NO_THROUGHPUT: Throughput = {
   received_bytes_per_second: 0,
 };
 
-interface Timed {
+interface TimedReading {
   readonly atMs: number;
   readonly reading: Reading;
 }
@@ -59,20 +59,20 @@ interface Timed {
  */
 export class History {
   /** The readings of the last WINDOW_MS, plus the one before them. */
-  readonly #recent: Timed[] = [];
+  readonly #recent: TimedReading[] = [];
   readonly #points: Point[] = [];
-  #interval: { readonly begin: Timed; worst: Reading } | undefined;
+  #interval: { readonly begin: TimedReading; worst: Reading } | undefined;
 
-  note(reading: Reading, atMs: number, unixSeconds: number): void {
+  record(reading: Reading, atMs: number, unixSeconds: number): void {
     const now = { atMs, reading };
     const before = this.#recent.at(-1);
     // The totals are reset when the source is reopened, for example with a new learner.
-    if (before !== undefined && isReset(before.reading, reading)) this.#forget();
+    if (before !== undefined && isReset(before.reading, reading)) this.#resetReadings();
     this.#recent.push(now);
     while ((this.#recent[1]?.atMs ?? atMs) <= atMs - WINDOW_MS) this.#recent.shift();
     this.#interval ??= { begin: now, worst: reading };
     this.#interval.worst = worstOf(this.#interval.worst, reading);
-    if (atMs - this.#interval.begin.atMs >= INTERVAL_MS) this.#close(now, unixSeconds);
+    if (atMs - this.#interval.begin.atMs >= INTERVAL_MS) this.#closeInterval(now, unixSeconds);
   }
 
   get throughput(): Throughput {
@@ -82,13 +82,13 @@ export class History {
   }
 
   /** Returns the points after a Unix time, oldest first. */
-  since(unixSeconds: number): HistoryAnswer {
+  since(unixSeconds: number): HistoryResponse {
     const points = this.#points.filter(({ at }) => at > unixSeconds);
     return { interval_seconds: INTERVAL_MS / 1_000, points };
   }
 
-  #close(now: Timed, unixSeconds: number): void {
-    const { begin, worst } = this.#interval as { begin: Timed; worst: Reading };
+  #closeInterval(now: TimedReading, unixSeconds: number): void {
+    const { begin, worst } = this.#interval as { begin: TimedReading; worst: Reading };
     this.#points.push({
       at: unixSeconds,
       lag_entries: worst.lagEntries,
@@ -100,13 +100,13 @@ export class History {
     this.#interval = { begin: now, worst: now.reading };
   }
 
-  #forget(): void {
+  #resetReadings(): void {
     this.#recent.length = 0;
     this.#interval = undefined;
   }
 }
 
-function throughputOf(first: Timed, last: Timed): Throughput {
+function throughputOf(first: TimedReading, last: TimedReading): Throughput {
   const seconds = (last.atMs - first.atMs) / 1_000;
   if (seconds <= 0) return NO_THROUGHPUT;
   const perSecond = (name: 'entries' | 'bytes' | 'receivedBytes') =>

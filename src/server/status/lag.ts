@@ -19,7 +19,7 @@ export class LagClock {
       this.#samples[this.#samples.length - 1] = { index, atMs };
       return;
     }
-    if (this.#samples.length - this.#head >= MAX_SAMPLES) this.#thin();
+    if (this.#samples.length - this.#head >= MAX_SAMPLES) this.#downsample();
     this.#samples.push({ index, atMs });
   }
 
@@ -47,7 +47,7 @@ export class LagClock {
    * Halves the resolution of a long backlog. The oldest sample is kept, so the current lag does not
    * change.
    */
-  #thin(): void {
+  #downsample(): void {
     const live = this.#samples.slice(this.#head);
     this.#samples.length = 0;
     this.#head = 0;

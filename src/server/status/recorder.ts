@@ -5,7 +5,7 @@ import type { Route } from '../http/routes.ts';
 import { History, type Throughput, type Traffic } from './history.ts';
 import type { Status, Verdict } from './status.ts';
 
-const EVERY_MS = 1_000;
+const SAMPLE_MS = 1_000;
 
 /**
  * Samples the status once a second, keeps the last hour for /v1/history, and logs when problems
@@ -41,7 +41,7 @@ export class Recorder {
   }
 
   start(): void {
-    this.#timer = setInterval(() => this.#note(), EVERY_MS);
+    this.#timer = setInterval(() => this.#sample(), SAMPLE_MS);
     this.#timer.unref();
   }
 
@@ -49,11 +49,11 @@ export class Recorder {
     clearInterval(this.#timer);
   }
 
-  #note(): void {
+  #sample(): void {
     const status = this.#status();
     const { lag } = status;
-    this.#log.note(status, Date.now());
-    this.#history.note(
+    this.#log.record(status, Date.now());
+    this.#history.record(
       {
         lagEntries: lag.entries,
         lagBytes: lag.bytes,
@@ -67,9 +67,9 @@ export class Recorder {
 }
 
 /** Problems that clear sooner than this, such as the restart of a source member, are not logged. */
-const SHORT_MS = 5_000;
+const MIN_PROBLEM_MS = 5_000;
 /** The interval between "still running" log lines. */
-const ALIVE_MS = 3_600_000;
+const HEARTBEAT_MS = 3_600_000;
 
 /**
  * Logs when a problem starts and ends, and once an hour that the process is still running. Call
@@ -78,39 +78,39 @@ const ALIVE_MS = 3_600_000;
 export class VerdictLog {
   readonly #logger: Logger;
   /** The start time of the most recently logged problem; undefined while replication is healthy. */
-  #told: string | undefined;
+  #loggedSince: string | undefined;
   /** The start time of the first problem since replication was last healthy. */
   #beganMs = 0;
   /** The time and confirmed index at the last "still running" line. */
-  #alive: { readonly ms: number; readonly confirmed: number } | undefined;
+  #lastHeartbeat: { readonly ms: number; readonly confirmed: number } | undefined;
 
   constructor(logger: Logger) {
     this.#logger = logger;
   }
 
-  note({ verdict, lag, positions: { confirmed } }: Status, nowMs: number): void {
+  record({ verdict, lag, positions: { confirmed } }: Status, nowMs: number): void {
     if (verdict === undefined) return;
-    if (verdict.state === 'bad') this.#trouble(verdict, nowMs);
-    else if (verdict.state === 'good') this.#calm(verdict, nowMs);
-    this.#alive ??= { ms: nowMs, confirmed };
-    if (nowMs - this.#alive.ms < ALIVE_MS) return;
-    const entries = confirmed - this.#alive.confirmed;
+    if (verdict.state === 'bad') this.#logProblem(verdict, nowMs);
+    else if (verdict.state === 'good') this.#logRecovery(verdict, nowMs);
+    this.#lastHeartbeat ??= { ms: nowMs, confirmed };
+    if (nowMs - this.#lastHeartbeat.ms < HEARTBEAT_MS) return;
+    const entries = confirmed - this.#lastHeartbeat.confirmed;
     this.#logger.info({ entries, lag_seconds: lag.seconds }, `still running: ${verdict.text}`);
-    this.#alive = { ms: nowMs, confirmed };
+    this.#lastHeartbeat = { ms: nowMs, confirmed };
   }
 
-  #trouble({ text, since = '', code }: Verdict, nowMs: number): void {
+  #logProblem({ text, since = '', code }: Verdict, nowMs: number): void {
     const sinceMs = Date.parse(since);
-    if (since === this.#told || nowMs - sinceMs < SHORT_MS) return;
-    if (this.#told === undefined) this.#beganMs = sinceMs;
-    this.#told = since;
+    if (since === this.#loggedSince || nowMs - sinceMs < MIN_PROBLEM_MS) return;
+    if (this.#loggedSince === undefined) this.#beganMs = sinceMs;
+    this.#loggedSince = since;
     this.#logger.warn({ since, ...(code === undefined ? {} : { code }) }, text);
   }
 
-  #calm({ text }: Verdict, nowMs: number): void {
-    if (this.#told === undefined) return;
+  #logRecovery({ text }: Verdict, nowMs: number): void {
+    if (this.#loggedSince === undefined) return;
     const seconds = Math.round((nowMs - this.#beganMs) / 1_000);
     this.#logger.info({ seconds }, `recovered after ${formatSeconds(seconds)}: ${text}`);
-    this.#told = undefined;
+    this.#loggedSince = undefined;
   }
 }

@@ -1,4 +1,4 @@
-import type { NotedError } from '../../base/errors/error-log.ts';
+import type { RecordedError } from '../../base/errors/error-log.ts';
 import type { ModeName } from '../../base/model/configuration.ts';
 import type { SourceKind } from '../../base/model/position.ts';
 import { VERSION } from '../../base/version.ts';
@@ -20,17 +20,17 @@ type ServerField =
 export type ModeStatus = Pick<Status, 'phase'> & Partial<Omit<Status, ServerField | 'promotion'>>;
 
 /** Builds the body of /status, without its verdict. */
-export function statusOf(
+export function buildStatus(
   phase: Phase,
   uptimeSeconds: number,
-  lastErrors: readonly NotedError[],
-  ofMode: ModeStatus | undefined,
+  lastErrors: readonly RecordedError[],
+  modeStatus: ModeStatus | undefined,
   throughput: Throughput = NO_THROUGHPUT,
 ): Status {
   return {
     version: VERSION,
     ...EMPTY_STATUS,
-    ...ofMode,
+    ...modeStatus,
     phase,
     uptime_seconds: uptimeSeconds,
     throughput,

@@ -1,7 +1,7 @@
 import { formatBytes, formatCount, formatEntries } from '../../base/util/units.ts';
 import type { PromotionStatus } from '../promotion/types.ts';
-import { describeStep } from '../promotion/types.ts';
-import { hasLearner, isConnected, isSilent, POSITIONS, realFigures } from './figures.ts';
+import { describeStepProgress } from '../promotion/types.ts';
+import { hasLearner, isConnected, isSilent, POSITIONS, figureFilter } from './figures.ts';
 import type { HaStatus } from './ha-status.ts';
 import { describeProgress } from './phase.ts';
 import type { PublishStatus, WatchStatus, ZooKeeperStatus } from './source-status.ts';
@@ -12,45 +12,45 @@ import { describeSnapshot } from './verdict.ts';
  * The terminal that the status is shown on. Both fields are undefined when the output goes to a
  * file or a pipe.
  */
-export interface Paper {
+export interface Terminal {
   readonly columns?: number;
   readonly isColoured?: boolean;
 }
 
 /** Formats the output of `etcd-syncer status`: the verdict and what to do, then a table. */
-export function formatStatus(status: Status, paper: Paper = {}): string {
-  const verdict = describeVerdict(status.verdict, paper);
-  return [...verdict, ...(verdict.length === 0 ? [] : ['']), formatTable(status, paper)].join('\n');
+export function formatStatus(status: Status, terminal: Terminal = {}): string {
+  const verdict = describeVerdict(status.verdict, terminal);
+  return [...verdict, ...(verdict.length === 0 ? [] : ['']), formatTable(status, terminal)].join('\n');
 }
 
 const COLOURS = { good: 32, warning: 33, bad: 31 } as const;
-const MARKS = { good: '✓', warning: '!', bad: '✗' } as const;
+const SYMBOLS = { good: '✓', warning: '!', bad: '✗' } as const;
 
-function describeVerdict(verdict: Status['verdict'], { columns, isColoured }: Paper): string[] {
+function describeVerdict(verdict: Status['verdict'], { columns, isColoured }: Terminal): string[] {
   if (verdict === undefined) return [];
   const { state, text, detail, since, code, action } = verdict;
-  const head = `${MARKS[state]} ${text}`;
+  const head = `${SYMBOLS[state]} ${text}`;
   const facts = [
     ...(since === undefined ? [] : [`Since ${since}.`]),
     detail,
     ...(code === undefined ? [] : [`${code}.`]),
   ];
   return [
-    ...wrapped(head, '', columns).map(line =>
+    ...wrap(head, '', columns).map(line =>
       isColoured === true ? `\u001b[1;${COLOURS[state]}m${line}\u001b[0m` : line,
     ),
-    ...wrapped(facts.filter(fact => fact !== '').join(' '), '  ', columns),
-    ...(action === undefined ? [] : wrapped(`What to do: ${action}`, '  ', columns)),
+    ...wrap(facts.filter(fact => fact !== '').join(' '), '  ', columns),
+    ...(action === undefined ? [] : wrap(`What to do: ${action}`, '  ', columns)),
   ];
 }
 
 /** Wraps text to `columns`, starting each line with `margin`. */
-function wrapped(text: string, margin: string, columns = Number.POSITIVE_INFINITY): string[] {
+function wrap(text: string, margin: string, columns = Number.POSITIVE_INFINITY): string[] {
   const lines: string[] = [];
-  const room = Math.max(20, columns - margin.length - 1);
+  const width = Math.max(20, columns - margin.length - 1);
   let line = '';
   for (const word of text.split(' ')) {
-    if (line !== '' && line.length + 1 + word.length > room) {
+    if (line !== '' && line.length + 1 + word.length > width) {
       lines.push(line);
       line = word;
     } else line = line === '' ? word : `${line} ${word}`;
@@ -61,17 +61,17 @@ function wrapped(text: string, margin: string, columns = Number.POSITIVE_INFINIT
 /** A row of the table. It is omitted if its value is undefined. */
 type Row = readonly [name: string, value: string | undefined];
 
-function formatTable(status: Status, { columns }: Paper): string {
+function formatTable(status: Status, { columns }: Terminal): string {
   const { destination, ha, bootstrap, promotion } = status;
-  const real = realFigures(status);
+  const available = figureFilter(status);
   const { publish, check, watch, zookeeper, v2_keys, auth_held, replica } = status;
   const all: readonly Row[] = [
     ['phase', status.phase],
-    ['replica', ha && describeReplica(ha)],
+    ['replica', ha && describeInstance(ha)],
     ['bootstrap', bootstrap && describeProgress(bootstrap)],
     ['promotion', promotion && describePromotion(promotion)],
-    ['lag', real('lag', describeLag(status))],
-    ['throughput', real('throughput', describeThroughput(status))],
+    ['lag', available('lag', describeLag(status))],
+    ['throughput', available('throughput', describeThroughput(status))],
     ...positionRows(status),
     ['log', status.log_full === true ? `FULL at ${formatBytes(status.log_bytes)}` : undefined],
     ...sourceRows(status),
@@ -91,11 +91,11 @@ function formatTable(status: Status, { columns }: Paper): string {
           : `matched at ${replica.compared_at}`),
     ],
     ['name', publish && describePublish(publish)],
-    ['leases', real('destination.leases', String(destination.leases))],
+    ['leases', available('destination.leases', String(destination.leases))],
     ['check', check && describeCheck(check)],
     [
       'batches',
-      real(
+      available(
         'destination.batches',
         `${destination.batches} with ${destination.operations} operations, ${destination.retries} retries`,
       ),
@@ -103,7 +103,7 @@ function formatTable(status: Status, { columns }: Paper): string {
     [
       'auth held',
       auth_held.length === 0
-        ? real('auth_held', 'none')
+        ? available('auth_held', 'none')
         : auth_held.map(({ what }) => what).join('; '),
     ],
     ['watch', watch && describeWatch(watch)],
@@ -118,7 +118,7 @@ function formatTable(status: Status, { columns }: Paper): string {
   const margin = ' '.repeat(width + 2);
   return rows
     .map(({ name, value }) => {
-      const lines = wrapped(value, margin, columns);
+      const lines = wrap(value, margin, columns);
       return `${name.padEnd(width)}  ${lines.join('\n').slice(margin.length)}`;
     })
     .join('\n');
@@ -126,16 +126,16 @@ function formatTable(status: Status, { columns }: Paper): string {
 
 function positionRows(status: Status): readonly Row[] {
   const { positions } = status;
-  const real = realFigures(status);
+  const available = figureFilter(status);
   // Replica mode polls the revision, so the standby may be past it.
   const orLater = status.replica === undefined ? '' : ' or later';
-  const revision = real(
+  const revision = available(
     'positions.source_revision',
     ` (source revision ${positions.source_revision}${orLater})`,
   );
   return POSITIONS.map(name => {
     const suffix = name === 'confirmed' ? (revision ?? '') : '';
-    return [name, real(`positions.${name}`, `${positions[name]}${suffix}`)];
+    return [name, available(`positions.${name}`, `${positions[name]}${suffix}`)];
   });
 }
 
@@ -148,7 +148,7 @@ function sourceRows(status: Status): readonly Row[] {
   return [
     ['source', describeSource(status)],
     ...peers,
-    ['', isDialed(status) ? undefined : 'NO source member reaches the advertised peer URL, so snapshots cannot be received'],
+    ['', isReachedBySource(status) ? undefined : 'NO source member reaches the advertised peer URL, so snapshots cannot be received'],
     ['', describeSilence(status)[0]],
   ];
 }
@@ -168,19 +168,19 @@ function describeDestination({ destination }: Status): string | undefined {
  */
 export function formatStatusLine(status: Status): string {
   const { positions, destination, ha } = status;
-  const real = realFigures(status);
+  const available = figureFilter(status);
   const error = status.last_errors.at(-1);
   const { verdict } = status;
   return [
     ...(verdict === undefined || verdict.state === 'good' ? [] : [`${verdict.text}:`]),
     status.phase,
-    ...(ha === undefined ? [] : [describeReplica(ha)]),
+    ...(ha === undefined ? [] : [describeInstance(ha)]),
     ...(status.bootstrap === undefined ? [] : [describeProgress(status.bootstrap)]),
-    real('lag', `lag ${describeLag(status)}`),
-    real('throughput', describeThroughput(status)),
-    real('positions.confirmed', `confirmed ${positions.confirmed}`),
+    available('lag', `lag ${describeLag(status)}`),
+    available('throughput', describeThroughput(status)),
+    available('positions.confirmed', `confirmed ${positions.confirmed}`),
     ...(isConnected(status) ? describeSilence(status) : ['NOT connected to the source']),
-    ...(isDialed(status) ? [] : ['peer URL not reached by the source']),
+    ...(isReachedBySource(status) ? [] : ['peer URL not reached by the source']),
     ...(destination.blocked ? ['destination NOT accepting writes'] : []),
     ...(destination.consistent ? [] : ['NOT consistent']),
     ...(status.auth_held.length === 0 ? [] : [`auth held ${status.auth_held.length}`]),
@@ -198,7 +198,7 @@ function describeSilence(status: Status): string[] {
 /**
  * Returns false if the learner can reach the source, but no member has opened a stream back to it.
  */
-function isDialed(status: Status): boolean {
+function isReachedBySource(status: Status): boolean {
   if (!hasLearner(status) || !isConnected(status)) return true;
   return status.source.peers.some(peer => peer.servedMessageStream);
 }
@@ -237,10 +237,10 @@ function describeZooKeeper(ensemble: ZooKeeperStatus): string {
   if (way === 'client') {
     return `${nodes} nodes, ${sessions} sessions, connected as a client: the copy is NOT verified by digests`;
   }
-  const unproven = without_digest === 0 ? '' : `, ${without_digest} had no digest`;
+  const withoutDigest = without_digest === 0 ? '' : `, ${without_digest} had no digest`;
   const differs = ensemble.digest_differs ? ', currently DIFFERS: the copy is unverified' : '';
-  const closed = closed_nodes === 0 ? '' : `; ${closed_nodes} nodes have ACLs, which are NOT replicated`;
-  return `${nodes} nodes, ${sessions} sessions, digest matched for ${digests_equal} transactions${unproven}${differs}${closed}`;
+  const restricted = closed_nodes === 0 ? '' : `; ${closed_nodes} nodes have ACLs, which are NOT replicated`;
+  return `${nodes} nodes, ${sessions} sessions, digest matched for ${digests_equal} transactions${withoutDigest}${differs}${restricted}`;
 }
 
 function describeCheck({ at, keys, differences, failed_at: failed }: CheckStatus): string {
@@ -252,7 +252,7 @@ function describeCheck({ at, keys, differences, failed_at: failed }: CheckStatus
 function describePromotion(promotion: PromotionStatus): string {
   const { step, progress, dry_run, ready, hindrances, leases } = promotion;
   const parts = [dry_run ? `dry run: ${ready ? 'ready' : 'not ready'}` : step];
-  if (progress !== undefined) parts.push(describeStep(progress));
+  if (progress !== undefined) parts.push(describeStepProgress(progress));
   if (!ready && !dry_run) parts.push(...hindrances.map(({ text }) => text));
   if (leases !== undefined && leases.watched > 0) {
     const { watched, alive, revoked, gone, unknown } = leases;
@@ -261,16 +261,16 @@ function describePromotion(promotion: PromotionStatus): string {
   return parts.join(', ');
 }
 
-function describeReplica({ role, replica, writer, standby, standbys }: HaStatus): string {
+function describeInstance({ role, replica, writer, standby, standbys }: HaStatus): string {
   if (role === 'writer') {
     const followed = standbys === undefined ? '' : `; passive instances following: ${standbys}`;
     return `${replica}, active${followed}`;
   }
-  const who = writer === undefined ? 'no instance is active' : `${writer.name} is active (${writer.url})`;
-  if (standby === undefined) return `${replica}, ${role}: ${who}`;
+  const active = writer === undefined ? 'no instance is active' : `${writer.name} is active (${writer.url})`;
+  if (standby === undefined) return `${replica}, ${role}: ${active}`;
   const { warm, durable, lag_entries } = standby;
-  const held = warm ? `${formatEntries(lag_entries)} behind it` : 'not following it';
-  return `${replica}, ${role}: ${who}, ${held}, log up to ${durable}`;
+  const position = warm ? `${formatEntries(lag_entries)} behind it` : 'not following it';
+  return `${replica}, ${role}: ${active}, ${position}, log up to ${durable}`;
 }
 
 function describePublish({ state, reason }: PublishStatus): string {

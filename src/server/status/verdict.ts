@@ -1,16 +1,16 @@
-import { actionOf, ERROR_CODES, isErrorCode, isOfSource } from '../../base/errors/error-codes.ts';
+import { actionOf, ERROR_CODES, isErrorCode, isAboutSource } from '../../base/errors/error-codes.ts';
 import type { Configuration } from '../../base/model/configuration.ts';
 import { formatBytes, formatCount, formatEntries, formatSeconds } from '../../base/util/units.ts';
-import { describeStep } from '../promotion/types.ts';
+import { describeStepProgress } from '../promotion/types.ts';
 import { configurationIn, isConnected, isSilent } from './figures.ts';
 import type { Phase } from './phase.ts';
 import { describeStall } from './stall.ts';
 import type { SnapshotProgress, Status, Verdict } from './status.ts';
 
 /** Lag up to this is normal. */
-const FINE_SECONDS = 5;
+const LAG_WARNING_SECONDS = 5;
 /** The threshold of the alert EtcdSyncerLagging. */
-const BAD_SECONDS = 30;
+const LAG_ALERT_SECONDS = 30;
 /**
  * The time allowed for connecting to both clusters after replication starts. Until then, a missing
  * connection is not a fault.
@@ -18,12 +18,12 @@ const BAD_SECONDS = 30;
 const CONNECT_MS = 10_000;
 const REPLICATION_PHASES: readonly Phase[] = ['catching-up', 'replicating', 'stalled'];
 /** An error up to this long before a problem was noticed may be its cause. */
-const BEFORE_MS = 15_000;
+const CAUSE_WINDOW_MS = 15_000;
 
 type Side = NonNullable<Verdict['side']>;
 
 /** A verdict derived from a single status, which cannot tell when the problem began. */
-interface Judgement extends Omit<Verdict, 'since'> {
+interface Assessment extends Omit<Verdict, 'since'> {
   /**
    * Identifies the problem across samples. The text cannot, because the numbers in it keep
    * changing.
@@ -50,7 +50,7 @@ const FAILOVER_HINT =
  * Turns status samples into a verdict: what is wrong, since when, and what to do. Call `verdictOf`
  * about once a second.
  */
-export class VerdictWatch {
+export class VerdictTracker {
   #kind = '';
   #sinceMs = 0;
   /** Until this time, the `catching-up` phase may still be establishing connections. */
@@ -58,16 +58,16 @@ export class VerdictWatch {
 
   verdictOf(status: Status, nowMs: number): Verdict {
     const isConnecting = this.#isConnecting(status.phase, nowMs);
-    const { kind, seconds = 0, hint, ...judged } = judge(status, isConnecting);
-    const { side, code } = judged;
+    const { kind, seconds = 0, hint, ...assessment } = assess(status, isConnecting);
+    const { side, code } = assessment;
     if (kind !== this.#kind) {
       this.#kind = kind;
       this.#sinceMs = nowMs - seconds * 1_000;
     }
-    if (judged.state === 'good') return judged;
+    if (assessment.state === 'good') return assessment;
     const needsCause = side !== undefined && code === undefined;
-    const error = needsCause ? errorOf(status, side, this.#sinceMs - BEFORE_MS) : undefined;
-    const verdict = { ...judged, ...error, since: new Date(this.#sinceMs).toISOString() };
+    const error = needsCause ? findCause(status, side, this.#sinceMs - CAUSE_WINDOW_MS) : undefined;
+    const verdict = { ...assessment, ...error, since: new Date(this.#sinceMs).toISOString() };
     return hint === undefined ? verdict : { ...verdict, action: `${verdict.action} ${hint}` };
   }
 
@@ -81,13 +81,13 @@ export class VerdictWatch {
 }
 
 /** Returns the code and advice of the newest error on that side since `fromMs`. */
-function errorOf(
+function findCause(
   status: Status,
   side: Side,
   fromMs: number,
 ): Pick<Verdict, 'code' | 'action'> | undefined {
   const error = status.last_errors.findLast(
-    ({ at, code }) => Date.parse(at) >= fromMs && isAbout(code, side),
+    ({ at, code }) => Date.parse(at) >= fromMs && canAffect(code, side),
   );
   if (error === undefined) return undefined;
   const { code } = error;
@@ -98,24 +98,24 @@ function errorOf(
  * Returns true if an error could explain a problem on that side. Connection errors, such as a bad
  * certificate, can occur on any side.
  */
-function isAbout(code: string, side: Side): boolean {
+function canAffect(code: string, side: Side): boolean {
   if (!isErrorCode(code)) return side === 'here';
   const { about } = ERROR_CODES[code];
   if (about === 'connection') return true;
-  if (isOfSource(code)) return side === 'source';
+  if (isAboutSource(code)) return side === 'source';
   return side === (about === 'destination' ? 'destination' : 'here');
 }
 
-function judge(status: Status, isConnecting: boolean): Judgement {
+function assess(status: Status, isConnecting: boolean): Assessment {
   const { phase, lag } = status;
-  if (phase === 'bootstrapping') return bootstrapping(status.bootstrap);
+  if (phase === 'bootstrapping') return assessBootstrap(status.bootstrap);
   if (phase === 'stopped') return STOPPED;
-  if (phase === 'standby') return standby(status.ha);
-  if (phase === 'promoted') return promoted(status.promotion);
-  if (phase === 'promoting') return promoting(status.promotion);
-  const fault = REPLICATION_PHASES.includes(phase) && !isConnecting ? faultOf(status) : undefined;
-  if (fault !== undefined) return { ...fault, state: 'bad', detail: `${capital(behind(lag))}.` };
-  if (phase === 'catching-up' && status.replica?.members.some(awaitsDatabase)) {
+  if (phase === 'standby') return assessPassive(status.ha);
+  if (phase === 'promoted') return assessPromoted(status.promotion);
+  if (phase === 'promoting') return assessPromoting(status.promotion);
+  const fault = REPLICATION_PHASES.includes(phase) && !isConnecting ? findFault(status) : undefined;
+  if (fault !== undefined) return { ...fault, state: 'bad', detail: `${capitalize(describeBacklog(lag))}.` };
+  if (phase === 'catching-up' && status.replica?.members.some(needsSnapshot)) {
     const sending = status.replica.members.find(({ snapshot }) => snapshot !== undefined);
     const detail = sending?.snapshot
       ? `Member ${sending.id}: ${describeSnapshot(sending.snapshot)}.`
@@ -125,32 +125,32 @@ function judge(status: Status, isConnecting: boolean): Judgement {
   if (phase !== 'replicating' && phase !== 'stalled') {
     return { kind: phase, state: 'warning', text: PHASE_TEXT[phase], detail: '', side: 'source' };
   }
-  if (lag.seconds > FINE_SECONDS) {
+  if (lag.seconds > LAG_WARNING_SECONDS) {
     return {
       kind: 'lag',
       seconds: lag.seconds,
       side: 'destination',
-      state: lag.seconds > BAD_SECONDS ? 'bad' : 'warning',
+      state: lag.seconds > LAG_ALERT_SECONDS ? 'bad' : 'warning',
       text: `The destination is ${formatSeconds(lag.seconds)} behind the source`,
       detail: `${formatEntries(lag.entries)} ${lag.entries === 1 ? 'waits' : 'wait'}, ${formatBytes(lag.bytes)}.`,
       action: 'If the lag is shrinking, wait. Otherwise see EtcdSyncerLagging in docs/runbooks.md.',
     };
   }
-  return following(status);
+  return assessReplicating(status);
 }
 
-type Fault = Omit<Judgement, 'state' | 'detail'>;
+type Fault = Omit<Assessment, 'state' | 'detail'>;
 
 /** Finds the most specific reason why changes are not reaching the destination. */
-function faultOf(status: Status): Fault | undefined {
+function findFault(status: Status): Fault | undefined {
   const { stall, destination, log_full: isFull = false } = status;
   const configuration = configurationIn(status);
   // When the queue is full, etcd-syncer disconnects from ZooKeeper on purpose, so the source is not
   // at fault.
-  const ofSource = isFull && configuration === 'zookeeper' ? undefined : sourceFault(status);
-  if (ofSource !== undefined) return ofSource;
-  if (isFull) return logFull(status, configuration);
-  if (destination.blocked) return blocked(status);
+  const atSource = isFull && configuration === 'zookeeper' ? undefined : sourceFault(status);
+  if (atSource !== undefined) return atSource;
+  if (isFull) return logFullFault(status, configuration);
+  if (destination.blocked) return blockedFault(status);
   if (stall === undefined) return undefined;
   const action = ERROR_CODES.REPLICATION_STALLED.action;
   return { kind: 'stalled', ...stall, text: describeStall(stall), action };
@@ -166,15 +166,15 @@ function sourceFault(status: Status): Fault | undefined {
   }
   if (!isSilent(status)) return undefined;
   const seconds = status.source.silent_seconds;
-  const speaker = configuration === 'watch' ? 'The source' : "The source's leader";
-  const text = `${speaker} has been silent for ${formatSeconds(seconds)}: new entries are not arriving`;
+  const subject = configuration === 'watch' ? 'The source' : "The source's leader";
+  const text = `${subject} has been silent for ${formatSeconds(seconds)}: new entries are not arriving`;
   return { kind: 'silent', seconds, text, ...advice };
 }
 
-function logFull(status: Status, configuration: Configuration): Fault {
+function logFullFault(status: Status, configuration: Configuration): Fault {
   const isQueue = configuration === 'zookeeper';
   const code = isQueue ? 'ZOOKEEPER_LEFT' : 'LOG_FULL';
-  const cause = status.destination.blocked ? blocked(status).text : 'The destination is behind';
+  const cause = status.destination.blocked ? blockedFault(status).text : 'The destination is behind';
   return {
     kind: 'log full',
     side: 'destination',
@@ -184,7 +184,7 @@ function logFull(status: Status, configuration: Configuration): Fault {
   };
 }
 
-function blocked({ destination, replica }: Status): Fault {
+function blockedFault({ destination, replica }: Status): Fault {
   const fault = { kind: 'blocked', side: 'destination' } as const;
   if (replica === undefined) {
     return {
@@ -210,28 +210,28 @@ function blocked({ destination, replica }: Status): Fault {
 }
 
 /** Assesses replication that is keeping up, and lists any remaining problems. */
-function following(status: Status): Judgement {
+function assessReplicating(status: Status): Assessment {
   const { lag, destination, auth_held, check, v2_keys, replica } = status;
-  const doubts: { readonly text: string; readonly action: string }[] = [];
+  const problems: { readonly text: string; readonly action: string }[] = [];
   if (!destination.consistent) {
-    doubts.push({ text: 'a source transaction is only partly applied', action: 'Wait a moment.' });
+    problems.push({ text: 'a source transaction is only partly applied', action: 'Wait a moment.' });
   }
   const absent = replica?.members.find(({ state }) => state !== 'following');
   if (absent !== undefined) {
-    doubts.push({
+    problems.push({
       text: `standby member ${absent.id} is not in sync (${absent.state})`,
       action: 'If the member is down, start it. It catches up automatically.',
     });
   }
   if (check !== undefined && check.differences > 0) {
-    doubts.push({
+    problems.push({
       text: `the last check found ${formatCount(check.differences)} differences`,
       action: 'Run `etcd-syncer check` to list them, and add `--repair` to fix them.',
     });
   }
   // This comes last because it is routine: with a root user on both sides, its password is always held.
   if (auth_held.length > 0) {
-    doubts.push({
+    problems.push({
       text: `${auth_held.length} user and role changes have not been applied`,
       action: 'Run `etcd-syncer auth held` to list them and see what each one needs.',
     });
@@ -242,10 +242,10 @@ function following(status: Status): Judgement {
     ...(status.zookeeper?.digest_differs === true ? [DIGEST_DIFFERS] : []),
     ...(revision_state === 'high' ? [] : [LOW_REVISION]),
   ];
-  const [first, ...others] = doubts;
+  const [first, ...others] = problems;
   const detail = [
-    `${capital(behind(lag))}.`,
-    ...others.map(({ text }) => `${capital(text)}.`),
+    `${capitalize(describeBacklog(lag))}.`,
+    ...others.map(({ text }) => `${capitalize(text)}.`),
     ...notes,
   ].join(' ');
   return first === undefined
@@ -267,7 +267,7 @@ export function describeSnapshot({
   return `${formatBytes(sent_bytes)} of ${formatBytes(total_bytes)} sent, ${formatSeconds(seconds_left)} left`;
 }
 
-function awaitsDatabase({ state }: { readonly state: string }): boolean {
+function needsSnapshot({ state }: { readonly state: string }): boolean {
   return state === 'behind' || state === 'installing';
 }
 
@@ -275,7 +275,7 @@ function awaitsDatabase({ state }: { readonly state: string }): boolean {
  * A process that still serves its status in this phase is waiting for an operator after an error at
  * the source.
  */
-const STOPPED: Judgement = {
+const STOPPED: Assessment = {
   kind: 'stopped',
   side: 'source',
   state: 'bad',
@@ -298,18 +298,18 @@ const PHASE_TEXT = {
   draining: 'Stopping: waiting for writes in flight',
 } as const;
 
-function bootstrapping(progress: Status['bootstrap']): Judgement {
+function assessBootstrap(progress: Status['bootstrap']): Assessment {
   const text = 'Copying a snapshot of the source to the destination';
-  const judged = { kind: 'snapshot', state: 'warning', text } as const;
-  if (progress === undefined) return { ...judged, detail: '' };
+  const assessment = { kind: 'snapshot', state: 'warning', text } as const;
+  if (progress === undefined) return { ...assessment, detail: '' };
   const { step, done, total, writes } = progress;
   const share =
     total > 0 ? ` of ${formatCount(total)} (${Math.floor((100 * done) / total)} %)` : '';
-  const counts = `${capital(step)} ${formatCount(done)}${share}`;
-  return { ...judged, detail: `${counts}, ${formatCount(writes)} writes so far.` };
+  const counts = `${capitalize(step)} ${formatCount(done)}${share}`;
+  return { ...assessment, detail: `${counts}, ${formatCount(writes)} writes so far.` };
 }
 
-function standby(ha: Status['ha']): Judgement {
+function assessPassive(ha: Status['ha']): Assessment {
   const writer = ha?.writer;
   if (writer === undefined) {
     const halted = ha?.halted;
@@ -338,15 +338,15 @@ function standby(ha: Status['ha']): Judgement {
       };
 }
 
-function promoting(promotion: Status['promotion']): Judgement {
+function assessPromoting(promotion: Status['promotion']): Assessment {
   const { step = 'asking the source', progress } = promotion ?? {};
-  const far = progress === undefined ? '' : `: ${describeStep(progress)}`;
+  const progressText = progress === undefined ? '' : `: ${describeStepProgress(progress)}`;
   const text = 'Promotion in progress: do not switch clients yet';
   return {
     kind: 'promoting',
     state: 'warning',
     text,
-    detail: `${capital(step)}${far}.`,
+    detail: `${capitalize(step)}${progressText}.`,
     side: 'source',
   };
 }
@@ -355,7 +355,7 @@ function promoting(promotion: Status['promotion']): Judgement {
  * A process that was started to replicate may instead have found the record of an old promotion,
  * which deserves a warning.
  */
-function promoted(promotion: Status['promotion']): Judgement {
+function assessPromoted(promotion: Status['promotion']): Assessment {
   if (promotion?.promoted_before === true && promotion.step === 'done') {
     return {
       kind: 'promoted before',
@@ -377,11 +377,11 @@ function promoted(promotion: Status['promotion']): Judgement {
   };
 }
 
-function behind({ entries, seconds }: Status['lag']): string {
+function describeBacklog({ entries, seconds }: Status['lag']): string {
   if (entries === 0) return 'the destination has every entry that the source is known to have committed';
   return `${formatEntries(entries)} ${entries === 1 ? 'is' : 'are'} pending, the oldest for ${formatSeconds(seconds)}`;
 }
 
-function capital(words: string): string {
-  return words.charAt(0).toUpperCase() + words.slice(1);
+function capitalize(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1);
 }

@@ -3,19 +3,19 @@ import { retry } from '../../base/util/retry.ts';
 import type { Context } from '../../config/context.ts';
 import { advertiseUrls } from '../../config/own-urls.ts';
 import { identityOf } from '../../storage/data-dir/identity.ts';
-import { refuseLeft } from '../../storage/data-dir/learner-notes.ts';
-import { findSeat, type Seat } from './learner-member.ts';
-import { promotedSeat } from './learner-promoted.ts';
+import { refuseIfLeft } from '../../storage/data-dir/learner-notes.ts';
+import { findLearner, type LearnerMembership } from './learner-member.ts';
+import { promotedLearnerError } from './learner-promoted.ts';
 import type { SourceAccess } from './source-access.ts';
 
-interface TakeSeatOptions {
+interface AcquireLearnerOptions {
   readonly signal: AbortSignal;
   readonly onRetry: (error: SyncerError) => void;
   /**
    * Called with the cluster ID before a learner is added to the source. Rejects if replication
    * could not start anyway.
    */
-  readonly ready: (clusterId: bigint) => Promise<void>;
+  readonly checkReady: (clusterId: bigint) => Promise<void>;
 }
 
 /**
@@ -25,13 +25,13 @@ interface TakeSeatOptions {
  * Retries while the source is unreachable. With --join, throws SEAT_LEFT or SEAT_PROMOTED rather
  * than replace a learner that was removed by `leave` or promoted to voter.
  */
-export async function takeSeat(
+export async function acquireLearner(
   { config, logger }: Context,
   source: SourceAccess,
-  { signal, onRetry, ready }: TakeSeatOptions,
-): Promise<Seat> {
+  { signal, onRetry, checkReady }: AcquireLearnerOptions,
+): Promise<LearnerMembership> {
   const before = await config.dataDir.identity.read();
-  if (config.join && before !== undefined) await refuseLeft(config.dataDir, before.memberId);
+  if (config.join && before !== undefined) await refuseIfLeft(config.dataDir, before.memberId);
   const options = {
     http: source.http,
     source: source.client,
@@ -41,27 +41,27 @@ export async function takeSeat(
     name: config.name,
     join: config.join,
     beforeAdding: async (clusterId: bigint) => {
-      if (before !== undefined && (await config.dataDir.seatsPromoted.has(before.memberId)))
-        throw await promotedSeat(config, source.client, before.memberId);
-      await ready(clusterId);
+      if (before !== undefined && (await config.dataDir.promotedLearners.has(before.memberId)))
+        throw await promotedLearnerError(config, source.client, before.memberId);
+      await checkReady(clusterId);
     },
     clusterId: before?.clusterId,
     signal,
     logger,
   };
-  const seat = await retry(() => findSeat(options), {
+  const membership = await retry(() => findLearner(options), {
     logger,
     signal,
     what: 'find the learner in the source',
     maxDelayMs: 2_000,
     onRetry,
   });
-  if (before !== undefined && before.memberId !== seat.memberId) {
+  if (before !== undefined && before.memberId !== membership.memberId) {
     logger.warn(
-      { before: before.memberId.toString(16), now: seat.memberId.toString(16) },
+      { before: before.memberId.toString(16), now: membership.memberId.toString(16) },
       'the learner has a new member ID',
     );
   }
-  await config.dataDir.identity.write(identityOf(seat));
-  return seat;
+  await config.dataDir.identity.write(identityOf(membership));
+  return membership;
 }

@@ -4,11 +4,11 @@ import type { Election, SourceDriver, SourceSession, Term } from '../../mirror/s
 import type { DriverOptions } from '../../mirror/source/source.ts';
 import type { Route } from '../../server/http/routes.ts';
 import { closeStorage, openStorage, type Storage } from '../../storage/data-dir/storage.ts';
-import { SeatLead } from './ha/active-term.ts';
+import { SharedLearnerTerm } from './ha/active-term.ts';
 import { feedRoutes } from './ha/log-feed.ts';
-import { Standby } from './ha/passive-follower.ts';
+import { PassiveFollower } from './ha/passive-follower.ts';
 import { LearnerSession } from './learner-session.ts';
-import { meetLeader } from './source-access.ts';
+import { requireSourceLeader } from './source-access.ts';
 
 /**
  * Drives the raft source. Under --ha only the active instance is a learner; passive instances
@@ -26,26 +26,26 @@ export class RaftDriver implements SourceDriver<Storage> {
   }
 
   get followers(): number | undefined {
-    return this.#session?.feed?.standbys;
+    return this.#session?.feed?.followerCount;
   }
 
   passive({ clusterId }: Election): PassiveRole<Storage> {
     const { config } = this.#context;
     return {
-      heardEachMs: config.sourceElectionTimeout * 1_000,
-      standBy: async () => {
+      heartbeatIntervalMs: config.sourceElectionTimeout * 1_000,
+      openFollower: async () => {
         this.#session = undefined;
         const storage = await openLearnerStorage(this.#context, clusterId);
-        return new Standby(this.#context, storage);
+        return new PassiveFollower(this.#context, storage);
       },
       close: closeStorage,
-      meetSource: () => meetLeader(this.#context),
+      probeSource: () => requireSourceLeader(this.#context),
     };
   }
 
   activate(signal: AbortSignal, term?: Term<Storage>): SourceSession {
     this.#session = new LearnerSession(this.#context, {
-      lead: term && new SeatLead(this.#context, term),
+      activeTerm: term && new SharedLearnerTerm(this.#context, term),
       snapshotOut: this.#options.snapshotOut,
       signal,
       openStorage: clusterId => openLearnerStorage(this.#context, clusterId),

@@ -6,7 +6,7 @@ import type { ClusterView } from '../../transport/discovery.ts';
 /** Matches the host of a URL, including an IPv6 address in brackets. */
 const HOST = /\/\/(\[[^\]]*\]|[^:/]+)/;
 
-interface Sides {
+interface SourceViews {
   /** The member list returned by the source's client API. */
   readonly listed: ClusterView;
   /** The member list of each server that answered at the source's peer URLs. Never empty. */
@@ -27,14 +27,14 @@ interface Sides {
  * loopback peer URLs combined with non-loopback client URLs are enough evidence, unless the
  * operator set --source-peers explicitly, for example for a tunnel.
  */
-export function elsewhere(sides: Sides): SyncerError | undefined {
-  const { listed, views, endpoints, sourcePeers } = sides;
-  const isToldByAddress = sourcePeers.length === 0 && !endpoints.some(isLoopback);
-  const wrong = impostor(listed, views) ?? (isToldByAddress ? onLoopback(listed) : undefined);
-  if (wrong === undefined) return undefined;
-  const id = wrong.id.toString(16);
-  const urls = (sourcePeers.length > 0 ? sourcePeers : wrong.peerUrls).join(', ');
-  const reachable = wrong.peerUrls.map(url => url.replace(HOST, '//HOST')).join(',');
+export function detectPeerUrlMismatch(sourceViews: SourceViews): SyncerError | undefined {
+  const { listed, views, endpoints, sourcePeers } = sourceViews;
+  const isLoopbackSuspect = sourcePeers.length === 0 && !endpoints.some(isLoopback);
+  const misrouted = findMisroutedMember(listed, views) ?? (isLoopbackSuspect ? findLoopbackVoter(listed) : undefined);
+  if (misrouted === undefined) return undefined;
+  const id = misrouted.id.toString(16);
+  const urls = (sourcePeers.length > 0 ? sourcePeers : misrouted.peerUrls).join(', ');
+  const reachable = misrouted.peerUrls.map(url => url.replace(HOST, '//HOST')).join(',');
   const command = `etcdctl member update ${id} --peer-urls=${reachable} --endpoints=${endpoints.join(',')}`;
   const text = `peer URL ${urls} of source member ${id} leads to a different server from this host, as a localhost address would. Make the member listen on an address that all hosts can reach and run: ${command}; or set --source-peers to addresses that reach the source from here`;
   return new SyncerError('PEER_ELSEWHERE', text, { command });
@@ -44,8 +44,8 @@ export function elsewhere(sides: Sides): SyncerError | undefined {
  * Returns a member whose peer URL is answered by a different server, provided that every view shows
  * such a member.
  */
-function impostor(listed: ClusterView, views: readonly ClusterView[]): Member | undefined {
-  const found = views.map(view => contradicted(listed, view));
+function findMisroutedMember(listed: ClusterView, views: readonly ClusterView[]): Member | undefined {
+  const found = views.map(view => findDifferingMember(listed, view));
   return found.includes(undefined) ? undefined : found[0];
 }
 
@@ -53,7 +53,7 @@ function impostor(listed: ClusterView, views: readonly ClusterView[]): Member | 
  * Returns the first voter if all voters advertise only loopback addresses, which point to a
  * different machine on every host.
  */
-function onLoopback({ members }: ClusterView): Member | undefined {
+function findLoopbackVoter({ members }: ClusterView): Member | undefined {
   const voters = members.filter(({ isLearner }) => !isLearner);
   return voters.every(({ peerUrls }) => peerUrls.every(isLoopback)) ? voters[0] : undefined;
 }
@@ -62,7 +62,7 @@ function onLoopback({ members }: ClusterView): Member | undefined {
  * Returns the member whose name or client URLs differ in `view`. Attributes that are not published
  * yet are ignored.
  */
-function contradicted(listed: ClusterView, view: ClusterView): Member | undefined {
+function findDifferingMember(listed: ClusterView, view: ClusterView): Member | undefined {
   return listed.members.find(member => {
     const other = view.members.find(({ id }) => id === member.id);
     return other !== undefined && !isSameServer(member, other);
@@ -70,15 +70,15 @@ function contradicted(listed: ClusterView, view: ClusterView): Member | undefine
 }
 
 function isSameServer(a: Member, b: Member): boolean {
-  const isNameOther = a.name !== '' && b.name !== '' && a.name !== b.name;
-  const areUrlsOther =
+  const namesDiffer = a.name !== '' && b.name !== '' && a.name !== b.name;
+  const urlsDiffer =
     a.clientUrls.length > 0 &&
     b.clientUrls.length > 0 &&
     !a.clientUrls.some(url => b.clientUrls.includes(url));
-  return !isNameOther && !areUrlsOther;
+  return !namesDiffer && !urlsDiffer;
 }
 
 function isLoopback(url: string): boolean {
-  const whole = url.includes('://') ? url : `http://${url}`;
-  return URL.canParse(whole) && LOOPBACK.test(new URL(whole).hostname);
+  const absoluteUrl = url.includes('://') ? url : `http://${url}`;
+  return URL.canParse(absoluteUrl) && LOOPBACK.test(new URL(absoluteUrl).hostname);
 }

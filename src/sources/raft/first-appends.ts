@@ -1,5 +1,5 @@
 import { Condition } from '../../base/util/condition.ts';
-import { entryId, entryOfId } from '../../etcd/wire/entry-id.ts';
+import { entryId, placeholderEntry } from '../../etcd/wire/entry-id.ts';
 import type { Entry, Message } from '../../etcd/wire/types.ts';
 import type { Checkpoint, KnownEntry } from '../../mirror/writer/types.ts';
 import type { Learner } from '../../raft/learner.ts';
@@ -10,14 +10,14 @@ const READ_BYTES = 1024 * 1024;
  * Batch size when scanning backwards for an entry with an ID. Entries without one are rare and
  * never come in long runs.
  */
-const STEP = 16;
+const SCAN_ENTRIES = 16;
 /** A new leader sends one append, and repeats it for each heartbeat response. */
 const MAX_WAITING = 16;
 /**
  * How long to wait for the destination's checkpoint. An unreachable destination must not stop
  * entries from reaching the local log.
  */
-const CLAIM_MS = 5_000;
+const CHECKPOINT_TIMEOUT_MS = 5_000;
 
 export interface FirstAppendsOptions {
   readonly learner: Learner;
@@ -32,12 +32,12 @@ export interface FirstAppendsOptions {
 /**
  * Holds back each new leader's first appends until the tail of the local log has been read from
  * disk. The leader must prove that it has those entries before the learner accepts anything from
- * it; see `HistoryProof`.
+ * it; see `HistoryCheck`.
  */
 export class FirstAppends {
   readonly #options: FirstAppendsOptions;
   readonly #claim = new Condition();
-  #met = { from: 0n, term: 0 };
+  #knownLeader = { from: 0n, term: 0 };
   #waiting: Message[] = [];
   #reading: Promise<void> = Promise.resolve();
 
@@ -49,21 +49,21 @@ export class FirstAppends {
    * Returns true if the append was held for later delivery, or dropped because too many are
    * waiting.
    */
-  holds(message: Message): boolean {
-    if (!this.#isOfNewLeader(message)) return false;
+  holdBack(message: Message): boolean {
+    if (!this.#isFromNewLeader(message)) return false;
     if (this.#options.log.lastIndex === 0) {
-      this.#met = { from: message.from, term: message.term };
+      this.#knownLeader = { from: message.from, term: message.term };
       return false;
     }
     if (this.#waiting.length < MAX_WAITING) this.#waiting.push(message);
-    if (this.#waiting.length === 1) this.#reading = this.#meet();
+    if (this.#waiting.length === 1) this.#reading = this.#compareAndDeliver();
     return true;
   }
 
   /** Records that the leader sent a snapshot, which leaves no local history to compare. */
-  tookSnapshot(): void {
+  snapshotInstalled(): void {
     const { leader, term } = this.#options.learner;
-    this.#met = { from: leader, term };
+    this.#knownLeader = { from: leader, term };
   }
 
   /** Wakes the wait for the destination's checkpoint. */
@@ -76,22 +76,22 @@ export class FirstAppends {
     await this.#reading;
   }
 
-  #isOfNewLeader({ from, term }: Message): boolean {
-    const isMet = from === this.#met.from && term <= this.#met.term;
-    return !isMet && term >= this.#options.learner.term;
+  #isFromNewLeader({ from, term }: Message): boolean {
+    const isKnownLeader = from === this.#knownLeader.from && term <= this.#knownLeader.term;
+    return !isKnownLeader && term >= this.#options.learner.term;
   }
 
-  async #meet(): Promise<void> {
+  async #compareAndDeliver(): Promise<void> {
     const { learner, log, deliver, onFailed } = this.#options;
     try {
-      const end = await this.#endOfLog();
+      const end = await this.#readTail();
       const messages = this.#waiting;
       this.#waiting = [];
       for (const message of messages) {
-        if (this.#isOfNewLeader(message)) {
-          this.#met = { from: message.from, term: message.term };
+        if (this.#isFromNewLeader(message)) {
+          this.#knownLeader = { from: message.from, term: message.term };
           // A snapshot may have replaced the log during the read.
-          learner.compare(end.last === log.lastIndex ? end.held : []);
+          learner.startHistoryCheck(end.last === log.lastIndex ? end.tail : []);
         }
         deliver(message);
       }
@@ -104,18 +104,18 @@ export class FirstAppends {
    * Reads the log from the last committed entry that has a unique ID. `tail` is empty if no such
    * entry is known.
    */
-  async #endOfLog(): Promise<{ readonly last: number; readonly held: readonly Entry[] }> {
+  async #readTail(): Promise<{ readonly last: number; readonly tail: readonly Entry[] }> {
     const { learner, log } = this.#options;
     const { commit } = learner;
     const last = log.lastIndex;
-    let held = await this.#read(commit + 1, last);
-    for (let to = commit; to > log.base.index; to -= STEP) {
-      held = [...(await this.#read(Math.max(log.base.index + 1, to - STEP + 1), to)), ...held];
-      const at = held.findLastIndex(entry => entry.index <= commit && entryId(entry) !== 0n);
-      if (at >= 0) return { last, held: held.slice(at) };
+    let tail = await this.#read(commit + 1, last);
+    for (let to = commit; to > log.base.index; to -= SCAN_ENTRIES) {
+      tail = [...(await this.#read(Math.max(log.base.index + 1, to - SCAN_ENTRIES + 1), to)), ...tail];
+      const at = tail.findLastIndex(entry => entry.index <= commit && entryId(entry) !== 0n);
+      if (at >= 0) return { last, tail: tail.slice(at) };
     }
-    const there = await this.#knownThere();
-    return { last, held: there === undefined ? [] : [entryOfId(there.index, there.id)] };
+    const atDestination = await this.#lastEntryAtDestination();
+    return { last, tail: atDestination === undefined ? [] : [placeholderEntry(atDestination.index, atDestination.id)] };
   }
 
   /**
@@ -123,12 +123,12 @@ export class FirstAppends {
    * copy of the state. Returns undefined if the log starts after a snapshot that the destination
    * still lacks, because the leader may have discarded entries that old.
    */
-  async #knownThere(): Promise<KnownEntry | undefined> {
+  async #lastEntryAtDestination(): Promise<KnownEntry | undefined> {
     const { checkpoint, log } = this.#options;
-    await this.#claim.until(() => checkpoint() !== undefined, { timeoutMs: CLAIM_MS });
+    await this.#claim.until(() => checkpoint() !== undefined, { timeoutMs: CHECKPOINT_TIMEOUT_MS });
     const { index = 0, known } = checkpoint() ?? {};
-    const isThere = index >= log.base.index;
-    return isThere && known !== undefined && known.index <= log.base.index ? known : undefined;
+    const hasLogBase = index >= log.base.index;
+    return hasLogBase && known !== undefined && known.index <= log.base.index ? known : undefined;
   }
 
   async #read(from: number, to: number): Promise<Entry[]> {

@@ -4,22 +4,22 @@ import { dialedMembers } from '../../transport/dialed-members.ts';
 import { fetchMembers } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { peerHeaders, peerUrl } from '../../transport/peer-http.ts';
-import type { Seat } from './learner-member.ts';
+import type { LearnerMembership } from './learner-member.ts';
 
 /**
  * Delay before the second check. A member that has just joined may not know all earlier members
  * yet.
  */
-const AGAIN_MS = 5_000;
+const RECHECK_MS = 5_000;
 
-interface FormerSeatOptions {
+interface FormerLearnerOptions {
   readonly http: PeerHttp;
   /** --source-peers */
   readonly sourcePeers: readonly string[];
   /** The current learner. */
-  readonly seat: Seat;
+  readonly membership: LearnerMembership;
   /** Member ID of the earlier learner through which the standby received its data. */
-  readonly former: bigint;
+  readonly formerId: bigint;
   readonly signal: AbortSignal;
 }
 
@@ -31,36 +31,36 @@ interface FormerSeatOptions {
  *
  * Throws SOURCE_HISTORY_DIVERGED if the ID is unknown, and SOURCE_UNREACHABLE if no member answers.
  */
-export async function expectFormerSeat(options: FormerSeatOptions): Promise<void> {
-  const { seat, former, signal } = options;
-  if (former === seat.memberId || (await isKnown(options))) return;
-  await pause(AGAIN_MS, signal);
+export async function verifyFormerLearner(options: FormerLearnerOptions): Promise<void> {
+  const { membership, formerId, signal } = options;
+  if (formerId === membership.memberId || (await isKnown(options))) return;
+  await pause(RECHECK_MS, signal);
   if (await isKnown(options)) return;
-  const text = `no source member has a record of the former learner ${former.toString(16)}: the source was restored from a backup or rebuilt`;
+  const text = `no source member has a record of the former learner ${formerId.toString(16)}: the source was restored from a backup or rebuilt`;
   throw new SyncerError('SOURCE_HISTORY_DIVERGED', text);
 }
 
 /**
  * Returns true if any member knows the former learner, or if none of those that answer denies it.
  */
-async function isKnown({ http, sourcePeers, seat, former }: FormerSeatOptions): Promise<boolean> {
-  const { clusterId, memberId: after } = seat;
-  const urls = dialedMembers(seat.others, sourcePeers).flatMap(({ peerUrls }) => peerUrls);
-  const asked = urls.map(url => knowsMember(http, url, { clusterId, memberId: former, after }));
+async function isKnown({ http, sourcePeers, membership, formerId }: FormerLearnerOptions): Promise<boolean> {
+  const { clusterId, memberId: laterMemberId } = membership;
+  const urls = dialedMembers(membership.others, sourcePeers).flatMap(({ peerUrls }) => peerUrls);
+  const requests = urls.map(url => knowsMember(http, url, { clusterId, memberId: formerId, laterMemberId }));
   // One confirmation is enough. Other members may be down, and would take a long time to fail.
-  const known = asked.map(async answer => {
+  const confirmations = requests.map(async answer => {
     if ((await answer) !== true) throw new Error('the member did not confirm the ID');
   });
   if (
-    await Promise.any(known).then(
+    await Promise.any(confirmations).then(
       () => true,
       () => false,
     )
   )
     return true;
-  const answers = await Promise.allSettled(asked);
-  const told = answers.flatMap(answer => (answer.status === 'fulfilled' ? [answer.value] : []));
-  if (told.length > 0) return !told.includes(false);
+  const answers = await Promise.allSettled(requests);
+  const replies = answers.flatMap(answer => (answer.status === 'fulfilled' ? [answer.value] : []));
+  if (replies.length > 0) return !replies.includes(false);
   const reasons = answers.map(answer => ('reason' in answer ? errorText(answer.reason) : ''));
   const text = `could not check whether the source knows the former learner: ${reasons.join('; ')}`;
   throw new SyncerError('SOURCE_UNREACHABLE', text);
@@ -69,14 +69,14 @@ async function isKnown({ http, sourcePeers, seat, former }: FormerSeatOptions): 
 /** The server version sent in peer headers. Any version that all releases accept will do. */
 const VERSION = '3.4.0';
 
-interface AskedMember {
+interface MemberQuery {
   readonly clusterId: bigint;
   readonly memberId: bigint;
   /**
    * A member that was added after `memberId`. A server that does not list it yet may be too far
    * behind to know `memberId`.
    */
-  readonly after: bigint;
+  readonly laterMemberId: bigint;
 }
 
 /**
@@ -88,7 +88,7 @@ interface AskedMember {
 async function knowsMember(
   http: PeerHttp,
   url: string,
-  { clusterId, memberId, after }: AskedMember,
+  { clusterId, memberId, laterMemberId }: MemberQuery,
 ): Promise<boolean | undefined> {
   const { members } = await fetchMembers(http, url);
   if (members.some(({ id }) => id === memberId)) return true;
@@ -97,15 +97,15 @@ async function knowsMember(
   // dialing back.
   const headers = peerHeaders({ clusterId, memberId, peerUrls: [] }, VERSION);
   const { status, body } = await http.get(path, headers);
-  const known = saysOfSender(status, body.toString('utf8'));
-  return known === false && !members.some(({ id }) => id === after) ? undefined : known;
+  const known = isSenderKnown(status, body.toString('utf8'));
+  return known === false && !members.some(({ id }) => id === laterMemberId) ? undefined : known;
 }
 
 /**
  * Infers from the response to a stream request whether the member knows the sender (etcd
  * rafthttp/http.go, streamHandler).
  */
-function saysOfSender(status: number, body: string): boolean | undefined {
+function isSenderKnown(status: number, body: string): boolean | undefined {
   if (status === 410 || (status === 412 && body.includes('to field mismatch'))) return true;
   return status === 404 && body.includes('sender not found') ? false : undefined;
 }

@@ -3,21 +3,21 @@ import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.
 import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { pause } from '../../base/util/pause.ts';
-import { askEachEndpoint } from '../../etcd/client/each-endpoint.ts';
+import { tryEachEndpoint } from '../../etcd/client/each-endpoint.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { dialedMembers } from '../../transport/dialed-members.ts';
 import { type ClusterView, discover, fetchMembers } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { formatId } from '../../transport/peer-http.ts';
-import { elsewhere } from './elsewhere.ts';
-import { refuseServer } from './ha/learner-plan.ts';
+import { detectPeerUrlMismatch } from './elsewhere.ts';
+import { refuseEtcdServer } from './ha/learner-plan.ts';
 import { addCommand, addLearner, listMembers, notListed, ownMember } from './source-members.ts';
 
-const AGAIN_MS = 5_000;
+const RECHECK_MS = 5_000;
 const ANY_KEY = new Uint8Array([1]);
 
 /** etcd-syncer's learner in the source, and the source's other members. */
-export interface Seat {
+export interface LearnerMembership {
   readonly clusterId: bigint;
   readonly memberId: bigint;
   readonly peerUrls: readonly string[];
@@ -26,7 +26,7 @@ export interface Seat {
   readonly isVoter: boolean;
 }
 
-export interface SeatOptions {
+export interface FindLearnerOptions {
   readonly http: PeerHttp;
   /** Client for the source; undefined if only peer URLs are known. */
   readonly source: EtcdClient | undefined;
@@ -55,23 +55,23 @@ export interface SeatOptions {
  *
  * Also throws SEAT_SLOT_TAKEN, SOURCE_CLUSTER_MISMATCH or PEER_ELSEWHERE.
  */
-export async function findSeat(options: SeatOptions): Promise<Seat> {
+export async function findLearner(options: FindLearnerOptions): Promise<LearnerMembership> {
   const { source, advertiseUrls } = options;
   const peers = await peersOf(options);
-  const found = seatIn(options, await discover(options.http, peers));
+  const found = membershipIn(options, await discover(options.http, peers));
   if (found !== undefined) return found;
   await untilMembersAreCurrent(options);
   const views = await discover(options.http, peers);
-  const listed = seatIn(options, views);
+  const listed = membershipIn(options, views);
   if (listed !== undefined) return listed;
-  const isListed = await refuseElsewhere(options, views);
+  const isListed = await verifyPeerUrls(options, views);
   if (isListed || options.memberId !== undefined) throw notListed();
-  if (!options.join || source === undefined) throw seatMissing(options);
-  await refuseUnreached(options, views);
+  if (!options.join || source === undefined) throw learnerMissing(options);
+  await requireReachableMember(options, views);
   await options.beforeAdding?.(clusterOf(views));
   const id = await addLearner(source, advertiseUrls);
   options.logger.info({ member_id: formatId(id) }, 'added a learner to the source');
-  const added = seatIn(options, await discover(options.http, peers));
+  const added = membershipIn(options, await discover(options.http, peers));
   if (added === undefined) throw notListed();
   return added;
 }
@@ -88,9 +88,9 @@ export async function untilMembersAreCurrent({
   source,
   clusterId,
   signal,
-}: Pick<SeatOptions, 'source' | 'clusterId' | 'signal'>): Promise<void> {
+}: Pick<FindLearnerOptions, 'source' | 'clusterId' | 'signal'>): Promise<void> {
   if (source === undefined) {
-    if (clusterId !== undefined) await pause(AGAIN_MS, signal);
+    if (clusterId !== undefined) await pause(RECHECK_MS, signal);
     return;
   }
   try {
@@ -108,12 +108,12 @@ export async function untilMembersAreCurrent({
  *
  * Throws SOURCE_CLUSTER_MISMATCH or PEER_ELSEWHERE.
  */
-export async function refuseElsewhere(
+export async function verifyPeerUrls(
   {
     source,
     sourcePeers,
     advertiseUrls,
-  }: Pick<SeatOptions, 'source' | 'sourcePeers' | 'advertiseUrls'>,
+  }: Pick<FindLearnerOptions, 'source' | 'sourcePeers' | 'advertiseUrls'>,
   views: readonly ClusterView[],
 ): Promise<boolean> {
   // A failure proves nothing: the source may have no leader, or require permissions that
@@ -126,8 +126,8 @@ export async function refuseElsewhere(
     const text = `--source-endpoints lead to cluster ${formatId(listed.clusterId)}, but the peer URLs lead to cluster ${formatId(other)}`;
     throw new SyncerError('SOURCE_CLUSTER_MISMATCH', text);
   }
-  const found = elsewhere({ listed, views, endpoints: source.endpoints, sourcePeers });
-  if (found !== undefined) throw found;
+  const mismatch = detectPeerUrlMismatch({ listed, views, endpoints: source.endpoints, sourcePeers });
+  if (mismatch !== undefined) throw mismatch;
   return ownMember(listed.members, advertiseUrls) !== undefined;
 }
 
@@ -135,8 +135,8 @@ export async function refuseElsewhere(
  * Throws SOURCE_UNREACHABLE unless some member answers at the URLs that the learner will dial.
  * Those are the advertised URLs, so an answer at --source-peers is not enough.
  */
-async function refuseUnreached(
-  { http, sourcePeers }: SeatOptions,
+async function requireReachableMember(
+  { http, sourcePeers }: FindLearnerOptions,
   views: readonly ClusterView[],
 ): Promise<void> {
   // Without --source-peers the members have already answered at their advertised URLs.
@@ -154,7 +154,7 @@ async function refuseUnreached(
 
 /** Returns the source's cluster ID and members, without looking for a learner. */
 export async function findCluster(
-  options: Pick<SeatOptions, 'http' | 'source' | 'sourcePeers'>,
+  options: Pick<FindLearnerOptions, 'http' | 'source' | 'sourcePeers'>,
 ): Promise<ClusterView> {
   const [view] = await discover(options.http, await peersOf(options));
   if (view === undefined)
@@ -169,13 +169,13 @@ function clusterOf([view]: readonly ClusterView[]): bigint {
   return view.clusterId;
 }
 
-function seatIn(options: SeatOptions, views: readonly ClusterView[]): Seat | undefined {
+function membershipIn(options: FindLearnerOptions, views: readonly ClusterView[]): LearnerMembership | undefined {
   for (const view of views) {
     refuseOtherSource(options, view.clusterId);
     const candidates = view.members.filter(({ id }) => id === (options.memberId ?? id));
     const own = ownMember(candidates, options.advertiseUrls);
     if (own === undefined) continue;
-    refuseServer(own);
+    refuseEtcdServer(own);
     return {
       clusterId: view.clusterId,
       memberId: own.id,
@@ -192,7 +192,7 @@ function seatIn(options: SeatOptions, views: readonly ClusterView[]): Seat | und
  * anything in the source.
  */
 export function refuseOtherSource(
-  { clusterId: known }: Pick<SeatOptions, 'clusterId'>,
+  { clusterId: known }: Pick<FindLearnerOptions, 'clusterId'>,
   clusterId: bigint,
 ): void {
   if (known === undefined || known === clusterId) return;
@@ -209,7 +209,7 @@ export async function peersOf({
   source,
   sourcePeers,
   knownPeers = [],
-}: Pick<SeatOptions, 'source' | 'sourcePeers' | 'knownPeers'>): Promise<readonly string[]> {
+}: Pick<FindLearnerOptions, 'source' | 'sourcePeers' | 'knownPeers'>): Promise<readonly string[]> {
   if (sourcePeers.length > 0) return sourcePeers;
   if (source === undefined) {
     throw new SyncerError(
@@ -218,7 +218,7 @@ export async function peersOf({
     );
   }
   try {
-    const { members } = await askEachEndpoint(source.endpoints, () => source.memberList());
+    const { members } = await tryEachEndpoint(source.endpoints, () => source.memberList());
     const urls = (members ?? []).flatMap(member =>
       member.isLearner === true ? [] : (member.peerURLs ?? []),
     );
@@ -236,7 +236,7 @@ export async function peersOf({
   }
 }
 
-function seatMissing({ name, advertiseUrls, source }: SeatOptions): SyncerError {
+function learnerMissing({ name, advertiseUrls, source }: FindLearnerOptions): SyncerError {
   const command = addCommand(name, advertiseUrls, source?.endpoints);
   return new SyncerError(
     'SEAT_MISSING',

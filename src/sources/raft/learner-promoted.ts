@@ -1,6 +1,6 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { fromByteString, prefixEnd, utf8ToByteString } from '../../base/model/bytes.ts';
-import type { SeatConfig } from '../../config/options/learner.ts';
+import type { LearnerConfig } from '../../config/options/learner.ts';
 import type { SourceConfig } from '../../config/options/source.ts';
 import { advertiseUrls } from '../../config/own-urls.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -20,12 +20,12 @@ const MANAGERS = [
  * Identifies the program that manages the source's membership by its keys. Returns undefined if
  * none is recognized.
  */
-export async function managerOf(client: Pick<EtcdClient, 'range'>): Promise<string | undefined> {
+export async function detectManager(client: Pick<EtcdClient, 'range'>): Promise<string | undefined> {
   for (const [prefix, manager] of MANAGERS) {
     const key = utf8ToByteString(prefix);
     const range_end = fromByteString(prefixEnd(key) ?? key);
-    const one = { limit: 1, keys_only: true, serializable: true };
-    const { kvs } = await client.range({ key: fromByteString(key), range_end, ...one });
+    const probe = { limit: 1, keys_only: true, serializable: true };
+    const { kvs } = await client.range({ key: fromByteString(key), range_end, ...probe });
     if (kvs?.length === 1) return manager;
   }
   return undefined;
@@ -35,18 +35,18 @@ export async function managerOf(client: Pick<EtcdClient, 'range'>): Promise<stri
  * Builds the error that explains why a learner that was promoted to voter is not replaced, and how
  * to continue.
  */
-export async function promotedSeat(
-  config: SourceConfig & SeatConfig,
+export async function promotedLearnerError(
+  config: SourceConfig & LearnerConfig,
   source: EtcdClient | undefined,
   memberId: bigint,
 ): Promise<SyncerError> {
   // The source user may not be allowed to read those keys. The message then names no manager.
-  const manager = source && (await managerOf(source).catch(() => undefined));
-  const who =
+  const manager = source && (await detectManager(source).catch(() => undefined));
+  const cause =
     manager === undefined
       ? 'Either `member promote` was run, or a cluster manager such as k3s, RKE2 or an operator promotes every learner'
       : `The source appears to be managed by ${manager}`;
   const command = addCommand(config.name, advertiseUrls(config), config.sourceEndpoints);
-  const text = `learner ${memberId.toString(16)} was promoted to voter and has removed itself from the source; --join will not add another. ${who}. Once learners are no longer promoted, run: ${command}`;
+  const text = `learner ${memberId.toString(16)} was promoted to voter and has removed itself from the source; --join will not add another. ${cause}. Once learners are no longer promoted, run: ${command}`;
   return new SyncerError('SEAT_PROMOTED', text, { command });
 }

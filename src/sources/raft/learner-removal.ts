@@ -1,13 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
-import type { Seat } from './learner-member.ts';
+import type { LearnerMembership } from './learner-member.ts';
 
 /** How often a silent source is polled for the learner. */
-const ASK_MS = 10_000;
+const POLL_MS = 10_000;
 
-interface SeatLossOptions {
+interface LearnerLossOptions {
   readonly memberId: bigint;
-  readonly find: () => Promise<Seat>;
+  readonly find: () => Promise<LearnerMembership>;
   /** Milliseconds since the last message from the source; undefined before the first. */
   readonly silentMs: () => number | undefined;
   readonly signal: AbortSignal;
@@ -22,32 +22,32 @@ interface SeatLossOptions {
  * Resolves with a SEAT_REMOVED or SOURCE_CLUSTER_MISMATCH error, or with undefined if the signal is
  * aborted first.
  */
-export async function seatLost(options: SeatLossOptions): Promise<SyncerError | undefined> {
+export async function waitForLearnerLoss(options: LearnerLossOptions): Promise<SyncerError | undefined> {
   const { silentMs, signal } = options;
-  let before: SyncerError | undefined;
+  let previous: SyncerError | undefined;
   for (;;) {
     // `sleep` rejects only on abort, which is checked next.
-    await sleep(ASK_MS, undefined, { signal }).catch(() => undefined);
+    await sleep(POLL_MS, undefined, { signal }).catch(() => undefined);
     if (signal.aborted) return undefined;
-    const isSilent = (silentMs() ?? Number.POSITIVE_INFINITY) > ASK_MS;
-    const found = isSilent ? await lossOf(options) : undefined;
-    if (found !== undefined && before !== undefined) return found;
-    before = found;
+    const isSilent = (silentMs() ?? Number.POSITIVE_INFINITY) > POLL_MS;
+    const found = isSilent ? await checkForLoss(options) : undefined;
+    if (found !== undefined && previous !== undefined) return found;
+    previous = found;
   }
 }
 
-async function lossOf({ memberId, find }: SeatLossOptions): Promise<SyncerError | undefined> {
+async function checkForLoss({ memberId, find }: LearnerLossOptions): Promise<SyncerError | undefined> {
   try {
-    const seat = await find();
-    return seat.memberId === memberId ? undefined : gone('a different member has its peer URL');
+    const membership = await find();
+    return membership.memberId === memberId ? undefined : learnerLost('a different member has its peer URL');
   } catch (cause) {
     const error = toSyncerError(cause);
-    if (error.code === 'SEAT_MISSING') return gone('no member has its peer URL');
+    if (error.code === 'SEAT_MISSING') return learnerLost('no member has its peer URL');
     return error.code === 'SOURCE_CLUSTER_MISMATCH' ? error : undefined;
   }
 }
 
-function gone(reason: string): SyncerError {
+function learnerLost(reason: string): SyncerError {
   const text = `the source no longer knows the learner, and may have been restored from a backup: ${reason}`;
   return new SyncerError('SEAT_REMOVED', text);
 }

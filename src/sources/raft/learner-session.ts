@@ -5,16 +5,16 @@ import { retry } from '../../base/util/retry.ts';
 import type { RunContext } from '../../config/context.ts';
 import type { SourceSession, SourceStart } from '../../mirror/source/driver.ts';
 import type { SourceConsumer } from '../../mirror/source/stream.ts';
-import { closeStorage, closing, type Storage } from '../../storage/data-dir/storage.ts';
-import { takeSeat } from './acquire-learner.ts';
-import { expectFormerSeat } from './former-learner.ts';
-import type { SeatLead } from './ha/active-term.ts';
+import { closeStorage, runThenClose, type Storage } from '../../storage/data-dir/storage.ts';
+import { acquireLearner } from './acquire-learner.ts';
+import { verifyFormerLearner } from './former-learner.ts';
+import type { SharedLearnerTerm } from './ha/active-term.ts';
 import type { LogFeed } from './ha/log-feed.ts';
-import type { Seat } from './learner-member.ts';
-import { promotedSeat } from './learner-promoted.ts';
-import { readyForSeat } from './preflight/ready-to-join.ts';
-import { type OpenSeat, RaftSource } from './raft-source.ts';
-import { leaveSeat } from './remove-learner.ts';
+import type { LearnerMembership } from './learner-member.ts';
+import { promotedLearnerError } from './learner-promoted.ts';
+import { checkReadyToJoin } from './preflight/ready-to-join.ts';
+import { type OpenLearner, RaftSource } from './raft-source.ts';
+import { removeStoredLearner } from './remove-learner.ts';
 import { openSource, type SourceAccess } from './source-access.ts';
 
 const RETRY_MS = 2_000;
@@ -23,14 +23,14 @@ const REPLACE_DELAY_MS = { first: 100, last: 60_000 };
 
 export interface LearnerSessionOptions {
   /** undefined without --ha. */
-  readonly lead: SeatLead | undefined;
+  readonly activeTerm: SharedLearnerTerm | undefined;
   readonly snapshotOut: string | undefined;
   /** Aborted when the process stops or the instance is no longer active. */
   readonly signal: AbortSignal;
   readonly openStorage: (clusterId: bigint) => Promise<Storage>;
 }
 
-type Learner = Pick<OpenSeat, 'seat' | 'storage' | 'source'>;
+type AcquiredLearner = Pick<OpenLearner, 'membership' | 'storage' | 'source'>;
 
 /** Acquires the learner for mirror mode, and replaces it when its log is lost. */
 export class LearnerSession implements SourceSession {
@@ -53,35 +53,35 @@ export class LearnerSession implements SourceSession {
 
   async follow(start: SourceStart): Promise<void> {
     const { logger } = this.#context;
-    const { lead, signal } = this.#options;
-    using source = await openSource(this.#context, this.#note);
+    const { activeTerm, signal } = this.#options;
+    using source = await openSource(this.#context, this.#noteError);
     const learner = await this.#acquire(start, source);
     const close = async (): Promise<void> => {
       // Closing waits for passive instances that are copying the state, which may take minutes.
-      if (signal.aborted) await lead?.resign();
+      if (signal.aborted) await activeTerm?.resign();
       await closeStorage(learner.storage);
     };
-    await closing(() => this.#replicate(start, learner), close, logger);
+    await runThenClose(() => this.#replicate(start, learner), close, logger);
   }
 
   async release(): Promise<void> {
     this.#feed = undefined;
-    await this.#options.lead?.close();
+    await this.#options.activeTerm?.close();
   }
 
   caughtUp(): void {
-    this.#options.lead?.caughtUp();
+    this.#options.activeTerm?.caughtUp();
   }
 
   /** A learner whose log is lost cannot be resumed. With --join it is replaced. */
   async recover(error: SyncerError): Promise<boolean> {
     const { config, errors } = this.#context;
-    const { lead, signal } = this.#options;
+    const { activeTerm, signal } = this.#options;
     if (error.code !== 'LOG_LOST' || !config.join) return false;
     errors.report(error);
     this.#lostLearner = (await config.dataDir.identity.read())?.memberId;
     // Under --ha the shared record decides which learner is removed.
-    if (lead === undefined) await this.#removeLearner();
+    if (activeTerm === undefined) await this.#removeLearner();
     await pause(Math.random() * this.#replaceDelayMs, signal);
     this.#replaceDelayMs = Math.min(2 * this.#replaceDelayMs, REPLACE_DELAY_MS.last);
     return true;
@@ -89,7 +89,7 @@ export class LearnerSession implements SourceSession {
 
   async #removeLearner(): Promise<void> {
     const { logger } = this.#context;
-    const { memberId } = await retry(() => leaveSeat(this.#context), {
+    const { memberId } = await retry(() => removeStoredLearner(this.#context), {
       logger,
       signal: this.#options.signal,
       what: 'remove the learner',
@@ -103,21 +103,21 @@ export class LearnerSession implements SourceSession {
    * does not count against the source's deadline, and a damaged log does not leave a learner
    * behind.
    */
-  async #acquire(start: SourceStart, source: SourceAccess): Promise<Learner> {
+  async #acquire(start: SourceStart, source: SourceAccess): Promise<AcquiredLearner> {
     const { config } = this.#context;
-    const { lead, openStorage } = this.#options;
-    const clusterId = lead?.clusterId ?? (await config.dataDir.clusterId());
+    const { activeTerm, openStorage } = this.#options;
+    const clusterId = activeTerm?.clusterId ?? (await config.dataDir.clusterId());
     const storage =
-      lead?.takeStorage() ?? (clusterId === undefined ? undefined : await openStorage(clusterId));
+      activeTerm?.takeStorage() ?? (clusterId === undefined ? undefined : await openStorage(clusterId));
     try {
       const last = (await config.dataDir.identity.read())?.memberId;
-      const seat = await start.awaitSource(signal => this.#join(start, source, storage, signal));
+      const membership = await start.awaitSource(signal => this.#join(start, source, storage, signal));
       const isKnown = last !== undefined && storage !== undefined && hadMember(storage, last);
       for (const id of new Set([start.checkpoint?.seat, isKnown ? last : undefined])) {
         if (id === undefined) continue;
-        await start.awaitSource(signal => this.#verifyHistory(id, seat, source, signal));
+        await start.awaitSource(signal => this.#verifyHistory(id, membership, source, signal));
       }
-      return { seat, source, storage: storage ?? (await openStorage(seat.clusterId)) };
+      return { membership, source, storage: storage ?? (await openStorage(membership.clusterId)) };
     } catch (error) {
       if (storage !== undefined) await closeStorage(storage);
       throw error;
@@ -129,20 +129,20 @@ export class LearnerSession implements SourceSession {
     source: SourceAccess,
     storage: Storage | undefined,
     signal: AbortSignal,
-  ): Promise<Seat> {
-    const { lead } = this.#options;
-    const onRetry = this.#note;
-    const ready = async (clusterId: bigint): Promise<void> => {
-      await readyForSeat(this.#context, { source, storage, signal, onRetry, clusterId });
+  ): Promise<LearnerMembership> {
+    const { activeTerm } = this.#options;
+    const onRetry = this.#noteError;
+    const checkReady = async (clusterId: bigint): Promise<void> => {
+      await checkReadyToJoin(this.#context, { source, storage, signal, onRetry, clusterId });
       // Repeat the loop check, because one of the clusters may have been unreachable the first
       // time.
       await start.refuseReversed();
     };
-    if (lead === undefined || storage === undefined) {
-      return takeSeat(this.#context, source, { signal, onRetry, ready });
+    if (activeTerm === undefined || storage === undefined) {
+      return acquireLearner(this.#context, source, { signal, onRetry, checkReady });
     }
-    const [lostSeat, isHurried] = [this.#lostLearner, start.isUrgent];
-    return lead.takeSeat({ signal, onRetry, ready, source, storage, lostSeat, isHurried });
+    const [lostLearnerId, isUrgent] = [this.#lostLearner, start.isUrgent];
+    return activeTerm.acquire({ signal, onRetry, checkReady, source, storage, lostLearnerId, isUrgent });
   }
 
   /**
@@ -150,41 +150,41 @@ export class LearnerSession implements SourceSession {
    * source answers.
    */
   async #verifyHistory(
-    former: bigint,
-    seat: Seat,
+    formerId: bigint,
+    membership: LearnerMembership,
     source: SourceAccess,
     signal: AbortSignal,
   ): Promise<void> {
     const { config, logger } = this.#context;
     const { sourcePeers } = config;
     const { http } = source;
-    await retry(() => expectFormerSeat({ http, sourcePeers, seat, former, signal }), {
+    await retry(() => verifyFormerLearner({ http, sourcePeers, membership, formerId, signal }), {
       logger,
       signal,
       what: 'check whether the source knows the former learner',
       maxDelayMs: RETRY_MS,
-      onRetry: this.#note,
+      onRetry: this.#noteError,
     });
   }
 
-  async #replicate(start: SourceStart, { seat, storage, source }: Learner): Promise<void> {
+  async #replicate(start: SourceStart, { membership, storage, source }: AcquiredLearner): Promise<void> {
     const { config } = this.#context;
-    const { lead, snapshotOut, signal } = this.#options;
+    const { activeTerm, snapshotOut, signal } = this.#options;
     let recording: Promise<void> | undefined;
-    const learner: OpenSeat = {
-      seat,
+    const learner: OpenLearner = {
+      membership,
       storage,
       source,
       snapshotOut,
-      isDeaf: silentMs => lead?.isDeaf(silentMs) === true,
+      hasLostSource: silentMs => activeTerm?.hasLostSource(silentMs) === true,
       onPromoted: () => {
-        recording = this.#recordPromoted(seat.memberId);
+        recording = this.#recordPromoted(membership.memberId);
       },
-      expectSeat: async former => {
-        if (former === start.checkpoint?.seat) return;
+      checkFormerLearner: async formerId => {
+        if (formerId === start.checkpoint?.seat) return;
         const { sourcePeers } = config;
         const { http } = source;
-        await expectFormerSeat({ http, sourcePeers, seat, former, signal }).catch(error => {
+        await verifyFormerLearner({ http, sourcePeers, membership, formerId, signal }).catch(error => {
           // If the source has died it sends nothing more, and the entries already received must not
           // wait for it.
           if (!isRetried(toSyncerError(error).code)) throw error;
@@ -198,10 +198,10 @@ export class LearnerSession implements SourceSession {
     };
     try {
       const outcome = await start.replicate({ storage, openStream });
-      if (outcome === 'stopped') await lead?.handOver(seat, storage);
+      if (outcome === 'stopped') await activeTerm?.handOver(membership, storage);
     } catch (error) {
       if (toSyncerError(error).code !== 'SEAT_PROMOTED') throw error;
-      throw await promotedSeat(config, source.client, seat.memberId);
+      throw await promotedLearnerError(config, source.client, membership.memberId);
     } finally {
       await recording;
     }
@@ -210,15 +210,15 @@ export class LearnerSession implements SourceSession {
   /** Without this record, the next start would add another learner. */
   async #recordPromoted(memberId: bigint): Promise<void> {
     const { config, logger } = this.#context;
-    const { lead } = this.#options;
+    const { activeTerm } = this.#options;
     try {
-      await (lead?.notePromoted(memberId) ?? config.dataDir.seatsPromoted.add(memberId));
+      await (activeTerm?.recordPromoted(memberId) ?? config.dataDir.promotedLearners.add(memberId));
     } catch (error) {
       logger.error({ reason: errorText(error) }, 'could not record that the learner was promoted to voter');
     }
   }
 
-  readonly #note = (error: SyncerError): void => void this.#context.errors.note(error);
+  readonly #noteError = (error: SyncerError): void => void this.#context.errors.record(error);
 }
 
 /** Returns true when the state lists the ID as a current or removed member of the source. */

@@ -1,11 +1,11 @@
 import type { SourceStats } from '../../mirror/source/stream.ts';
-import type { Seat } from './learner-member.ts';
+import type { LearnerMembership } from './learner-member.ts';
 import type { SourceLink } from './source-link.ts';
 
 /** Returns the status fields and counters of the learner's connection. Used in both modes. */
 export function learnerStats(
   { learner, node, transport, waitingMs }: SourceLink,
-  { clusterId, memberId }: Seat,
+  { clusterId, memberId }: LearnerMembership,
 ): Omit<SourceStats, 'backlog' | 'isBacklogFull' | 'sections'> {
   const { stats } = transport;
   const peers = transport.peers();

@@ -32,7 +32,7 @@ export async function askMember(
   let failure = 'it has no peer URL';
   for (const url of member.peerUrls) {
     try {
-      return await ask(http, clusterId, member, url);
+      return await queryUrl(http, clusterId, member, url);
     } catch (error) {
       failure = errorText(error);
     }
@@ -40,7 +40,7 @@ export async function askMember(
   return { failure };
 }
 
-async function ask(
+async function queryUrl(
   http: PeerHttp,
   clusterId: bigint,
   member: Member,
@@ -49,7 +49,7 @@ async function ask(
   const view = await fetchMembers(http, url);
   // /version does not include a cluster ID, and the address may now belong to another cluster.
   if (view.clusterId !== clusterId) throw new Error(`${url} belongs to another cluster`);
-  const { server, cluster } = versionsOf(await text(http, peerUrl(url, '/version')));
+  const { server, cluster } = parseVersionResponse(await fetchText(http, peerUrl(url, '/version')));
   const asksDowngrade = !member.isLearner && !server.startsWith('3.4.');
   return {
     server,
@@ -60,19 +60,19 @@ async function ask(
 }
 
 async function isDowngrading(http: PeerHttp, url: string): Promise<boolean> {
-  const said = (await text(http, peerUrl(url, '/downgrade/enabled'))).trim();
-  if (said !== 'true' && said !== 'false') throw new Error(`${url} returned an invalid downgrade status`);
-  return said === 'true';
+  const answer = (await fetchText(http, peerUrl(url, '/downgrade/enabled'))).trim();
+  if (answer !== 'true' && answer !== 'false') throw new Error(`${url} returned an invalid downgrade status`);
+  return answer === 'true';
 }
 
-async function text(http: PeerHttp, url: string): Promise<string> {
+async function fetchText(http: PeerHttp, url: string): Promise<string> {
   const { status, body } = await http.get(url);
   if (status !== 200) throw new Error(`${url} returned HTTP status ${status}`);
   return body.toString('utf8');
 }
 
 /** Parses a /version response. Throws if it is malformed. */
-export function versionsOf(body: string): { readonly server: string; readonly cluster: string } {
+export function parseVersionResponse(body: string): { readonly server: string; readonly cluster: string } {
   const { etcdserver, etcdcluster } = JSON.parse(body) as Record<string, unknown>;
   if (typeof etcdserver !== 'string' || typeof etcdcluster !== 'string') {
     throw new Error('/version did not return the server and cluster versions');

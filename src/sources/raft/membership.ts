@@ -9,16 +9,16 @@ import {
   decodeConfChangeContext,
 } from '../../etcd/wire/conf-change.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
-import type { Seat } from './learner-member.ts';
+import type { LearnerMembership } from './learner-member.ts';
 
 /** What a committed conf change means for the learner. */
-type MembershipNews = 'none' | 'peers' | 'removed' | 'promoted';
+type ConfChangeEffect = 'none' | 'peers' | 'removed' | 'promoted';
 
 /**
  * Tracks the members that the transport connects to, by applying conf changes as they commit. This
  * is separate from the membership in the state, which only advances with the destination.
  */
-export class Membership {
+export class PeerTracker {
   readonly #self: Member;
   readonly #semantics: (entry: Entry) => Semantics;
   readonly #removedBefore: () => ReadonlySet<bigint>;
@@ -31,7 +31,7 @@ export class Membership {
    *   learner joined or within a snapshot
    */
   constructor(
-    { memberId, peerUrls, isVoter, others }: Omit<Seat, 'clusterId'>,
+    { memberId, peerUrls, isVoter, others }: Omit<LearnerMembership, 'clusterId'>,
     semantics: (entry: Entry) => Semantics,
     removedBefore: () => ReadonlySet<bigint>,
   ) {
@@ -61,7 +61,7 @@ export class Membership {
    * learners than configured here), or if the entry cannot arrive until the new URL is dialed. The
    * list may be stale, so known URLs are kept until an entry replaces them.
    */
-  listed(members: readonly Member[]): boolean {
+  merge(members: readonly Member[]): boolean {
     const { members: known } = this.#state;
     const removed = new Set([...this.#state.removed, ...this.#removedBefore()]);
     const missed = members.flatMap(member => {
@@ -78,7 +78,7 @@ export class Membership {
    * Applies a committed conf change. Changes that the source rejects have no effect, nor do changes
    * from before discovery, which only repeat what is already known.
    */
-  apply(entry: Entry): MembershipNews {
+  apply(entry: Entry): ConfChangeEffect {
     const { type, nodeId, context } = decodeConfChange(entry.data);
     if (nodeId === this.#self.id) {
       if (type === ConfChangeType.RemoveNode) return 'removed';

@@ -1,66 +1,66 @@
 import { utf8ToByteString } from '../../base/model/bytes.ts';
-import { seatKey } from '../../mirror/ha/leader-key.ts';
-import { readSeatRecord } from '../../mirror/ha/learner-record.ts';
-import type { LeftOver, LeftOverOptions } from '../../mirror/source/source.ts';
-import type { End, GivenUp, Steps } from '../../mirror/source/stream.ts';
+import { learnerRecordKey } from '../../mirror/ha/leader-key.ts';
+import { readLearnerRecord } from '../../mirror/ha/learner-record.ts';
+import type { OfflineSource, OfflineSourceOptions } from '../../mirror/source/source.ts';
+import type { ReplicationEnd, RetireResult, SourceEntries } from '../../mirror/source/stream.ts';
 import type { Checkpoint } from '../../mirror/writer/types.ts';
 import {
   closeStorage,
-  keptIndex,
+  localStateIndex,
   openStorage,
   type Storage,
 } from '../../storage/data-dir/storage.ts';
-import { RaftSteps } from './entries/raft-entries.ts';
-import { Settler } from './entries/settler.ts';
-import { giveUpSeat } from './retire-learner.ts';
+import { RaftEntries } from './entries/raft-entries.ts';
+import { AmbiguityResolver } from './entries/settler.ts';
+import { retireLearner } from './retire-learner.ts';
 import { SourceVersions } from './source-versions.ts';
 
 /**
  * The raft source without a connection, for an offline promotion. It serves the entries in the
  * local log that are known to be committed.
  */
-export class RaftLeftOver implements LeftOver {
-  readonly kept: Storage;
-  readonly steps: Steps;
-  readonly #options: LeftOverOptions;
+export class RaftOfflineSource implements OfflineSource {
+  readonly local: Storage;
+  readonly entries: SourceEntries;
+  readonly #options: OfflineSourceOptions;
   readonly #versions: SourceVersions;
   #committed: number;
 
-  private constructor(options: LeftOverOptions, storage: Storage) {
+  private constructor(options: OfflineSourceOptions, storage: Storage) {
     const { logger } = options;
     const { state, log, settled } = storage;
     this.#options = options;
-    this.kept = storage;
+    this.local = storage;
     const voters = [...state.membership.members.values()].filter(({ isLearner }) => !isLearner);
     this.#versions = new SourceVersions(options, {
       voters: () => Math.max(1, voters.length),
       // Without a leader there is no way to learn when the members started running these versions,
       // so any entry may predate them.
       sourceIndex: async () => undefined,
-      onRefused: () => undefined,
+      onUnsupported: () => undefined,
     });
-    this.steps = new RaftSteps({
+    this.entries = new RaftEntries({
       log,
       state,
       profile: () =>
         this.#versions.profileAt(state.resolved.index + 1, state.membership.clusterVersion),
-      settler: new Settler({ reference: undefined, settled, logger }),
+      resolver: new AmbiguityResolver({ reference: undefined, settled, logger }),
     });
     // After a reset, the log's commit index may be beyond its last entry.
     const commit = Math.min(log.hardState.commit, log.lastIndex);
-    this.#committed = Math.max(commit, keptIndex(storage));
+    this.#committed = Math.max(commit, localStateIndex(storage));
   }
 
-  static async open(options: LeftOverOptions): Promise<RaftLeftOver> {
+  static async open(options: OfflineSourceOptions): Promise<RaftOfflineSource> {
     const { dataDir, logMaxSize } = options.config;
     const storage = await openStorage(dataDir, options.clusterId, logMaxSize, () => undefined);
-    const leftOver = new RaftLeftOver(options, storage);
-    leftOver.#versions.learned(await leftOver.#versions.recall());
-    return leftOver;
+    const source = new RaftOfflineSource(options, storage);
+    source.#versions.update(await source.#versions.load());
+    return source;
   }
 
   get received(): number {
-    return Math.max(this.kept.log.lastIndex, this.#committed);
+    return Math.max(this.local.log.lastIndex, this.#committed);
   }
 
   get committed(): number {
@@ -68,28 +68,28 @@ export class RaftLeftOver implements LeftOver {
   }
 
   get sourceCommitted(): number {
-    return Math.max(this.#committed, this.kept.log.hardState.commit);
+    return Math.max(this.#committed, this.local.log.hardState.commit);
   }
 
-  met(checkpoint: Checkpoint): void {
-    const { log } = this.kept;
+  onCheckpoint(checkpoint: Checkpoint): void {
+    const { log } = this.local;
     // The local log may end before the checkpoint, or in uncommitted entries from a deposed leader.
     // Everything up to an entry from the checkpoint's own term is certainly in the source's log.
-    const shared = Math.min(checkpoint.index, log.lastIndex);
-    if (log.termAt(shared) === checkpoint.term) {
-      this.#committed = Math.max(this.#committed, shared);
+    const commonIndex = Math.min(checkpoint.index, log.lastIndex);
+    if (log.termAt(commonIndex) === checkpoint.term) {
+      this.#committed = Math.max(this.#committed, commonIndex);
     }
   }
 
-  async giveUp(end: End, signal: AbortSignal): Promise<GivenUp> {
-    const memberId = await seatLeft(this.#options);
+  async retire(end: ReplicationEnd, signal: AbortSignal): Promise<RetireResult> {
+    const memberId = await learnerToRetire(this.#options);
     const { clusterId } = this.#options;
-    return await giveUpSeat(this.#options, { clusterId, memberId, heard: undefined, end, signal });
+    return await retireLearner(this.#options, { clusterId, memberId, connection: undefined, end, signal });
   }
 
   async close(): Promise<void> {
     await this.#versions.idle();
-    await closeStorage(this.kept);
+    await closeStorage(this.local);
   }
 }
 
@@ -97,17 +97,17 @@ export class RaftLeftOver implements LeftOver {
  * Returns the ID of the learner to remove. With --ha the learner record overrides the data
  * directory, because another instance may have added a newer learner.
  */
-async function seatLeft({
+async function learnerToRetire({
   config,
   clusterId,
   client,
-}: LeftOverOptions): Promise<bigint | undefined> {
+}: OfflineSourceOptions): Promise<bigint | undefined> {
   const identity = await config.dataDir.identity.read();
   if (!config.ha) return identity?.memberId;
-  const key = seatKey(utf8ToByteString(config.checkpointPrefix), clusterId);
+  const key = learnerRecordKey(utf8ToByteString(config.checkpointPrefix), clusterId);
   // A promotion must not wait for the record. If it cannot be read, fall back to the data
   // directory.
-  const found = await readSeatRecord(client, key).catch(() => undefined);
+  const found = await readLearnerRecord(client, key).catch(() => undefined);
   // The record holds 0n while the first learner is being added.
   return found?.record?.memberId || identity?.memberId;
 }

@@ -14,11 +14,11 @@ export type HashPasswords = (
  */
 const MAX_WAITING_BYTES = 16 * 1024 * 1024;
 /** Passwords to hash before delivering the finished part of an append: about one second of work. */
-const PASSWORDS_AT_ONCE = 8;
+const PASSWORDS_PER_PART = 8;
 /** Number of hashes cached for entries that the leader resends. */
-const MAX_KNOWN = 4_096;
+const MAX_CACHED_HASHES = 4_096;
 
-interface Waiting {
+interface QueuedMessage {
   readonly message: Message;
   readonly bytes: number;
   /** Keyed by the position of the password's entry in the message. */
@@ -26,7 +26,7 @@ interface Waiting {
 }
 
 /** The hash of an entry's password; undefined if it could not be hashed. */
-interface Known {
+interface CachedHash {
   readonly term: number;
   readonly hash: string | undefined;
 }
@@ -37,12 +37,12 @@ interface Known {
  * are queued to preserve their order, and an append with many passwords is delivered in parts.
  * Hashes are cached, because a leader resends unacknowledged appends.
  */
-export class PasswordSealing {
+export class PasswordRedactor {
   readonly #hash: HashPasswords;
   readonly #deliver: (message: Message) => void;
-  readonly #waiting: Waiting[] = [];
+  readonly #waiting: QueuedMessage[] = [];
   /** Keyed by entry index, oldest first. */
-  readonly #known = new Map<number, Known>();
+  readonly #cache = new Map<number, CachedHash>();
   #bytes = 0;
   #isStopped = false;
 
@@ -55,13 +55,13 @@ export class PasswordSealing {
    * Delivers the message immediately, unless it contains a password or is an append that must queue
    * after one that does.
    */
-  take(received: Message): void {
+  push(received: Message): void {
     const passwords = new Map<number, Uint8Array>();
     const message = withoutSecrets(received, passwords);
     // Only appends queue. Unanswered heartbeats would make the learner look dead to the leader, and
     // raft tolerates reordering.
-    const mayPass = message.type !== MessageType.App || this.#waiting.length === 0;
-    if (passwords.size === 0 && mayPass) {
+    const canSkipQueue = message.type !== MessageType.App || this.#waiting.length === 0;
+    if (passwords.size === 0 && canSkipQueue) {
       this.#deliver(message);
       return;
     }
@@ -83,76 +83,76 @@ export class PasswordSealing {
   async #deliverAll(): Promise<void> {
     for (let next = this.#waiting[0]; next !== undefined; next = this.#waiting[0]) {
       for (const part of partsOf(next)) {
-        const sealed = await this.#sealed(part);
+        const hashed = await this.#withHashes(part);
         if (this.#isStopped) return;
-        this.#deliver(sealed);
+        this.#deliver(hashed);
       }
       this.#waiting.shift();
       this.#bytes -= next.bytes;
     }
   }
 
-  async #sealed({ message, passwords }: Omit<Waiting, 'bytes'>): Promise<Message> {
+  async #withHashes({ message, passwords }: Omit<QueuedMessage, 'bytes'>): Promise<Message> {
     if (passwords.size === 0) return message;
     const entries = [...message.entries];
-    const fresh = new Map<Entry, Uint8Array>();
-    for (const [place, password] of passwords) {
-      const entry = entries[place] as Entry;
-      if (this.#known.get(entry.index)?.term === entry.term) password.fill(0);
-      else fresh.set(entry, password);
+    const uncached = new Map<Entry, Uint8Array>();
+    for (const [position, password] of passwords) {
+      const entry = entries[position] as Entry;
+      if (this.#cache.get(entry.index)?.term === entry.term) password.fill(0);
+      else uncached.set(entry, password);
     }
-    if (fresh.size > 0) this.#keep([...fresh.keys()], await this.#hash([...fresh.values()]));
-    for (const place of passwords.keys()) {
-      const entry = entries[place] as Entry;
-      const hash = this.#known.get(entry.index)?.hash;
+    if (uncached.size > 0) this.#cacheHashes([...uncached.keys()], await this.#hash([...uncached.values()]));
+    for (const position of passwords.keys()) {
+      const entry = entries[position] as Entry;
+      const hash = this.#cache.get(entry.index)?.hash;
       if (hash !== undefined)
-        entries[place] = { ...entry, data: withPasswordHash(entry.data, hash) };
+        entries[position] = { ...entry, data: withPasswordHash(entry.data, hash) };
     }
     return { ...message, entries };
   }
 
-  #keep(entries: readonly Entry[], hashes: readonly (string | undefined)[]): void {
+  #cacheHashes(entries: readonly Entry[], hashes: readonly (string | undefined)[]): void {
     for (const [i, { index, term }] of entries.entries()) {
-      this.#known.delete(index);
-      this.#known.set(index, { term, hash: hashes[i] });
+      this.#cache.delete(index);
+      this.#cache.set(index, { term, hash: hashes[i] });
     }
-    for (const oldest of this.#known.keys()) {
-      if (this.#known.size <= MAX_KNOWN) break;
-      this.#known.delete(oldest);
+    for (const oldest of this.#cache.keys()) {
+      if (this.#cache.size <= MAX_CACHED_HASHES) break;
+      this.#cache.delete(oldest);
     }
   }
 }
 
 /** Splits an append into parts with few passwords each. Other messages are not split. */
-function* partsOf({ message, passwords }: Waiting): Generator<Omit<Waiting, 'bytes'>> {
+function* partsOf({ message, passwords }: QueuedMessage): Generator<Omit<QueuedMessage, 'bytes'>> {
   if (message.type !== MessageType.App) {
     yield { message, passwords };
     return;
   }
   let { index, logTerm } = message;
   let from = 0;
-  let held = new Map<number, Uint8Array>();
-  const cut = (to: number): Omit<Waiting, 'bytes'> => {
+  let partPasswords = new Map<number, Uint8Array>();
+  const partUpTo = (to: number): Omit<QueuedMessage, 'bytes'> => {
     const entries = message.entries.slice(from, to);
-    return { message: { ...message, index, logTerm, entries }, passwords: held };
+    return { message: { ...message, index, logTerm, entries }, passwords: partPasswords };
   };
-  for (const [place, { index: at, term }] of message.entries.entries()) {
-    const password = passwords.get(place);
-    if (password !== undefined) held.set(place - from, password);
-    if (held.size < PASSWORDS_AT_ONCE || place === message.entries.length - 1) continue;
-    yield cut(place + 1);
-    [index, logTerm, from, held] = [at, term, place + 1, new Map()];
+  for (const [position, { index: at, term }] of message.entries.entries()) {
+    const password = passwords.get(position);
+    if (password !== undefined) partPasswords.set(position - from, password);
+    if (partPasswords.size < PASSWORDS_PER_PART || position === message.entries.length - 1) continue;
+    yield partUpTo(position + 1);
+    [index, logTerm, from, partPasswords] = [at, term, position + 1, new Map()];
   }
-  yield cut(message.entries.length);
+  yield partUpTo(message.entries.length);
 }
 
 /** Modifying the entries is safe, because the learner never forwards them to another member. */
 function withoutSecrets(message: Message, passwords: Map<number, Uint8Array>): Message {
   if (message.entries.length === 0) return message;
-  const entries = redactEntries(message.entries, (place, password) => {
+  const entries = redactEntries(message.entries, (position, password) => {
     // If the field occurs twice, the last occurrence wins.
-    passwords.get(place)?.fill(0);
-    passwords.set(place, password);
+    passwords.get(position)?.fill(0);
+    passwords.set(position, password);
   });
   return { ...message, entries };
 }

@@ -3,7 +3,7 @@ import { type PublishForm, publishForm } from '../../raft/publish-form.ts';
 import type { MemberAnswer, NoAnswer } from './member-answers.ts';
 
 /** A consistent view of everything that the decision to publish depends on. */
-export interface PublishSurvey {
+export interface PublishInputs {
   readonly memberId: bigint;
   readonly name: string;
   /** The membership as of the locally applied entries. */
@@ -24,8 +24,8 @@ type PublishVerdict =
  * entry for an unknown member, or in an encoding that a member cannot decode, crashes that member
  * on every start. Any doubt therefore results in a refusal.
  */
-export function judgePublish(survey: PublishSurvey): PublishVerdict {
-  const { memberId, name, membership, others, answers } = survey;
+export function decidePublish(inputs: PublishInputs): PublishVerdict {
+  const { memberId, name, membership, others, answers } = inputs;
   const { members, removed, clusterVersion } = membership;
   const own = members.get(memberId);
   if (removed.has(memberId)) return refused('the learner was removed');
@@ -34,28 +34,28 @@ export function judgePublish(survey: PublishSurvey): PublishVerdict {
   if (own.name === name && own.clientUrls.length === 0) return { kind: 'published' };
   const known = [...members.keys()].filter(id => id !== memberId);
   if (!sameIds(known, others)) return refused('the membership is changing');
-  const given: MemberAnswer[] = [];
+  const validAnswers: MemberAnswer[] = [];
   for (const id of known) {
     const answer = answers.get(id);
-    const who = `member ${id.toString(16)}`;
-    if (answer === undefined) return refused(`${who} was not queried`);
-    if ('failure' in answer) return refused(`${who} does not answer: ${answer.failure}`);
-    const flaw = answerFlaw(answer, survey);
-    if (flaw !== undefined) return refused(`${who} ${flaw}`);
-    given.push(answer);
+    const label = `member ${id.toString(16)}`;
+    if (answer === undefined) return refused(`${label} was not queried`);
+    if ('failure' in answer) return refused(`${label} does not answer: ${answer.failure}`);
+    const problem = answerProblem(answer, inputs);
+    if (problem !== undefined) return refused(`${label} ${problem}`);
+    validAnswers.push(answer);
   }
   const form = publishForm(
-    given.map(({ server }) => server),
+    validAnswers.map(({ server }) => server),
     clusterVersion,
   );
   if (typeof form !== 'string') return refused(form.refused);
-  const seen = known.map((id, i) => `${id.toString(16)}=${given[i]?.server}`).sort();
-  return { kind: 'allowed', form, facts: [form, clusterVersion, ...seen].join(' ') };
+  const memberVersions = known.map((id, i) => `${id.toString(16)}=${validAnswers[i]?.server}`).sort();
+  return { kind: 'allowed', form, facts: [form, clusterVersion, ...memberVersions].join(' ') };
 }
 
-function answerFlaw(
+function answerProblem(
   answer: MemberAnswer,
-  { memberId, membership }: PublishSurvey,
+  { memberId, membership }: PublishInputs,
 ): string | undefined {
   const { cluster, downgrade, members } = answer;
   const { clusterVersion } = membership;

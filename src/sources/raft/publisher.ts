@@ -6,11 +6,11 @@ import { encodeMemberAttrSet, encodeV2Attributes } from '../../etcd/wire/member-
 import type { PublishForm } from '../../raft/publish-form.ts';
 import type { PublishStatus } from '../../server/status/source-status.ts';
 import type { MemberAnswer, NoAnswer } from './member-answers.ts';
-import { judgePublish } from './publish-verdict.ts';
+import { decidePublish } from './publish-verdict.ts';
 import { requestId } from './request-id.ts';
 
 /** Interval between polls of the members. Two consecutive polls must agree. */
-const LOOK_MS = 5_000;
+const POLL_MS = 5_000;
 /** How long to wait for a proposal to commit before repeating it. A leader change can drop it. */
 const REPEAT_MS = 30_000;
 
@@ -33,7 +33,7 @@ export interface PublisherOptions {
   /** Monotonic milliseconds. */
   readonly now: () => number;
   /** Defaults to POLL_MS. */
-  readonly lookMs?: number;
+  readonly pollMs?: number;
 }
 
 /**
@@ -45,7 +45,7 @@ export class Publisher {
   #status: PublishStatus = { state: 'waiting' };
   #proposedMs = Number.NEGATIVE_INFINITY;
   /** The result of the previous poll, if it allowed a proposal. */
-  #before: { readonly facts: string; readonly commit: number } | undefined;
+  #previous: { readonly facts: string; readonly commit: number } | undefined;
 
   constructor(options: PublisherOptions) {
     this.#options = options;
@@ -60,58 +60,58 @@ export class Publisher {
    * unreachable members do not cause a rejection.
    */
   async run(signal: AbortSignal): Promise<void> {
-    const { lookMs = LOOK_MS } = this.#options;
-    while (!signal.aborted && !(await this.#look(signal))) {
-      await sleep(lookMs, undefined, { signal }).catch(() => undefined);
+    const { pollMs = POLL_MS } = this.#options;
+    while (!signal.aborted && !(await this.#poll(signal))) {
+      await sleep(pollMs, undefined, { signal }).catch(() => undefined);
     }
   }
 
   /** Returns true once the name is published. */
-  async #look(signal: AbortSignal): Promise<boolean> {
+  async #poll(signal: AbortSignal): Promise<boolean> {
     const { isReady, others, ask, commit, now } = this.#options;
-    const waitsForEntry = now() - this.#proposedMs < REPEAT_MS;
-    const asked = waitsForEntry ? [] : others();
-    const before = isReady() ? this.#before : undefined;
-    this.#before = undefined;
-    const seenCommit = commit();
+    const isProposalPending = now() - this.#proposedMs < REPEAT_MS;
+    const targets = isProposalPending ? [] : others();
+    const previous = isReady() ? this.#previous : undefined;
+    this.#previous = undefined;
+    const commitAtPoll = commit();
     const answers = new Map<bigint, MemberAnswer | NoAnswer>();
     if (isReady()) {
-      await Promise.all(asked.map(async member => answers.set(member.id, await ask(member))));
+      await Promise.all(targets.map(async member => answers.set(member.id, await ask(member))));
     }
     if (signal.aborted || !isReady()) return false;
     // There is no await between here and the proposal, so the inputs cannot change after the
     // decision.
-    const verdict = judgePublish({ ...this.#facts(), answers });
-    if (verdict.kind === 'published') this.#published();
-    else if (waitsForEntry) return false;
-    else if (verdict.kind === 'refused') this.#refused(verdict.reason);
-    else if (before?.facts !== verdict.facts) this.#allowed(verdict.facts, seenCommit);
-    else if (this.#options.resolved() < before.commit) this.#allowed(verdict.facts, before.commit);
+    const verdict = decidePublish({ ...this.#inputs(), answers });
+    if (verdict.kind === 'published') this.#markPublished();
+    else if (isProposalPending) return false;
+    else if (verdict.kind === 'refused') this.#markRefused(verdict.reason);
+    else if (previous?.facts !== verdict.facts) this.#markAllowed(verdict.facts, commitAtPoll);
+    else if (this.#options.resolved() < previous.commit) this.#markAllowed(verdict.facts, previous.commit);
     else this.#propose(verdict.form);
     return verdict.kind === 'published';
   }
 
-  #facts() {
+  #inputs() {
     const { memberId, name, membership, others } = this.#options;
     return { memberId, name, membership: membership(), others: others().map(({ id }) => id) };
   }
 
-  #published(): void {
+  #markPublished(): void {
     const { logger, name } = this.#options;
     logger.info({ name }, "published the learner's name");
     this.#status = { state: 'published' };
   }
 
   /** Records a refusal, and reports it when the reason has changed. */
-  #refused(reason: string): void {
+  #markRefused(reason: string): void {
     if (this.#status.reason !== reason) {
       this.#options.report(new SyncerError('PUBLISH_REFUSED', `did not publish the learner's name: ${reason}`));
     }
     this.#status = { state: 'refused', reason };
   }
 
-  #allowed(facts: string, commit: number): void {
-    this.#before = { facts, commit };
+  #markAllowed(facts: string, commit: number): void {
+    this.#previous = { facts, commit };
     this.#status = { state: 'waiting' };
   }
 

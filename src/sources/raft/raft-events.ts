@@ -49,7 +49,7 @@ export class RaftEvents {
         logger.info({ leader: event.leader.toString(16), term: event.term }, 'following a leader');
         return;
       case 'lost-log':
-        this.#logLost(event.acknowledged, event.last);
+        this.#handleLostLog(event.acknowledged, event.last);
         return;
       case 'diverged': {
         const text = `entry ${event.index} at the source differs from the one it committed earlier: the source was restored, rebuilt, or forced to continue without its last writes`;
@@ -57,10 +57,10 @@ export class RaftEvents {
         return;
       }
       case 'behind':
-        void this.#compareHistory(event.commit, event.outdated);
+        void this.#compareHistory(event.commit, event.staleLeader);
         return;
       case 'read-index':
-        readIndex.answered(event.context, event.index);
+        readIndex.handleResponse(event.context, event.index);
         return;
       case 'vote':
         metrics.add('etcd_syncer_votes_total', 1, { granted: String(event.granted) });
@@ -95,10 +95,10 @@ export class RaftEvents {
     const { readIndex, signal, onFailed } = this.#options;
     this.#isComparing = true;
     const timeoutMs = outdated === undefined ? HISTORY_MS : OUTDATED_MS;
-    const told = await readIndex.ask(timeoutMs, signal, outdated);
+    const leaderCommit = await readIndex.request(timeoutMs, signal, outdated);
     this.#isComparing = false;
-    if (told === undefined || told >= commit) return;
-    const text = `the source's commit index went back to ${told} from ${commit}`;
+    if (leaderCommit === undefined || leaderCommit >= commit) return;
+    const text = `the source's commit index went back to ${leaderCommit} from ${commit}`;
     onFailed(new SyncerError('SOURCE_HISTORY_DIVERGED', text));
   }
 
@@ -108,7 +108,7 @@ export class RaftEvents {
    * replaced, if the options allow adding a new one. It is kept while no member can connect to it,
    * because a new learner would be just as unreachable.
    */
-  #logLost(acknowledged: number, last: number): void {
+  #handleLostLog(acknowledged: number, last: number): void {
     const { config, errors } = this.#context;
     const text = `the leader expects the learner to have entry ${acknowledged}, but the local log ends at ${last}`;
     const error = new SyncerError('LOG_LOST', text);

@@ -7,7 +7,7 @@ import type { Learner } from '../../raft/learner.ts';
 import type { RaftEvent, Ready } from '../../raft/types.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import { FirstAppends, type FirstAppendsOptions } from './first-appends.ts';
-import { type HashPasswords, PasswordSealing } from './password-sealing.ts';
+import { type HashPasswords, PasswordRedactor } from './password-sealing.ts';
 
 const TICK_MS = 50;
 /**
@@ -21,18 +21,18 @@ const TAIL_READ_BYTES = 1024 * 1024;
  * are read more slowly, which loses no time because the disk is the bottleneck. Dropping them
  * instead would make the leader send them repeatedly.
  */
-const BEHIND_BYTES = 64 * 1024 * 1024;
+const DISK_BACKLOG_BYTES = 64 * 1024 * 1024;
 /**
  * Above this the disk is considered hung and appends are dropped. A leader would send 512 MiB
  * before waiting for a response.
  */
-const MAX_UNWRITTEN_BYTES = 2 * BEHIND_BYTES;
+const MAX_UNWRITTEN_BYTES = 2 * DISK_BACKLOG_BYTES;
 /**
  * Minimum interval between heartbeat responses while appends are dropped, because a probing leader
  * resends its append for each one. It is below etcd's election timeout, within which the leader
  * must get a response if the learner has just been promoted to voter.
  */
-const FULL_ANSWER_MS = 800;
+const THROTTLED_RESPONSE_MS = 800;
 
 /** Callbacks from `RaftNode` to its owner. They must not throw. */
 interface RaftNodeEvents {
@@ -77,7 +77,7 @@ export interface RaftNodeOptions {
  */
 export class RaftNode {
   readonly #options: RaftNodeOptions;
-  readonly #sealing: PasswordSealing;
+  readonly #redactor: PasswordRedactor;
   readonly #firstAppends: FirstAppends;
   readonly #confChanges: Entry[] = [];
   /** Notified when `received` has changed. */
@@ -89,14 +89,14 @@ export class RaftNode {
   #timer: NodeJS.Timeout | undefined;
   #idle: Promise<void> = Promise.resolve();
   #droppedAppends = 0;
-  #answeredMs = Number.NEGATIVE_INFINITY;
+  #lastResponseMs = Number.NEGATIVE_INFINITY;
   /** The term whose leader gets no responses, and until when. */
   #ignored = { term: 0, untilMs: 0 };
   #received: number;
 
   constructor(options: RaftNodeOptions) {
     this.#options = options;
-    this.#sealing = new PasswordSealing(options.hashPasswords, message => this.#step(message));
+    this.#redactor = new PasswordRedactor(options.hashPasswords, message => this.#step(message));
     this.#firstAppends = new FirstAppends({
       learner: options.learner,
       log: options.log,
@@ -120,7 +120,7 @@ export class RaftNode {
 
   /** True if more bytes are waiting to be written than a healthy disk would allow. */
   get isDiskBehind(): boolean {
-    return this.#options.log.unwrittenBytes > BEHIND_BYTES;
+    return this.#options.log.unwrittenBytes > DISK_BACKLOG_BYTES;
   }
 
   /** Number of appends dropped because the log was full or the disk hung. */
@@ -161,7 +161,7 @@ export class RaftNode {
   receive(received: Message): void {
     // A MsgSnap is only meaningful together with its database file; see `offerSnapshot`.
     if (this.#failed || received.type === MessageType.Snap) return;
-    this.#sealing.take(received);
+    this.#redactor.push(received);
   }
 
   #step(message: Message): void {
@@ -173,7 +173,7 @@ export class RaftNode {
       if (this.#isLogFull) this.#options.events.onLogFull?.();
       return;
     }
-    if (message.type === MessageType.App && this.#firstAppends.holds(message)) return;
+    if (message.type === MessageType.App && this.#firstAppends.holdBack(message)) return;
     this.#handle(this.#options.learner.step(message, this.#options.now()));
   }
 
@@ -203,7 +203,7 @@ export class RaftNode {
     this.#confChanges.length = 0;
     this.#received = log.lastIndex;
     this.#arrival.notify();
-    this.#firstAppends.tookSnapshot();
+    this.#firstAppends.snapshotInstalled();
     this.#handle(learner.snapshotInstalled(log.terms));
   }
 
@@ -213,9 +213,9 @@ export class RaftNode {
    * (Progress.RecentActive and IsPaused). Responses resume early if the leader changes, sends
    * entries after all, or promotes the learner to voter.
    */
-  ignoreLeader(forMs: number): void {
+  ignoreLeader(durationMs: number): void {
     const { learner, now } = this.#options;
-    this.#ignored = { term: learner.term, untilMs: now() + forMs };
+    this.#ignored = { term: learner.term, untilMs: now() + durationMs };
   }
 
   installFailed(): void {
@@ -236,20 +236,20 @@ export class RaftNode {
   /** Stops the timer and waits until everything written is durable. */
   async stop(): Promise<void> {
     clearInterval(this.#timer);
-    this.#sealing.stop();
+    this.#redactor.stop();
     await this.#firstAppends.idle();
     await this.#idle;
   }
 
-  #mayAnswer({ type, term }: Message): boolean {
+  #mayRespond({ type, term }: Message): boolean {
     const { now, isVoter } = this.#options;
     const nowMs = now();
     const isToLeader = type === MessageType.HeartbeatResp || type === MessageType.AppResp;
     const isIgnored = term === this.#ignored.term && nowMs < this.#ignored.untilMs;
     if (isToLeader && isIgnored && !isVoter()) return false;
     if (type !== MessageType.HeartbeatResp || !this.#dropsAppends) return true;
-    if (nowMs - this.#answeredMs < FULL_ANSWER_MS) return false;
-    this.#answeredMs = nowMs;
+    if (nowMs - this.#lastResponseMs < THROTTLED_RESPONSE_MS) return false;
+    this.#lastResponseMs = nowMs;
     return true;
   }
 
@@ -279,8 +279,8 @@ export class RaftNode {
       this.#fail(error);
       return;
     }
-    const answers = ready.immediate.filter(answer => this.#mayAnswer(answer));
-    if (answers.length > 0) send(answers);
+    const responses = ready.immediate.filter(response => this.#mayRespond(response));
+    if (responses.length > 0) send(responses);
     for (const event of ready.events) events.onEvent(event);
     if (ready.commit > this.#commit) {
       this.#commit = ready.commit;

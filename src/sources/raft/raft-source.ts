@@ -2,15 +2,15 @@ import type { Position } from '../../base/model/position.ts';
 import type { RunContext } from '../../config/context.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
 import type {
-  End,
-  GivenUp,
+  ReplicationEnd,
+  RetireResult,
   IncomingSnapshot,
   SourceConsumer,
   SourceContact,
-  SourceStand,
+  SourceProgress,
   SourceStats,
   SourceStream,
-  Steps,
+  SourceEntries,
   StreamIdentity,
 } from '../../mirror/source/stream.ts';
 import { hasV2Keys, V2Keys } from '../../mirror/source/v2-keys.ts';
@@ -18,29 +18,29 @@ import type { Checkpoint } from '../../mirror/writer/types.ts';
 import type { SourceSections } from '../../server/status/source-status.ts';
 import { LogSpace } from '../../storage/data-dir/log-space.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
-import { RaftSteps } from './entries/raft-entries.ts';
+import { RaftEntries } from './entries/raft-entries.ts';
 import { ReferenceMember } from './entries/reference-member.ts';
-import { Settler } from './entries/settler.ts';
+import { AmbiguityResolver } from './entries/settler.ts';
 import type { FeedPositions } from './ha/feed-frames.ts';
 import { LogFeed } from './ha/log-feed.ts';
 import { countWrites } from './late-writes.ts';
 import { learnerStats } from './learner-stats.ts';
-import { giveUpSeat, type HeardSource } from './retire-learner.ts';
+import { retireLearner, type LearnerConnection } from './retire-learner.ts';
 import { SourceLink, type SourceLinkOptions } from './source-link.ts';
 
 /** The learner's membership, together with the storage and clients opened for it. */
-export interface OpenSeat
-  extends Pick<SourceLinkOptions, 'seat' | 'source' | 'storage' | 'snapshotOut' | 'onPromoted'> {
+export interface OpenLearner
+  extends Pick<SourceLinkOptions, 'membership' | 'source' | 'storage' | 'snapshotOut' | 'onPromoted'> {
   /**
    * With --ha, returns true if this long without contact means that the instance has lost the
    * source.
    */
-  readonly isDeaf?: (silentMs: number | undefined) => boolean;
+  readonly hasLostSource?: (silentMs: number | undefined) => boolean;
   /**
    * Verifies that the source also knows this former learner. Throws SOURCE_HISTORY_DIVERGED if it
    * does not.
    */
-  readonly expectSeat: (former: bigint) => Promise<void>;
+  readonly checkFormerLearner: (formerId: bigint) => Promise<void>;
 }
 
 /**
@@ -48,18 +48,18 @@ export interface OpenSeat
  * works out their effects. With --ha, passive instances follow the log through `feed`.
  */
 export class RaftSource implements SourceStream {
-  readonly steps: Steps;
+  readonly entries: SourceEntries;
   /** Streams the log to passive instances. */
   readonly feed: LogFeed;
   readonly v2Keys: V2Keys;
-  readonly #options: OpenSeat;
+  readonly #options: OpenLearner;
   readonly #context: RunContext;
   readonly #consumer: SourceConsumer;
   readonly #storage: Storage;
   readonly #link: SourceLink;
   readonly #space: LogSpace;
 
-  constructor(context: RunContext, options: OpenSeat, consumer: SourceConsumer) {
+  constructor(context: RunContext, options: OpenLearner, consumer: SourceConsumer) {
     const { config, logger, errors } = context;
     const { storage, source } = options;
     const { log, state, settled } = storage;
@@ -69,7 +69,7 @@ export class RaftSource implements SourceStream {
     this.#storage = storage;
     this.v2Keys = new V2Keys(error => errors.report(error));
     this.#link = new SourceLink(context, {
-      seat: options.seat,
+      membership: options.membership,
       source,
       storage,
       snapshotOut: options.snapshotOut,
@@ -81,10 +81,10 @@ export class RaftSource implements SourceStream {
         consumer.onCommitted(commit);
         this.feed.notify();
       },
-      onLeaderCommit: consumer.onStand,
-      onSnapshot: consumer.onPicture,
-      onV2Keys: () => this.v2Keys.found(),
-      onLogFull: () => this.#space.full(),
+      onLeaderCommit: consumer.onSourceProgress,
+      onSnapshot: consumer.onSnapshotReady,
+      onV2Keys: () => this.v2Keys.recordFound(),
+      onLogFull: () => this.#space.handleFull(),
       onFailed: consumer.onFailed,
     });
     this.feed = new LogFeed({
@@ -102,25 +102,25 @@ export class RaftSource implements SourceStream {
       errors,
       onFailed: consumer.onFailed,
     });
-    const steps = new RaftSteps({
+    const steps = new RaftEntries({
       log,
       state,
       profile: () => this.#link.profileAt(state.resolved.index + 1),
-      settler: new Settler({
+      resolver: new AmbiguityResolver({
         reference: source.reference && new ReferenceMember(source.reference),
         settled,
         logger,
       }),
     });
-    this.steps = {
+    this.entries = {
       read: (from, to) => steps.read(from, to),
-      decide: step => steps.decide(step as Entry),
-      skipped: () => this.v2Keys.passedOver(),
+      decide: entry => steps.decide(entry as Entry),
+      skipped: () => this.v2Keys.recordSkipped(),
     };
   }
 
   get identity(): StreamIdentity {
-    const { clusterId, memberId } = this.#options.seat;
+    const { clusterId, memberId } = this.#options.membership;
     // Until the entry that added the learner has been applied, the learner may belong to a
     // different history.
     const isMemberProven = this.#storage.state.membership.members.has(memberId);
@@ -131,7 +131,7 @@ export class RaftSource implements SourceStream {
     return this.#link.node.commit;
   }
 
-  get progress(): SourceStand {
+  get progress(): SourceProgress {
     return this.#link.leaderCommit;
   }
 
@@ -148,10 +148,10 @@ export class RaftSource implements SourceStream {
     const { publisher } = this.#link;
     const sections: SourceSections = {
       ...(publisher && { publish: publisher.status }),
-      ...(this.v2Keys.areThere && { v2_keys: { writes: this.v2Keys.writes } }),
+      ...(this.v2Keys.exist && { v2_keys: { writes: this.v2Keys.writes } }),
     };
     return {
-      ...learnerStats(this.#link, this.#options.seat),
+      ...learnerStats(this.#link, this.#options.membership),
       backlog: this.#storage.log,
       isBacklogFull: this.#storage.log.sizeBytes >= this.#context.config.logMaxSize,
       sections,
@@ -159,11 +159,11 @@ export class RaftSource implements SourceStream {
   }
 
   async start(signal: AbortSignal): Promise<void> {
-    const { seat } = this.#options;
-    const ids = { member_id: seat.memberId.toString(16), cluster_id: seat.clusterId.toString(16) };
+    const { membership } = this.#options;
+    const ids = { member_id: membership.memberId.toString(16), cluster_id: membership.clusterId.toString(16) };
     this.#context.logger.info(ids, 'joined the source as a learner');
     await this.#link.start(signal);
-    void this.#askForV2Keys();
+    void this.#checkForV2Keys();
   }
 
   async stop(): Promise<void> {
@@ -177,9 +177,9 @@ export class RaftSource implements SourceStream {
 
   async verify({ index, seat }: Checkpoint): Promise<void> {
     this.#link.node.checkpointClaimed();
-    if (seat !== undefined) await this.#options.expectSeat(seat);
+    if (seat !== undefined) await this.#options.checkFormerLearner(seat);
     // Not awaited, because the source may be down.
-    void this.#link.expectHistory(index);
+    void this.#link.verifyHistory(index);
   }
 
   async confirmed(): Promise<void> {
@@ -191,19 +191,19 @@ export class RaftSource implements SourceStream {
     return await this.#link.readIndex(timeoutMs, signal);
   }
 
-  async retire(end: End, signal: AbortSignal): Promise<GivenUp> {
-    const { clusterId, memberId } = this.#options.seat;
+  async retire(end: ReplicationEnd, signal: AbortSignal): Promise<RetireResult> {
+    const { clusterId, memberId } = this.#options.membership;
     const link = this.#link;
-    const heard: HeardSource = {
+    const connection: LearnerConnection = {
       get received() {
         return link.node.received;
       },
-      untilReceived: (index, timeoutMs, until) => link.node.untilReceived(index, timeoutMs, until),
-      barrier: (timeoutMs, until) => this.barrier(timeoutMs, until),
+      untilReceived: (index, timeoutMs, abortSignal) => link.node.untilReceived(index, timeoutMs, abortSignal),
+      barrier: (timeoutMs, abortSignal) => this.barrier(timeoutMs, abortSignal),
       writesAfter: index => this.writesAfter(index),
-      leave: (timeoutMs, until) => link.leave(timeoutMs, until),
+      leave: (timeoutMs, abortSignal) => link.leave(timeoutMs, abortSignal),
     };
-    return await giveUpSeat(this.#context, { clusterId, memberId, heard, end, signal });
+    return await retireLearner(this.#context, { clusterId, memberId, connection, end, signal });
   }
 
   async writesAfter(index: number): Promise<number | undefined> {
@@ -214,10 +214,10 @@ export class RaftSource implements SourceStream {
    * Checks for v2 keys written before the local log starts. If the source does not answer, v2 keys
    * are only detected in its entries and snapshots.
    */
-  async #askForV2Keys(): Promise<void> {
+  async #checkForV2Keys(): Promise<void> {
     const { config, logger } = this.#context;
-    const areThere = await hasV2Keys(config, logger, this.#consumer.signal).catch(() => undefined);
-    if (areThere === true) this.v2Keys.found();
+    const hasKeys = await hasV2Keys(config, logger, this.#consumer.signal).catch(() => undefined);
+    if (hasKeys === true) this.v2Keys.recordFound();
   }
 
   #feedPositions(): FeedPositions {
@@ -231,8 +231,8 @@ export class RaftSource implements SourceStream {
       versions,
       eras: versionEras,
       voters,
-      isDeaf: this.#options.isDeaf?.(this.#link.silentMs) === true,
-      levelSeconds: leaderCommit.levelSeconds,
+      isDeaf: this.#options.hasLostSource?.(this.#link.silentMs) === true,
+      levelSeconds: leaderCommit.secondsSinceCaughtUp,
       held: this.#consumer.held(),
       settled: settled.entries,
     };

@@ -4,7 +4,7 @@ import type { Learner } from '../../raft/learner.ts';
 
 const CONTEXT_BYTES = 8;
 /** Retry interval. A leader change drops pending requests. */
-const ASK_MS = 1_000;
+const RETRY_MS = 1_000;
 /** No request is sent without leader contact. This is how often contact is checked. */
 const NO_LEADER_MS = 20;
 
@@ -12,7 +12,7 @@ const NO_LEADER_MS = 20;
 export class ReadIndex {
   readonly #learner: Learner;
   readonly #send: (message: Message | undefined) => void;
-  readonly #isLeaderHeard: () => boolean;
+  readonly #hasLeaderContact: () => boolean;
   /** The callback for each pending request, keyed by its context. */
   readonly #pending = new Map<string, (index: number) => void>();
 
@@ -24,15 +24,15 @@ export class ReadIndex {
   constructor(
     learner: Learner,
     send: (message: Message | undefined) => void,
-    isLeaderHeard: () => boolean,
+    hasLeaderContact: () => boolean,
   ) {
     this.#learner = learner;
     this.#send = send;
-    this.#isLeaderHeard = isLeaderHeard;
+    this.#hasLeaderContact = hasLeaderContact;
   }
 
   /** Handles a response from the leader. Responses with an unknown context are ignored. */
-  answered(context: Uint8Array, index: number): void {
+  handleResponse(context: Uint8Array, index: number): void {
     this.#pending.get(Buffer.from(context).toString('hex'))?.(index);
   }
 
@@ -42,28 +42,28 @@ export class ReadIndex {
    *
    * @param leader a member to ask instead of the current leader
    */
-  ask(timeoutMs: number, signal: AbortSignal, leader?: bigint): Promise<number | undefined> {
+  request(timeoutMs: number, signal: AbortSignal, leader?: bigint): Promise<number | undefined> {
     if (signal.aborted) return Promise.resolve(undefined);
-    const asked: string[] = [];
+    const contextKeys: string[] = [];
     const deadlineMs = performance.now() + timeoutMs;
     return new Promise(resolve => {
       let timer: NodeJS.Timeout | undefined;
-      const end = (index?: number): void => {
+      const finish = (index?: number): void => {
         clearTimeout(timer);
         signal.removeEventListener('abort', abort);
-        for (const key of asked) this.#pending.delete(key);
+        for (const key of contextKeys) this.#pending.delete(key);
         resolve(index);
       };
-      const abort = (): void => end();
+      const abort = (): void => finish();
       const attempt = (): void => {
-        const leftMs = deadlineMs - performance.now();
-        const isHeard = leftMs > 0 && this.#isLeaderHeard();
-        const waitMs = Math.min(leftMs, isHeard ? ASK_MS : NO_LEADER_MS);
-        timer = setTimeout(leftMs > 0 ? attempt : abort, Math.max(0, waitMs)).unref();
-        if (!isHeard) return;
+        const remainingMs = deadlineMs - performance.now();
+        const canSend = remainingMs > 0 && this.#hasLeaderContact();
+        const waitMs = Math.min(remainingMs, canSend ? RETRY_MS : NO_LEADER_MS);
+        timer = setTimeout(remainingMs > 0 ? attempt : abort, Math.max(0, waitMs)).unref();
+        if (!canSend) return;
         const context = randomBytes(CONTEXT_BYTES);
-        asked.push(context.toString('hex'));
-        this.#pending.set(context.toString('hex'), end);
+        contextKeys.push(context.toString('hex'));
+        this.#pending.set(context.toString('hex'), finish);
         this.#send(this.#learner.proposals.readIndex(context, leader));
       };
       signal.addEventListener('abort', abort);

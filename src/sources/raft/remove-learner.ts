@@ -2,19 +2,19 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { Context } from '../../config/context.ts';
 import { requireEndpoints } from '../../config/required.ts';
 import { openSourceClient } from '../../config/source-client.ts';
-import { askEachEndpoint } from '../../etcd/client/each-endpoint.ts';
+import { tryEachEndpoint } from '../../etcd/client/each-endpoint.ts';
 import { toId, toNumber } from '../../etcd/client/int64.ts';
 import type { Identity } from '../../storage/data-dir/identity.ts';
 import { removeMember } from './source-members.ts';
 
-interface LeftSeat {
+interface StoredLearnerRemoval {
   readonly memberId: bigint;
   /** True if the learner was still a member before this call. */
-  readonly wasThere: boolean;
+  readonly wasMember: boolean;
 }
 
-interface RemovedSeat {
-  readonly wasThere: boolean;
+interface LearnerRemoval {
+  readonly wasMember: boolean;
   /** The source's revision after the removal. */
   readonly revision: number;
 }
@@ -26,35 +26,35 @@ interface RemovedSeat {
  * Throws DATA_DIR if the directory records no learner, CONFIG_INVALID without --source-endpoints,
  * or SOURCE_CLUSTER_MISMATCH.
  */
-export async function leaveSeat(context: Context): Promise<LeftSeat> {
+export async function removeStoredLearner(context: Context): Promise<StoredLearnerRemoval> {
   const { config } = context;
   const identity = await config.dataDir.identity.read();
   if (identity === undefined) {
     throw new SyncerError('DATA_DIR', `no learner is recorded in ${config.dataDir}`);
   }
   requireEndpoints('source', config);
-  const { wasThere } = await removeSeat(context, identity);
-  return { memberId: identity.memberId, wasThere };
+  const { wasMember } = await removeLearner(context, identity);
+  return { memberId: identity.memberId, wasMember };
 }
 
 /**
  * Removes a learner from the source, unless an earlier attempt already did. Throws
  * SOURCE_CLUSTER_MISMATCH if --source-endpoints lead to another cluster.
  */
-export async function removeSeat(
+export async function removeLearner(
   context: Context,
   { clusterId, memberId }: Pick<Identity, 'clusterId' | 'memberId'>,
-): Promise<RemovedSeat> {
+): Promise<LearnerRemoval> {
   using client = await openSourceClient(context);
   const { endpoints } = client;
-  const wasThere = await askEachEndpoint(endpoints, () => removeMember(client, memberId));
-  const { header } = await askEachEndpoint(endpoints, () => client.status());
-  const answered = toId(header?.cluster_id);
-  if (answered === clusterId) return { wasThere, revision: toNumber(header?.revision) };
+  const wasMember = await tryEachEndpoint(endpoints, () => removeMember(client, memberId));
+  const { header } = await tryEachEndpoint(endpoints, () => client.status());
+  const actualClusterId = toId(header?.cluster_id);
+  if (actualClusterId === clusterId) return { wasMember, revision: toNumber(header?.revision) };
   // The wrong cluster also answers "member not found", while the learner still exists in the right
   // one.
   throw new SyncerError(
     'SOURCE_CLUSTER_MISMATCH',
-    `the learner belongs to cluster ${clusterId.toString(16)}, but --source-endpoints lead to cluster ${answered.toString(16)}`,
+    `the learner belongs to cluster ${clusterId.toString(16)}, but --source-endpoints lead to cluster ${actualClusterId.toString(16)}`,
   );
 }

@@ -1,24 +1,24 @@
 import { toSyncerError } from '../../base/errors/errors.ts';
 import type { Context } from '../../config/context.ts';
-import type { End, GivenUp, SourceStream } from '../../mirror/source/stream.ts';
-import { removeSeat } from './remove-learner.ts';
+import type { ReplicationEnd, RetireResult, SourceStream } from '../../mirror/source/stream.ts';
+import { removeLearner } from './remove-learner.ts';
 
-const ASK_MS = 5_000;
-const LEAVE_MS = 5_000;
+const BARRIER_TIMEOUT_MS = 5_000;
+const LEAVE_TIMEOUT_MS = 5_000;
 /** How long to wait for the entries up to the barrier, which are already in flight. */
-const ARRIVE_MS = 2_000;
+const RECEIVE_TIMEOUT_MS = 2_000;
 
-interface GiveUpOptions {
+interface RetireOptions {
   readonly clusterId: bigint;
   /** undefined if there is no learner. */
   readonly memberId: bigint | undefined;
   /** The learner's connection to the source; undefined if it has none. */
-  readonly heard: HeardSource | undefined;
-  readonly end: End;
+  readonly connection: LearnerConnection | undefined;
+  readonly end: ReplicationEnd;
   readonly signal: AbortSignal;
 }
 
-export interface HeardSource extends Pick<SourceStream, 'barrier' | 'writesAfter'> {
+export interface LearnerConnection extends Pick<SourceStream, 'barrier' | 'writesAfter'> {
   /** The last index received. */
   readonly received: number;
   /** Waits until `received` reaches `index`. Returns false on timeout. */
@@ -34,12 +34,12 @@ export interface HeardSource extends Pick<SourceStream, 'barrier' | 'writesAfter
  * Removes the learner during a promotion. A promotion must not wait for the source, so if the
  * source is unreachable the result tells the operator what remains to be done.
  */
-export async function giveUpSeat(context: Context, options: GiveUpOptions): Promise<GivenUp> {
+export async function retireLearner(context: Context, options: RetireOptions): Promise<RetireResult> {
   const { config, logger } = context;
   const { memberId } = options;
   if (memberId === undefined) return { text: 'nothing to remove', missed: undefined };
   const id = memberId.toString(16);
-  if (config.sourceEndpoints.length === 0) return await proposeLeaving(id, options);
+  if (config.sourceEndpoints.length === 0) return await removeByProposal(id, options);
   try {
     return { text: `${id} was removed`, missed: await removeByClient(context, memberId, options) };
   } catch (error) {
@@ -51,8 +51,8 @@ export async function giveUpSeat(context: Context, options: GiveUpOptions): Prom
     // A source that rejects the request is reachable, and a member needs no user permissions to
     // propose its own removal.
     return code === 'SOURCE_UNREACHABLE'
-      ? { text: remains(id), missed: undefined }
-      : await proposeLeaving(id, options);
+      ? { text: manualRemovalAdvice(id), missed: undefined }
+      : await removeByProposal(id, options);
   }
 }
 
@@ -63,10 +63,10 @@ export async function giveUpSeat(context: Context, options: GiveUpOptions): Prom
 async function removeByClient(
   context: Context,
   memberId: bigint,
-  options: GiveUpOptions,
+  options: RetireOptions,
 ): Promise<number | undefined> {
   const { clusterId, end } = options;
-  const { revision } = await removeSeat(context, { clusterId, memberId });
+  const { revision } = await removeLearner(context, { clusterId, memberId });
   // A revision below `end` means that the source was restored or rebuilt, and no longer knows which
   // writes it accepted.
   return revision < end.revision ? undefined : revision - end.revision;
@@ -76,19 +76,19 @@ async function removeByClient(
  * Removes the learner through raft. Reads the source's commit index first, because a removed member
  * receives nothing more.
  */
-async function proposeLeaving(id: string, { heard, end, signal }: GiveUpOptions): Promise<GivenUp> {
-  const barrier = await heard?.barrier(ASK_MS, signal);
-  if (heard === undefined || barrier === undefined) return { text: remains(id), missed: undefined };
-  await heard.untilReceived(barrier, ARRIVE_MS, signal);
+async function removeByProposal(id: string, { connection, end, signal }: RetireOptions): Promise<RetireResult> {
+  const barrier = await connection?.barrier(BARRIER_TIMEOUT_MS, signal);
+  if (connection === undefined || barrier === undefined) return { text: manualRemovalAdvice(id), missed: undefined };
+  await connection.untilReceived(barrier, RECEIVE_TIMEOUT_MS, signal);
   // A source that does not commit the removal may have become unreachable while still accepting
   // writes.
-  if (!(await heard.leave(LEAVE_MS, signal))) return { text: remains(id), missed: undefined };
+  if (!(await connection.leave(LEAVE_TIMEOUT_MS, signal))) return { text: manualRemovalAdvice(id), missed: undefined };
   const text = `${id} was removed`;
-  if (heard.received < barrier) return { text, missed: undefined };
+  if (connection.received < barrier) return { text, missed: undefined };
   // Clients are waiting for the promotion, so a failed count is reported as unknown.
-  return { text, missed: await heard.writesAfter(end.index).catch(() => undefined) };
+  return { text, missed: await connection.writesAfter(end.index).catch(() => undefined) };
 }
 
-function remains(id: string): string {
+function manualRemovalAdvice(id: string): string {
   return `${id} may still be a member of the source: if the source comes back, run \`etcdctl member remove ${id}\` against it`;
 }

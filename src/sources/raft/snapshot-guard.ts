@@ -5,9 +5,9 @@ import { formatBytes } from '../../base/util/units.ts';
 import type { DatabaseSize, DatabaseSizes } from '../../mirror/source/database-sizes.ts';
 import {
   assumedQuota,
-  judgeTransfer,
+  transferAbortReason,
   type TransferSample,
-  unseenSample,
+  estimatedSample,
 } from '../../mirror/source/transfer-limit.ts';
 import type { SnapshotTransfer } from '../../transport/types.ts';
 
@@ -15,11 +15,11 @@ import type { SnapshotTransfer } from '../../transport/types.ts';
  * Delay before the first poll of the sender's database size. A transfer that ends sooner does no
  * harm.
  */
-const FIRST_LOOK_MS = 100;
-const LOOK_MS = 1_000;
-const ASK_MS = 10_000;
+const FIRST_POLL_MS = 100;
+const POLL_MS = 1_000;
+const READ_INDEX_TIMEOUT_MS = 10_000;
 /** Error codes for valid snapshots that are refused to protect the source. */
-const SPARED: ReadonlySet<ErrorCode> = new Set(['SOURCE_SPACE', 'SNAPSHOT_ROUNDS']);
+const PROTECTIVE_CODES: ReadonlySet<ErrorCode> = new Set(['SOURCE_SPACE', 'SNAPSHOT_ROUNDS']);
 
 interface SnapshotGuardOptions {
   readonly sizes: Pick<DatabaseSizes, 'read'>;
@@ -31,12 +31,12 @@ interface SnapshotGuardOptions {
   /** When part of an append last arrived, by performance.now(). */
   readonly arrivedMs: () => number;
   /** Reads the source's current commit index. Returns undefined on timeout. */
-  readonly askCommitted: (timeoutMs: number) => Promise<number | undefined>;
+  readonly readCommitIndex: (timeoutMs: number) => Promise<number | undefined>;
   readonly signal: AbortSignal;
   /**
    * Milliseconds since the learner was last caught up with the source; undefined if it never was.
    */
-  readonly sinceLevelMs: () => number | undefined;
+  readonly msSinceCaughtUp: () => number | undefined;
   readonly report: (error: SyncerError) => void;
 }
 
@@ -49,9 +49,9 @@ export class SnapshotGuard {
   readonly #options: SnapshotGuardOptions;
   /** Snapshots received since the learner was last caught up. */
   #rounds = 0;
-  #takenMs = Number.NEGATIVE_INFINITY;
+  #lastSnapshotMs = Number.NEGATIVE_INFINITY;
   /** Duration of the last snapshot transfer. */
-  #tookMs = 0;
+  #transferMs = 0;
 
   constructor(options: SnapshotGuardOptions) {
     this.#options = options;
@@ -60,56 +60,56 @@ export class SnapshotGuard {
   /** Monitors a transfer that a member has just started. Resolves when it ends. */
   async watch(transfer: SnapshotTransfer): Promise<void> {
     const startMs = performance.now();
-    if (this.#wasLevel(startMs)) this.#rounds = 0;
-    const restMs = restBefore(this.#rounds, this.#tookMs) - (startMs - this.#takenMs);
-    if (restMs > 0) {
-      transfer.breakOff(goesRound(this.#rounds), restMs);
+    if (this.#caughtUpSinceSnapshot(startMs)) this.#rounds = 0;
+    const backoffMs = snapshotBackoffMs(this.#rounds, this.#transferMs) - (startMs - this.#lastSnapshotMs);
+    if (backoffMs > 0) {
+      transfer.abort(repeatedSnapshotsError(this.#rounds), backoffMs);
       return;
     }
     transfer.ended.addEventListener('abort', () => {
-      this.#tookMs = performance.now() - startMs;
+      this.#transferMs = performance.now() - startMs;
     });
-    await this.#watchRoom(transfer);
+    await this.#watchQuota(transfer);
   }
 
   /**
    * Call after a complete snapshot was received. Resolves once the leader no longer needs to retain
    * its log for the learner.
    */
-  async taken(): Promise<void> {
-    const { askCommitted, received, untilReceived, arrivedMs, signal } = this.#options;
+  async waitForBacklog(): Promise<void> {
+    const { readCommitIndex, received, untilReceived, arrivedMs, signal } = this.#options;
     this.#rounds += 1;
-    this.#takenMs = performance.now();
-    const committed = (): Promise<number | undefined> => askCommitted(ASK_MS);
+    this.#lastSnapshotMs = performance.now();
+    const committed = (): Promise<number | undefined> => readCommitIndex(READ_INDEX_TIMEOUT_MS);
     await backlogReceived({ committed, received, untilReceived, arrivedMs, signal });
   }
 
-  #wasLevel(nowMs: number): boolean {
-    const sinceMs = this.#options.sinceLevelMs();
-    return sinceMs !== undefined && nowMs - sinceMs > this.#takenMs;
+  #caughtUpSinceSnapshot(nowMs: number): boolean {
+    const sinceMs = this.#options.msSinceCaughtUp();
+    return sinceMs !== undefined && nowMs - sinceMs > this.#lastSnapshotMs;
   }
 
-  async #watchRoom(transfer: SnapshotTransfer): Promise<void> {
+  async #watchQuota(transfer: SnapshotTransfer): Promise<void> {
     const { committed } = this.#options;
     const first = committed();
     let samples: TransferSample[] = [];
-    let isSeen = false;
-    let waitMs = FIRST_LOOK_MS;
-    while (await hasPassed(waitMs, transfer.ended)) {
-      waitMs = LOOK_MS;
+    let isSizeKnown = false;
+    let waitMs = FIRST_POLL_MS;
+    while (await sleepUnlessAborted(waitMs, transfer.ended)) {
+      waitMs = POLL_MS;
       const size = await this.#senderSize(transfer.from);
       const [atMs, receivedBytes] = [performance.now(), transfer.receivedBytes()];
       if (size !== undefined) {
-        if (!isSeen) samples = [];
-        if (!isSeen && size.quotaBytes === undefined) this.#options.report(quotaUnknown(size));
-        isSeen = true;
+        if (!isSizeKnown) samples = [];
+        if (!isSizeKnown && size.quotaBytes === undefined) this.#options.report(quotaUnknown(size));
+        isSizeKnown = true;
         samples.push({ atMs, receivedBytes, size });
-      } else if (!isSeen) {
+      } else if (!isSizeKnown) {
         if (samples.length === 0) this.#options.report(sizeUnknown(transfer.from));
-        samples.push(unseenSample(atMs, receivedBytes, committed() - first));
+        samples.push(estimatedSample(atMs, receivedBytes, committed() - first));
       }
-      const reason = judgeTransfer(samples, performance.now());
-      if (reason !== undefined) transfer.breakOff(noRoom(transfer.from, reason));
+      const reason = transferAbortReason(samples, performance.now());
+      if (reason !== undefined) transfer.abort(quotaError(transfer.from, reason));
     }
   }
 
@@ -121,7 +121,7 @@ export class SnapshotGuard {
 }
 
 /** Sleeps for `ms` milliseconds. Returns false if the signal was aborted first. */
-function hasPassed(ms: number, signal: AbortSignal): Promise<boolean> {
+function sleepUnlessAborted(ms: number, signal: AbortSignal): Promise<boolean> {
   if (signal.aborted) return Promise.resolve(false);
   return new Promise(resolve => {
     const done = (): void => {
@@ -134,15 +134,15 @@ function hasPassed(ms: number, signal: AbortSignal): Promise<boolean> {
   });
 }
 
-const OTHER_WAY =
+const QUOTA_ADVICE =
   'raise --quota-backend-bytes on the source, or seed from a backup file with `bootstrap --snapshot`';
 
-function noRoom(sender: bigint, reason: string): SyncerError {
-  const text = `aborted the snapshot transfer from member ${sender.toString(16)}: ${reason}; ${OTHER_WAY}`;
+function quotaError(sender: bigint, reason: string): SyncerError {
+  const text = `aborted the snapshot transfer from member ${sender.toString(16)}: ${reason}; ${QUOTA_ADVICE}`;
   return new SyncerError('SOURCE_SPACE', text);
 }
 
-function goesRound(rounds: number): SyncerError {
+function repeatedSnapshotsError(rounds: number): SyncerError {
   const text = `the source sent ${rounds} snapshots in a row: each time, the leader discarded the following entries before the learner received them`;
   return new SyncerError('SNAPSHOT_ROUNDS', text);
 }
@@ -159,7 +159,7 @@ function sizeUnknown(sender: bigint): SyncerError {
 
 /** Builds the error that explains why a snapshot was refused. */
 export function snapshotRefused(cause: unknown, waitMs: number): SyncerError {
-  if (cause instanceof SyncerError && SPARED.has(cause.code)) {
+  if (cause instanceof SyncerError && PROTECTIVE_CODES.has(cause.code)) {
     const text = `${cause.message}; the next snapshot will be accepted in ${Math.ceil(waitMs / 1_000)} s`;
     return new SyncerError(cause.code, text, { wait_ms: waitMs });
   }
@@ -171,7 +171,7 @@ export function snapshotRefused(cause: unknown, waitMs: number): SyncerError {
 
 /** This many snapshots in a row are normal: the leader may have changed, or its log was short. */
 const USUAL_ROUNDS = 2;
-const MAX_REST_MS = 60 * 60_000;
+const MAX_BACKOFF_MS = 60 * 60_000;
 /** Limit on how long the leader is kept from trimming its log, which it holds in memory. */
 const MAX_HOLD_MS = 20 * 60_000;
 /**
@@ -185,9 +185,9 @@ const STALL_MS = 30_000;
  * Returns the delay before accepting another snapshot, after `rounds` in a row failed to catch the
  * learner up. It starts at the duration of the last transfer and doubles with each further round.
  */
-export function restBefore(rounds: number, tookMs: number): number {
+export function snapshotBackoffMs(rounds: number, durationMs: number): number {
   if (rounds < USUAL_ROUNDS) return 0;
-  return Math.min(tookMs * 2 ** (rounds - USUAL_ROUNDS), MAX_REST_MS);
+  return Math.min(durationMs * 2 ** (rounds - USUAL_ROUNDS), MAX_BACKOFF_MS);
 }
 
 interface BacklogOptions {
@@ -221,33 +221,33 @@ interface BacklogOptions {
  */
 export async function backlogReceived(options: BacklogOptions): Promise<void> {
   const { committed, received, signal } = options;
-  let beforeMs = Number.POSITIVE_INFINITY;
+  let previousMs = Number.POSITIVE_INFINITY;
   const endMs = performance.now() + MAX_HOLD_MS;
   while (!signal.aborted && performance.now() < endMs) {
     const target = await committed();
     if (target === undefined) {
       // On a saturated link, the response may be queued after the entries.
-      if (await hasCome(received() + 1, options)) continue;
+      if (await waitForIndex(received() + 1, options)) continue;
       return;
     }
     if (target <= received()) return;
     const startMs = performance.now();
-    if (!(await hasCome(target, options))) return;
-    const tookMs = performance.now() - startMs;
+    if (!(await waitForIndex(target, options))) return;
+    const durationMs = performance.now() - startMs;
     // The backlog is not shrinking: this round took at least as long as the previous one.
-    if (tookMs >= beforeMs) return;
-    beforeMs = tookMs;
+    if (durationMs >= previousMs) return;
+    previousMs = durationMs;
   }
 }
 
-async function hasCome(target: number, options: BacklogOptions): Promise<boolean> {
+async function waitForIndex(target: number, options: BacklogOptions): Promise<boolean> {
   const { received, untilReceived, arrivedMs, signal } = options;
   let lastMs = performance.now();
   while (received() < target) {
-    const leftMs = Math.max(lastMs, arrivedMs()) + STALL_MS - performance.now();
-    if (signal.aborted || leftMs <= 0) return false;
+    const remainingMs = Math.max(lastMs, arrivedMs()) + STALL_MS - performance.now();
+    if (signal.aborted || remainingMs <= 0) return false;
     // The wait rejects only on abort, which the next iteration checks.
-    const hasAdvanced = await untilReceived(received() + 1, leftMs, signal).catch(() => false);
+    const hasAdvanced = await untilReceived(received() + 1, remainingMs, signal).catch(() => false);
     if (hasAdvanced) lastMs = performance.now();
   }
   return true;

@@ -2,7 +2,7 @@ import { rm, stat } from 'node:fs/promises';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
-import { lackOfRoom } from '../../base/util/files.ts';
+import { diskSpaceShortage } from '../../base/util/files.ts';
 import type { Message } from '../../etcd/wire/types.ts';
 import { exportSnapshot } from '../../storage/snapshot/export.ts';
 import { checkPosition } from '../../storage/snapshot/load-state.ts';
@@ -13,7 +13,7 @@ import type { RaftNode } from './raft-node.ts';
 import type { ReadIndex } from './read-index.ts';
 
 /** Timeout for confirming a snapshot's index with the leader. */
-const LEADER_MS = 10_000;
+const READ_INDEX_TIMEOUT_MS = 10_000;
 
 export interface SnapshotIntakeOptions {
   readonly pending: PendingSnapshots;
@@ -22,7 +22,7 @@ export interface SnapshotIntakeOptions {
   readonly signal: AbortSignal;
   readonly logger: Logger;
   /** Path at which to save the snapshot as a backup file, if any. */
-  readonly keepAs: string | undefined;
+  readonly backupPath: string | undefined;
   /**
    * Called once a snapshot is pending and the log starts after it, with the source's members as of
    * the snapshot.
@@ -44,7 +44,7 @@ export interface SnapshotIntakeOptions {
  */
 export class SnapshotIntake {
   readonly #options: SnapshotIntakeOptions;
-  #isKept = false;
+  #isBackupSaved = false;
 
   constructor(options: SnapshotIntakeOptions) {
     this.#options = options;
@@ -55,19 +55,19 @@ export class SnapshotIntake {
    * pending snapshots. Resolves when the snapshot may be acknowledged. If the file cannot be loaded
    * (for example SNAPSHOT_DAMAGED) or a file operation fails, it throws and nothing has changed.
    */
-  async take(message: Message, file: string): Promise<void> {
-    const { pending, node, logger, keepAs, onPending } = this.#options;
+  async accept(message: Message, file: string): Promise<void> {
+    const { pending, node, logger, backupPath, onPending } = this.#options;
     const snapshot = message.snapshot;
     if (snapshot === undefined) throw new SyncerError('INTERNAL', 'a MsgSnap without a snapshot');
     const { index, term, data } = snapshot;
     try {
-      const checked = await check(file, { index, term });
+      const checked = await verifyFile(file, { index, term });
       const membership = decodeV2Members(data);
       await this.#checkCommitted(index);
       // Save only the first snapshot. More may follow if the learner falls behind the leader's log
       // again.
-      if (keepAs !== undefined && !this.#isKept) await this.#keep(file, keepAs);
-      await this.#requireRoom(file);
+      if (backupPath !== undefined && !this.#isBackupSaved) await this.#saveBackup(file, backupPath);
+      await this.#requireSpace(file);
       // Raft may have advanced past the snapshot while the file was being verified.
       if (!node.offerSnapshot(message)) return;
       try {
@@ -95,16 +95,16 @@ export class SnapshotIntake {
    * Requires disk space for the state that will be loaded from the file. It is built next to the
    * file, after the old log is already gone.
    */
-  async #requireRoom(file: string): Promise<void> {
+  async #requireSpace(file: string): Promise<void> {
     const { size } = await stat(file);
-    const lack = await lackOfRoom(this.#options.pending.dir, size);
-    if (lack !== undefined) throw new Error(`not enough disk space to load it: ${lack}`);
+    const shortage = await diskSpaceShortage(this.#options.pending.dir, size);
+    if (shortage !== undefined) throw new Error(`not enough disk space to load it: ${shortage}`);
   }
 
-  async #keep(file: string, backup: string): Promise<void> {
+  async #saveBackup(file: string, backup: string): Promise<void> {
     try {
       await exportSnapshot(file, backup);
-      this.#isKept = true;
+      this.#isBackupSaved = true;
     } catch (error) {
       this.#options.onFailed(toSyncerError(error));
       throw error;
@@ -118,7 +118,7 @@ export class SnapshotIntake {
    */
   async #checkCommitted(index: number): Promise<void> {
     const { readIndex, signal } = this.#options;
-    const committed = await readIndex.ask(LEADER_MS, signal);
+    const committed = await readIndex.request(READ_INDEX_TIMEOUT_MS, signal);
     if (committed !== undefined && committed >= index) return;
     const text =
       committed === undefined
@@ -128,7 +128,7 @@ export class SnapshotIntake {
   }
 }
 
-async function check(file: string, position: { index: number; term: number }) {
+async function verifyFile(file: string, position: { index: number; term: number }) {
   await using snapshot = await SnapshotFile.open(file);
   checkPosition(snapshot, position);
   const { rows } = await snapshot.verify();

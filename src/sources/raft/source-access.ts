@@ -1,11 +1,11 @@
 import { SyncerError } from '../../base/errors/errors.ts';
-import { type OnTlsTrouble, TlsSource } from '../../base/tls/tls.ts';
+import { type TlsErrorHandler, TlsSource } from '../../base/tls/tls.ts';
 import type { Context } from '../../config/context.ts';
 import { peerFilesOf } from '../../config/load.ts';
 import { openSourceClient } from '../../config/source-client.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { DatabaseSizes } from '../../mirror/source/database-sizes.ts';
-import type { MetSource } from '../../mirror/source/source.ts';
+import type { IdentifiedSource } from '../../mirror/source/source.ts';
 import { PeerHttp } from '../../transport/peer-http.ts';
 import { findCluster } from './learner-member.ts';
 import { watchPeerCertificate } from './peer-certificate.ts';
@@ -27,7 +27,7 @@ export interface SourceAccess extends Disposable {
  */
 export async function openSource(
   context: Context,
-  onTlsTrouble?: OnTlsTrouble,
+  onTlsError?: TlsErrorHandler,
 ): Promise<SourceAccess> {
   const { config, logger } = context;
   const { sourceEndpoints, referenceMember } = config;
@@ -35,21 +35,21 @@ export async function openSource(
   const close = (): void => {
     for (const part of opened) part.close();
   };
-  const clientOf = async (endpoints: readonly string[]): Promise<EtcdClient> => {
+  const openClient = async (endpoints: readonly string[]): Promise<EtcdClient> => {
     const client = await openSourceClient(context, {
       endpoints,
-      onTlsTrouble,
+      onTlsError,
     });
     opened.push(client);
     return client;
   };
   try {
-    const peerTls = await TlsSource.open(peerFilesOf(config), logger, onTlsTrouble);
+    const peerTls = await TlsSource.open(peerFilesOf(config), logger, onTlsError);
     const http = new PeerHttp(peerTls);
     opened.push(peerTls, http);
-    if (onTlsTrouble !== undefined) watchPeerCertificate(config, peerTls, logger, onTlsTrouble);
-    const client = sourceEndpoints.length === 0 ? undefined : await clientOf(sourceEndpoints);
-    const reference = referenceMember === undefined ? undefined : await clientOf([referenceMember]);
+    if (onTlsError !== undefined) watchPeerCertificate(config, peerTls, logger, onTlsError);
+    const client = sourceEndpoints.length === 0 ? undefined : await openClient(sourceEndpoints);
+    const reference = referenceMember === undefined ? undefined : await openClient([referenceMember]);
     const sizes = await DatabaseSizes.open(context);
     opened.push(sizes);
     return { http, peerTls, client, reference, sizes, close, [Symbol.dispose]: close };
@@ -60,7 +60,7 @@ export async function openSource(
 }
 
 /** Returns the source's cluster ID and member IDs, using its client API and peer ports. */
-export async function meetSource(context: Context): Promise<MetSource> {
+export async function identifyRaftSource(context: Context): Promise<IdentifiedSource> {
   const { config } = context;
   using source = await openSource(context);
   const { http, client } = source;
@@ -75,9 +75,9 @@ export async function meetSource(context: Context): Promise<MetSource> {
  * If no member reports a leader, throws the last client error, or SOURCE_UNREACHABLE if there was
  * none.
  */
-export async function meetLeader(context: Context): Promise<void> {
+export async function requireSourceLeader(context: Context): Promise<void> {
   const { config } = context;
-  await meetSource(context);
+  await identifyRaftSource(context);
   let failure: unknown = new SyncerError('SOURCE_UNREACHABLE', 'the source has no leader');
   for (const endpoint of config.sourceEndpoints) {
     const endpoints = [endpoint];

@@ -1,24 +1,24 @@
-import { firstReading } from '../../apply/readings.ts';
+import { defaultReading } from '../../apply/readings.ts';
 import type { SourceProfile } from '../../apply/types.ts';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { RunContext } from '../../config/context.ts';
-import { AskedStand } from '../../mirror/source/polled-progress.ts';
+import { PolledProgress } from '../../mirror/source/polled-progress.ts';
 import type { Checkpoint } from '../../mirror/writer/types.ts';
 import { Learner } from '../../raft/learner.ts';
 import { identityOf } from '../../storage/data-dir/identity.ts';
 import type { VersionEra } from '../../storage/data-dir/known-versions.ts';
-import type { LastHeard } from '../../storage/data-dir/last-heard.ts';
-import { historyLost } from '../../storage/data-dir/one-history.ts';
+import type { TimestampFile } from '../../storage/data-dir/last-heard.ts';
+import { detectLostHistory } from '../../storage/data-dir/one-history.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
 import { dialedMembers } from '../../transport/dialed-members.ts';
 import { Transport } from '../../transport/transport.ts';
 import { hashPasswords } from './hash-passwords.ts';
-import { findSeat, peersOf, type Seat } from './learner-member.ts';
-import { seatLost } from './learner-removal.ts';
-import { SeatWatch } from './learner-watch.ts';
+import { findLearner, peersOf, type LearnerMembership } from './learner-member.ts';
+import { waitForLearnerLoss } from './learner-removal.ts';
+import { LearnerWatch } from './learner-watch.ts';
 import { askMember } from './member-answers.ts';
-import { Membership } from './membership.ts';
+import { PeerTracker } from './membership.ts';
 import { Publisher } from './publisher.ts';
 import { RaftEvents } from './raft-events.ts';
 import { RaftNode } from './raft-node.ts';
@@ -28,12 +28,12 @@ import { SnapshotIntake } from './snapshot-intake.ts';
 import type { SourceAccess } from './source-access.ts';
 import { SourceVersions } from './source-versions.ts';
 
-const ASK_MS = 60_000;
+const READ_INDEX_TIMEOUT_MS = 60_000;
 /** Time for the source to elect a leader with the promoted learner's vote, and then remove it. */
 const REMOVAL_MS = 15_000;
 
 export interface SourceLinkOptions {
-  readonly seat: Seat;
+  readonly membership: LearnerMembership;
   readonly source: SourceAccess;
   readonly storage: Storage;
   /** Path at which to save a snapshot from the leader as a backup file. */
@@ -70,31 +70,31 @@ export class SourceLink {
   readonly learner: Learner;
   readonly node: RaftNode;
   readonly transport: Transport;
-  readonly leaderCommit: AskedStand;
+  readonly leaderCommit: PolledProgress;
   /** undefined without --publish-name. */
   readonly publisher: Publisher | undefined;
   readonly #context: RunContext;
   readonly #options: SourceLinkOptions;
-  readonly #membership: Membership;
+  readonly #peers: PeerTracker;
   readonly #versions: SourceVersions;
-  readonly #watch: SeatWatch;
+  readonly #watch: LearnerWatch;
   readonly #readIndex: ReadIndex;
   readonly #events: RaftEvents;
   readonly #intake: SnapshotIntake;
   readonly #guard: SnapshotGuard;
-  readonly #level: LastHeard;
+  readonly #lastCaughtUp: TimestampFile;
   /** True if the learner needs a snapshot, but the leader cannot connect to send it. */
-  #isCutOff = false;
-  #keepingPeers: Promise<void> = Promise.resolve();
+  #isSnapshotBlocked = false;
+  #savingPeers: Promise<void> = Promise.resolve();
   readonly #startedMs = performance.now();
-  #lastHeardMs: number | undefined;
+  #lastMessageMs: number | undefined;
   /** When part of an append last arrived. */
   #arrivedMs = Number.NEGATIVE_INFINITY;
   #publishing: Promise<void> | undefined;
 
   constructor(context: RunContext, options: SourceLinkOptions) {
     const { config, logger, errors } = context;
-    const { seat, storage, signal, onFailed } = options;
+    const { membership, storage, signal, onFailed } = options;
     const { log } = storage;
     this.#context = context;
     this.#options = options;
@@ -102,14 +102,14 @@ export class SourceLink {
     // reached the disk.
     const commit = Math.max(log.hardState.commit, storage.state.confirmed.index);
     this.learner = new Learner({
-      id: seat.memberId,
+      id: membership.memberId,
       terms: log.terms,
       hardState: { ...log.hardState, commit },
       electionTimeoutMs: config.sourceElectionTimeout * 1_000,
     });
-    this.#membership = new Membership(
-      seat,
-      ({ index }) => firstReading(this.profileAt(index).readings).semantics,
+    this.#peers = new PeerTracker(
+      membership,
+      ({ index }) => defaultReading(this.profileAt(index).readings).semantics,
       () => storage.state.membership.removed,
     );
     this.#versions = new SourceVersions(context, {
@@ -119,9 +119,9 @@ export class SourceLink {
         const index = await this.awaitReadIndex();
         return index === undefined ? undefined : Math.max(index, this.node.commit);
       },
-      onRefused: onFailed,
-      onDoubt: error => {
-        logger.warn({ code: error.code }, errors.note(error).message);
+      onUnsupported: onFailed,
+      onWarning: error => {
+        logger.warn({ code: error.code }, errors.record(error).message);
       },
     });
     this.transport = this.#buildTransport();
@@ -137,34 +137,34 @@ export class SourceLink {
       events: {
         onCommit: options.onCommitted,
         onDurable: options.onDurable,
-        onConfChange: entry => this.#watch.committed(entry),
+        onConfChange: entry => this.#watch.handleConfChange(entry),
         onEvent: event => this.#events.handle(event),
         onLogFull: options.onLogFull,
         onFailed: error => onFailed(toSyncerError(error)),
       },
     });
-    this.#watch = new SeatWatch({
-      memberId: seat.memberId,
+    this.#watch = new LearnerWatch({
+      memberId: membership.memberId,
       learner: this.learner,
-      membership: this.#membership,
+      peers: this.#peers,
       propose: message => this.node.propose(message),
       report: error => {
         errors.report(error);
         options.onPromoted?.();
       },
       onEnd: onFailed,
-      onPeers: () => this.#talkToMembers(),
+      onPeers: () => this.#updatePeers(),
     });
     this.#readIndex = new ReadIndex(
       this.learner,
       message => this.node.propose(message),
-      () => this.isLeaderHeard,
+      () => this.hasLeaderContact,
     );
-    this.#level = config.dataDir.sourceLevel;
-    this.leaderCommit = new AskedStand({
-      ask: (timeoutMs, until) => this.readIndex(timeoutMs, until),
+    this.#lastCaughtUp = config.dataDir.lastCaughtUp;
+    this.leaderCommit = new PolledProgress({
+      ask: (timeoutMs, abortSignal) => this.readIndex(timeoutMs, abortSignal),
       commit: () => this.node.commit,
-      onAnswer: () => this.#leaderAnswered(),
+      onAnswer: () => this.#handleLeaderCommit(),
       signal,
     });
     this.#events = new RaftEvents(context, {
@@ -181,10 +181,10 @@ export class SourceLink {
       readIndex: this.#readIndex,
       signal,
       logger,
-      keepAs: options.snapshotOut,
+      backupPath: options.snapshotOut,
       onPending: members => {
-        this.#membership.replace(members);
-        this.#talkToMembers();
+        this.#peers.replace(members);
+        this.#updatePeers();
         options.onSnapshot();
       },
       onV2Keys: options.onV2Keys,
@@ -192,14 +192,14 @@ export class SourceLink {
     });
     this.#guard = new SnapshotGuard({
       sizes: options.source.sizes,
-      members: () => this.#membership.others,
+      members: () => this.#peers.others,
       committed: () => Math.max(this.node.commit, this.leaderCommit.index),
       received: () => this.node.received,
-      untilReceived: (index, timeoutMs, until) => this.node.untilReceived(index, timeoutMs, until),
+      untilReceived: (index, timeoutMs, abortSignal) => this.node.untilReceived(index, timeoutMs, abortSignal),
       arrivedMs: () => this.#arrivedMs,
-      askCommitted: timeoutMs => this.readIndex(timeoutMs, signal),
+      readCommitIndex: timeoutMs => this.readIndex(timeoutMs, signal),
       signal,
-      sinceLevelMs: () => this.leaderCommit.sinceLevelMs,
+      msSinceCaughtUp: () => this.leaderCommit.msSinceCaughtUp,
       report: error => errors.report(error),
     });
     this.publisher = config.publishName ? this.#buildPublisher() : undefined;
@@ -207,7 +207,7 @@ export class SourceLink {
 
   /** Milliseconds since the last message from the source; undefined before the first. */
   get silentMs(): number | undefined {
-    return this.#lastHeardMs === undefined ? undefined : performance.now() - this.#lastHeardMs;
+    return this.#lastMessageMs === undefined ? undefined : performance.now() - this.#lastMessageMs;
   }
 
   /**
@@ -216,12 +216,12 @@ export class SourceLink {
    */
   get waitingMs(): number {
     if (this.#options.signal.aborted) return 0;
-    return performance.now() - (this.#lastHeardMs ?? this.#startedMs);
+    return performance.now() - (this.#lastMessageMs ?? this.#startedMs);
   }
 
   /** All other members of the source. */
   get members(): readonly Member[] {
-    return this.#membership.others;
+    return this.#peers.others;
   }
 
   /** The same members, with --source-peers listed before their advertised URLs. */
@@ -230,14 +230,14 @@ export class SourceLink {
   }
 
   /** True if a message has arrived within the source's election timeout. */
-  get isLeaderHeard(): boolean {
+  get hasLeaderContact(): boolean {
     const timeoutMs = this.#context.config.sourceElectionTimeout * 1_000;
     return (this.silentMs ?? Number.POSITIVE_INFINITY) < timeoutMs;
   }
 
   /** The current number of voters. */
   get voters(): number {
-    return this.#membership.voters;
+    return this.#peers.voters;
   }
 
   /** The members' etcd versions; empty until the first member answers. */
@@ -258,27 +258,27 @@ export class SourceLink {
 
   /** Starts participating in raft. */
   async start(signal: AbortSignal): Promise<void> {
-    const { seat } = this.#options;
-    await this.#versions.recall();
+    const { membership } = this.#options;
+    await this.#versions.load();
     await this.node.start();
-    await this.transport.start(this.#dialed(seat.others), signal);
-    this.#talkToMembers();
-    if (seat.isVoter) this.#watch.promoted();
+    await this.transport.start(this.#dialed(membership.others), signal);
+    this.#updatePeers();
+    if (membership.isVoter) this.#watch.handlePromoted();
     this.#publishing = this.publisher?.run(this.#options.signal);
     void this.leaderCommit.run();
-    void this.#endWithSeat();
+    void this.#failOnLearnerLoss();
   }
 
   /** Reads the source's current commit index. Returns undefined on timeout. */
   async readIndex(timeoutMs: number, signal: AbortSignal): Promise<number | undefined> {
-    return await this.#readIndex.ask(timeoutMs, signal);
+    return await this.#readIndex.request(timeoutMs, signal);
   }
 
   /** Like `readIndex`, but retries indefinitely. Returns undefined if the link stops first. */
   async awaitReadIndex(): Promise<number | undefined> {
     const { signal } = this.#options;
     while (!signal.aborted) {
-      const index = await this.readIndex(ASK_MS, signal);
+      const index = await this.readIndex(READ_INDEX_TIMEOUT_MS, signal);
       if (index !== undefined) return index;
     }
     return undefined;
@@ -288,10 +288,10 @@ export class SourceLink {
    * Calls `onFailed` if the source turns out not to have committed entry `index`, which the
    * destination has.
    */
-  async expectHistory(index: number): Promise<void> {
+  async verifyHistory(index: number): Promise<void> {
     const { signal, onFailed } = this.#options;
     const ask = (): Promise<number | undefined> => this.awaitReadIndex();
-    const lost = await historyLost(index, ask, signal).catch(() => undefined);
+    const lost = await detectLostHistory(index, ask, signal).catch(() => undefined);
     if (lost !== undefined) onFailed(lost);
   }
 
@@ -311,7 +311,7 @@ export class SourceLink {
     await this.transport.stop();
     await this.#publishing;
     await this.#versions.idle();
-    await this.#keepingPeers;
+    await this.#savingPeers;
     await this.node.stop();
     // Stop these two last, because until now raft could still send them an event that starts a
     // timer.
@@ -319,37 +319,37 @@ export class SourceLink {
     this.#events.stop();
   }
 
-  #leaderAnswered(): void {
+  #handleLeaderCommit(): void {
     const { errors } = this.#context;
-    const { seat, onLeaderCommit } = this.#options;
-    const { sinceLevelMs, isMissing } = this.leaderCommit;
-    if (sinceLevelMs !== undefined) this.#level.note(sinceLevelMs, this.leaderCommit.rate);
-    const wasCutOff = this.#isCutOff;
-    this.#isCutOff = isMissing && !this.transport.isServing;
-    if (this.#isCutOff && wasCutOff) errors.note(notDialed(seat));
-    else if (this.#isCutOff) errors.report(notDialed(seat));
+    const { membership, onLeaderCommit } = this.#options;
+    const { msSinceCaughtUp, isMissing } = this.leaderCommit;
+    if (msSinceCaughtUp !== undefined) this.#lastCaughtUp.record(msSinceCaughtUp, this.leaderCommit.rate);
+    const wasBlocked = this.#isSnapshotBlocked;
+    this.#isSnapshotBlocked = isMissing && !this.transport.isServing;
+    if (this.#isSnapshotBlocked && wasBlocked) errors.record(notDialed(membership));
+    else if (this.#isSnapshotBlocked) errors.report(notDialed(membership));
     onLeaderCommit();
   }
 
-  async #endWithSeat(): Promise<void> {
+  async #failOnLearnerLoss(): Promise<void> {
     const { config, logger } = this.#context;
-    const { seat, source, signal, onFailed } = this.#options;
+    const { membership, source, signal, onFailed } = this.#options;
     const { sourcePeers, name } = config;
-    const { memberId, clusterId, peerUrls: advertiseUrls } = seat;
-    const asked = { http: source.http, source: source.client, sourcePeers, clusterId };
-    const lost = await seatLost({
+    const { memberId, clusterId, peerUrls: advertiseUrls } = membership;
+    const sourceOptions = { http: source.http, source: source.client, sourcePeers, clusterId };
+    const lost = await waitForLearnerLoss({
       memberId,
-      find: () => findSeat({ ...asked, advertiseUrls, name, join: false, signal, logger }),
+      find: () => findLearner({ ...sourceOptions, advertiseUrls, name, join: false, signal, logger }),
       silentMs: () => this.silentMs,
       signal,
     });
     if (lost !== undefined) onFailed(lost);
   }
 
-  #talkToMembers(): void {
-    const { others } = this.#membership;
+  #updatePeers(): void {
+    const { others } = this.#peers;
     this.transport.setPeers(this.#dialed(others));
-    this.#keepingPeers = this.#keepingPeers.then(() => this.#keepPeers(others));
+    this.#savingPeers = this.#savingPeers.then(() => this.#savePeers(others));
   }
 
   #dialed(others: readonly Member[]): readonly Member[] {
@@ -360,11 +360,11 @@ export class SourceLink {
    * Stores the members' peer URLs for the next start. If the source then needs the learner's vote,
    * it will have no leader to list them.
    */
-  async #keepPeers(others: readonly Member[]): Promise<void> {
+  async #savePeers(others: readonly Member[]): Promise<void> {
     const { config, logger } = this.#context;
-    const { seat } = this.#options;
+    const { membership } = this.#options;
     try {
-      await config.dataDir.identity.write(identityOf({ ...seat, others }));
+      await config.dataDir.identity.write(identityOf({ ...membership, others }));
     } catch (error) {
       logger.warn({ reason: errorText(error) }, "could not save the members' peer URLs");
     }
@@ -372,10 +372,10 @@ export class SourceLink {
 
   #buildTransport(): Transport {
     const { config, logger, errors } = this.#context;
-    const { seat, source, storage } = this.#options;
-    const heard = config.dataDir.sourceHeard;
+    const { membership, source, storage } = this.#options;
+    const lastContact = config.dataDir.lastContact;
     return new Transport({
-      identity: seat,
+      identity: membership,
       listenUrls: config.listenPeerUrls,
       snapshotDir: storage.snapshots.dir,
       http: source.http,
@@ -386,50 +386,50 @@ export class SourceLink {
       },
       logger,
       isCongested: () => this.node.isDiskBehind,
-      onRetry: error => errors.note(error),
+      onRetry: error => errors.record(error),
       findPeers: () => peersOf({ source: source.client, sourcePeers: config.sourcePeers }),
       events: {
         onMessage: message => {
-          this.#lastHeardMs = performance.now();
-          heard.note();
+          this.#lastMessageMs = performance.now();
+          lastContact.record();
           this.node.receive(message);
         },
-        onArriving: () => {
+        onPartialAppend: () => {
           this.#arrivedMs = performance.now();
-          this.learner.arriving(this.#arrivedMs);
+          this.learner.markPartialAppend(this.#arrivedMs);
         },
         onAppendsLost: from => this.learner.appendsLost(from),
-        onSnapshot: (message, file) => this.#intake.take(message, file),
-        onSnapshotComing: transfer => void this.#guard.watch(transfer),
-        onSnapshotTaken: () => this.#guard.taken(),
+        onSnapshot: (message, file) => this.#intake.accept(message, file),
+        onSnapshotStarted: transfer => void this.#guard.watch(transfer),
+        onSnapshotAccepted: () => this.#guard.waitForBacklog(),
         onSnapshotRefused: (error, waitMs) => {
           this.node.ignoreLeader(waitMs);
           if (error !== undefined) errors.report(snapshotRefused(error, waitMs));
         },
         onRemoved: by => this.#watch.removedBy(by),
-        onStolen: () =>
+        onDuplicateId: () =>
           errors.report(new SyncerError('SEAT_STOLEN', "the learner's streams keep being replaced; another process may be using its member ID")),
-        onStranger: error => void errors.note(error),
-        onNotDialed: () => errors.report(notDialed(seat)),
-        onVersions: versions => this.#versions.learned([...versions.values()]),
-        onMembers: members => this.#watch.listed(members),
+        onUntrustedPeer: error => void errors.record(error),
+        onNotDialed: () => errors.report(notDialed(membership)),
+        onVersions: versions => this.#versions.update([...versions.values()]),
+        onMembers: members => this.#watch.handleMemberList(members),
       },
     });
   }
 
   #buildPublisher(): Publisher {
     const { config, logger, errors } = this.#context;
-    const { seat, source, storage, isCaughtUp } = this.#options;
+    const { membership, source, storage, isCaughtUp } = this.#options;
     return new Publisher({
-      memberId: seat.memberId,
+      memberId: membership.memberId,
       name: config.name,
       logger,
       isReady: () => isCaughtUp() && !this.#watch.isPromoted && this.learner.leader !== 0n,
       commit: () => this.node.commit,
       resolved: () => storage.state.resolved.index,
       membership: () => storage.state.membership,
-      others: () => this.#membership.others,
-      ask: member => askMember(source.http, seat.clusterId, member),
+      others: () => this.#peers.others,
+      ask: member => askMember(source.http, membership.clusterId, member),
       propose: data => this.node.propose(this.learner.proposals.propose(data)),
       report: error => errors.report(error),
       now: () => performance.now(),
@@ -437,7 +437,7 @@ export class SourceLink {
   }
 }
 
-function notDialed({ peerUrls }: Seat): SyncerError {
+function notDialed({ peerUrls }: LearnerMembership): SyncerError {
   const text = `no source member can connect to the learner's peer URL ${peerUrls.join(', ')}`;
   return new SyncerError('PEER_NOT_DIALED', text);
 }

@@ -10,7 +10,7 @@ import type { ClusterView } from '../../transport/discovery.ts';
  * the current second, so a quick retry gets the first error, and a retry after a removal gets the
  * last. One second later the ID is different.
  */
-const REPEATED = ['member ID already exist', 'Peer URLs already exists', 'member not found'];
+const ALREADY_ADDED_ERRORS = ['member ID already exist', 'Peer URLs already exists', 'member not found'];
 
 /** Returns the member that has one of this instance's peer URLs, if any. */
 export function ownMember(
@@ -26,7 +26,7 @@ export function ownMember(
  */
 export function hasUrl(urls: readonly string[], url: string): boolean {
   const wanted = canonical(url);
-  return urls.some(one => canonical(one) === wanted);
+  return urls.some(candidate => canonical(candidate) === wanted);
 }
 
 function canonical(url: string): string {
@@ -71,7 +71,7 @@ export async function addLearner(source: EtcdClient, peerUrls: readonly string[]
     const { member } = await source.memberAddLearner(peerUrls);
     return toId(member?.ID);
   } catch (error) {
-    if (REPEATED.some(text => isEtcdError(error, text))) throw notListed(error);
+    if (ALREADY_ADDED_ERRORS.some(text => isEtcdError(error, text))) throw notListed(error);
     const isTaken = error instanceof SyncerError && error.code === 'SEAT_SLOT_TAKEN';
     throw isTaken ? await slotTaken(source, error) : error;
   }

@@ -1,10 +1,10 @@
-import { byWeight, releasesOfLines, sourceProfile } from '../../apply/semantics.ts';
+import { sortByFrequency, representativeReleases, sourceProfile } from '../../apply/semantics.ts';
 import type { SourceProfile } from '../../apply/types.ts';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { compareVersions } from '../../base/model/versions.ts';
 import type { Context } from '../../config/context.ts';
 import type { SourceConfig } from '../../config/options/source.ts';
-import { isSupported, patchFirst } from '../../etcd/client/supported-releases.ts';
+import { isSupported, checkPatchLevel } from '../../etcd/client/supported-releases.ts';
 import type { KnownVersions, VersionEra } from '../../storage/data-dir/known-versions.ts';
 
 /** More upgrades than this are not expected while entries are waiting to be applied. */
@@ -18,12 +18,12 @@ interface SourceVersionsOptions {
    */
   readonly sourceIndex: () => Promise<number | undefined>;
   /** Called with SOURCE_UNSUPPORTED_VERSION. */
-  readonly onRefused: (error: SyncerError) => void;
+  readonly onUnsupported: (error: SyncerError) => void;
   /**
    * Called with SOURCE_PATCH_FIRST whenever the members' versions change and the warning still
    * applies.
    */
-  readonly onDoubt?: (error: SyncerError) => void;
+  readonly onWarning?: (error: SyncerError) => void;
 }
 
 /**
@@ -35,7 +35,7 @@ export class SourceVersions {
   readonly #options: SourceVersionsOptions;
   #profile: SourceProfile;
   /** Cached profile for older entries, derived from `#profile` for one cluster version and one era. */
-  #earlier:
+  #olderProfile:
     | {
         readonly clusterVersion: string;
         readonly era: VersionEra | undefined;
@@ -48,8 +48,8 @@ export class SourceVersions {
   /** Entries after this index were committed while the members ran the `#known` versions. */
   #since = Number.POSITIVE_INFINITY;
   /** Incremented whenever the known versions change. */
-  #changes = 0;
-  #keeping: Promise<void> = Promise.resolve();
+  #generation = 0;
+  #saving: Promise<void> = Promise.resolve();
 
   constructor(context: Context, options: SourceVersionsOptions) {
     this.#context = context;
@@ -58,14 +58,14 @@ export class SourceVersions {
   }
 
   /** Loads the stored versions and returns the most recent ones. Call before `update`. */
-  async recall(): Promise<readonly string[]> {
-    const { now, eras } = await this.#recalled();
+  async load(): Promise<readonly string[]> {
+    const { now, eras } = await this.#readStored();
     this.#eras = now.length === 0 ? eras : withEra(eras, now);
     return now;
   }
 
   /** Reads the stored versions; an unreadable file counts as none. */
-  async #recalled(): Promise<KnownVersions> {
+  async #readStored(): Promise<KnownVersions> {
     const { sourceVersions } = this.#context.config.dataDir;
     return (await sourceVersions.read().catch(() => undefined)) ?? { now: [], eras: [] };
   }
@@ -82,22 +82,22 @@ export class SourceVersions {
   profileAt(index: number, clusterVersion: string): SourceProfile {
     if (index > this.#since) return this.#profile;
     const era = this.#eras.find(({ until = Number.POSITIVE_INFINITY }) => index <= until);
-    if (this.#earlier?.clusterVersion !== clusterVersion || this.#earlier.era !== era) {
+    if (this.#olderProfile?.clusterVersion !== clusterVersion || this.#olderProfile.era !== era) {
       const { config } = this.#context;
       const { voters } = this.#options;
-      const releases = releasesOfLines([clusterVersion, ...this.#known]);
+      const releases = representativeReleases([clusterVersion, ...this.#known]);
       const { readings } = profileOf(config, [...this.#known, ...releases], voters());
-      const then =
-        era === undefined || !canBeOf(clusterVersion, era)
+      const eraReadings =
+        era === undefined || !fitsClusterVersion(clusterVersion, era)
           ? []
           : profileOf(config, era.versions, voters()).readings;
       const profile = {
         ...this.#profile,
-        readings: [...then, ...this.#profile.readings, ...readings],
+        readings: [...eraReadings, ...this.#profile.readings, ...readings],
       };
-      this.#earlier = { clusterVersion, era, profile };
+      this.#olderProfile = { clusterVersion, era, profile };
     }
-    return this.#earlier.profile;
+    return this.#olderProfile.profile;
   }
 
   /** The members' etcd versions; empty until the first member answers. */
@@ -115,42 +115,42 @@ export class SourceVersions {
    * @param eras the previous versions, as sent by the active instance. All instances must interpret
    *   an entry the same way.
    */
-  learned(versions: readonly string[], eras?: readonly VersionEra[]): void {
+  update(versions: readonly string[], eras?: readonly VersionEra[]): void {
     const { config } = this.#context;
-    const { voters, onRefused, onDoubt } = this.#options;
-    const refused = versions.find(version => !isSupported(version));
-    if (refused !== undefined) {
-      const text = `a source member runs unsupported etcd version ${refused}`;
-      onRefused(new SyncerError('SOURCE_UNSUPPORTED_VERSION', text));
+    const { voters, onUnsupported, onWarning } = this.#options;
+    const unsupported = versions.find(version => !isSupported(version));
+    if (unsupported !== undefined) {
+      const text = `a source member runs unsupported etcd version ${unsupported}`;
+      onUnsupported(new SyncerError('SOURCE_UNSUPPORTED_VERSION', text));
     }
-    if (eras !== undefined) this.#follow(eras);
+    if (eras !== undefined) this.#adoptEras(eras);
     if (versions.length === 0) return;
     const isNew = orderOf(versions) !== orderOf(this.#known);
-    const doubt = isNew ? patchFirst(versions) : undefined;
-    if (doubt !== undefined) onDoubt?.(doubt);
-    const isOwn = isNew && eras === undefined;
-    if (isOwn && this.#known.length > 0) this.#eras = withEra(this.#eras, this.#known);
+    const patchWarning = isNew ? checkPatchLevel(versions) : undefined;
+    if (patchWarning !== undefined) onWarning?.(patchWarning);
+    const startsNewEra = isNew && eras === undefined;
+    if (startsNewEra && this.#known.length > 0) this.#eras = withEra(this.#eras, this.#known);
     this.#known = versions;
     this.#profile = profileOf(config, versions, voters());
-    this.#earlier = undefined;
-    if (isOwn) void this.#findSince();
-    this.#keep();
+    this.#olderProfile = undefined;
+    if (startsNewEra) void this.#findSince();
+    this.#save();
   }
 
-  #follow(eras: readonly VersionEra[]): void {
+  #adoptEras(eras: readonly VersionEra[]): void {
     this.#eras = eras;
-    this.#earlier = undefined;
-    this.#changes += 1;
+    this.#olderProfile = undefined;
+    this.#generation += 1;
     const last = eras.at(-1);
     this.#since = last === undefined ? 0 : (last.until ?? Number.POSITIVE_INFINITY);
   }
 
-  #keep(): void {
+  #save(): void {
     const { config, logger } = this.#context;
     const known = { now: this.#known, eras: this.#eras };
     // Serialize the writes, because they share one temporary file.
-    this.#keeping = this.#keeping
-      .then(() => config.dataDir.sourceVersions.change(known))
+    this.#saving = this.#saving
+      .then(() => config.dataDir.sourceVersions.writeIfChanged(known))
       .catch((error: unknown) => {
         logger.warn({ reason: errorText(error) }, "could not save the members' versions");
       });
@@ -159,18 +159,18 @@ export class SourceVersions {
   /** Finds the index after which the members have run the known versions. */
   async #findSince(): Promise<void> {
     this.#since = Number.POSITIVE_INFINITY;
-    this.#changes += 1;
-    const changes = this.#changes;
+    this.#generation += 1;
+    const generation = this.#generation;
     const index = await this.#options.sourceIndex();
-    if (index === undefined || changes !== this.#changes) return;
+    if (index === undefined || generation !== this.#generation) return;
     this.#since = index;
     this.#eras = this.#eras.map(({ versions, until = index }) => ({ versions, until }));
-    this.#keep();
+    this.#save();
   }
 
   /** Resolves once no write of the versions file is in flight. */
   async idle(): Promise<void> {
-    await this.#keeping;
+    await this.#saving;
   }
 }
 
@@ -179,7 +179,7 @@ export class SourceVersions {
  * order changes during a rolling upgrade.
  */
 function orderOf(versions: readonly string[]): string {
-  return byWeight(versions).join();
+  return sortByFrequency(versions).join();
 }
 
 /**
@@ -196,7 +196,7 @@ function withEra(eras: readonly VersionEra[], versions: readonly string[]): read
  * Returns true if the era is possible at this cluster version, which is never newer than any
  * member's minor version.
  */
-function canBeOf(clusterVersion: string, { versions }: VersionEra): boolean {
+function fitsClusterVersion(clusterVersion: string, { versions }: VersionEra): boolean {
   return (
     clusterVersion === '' ||
     versions.every(version => compareVersions(version, clusterVersion) >= 0)

@@ -1,9 +1,9 @@
-import { isEtcdAnswering } from '../../config/source-client.ts';
+import { isEtcdReachable } from '../../config/source-client.ts';
 import type { Source } from '../../mirror/source/source.ts';
 import { RaftDriver } from './driver.ts';
-import { RaftLeftOver } from './offline-source.ts';
-import { lookAtRaft } from './preflight/preflight.ts';
-import { meetSource } from './source-access.ts';
+import { RaftOfflineSource } from './offline-source.ts';
+import { raftPreflight } from './preflight/preflight.ts';
+import { identifyRaftSource } from './source-access.ts';
 
 /*
  * --source=raft joins an etcd cluster as a learner and reads its raft log. Start with
@@ -11,9 +11,9 @@ import { meetSource } from './source-access.ts';
  * Replica mode uses the same learner.
  */
 export const raftSource: Source = {
-  identify: meetSource,
-  preflight: lookAtRaft,
-  isAnswering: isEtcdAnswering,
+  identify: identifyRaftSource,
+  preflight: raftPreflight,
+  isAnswering: isEtcdReachable,
   createDriver: (context, options) => new RaftDriver(context, options),
-  openOffline: RaftLeftOver.open,
+  openOffline: RaftOfflineSource.open,
 };

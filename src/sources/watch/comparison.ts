@@ -2,28 +2,28 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import type { AuthState } from '../../base/model/changes.ts';
 import { pause } from '../../base/util/pause.ts';
 import { PROXY_PAGE_BYTES } from '../../etcd/client/grpc-proxy.ts';
-import type { PictureProgress } from '../../mirror/source/stream.ts';
+import type { SnapshotReadProgress } from '../../mirror/source/stream.ts';
 import { copyKeys } from './copy-keys.ts';
 import { RangeReader } from './range-reader.ts';
 import type { WatchResources } from './resources.ts';
-import { type MadePicture, makePicture } from './snapshot.ts';
+import { type SnapshotSummary, buildSnapshot } from './snapshot.ts';
 import type { SourceAccess } from './source-access.ts';
-import { unprovenGap } from './source-history.ts';
+import { unverifiedGapError } from './source-history.ts';
 
 /** Interval at which an idle source is polled for its revision. */
-const LOOK_MS = 500;
+const POLL_MS = 500;
 const VERIFY = "verify the source's history";
 
 interface ComparisonOptions {
   /** The last revision before the gap. */
   readonly gapAfter: number;
   /** Returns the revision of the destination's checkpoint; 0 = unknown. */
-  readonly reached: () => number;
+  readonly destinationRevision: () => number;
   /**
    * Called when the source is idle at this revision and the local state differs. A repair needs a
    * later revision.
    */
-  readonly onDifferent: (revision: number) => void;
+  readonly onIdleMismatch: (revision: number) => void;
   readonly signal: AbortSignal;
 }
 
@@ -32,7 +32,7 @@ interface ComparisonOptions {
  * watches deliver new events. Used after a gap, and for a first copy that does not use the source's
  * database.
  */
-export class Comparison {
+export class KeyComparison {
   readonly #resources: WatchResources;
   readonly #access: SourceAccess;
   readonly #options: ComparisonOptions;
@@ -50,7 +50,7 @@ export class Comparison {
     this.#resources = resources;
     this.#access = access;
     this.#options = options;
-    this.#reader = new RangeReader(resources.client.many);
+    this.#reader = new RangeReader(resources.client.bulk);
     this.#signal = options.signal;
   }
 
@@ -64,10 +64,10 @@ export class Comparison {
     resources: WatchResources,
     access: SourceAccess,
     options: ComparisonOptions,
-  ): Promise<Comparison | undefined> {
-    const comparison = new Comparison(resources, access, options);
+  ): Promise<KeyComparison | undefined> {
+    const comparison = new KeyComparison(resources, access, options);
     await comparison.#untilLoaded();
-    if (!(comparison.#isBlank || (await comparison.#untilNewer()))) return undefined;
+    if (!(comparison.#isFirstCopy || (await comparison.#untilNewer()))) return undefined;
     await comparison.#begin();
     return comparison;
   }
@@ -77,8 +77,8 @@ export class Comparison {
    * users are carried over.
    */
   async #untilLoaded(): Promise<void> {
-    const { state } = this.#resources.kept;
-    const isLoaded = (): boolean => state.confirmed.index > 0 || this.#isBlank;
+    const { state } = this.#resources.local;
+    const isLoaded = (): boolean => state.confirmed.index > 0 || this.#isFirstCopy;
     await state.confirmedAdvanced.until(isLoaded, { signal: this.#signal });
   }
 
@@ -88,28 +88,28 @@ export class Comparison {
    */
   async #untilNewer(): Promise<boolean> {
     const { client, log } = this.#resources;
-    const { state } = this.#resources.kept;
-    const { reached, onDifferent } = this.#options;
-    for (let isCompared = false; ; await pause(LOOK_MS, this.#signal)) {
-      const reader = new RangeReader(client.many);
-      const revision = await this.#ask(reader);
-      if (revision > Math.max(log.last, reached())) return true;
+    const { state } = this.#resources.local;
+    const { destinationRevision, onIdleMismatch } = this.#options;
+    for (let isCompared = false; ; await pause(POLL_MS, this.#signal)) {
+      const reader = new RangeReader(client.bulk);
+      const revision = await this.#pinRevision(reader);
+      if (revision > Math.max(log.last, destinationRevision())) return true;
       if (isCompared || state.confirmed.index !== revision) continue;
       if (await this.#isStateEqual(reader)) return false;
       isCompared = true;
-      onDifferent(revision);
+      onIdleMismatch(revision);
     }
   }
 
   async #isStateEqual(reader: RangeReader): Promise<boolean> {
     const { ranges } = this.#resources;
-    const { state } = this.#resources.kept;
+    const { state } = this.#resources.local;
     const discard = { add: async () => undefined };
     let keys = 0;
     const { fetched } = await copyKeys(discard, {
       ranges,
       reader,
-      held: state.confirmedReader,
+      localKeys: state.confirmedReader,
       onProgress: done => {
         keys = done;
       },
@@ -119,12 +119,12 @@ export class Comparison {
     return fetched === 0 && keys === state.keyCount && reader.last === reader.first;
   }
 
-  async #ask(reader: RangeReader): Promise<number> {
-    const { readable } = this.#resources;
+  async #pinRevision(reader: RangeReader): Promise<number> {
+    const { readableKey } = this.#resources;
     const revision = await this.#retry("read the source's revision", () =>
-      reader.begin(readable),
+      reader.begin(readableKey),
     );
-    this.#access.questions.heard();
+    this.#access.queries.recordContact();
     return revision;
   }
 
@@ -132,22 +132,22 @@ export class Comparison {
     const { log } = this.#resources;
     const { history } = this.#access;
     const { gapAfter } = this.#options;
-    const isBlank = this.#isBlank;
-    await this.#ask(this.#reader);
+    const isFirstCopy = this.#isFirstCopy;
+    await this.#pinRevision(this.#reader);
     // Verify after choosing the revision and before advancing the log: the source may have been
     // restored during the wait.
     await this.#retry(VERIFY, async () => {
-      if (isBlank) await history.verifyFirstCopy(this.#signal);
+      if (isFirstCopy) await history.verifyFirstCopy(this.#signal);
       else this.#isContinuous = await history.verifyGap(gapAfter, this.#signal);
     });
     // The log may lack events up to this revision, so nothing is committed until all keys have been
     // read.
-    if (isBlank) await log.reset(this.#reader.first);
+    if (isFirstCopy) await log.reset(this.#reader.first);
     else log.append([], this.#reader.first);
   }
 
   /** Keys read so far, and their total. */
-  get progress(): PictureProgress {
+  get progress(): SnapshotReadProgress {
     const seconds = (performance.now() - this.#startedMs) / 1_000;
     const index = this.#reader.last;
     return { step: 'reading', index, done: this.#done, total: this.#total, seconds };
@@ -159,9 +159,9 @@ export class Comparison {
    *
    * @param waitForLog resolves when the log has all events up to a revision
    */
-  async run(kept: (revision: number) => Promise<void>): Promise<MadePicture> {
-    const { state } = this.#resources.kept;
-    const { history, questions, leases } = this.#access;
+  async run(waitForLog: (revision: number) => Promise<void>): Promise<SnapshotSummary> {
+    const { state } = this.#resources.local;
+    const { history, queries, leases } = this.#access;
     const { gapAfter } = this.#options;
     let survivors = 0;
     const countSurvivor = (key: ByteString): void => {
@@ -172,20 +172,20 @@ export class Comparison {
       const isAtGap = (): boolean => state.confirmed.index >= gapAfter;
       await state.confirmedAdvanced.until(isAtGap, { signal: this.#signal });
     }
-    return await makePicture(this.#resources, {
+    return await buildSnapshot(this.#resources, {
       ranges: this.#resources.ranges,
       leases,
-      pageBytes: questions.isProxy ? PROXY_PAGE_BYTES : undefined,
+      pageBytes: queries.isProxy ? PROXY_PAGE_BYTES : undefined,
       onKey: this.#isContinuous ? undefined : countSurvivor,
       verify: async () => {
         await this.#retry(VERIFY, () => history.verify());
         const deleted = state.keyCount - survivors;
         if (this.#isContinuous || deleted <= 0) return;
-        throw unprovenGap(gapAfter, `continuing would delete ${deleted} of the keys`);
+        throw unverifiedGapError(gapAfter, `continuing would delete ${deleted} of the keys`);
       },
       reader: this.#reader,
-      held: this.#isBlank ? undefined : state.confirmedReader,
-      kept,
+      localKeys: this.#isFirstCopy ? undefined : state.confirmedReader,
+      waitForLog,
       auth: () => this.#auth(),
       onProgress: (done, total) => {
         this.#done = done;
@@ -201,19 +201,19 @@ export class Comparison {
    * a snapshot without them would delete them at the destination.
    */
   async #auth(): Promise<AuthState> {
-    const { state, former } = this.#resources.kept;
+    const { state, former } = this.#resources.local;
     const { logger } = this.#resources.context;
-    const before = this.#isBlank ? await former.read(logger) : undefined;
+    const before = this.#isFirstCopy ? await former.read(logger) : undefined;
     // An auth revision from another history must not be mistaken for the source's.
     return before === undefined ? state.auth : { ...before.auth, revision: 0 };
   }
 
   /** True when there is neither a state nor a pending snapshot yet. */
-  get #isBlank(): boolean {
-    const { state, snapshots } = this.#resources.kept;
+  get #isFirstCopy(): boolean {
+    const { state, snapshots } = this.#resources.local;
     return state.confirmed.index === 0 && snapshots.find() === undefined;
   }
 
   readonly #retry = <T>(what: string, attempt: () => Promise<T>): Promise<T> =>
-    this.#access.questions.retry(what, attempt, this.#signal);
+    this.#access.queries.retry(what, attempt, this.#signal);
 }

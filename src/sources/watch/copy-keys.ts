@@ -5,16 +5,16 @@ import type { KeyHead, StateReader } from '../../base/model/changes.ts';
 import { type KeyRange, successor } from '../../base/model/ranges.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import { encodeKeyValue } from '../../etcd/wire/backend-encode.ts';
-import type { PictureWriter } from '../../storage/snapshot/key-snapshot-file.ts';
-import { fieldsOf, type KeyWalkOptions, keyOf, keyWalk } from './key-walk.ts';
+import type { KeySnapshotWriter } from '../../storage/snapshot/key-snapshot-file.ts';
+import { fieldsOf, type KeyWalkOptions, keyOf, walkKeys } from './key-walk.ts';
 
 /** Maximum number of concurrent single-key reads. */
-const FETCHES = 32;
+const MAX_CONCURRENT_FETCHES = 32;
 /** When more than one key in this many has changed, whole pages are cheaper than single values. */
-const CHANGED_SHARE = 8;
-const LEAST_SEEN = 2_000;
+const FULL_PAGE_RATIO = 8;
+const MIN_SAMPLE_KEYS = 2_000;
 
-type RowSink = Pick<PictureWriter, 'add'>;
+type RowSink = Pick<KeySnapshotWriter, 'add'>;
 
 export interface CopyOptions extends Pick<KeyWalkOptions, 'reader' | 'retry' | 'pageBytes'> {
   readonly ranges: readonly KeyRange[];
@@ -22,7 +22,7 @@ export interface CopyOptions extends Pick<KeyWalkOptions, 'reader' | 'retry' | '
    * The local keys, at any revision. Only keys that differ from them are fetched; undefined = there
    * are none.
    */
-  readonly held: Pick<StateReader, 'getKeyHead' | 'getKey'> | undefined;
+  readonly localKeys: Pick<StateReader, 'getKeyHead' | 'getKey'> | undefined;
   /** Called for every key of the source. */
   readonly onKey?: ((key: ByteString) => void) | undefined;
   /** Called with the number of keys copied, and their total. */
@@ -30,7 +30,7 @@ export interface CopyOptions extends Pick<KeyWalkOptions, 'reader' | 'retry' | '
   readonly signal: AbortSignal;
 }
 
-export interface Copied {
+export interface CopyResult {
   /** IDs of the leases that the keys are attached to. */
   readonly leases: ReadonlySet<bigint>;
   /** Number of keys whose values were fetched. */
@@ -44,48 +44,48 @@ export interface Copied {
  * revision shows whether the local copy is current. Throws SOURCE_HISTORY_DIVERGED if the local
  * copy of a key is newer than the source's.
  */
-export async function copyKeys(picture: RowSink, options: CopyOptions): Promise<Copied> {
-  const copy = new KeyCopy(picture, options);
+export async function copyKeys(snapshot: RowSink, options: CopyOptions): Promise<CopyResult> {
+  const copy = new KeyCopy(snapshot, options);
   for (const range of options.ranges) await copy.run(range);
   return copy;
 }
 
-class KeyCopy implements Copied {
+class KeyCopy implements CopyResult {
   readonly leases = new Set<bigint>();
   fetched = 0;
   newest: Uint8Array | undefined;
   #newestRevision = 0;
-  readonly #picture: RowSink;
+  readonly #snapshot: RowSink;
   readonly #options: CopyOptions;
-  #seen = 0;
+  #scanned = 0;
   #total = 0;
 
-  constructor(picture: RowSink, options: CopyOptions) {
-    this.#picture = picture;
+  constructor(snapshot: RowSink, options: CopyOptions) {
+    this.#snapshot = snapshot;
     this.#options = options;
   }
 
   async run(range: KeyRange): Promise<void> {
     const { reader, retry, pageBytes, onKey, onProgress, signal } = this.#options;
     const keysOnly = (): boolean => this.#wantsKeysOnly;
-    const before = this.#seen;
-    const pages = keyWalk(range, { reader, retry, pageBytes, keysOnly });
+    const before = this.#scanned;
+    const pages = walkKeys(range, { reader, retry, pageBytes, keysOnly });
     for await (const { rows, count, isKeysOnly } of pages) {
       if (onKey !== undefined) for (const row of rows) onKey(keyOf(row));
       // The first page is requested up to the end of the range, so its count covers the whole
       // range.
-      if (this.#seen === before) this.#total += count;
+      if (this.#scanned === before) this.#total += count;
       if (isKeysOnly) await this.#addChanged(rows);
       else await this.#addAll(rows);
-      this.#seen += rows.length;
-      onProgress(this.#seen, Math.max(this.#seen, this.#total));
+      this.#scanned += rows.length;
+      onProgress(this.#scanned, Math.max(this.#scanned, this.#total));
       signal.throwIfAborted();
     }
   }
 
   get #wantsKeysOnly(): boolean {
-    if (this.#options.held === undefined) return false;
-    return this.#seen < LEAST_SEEN || this.fetched * CHANGED_SHARE < this.#seen;
+    if (this.#options.localKeys === undefined) return false;
+    return this.#scanned < MIN_SAMPLE_KEYS || this.fetched * FULL_PAGE_RATIO < this.#scanned;
   }
 
   async #addAll(rows: readonly Uint8Array[]): Promise<void> {
@@ -96,7 +96,7 @@ class KeyCopy implements Copied {
         this.#newestRevision = modRevision;
         this.newest = row;
       }
-      await this.#picture.add(row);
+      await this.#snapshot.add(row);
     }
     this.fetched += rows.length;
   }
@@ -105,21 +105,21 @@ class KeyCopy implements Copied {
    * Adds rows that were read without values, and fetches the keys that differ from the local copy.
    */
   async #addChanged(rows: readonly Uint8Array[]): Promise<void> {
-    const { held } = this.#options;
+    const { localKeys } = this.#options;
     const changed: ByteString[] = [];
     for (const row of rows) {
       const { modRevision, keyStart, keyEnd } = fieldsOf(row);
       const key = sliceToByteString(row, keyStart, keyEnd);
-      const head = held?.getKeyHead(key);
-      if (head !== undefined && head.modRevision > modRevision) throw wentBack(modRevision, head);
-      const record = head?.modRevision === modRevision ? held?.getKey(key) : undefined;
+      const head = localKeys?.getKeyHead(key);
+      if (head !== undefined && head.modRevision > modRevision) throw revisionWentBackError(modRevision, head);
+      const record = head?.modRevision === modRevision ? localKeys?.getKey(key) : undefined;
       if (record === undefined) {
         changed.push(key);
         continue;
       }
       // Use the local record's lease: since 3.7, keys-only responses omit it.
       if (record.lease !== 0n) this.leases.add(record.lease);
-      await this.#picture.add(encodeKeyValue({ key, ...record }));
+      await this.#snapshot.add(encodeKeyValue({ key, ...record }));
     }
     await this.#addAll(await this.#fetch(changed));
   }
@@ -131,7 +131,7 @@ class KeyCopy implements Copied {
   async #fetch(keys: readonly ByteString[]): Promise<readonly Uint8Array[]> {
     const { reader, retry } = this.#options;
     const fetched: Uint8Array[] = [];
-    await inParallel(keys, FETCHES, async key => {
+    await inParallel(keys, MAX_CONCURRENT_FETCHES, async key => {
       const range = { start: key, end: successor(key) };
       const { rows } = await retry('read a key', () => reader.read(range, 1, false));
       fetched.push(...rows);
@@ -141,7 +141,7 @@ class KeyCopy implements Copied {
 }
 
 /** The error for a key whose mod revision went down, which happens only when a backup was restored. */
-function wentBack(revision: number, held: KeyHead): SyncerError {
-  const text = `the mod revision of a key at the source went back from ${held.modRevision} to ${revision}`;
+function revisionWentBackError(revision: number, local: KeyHead): SyncerError {
+  const text = `the mod revision of a key at the source went back from ${local.modRevision} to ${revision}`;
   return new SyncerError('SOURCE_HISTORY_DIVERGED', text);
 }

@@ -3,28 +3,28 @@ import { errorText } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyRange } from '../../base/model/ranges.ts';
 import { encodeKeyValue } from '../../etcd/wire/backend-encode.ts';
-import type { PictureProgress } from '../../mirror/source/stream.ts';
+import type { SnapshotReadProgress } from '../../mirror/source/stream.ts';
 import { BucketName } from '../../storage/snapshot/schema.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
-import type { LeaseNews } from './entry-codec.ts';
-import { type Landmark, landmarkAt } from './history-fingerprint.ts';
+import type { LeaseTtl } from './entry-codec.ts';
+import { type HistoryFingerprint, fingerprintOfRow } from './history-fingerprint.ts';
 import type { WatchResources } from './resources.ts';
-import type { MadePicture } from './snapshot.ts';
+import type { SnapshotSummary } from './snapshot.ts';
 import type { SourceAccess } from './source-access.ts';
 
-interface Database {
+interface DownloadedDatabase {
   readonly file: string;
   readonly revision: number;
   readonly rows: number;
-  readonly leases: readonly LeaseNews[];
-  readonly landmark: Landmark | undefined;
+  readonly leases: readonly LeaseTtl[];
+  readonly fingerprint: HistoryFingerprint | undefined;
 }
 
 /**
  * Returns true when the whole keyspace is watched. Otherwise, downloading the database would be
  * wasteful and would put unrelated keys on the local disk.
  */
-export function isEverything([range]: readonly KeyRange[]): boolean {
+export function isWholeKeyspace([range]: readonly KeyRange[]): boolean {
   return range?.start === '' && range.end === undefined;
 }
 
@@ -46,7 +46,7 @@ export class DatabaseCopy {
   }
 
   /** Bytes received so far, and the size of the database. */
-  get progress(): PictureProgress {
+  get progress(): SnapshotReadProgress {
     const seconds = (performance.now() - this.#startedMs) / 1_000;
     return { step: 'saving', index: 0, done: this.#done, total: this.#total, seconds };
   }
@@ -55,14 +55,14 @@ export class DatabaseCopy {
    * Adds the database to the pending snapshots and resets the log to its revision. Returns
    * undefined if the download fails; the caller must then read the keys in pages.
    */
-  async run(signal: AbortSignal): Promise<MadePicture | undefined> {
-    const { context, kept, log } = this.#resources;
-    const { leases, questions, history } = this.#access;
+  async run(signal: AbortSignal): Promise<SnapshotSummary | undefined> {
+    const { context, local, log } = this.#resources;
+    const { leases, queries, history } = this.#access;
     const what = "read the source's revision";
-    const least = await questions.retry(what, () => history.check(), signal);
-    let database: Database;
+    const minRevision = await queries.retry(what, () => history.check(), signal);
+    let database: DownloadedDatabase;
     try {
-      database = await this.#fetch(least, signal);
+      database = await this.#download(minRevision, signal);
     } catch (error) {
       signal.throwIfAborted();
       const reason = errorText(error);
@@ -72,35 +72,35 @@ export class DatabaseCopy {
       );
       return undefined;
     }
-    const { file, revision, rows, landmark } = database;
+    const { file, revision, rows, fingerprint } = database;
     try {
       const verify = (): Promise<void> => history.verifyFirstCopy(signal);
-      await questions.retry("verify the source's history", verify, signal);
+      await queries.retry("verify the source's history", verify, signal);
     } catch (error) {
       await rm(file, { force: true });
       throw error;
     }
     await log.reset(revision);
-    await kept.snapshots.add(file, { index: revision, term: 0 }, undefined, rows);
-    leases.know(database.leases);
-    return { revision, keys: rows, fetched: rows, landmark };
+    await local.snapshots.add(file, { index: revision, term: 0 }, undefined, rows);
+    leases.register(database.leases);
+    return { revision, keys: rows, fetched: rows, fingerprint };
   }
 
   /**
    * @param minRevision the source's revision before the download; a partitioned member would send
    *   an older database
    */
-  async #fetch(least: number, signal: AbortSignal): Promise<Database> {
-    const onProgress = (bytes: number, ofBytes: number): void => {
+  async #download(minRevision: number, signal: AbortSignal): Promise<DownloadedDatabase> {
+    const onProgress = (bytes: number, totalBytes: number): void => {
       this.#done = bytes;
-      this.#total = ofBytes;
+      this.#total = totalBytes;
     };
     const file = await this.#resources.saveDatabase({ onProgress, signal });
     try {
       await using handle = await open(file, 'r+');
-      const [database] = await Promise.all([read(file), handle.sync()]);
-      if (database.revision >= least) return database;
-      throw new Error(`the database is at revision ${database.revision}, but the source had already reached ${least}`);
+      const [database] = await Promise.all([inspectDatabase(file), handle.sync()]);
+      if (database.revision >= minRevision) return database;
+      throw new Error(`the database is at revision ${database.revision}, but the source had already reached ${minRevision}`);
     } catch (error) {
       await rm(file, { force: true });
       throw error;
@@ -108,24 +108,24 @@ export class DatabaseCopy {
   }
 }
 
-async function read(file: string): Promise<Database> {
+async function inspectDatabase(file: string): Promise<DownloadedDatabase> {
   await using snapshot = await SnapshotFile.open(file);
   if (!snapshot.meta.hasHash) throw new Error('the database has no trailing hash, so it may be truncated');
   let rows = 0;
   for await (const leaf of snapshot.leaves(BucketName.Key)) rows += leaf.count;
-  const leases: LeaseNews[] = [];
+  const leases: LeaseTtl[] = [];
   for await (const batch of snapshot.leases()) {
     for (const [id, { ttl }] of batch) leases.push([id, ttl]);
   }
-  const landmark = await newestPut(snapshot);
-  return { file, revision: snapshot.meta.revision, rows, leases, landmark };
+  const fingerprint = await newestPut(snapshot);
+  return { file, revision: snapshot.meta.revision, rows, leases, fingerprint };
 }
 
 /**
  * Returns the fingerprint of the newest put that its own transaction does not also delete, if there
  * is one.
  */
-async function newestPut(snapshot: SnapshotFile): Promise<Landmark | undefined> {
+async function newestPut(snapshot: SnapshotFile): Promise<HistoryFingerprint | undefined> {
   const deleted = new Set<ByteString>();
   let deletedAt = 0;
   for await (const batch of snapshot.rows('descending')) {
@@ -133,7 +133,7 @@ async function newestPut(snapshot: SnapshotFile): Promise<Landmark | undefined> 
       if (revision !== deletedAt) deleted.clear();
       deletedAt = revision;
       if (record === undefined) deleted.add(key);
-      else if (!deleted.has(key)) return landmarkAt(revision, encodeKeyValue({ key, ...record }));
+      else if (!deleted.has(key)) return fingerprintOfRow(revision, encodeKeyValue({ key, ...record }));
     }
   }
   return undefined;

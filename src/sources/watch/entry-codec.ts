@@ -17,10 +17,10 @@ import { EVENT_TAG } from './messages.ts';
 const LEASE_TAG = 0x0a;
 
 /** A lease and its TTL in seconds. */
-export type LeaseNews = readonly [id: bigint, ttl: number];
+export type LeaseTtl = readonly [id: bigint, ttl: number];
 
 /** Encodes a revision: its new leases, followed by its events. */
-export function stepData(events: Uint8Array, leases: readonly LeaseNews[]): Uint8Array {
+export function encodeRevisionEntry(events: Uint8Array, leases: readonly LeaseTtl[]): Uint8Array {
   if (leases.length === 0) return events;
   const writer = new Writer(events.length + 32 * leases.length);
   for (const [id, ttl] of leases) writer.bytesField(1, encodeLease(id, ttl));
@@ -63,7 +63,7 @@ export function* rowsIn(
 }
 
 /** The effect of a revision on the state. */
-export interface Decided {
+export interface RevisionEffect {
   readonly applied: Applied;
   /**
    * True when a key's version does not follow from the local one, which means that an earlier event
@@ -74,7 +74,7 @@ export interface Decided {
    * Leases that may have expired or been granted again: they lost a key, or arrived with a
    * different TTL.
    */
-  readonly leasesInDoubt: readonly bigint[];
+  readonly leasesToRecheck: readonly bigint[];
 }
 
 /** Reused for every event, to avoid allocations. */
@@ -85,11 +85,11 @@ const fields = new KeyValueFields();
  * several events for one key, as when a transaction deletes a range and puts a key in it; the last
  * event wins. Pure. Throws WireError on malformed data.
  */
-export function decide(revision: number, data: Uint8Array, before: StateReader): Decided {
-  const written = new Map<ByteString, Written>();
+export function evaluateRevision(revision: number, data: Uint8Array, before: StateReader): RevisionEffect {
+  const written = new Map<ByteString, WrittenKey>();
   const leases: Change[] = [];
   const granted = new Set<bigint>();
-  const inDoubt = new Set<bigint>();
+  const toRecheck = new Set<bigint>();
   let isAfterGap = false;
   const reader = new Reader(data);
   while (!reader.done) {
@@ -97,9 +97,9 @@ export function decide(revision: number, data: Uint8Array, before: StateReader):
     const part = reader.nested();
     if (tag === LEASE_TAG) {
       const { id, ttl } = decodeLease(part);
-      const held = before.getLease(id);
-      if (held === undefined) leases.push({ kind: 'lease-grant', id, ttl });
-      else if (held.ttl !== ttl) inDoubt.add(id);
+      const localLease = before.getLease(id);
+      if (localLease === undefined) leases.push({ kind: 'lease-grant', id, ttl });
+      else if (localLease.ttl !== ttl) toRecheck.add(id);
       granted.add(id);
       continue;
     }
@@ -111,15 +111,15 @@ export function decide(revision: number, data: Uint8Array, before: StateReader):
     if (isPut ? version !== versionBefore + 1 : versionBefore === 0) isAfterGap = true;
     written.set(key, { version, record: isPut ? recordOf(data, granted, before) : undefined });
   }
-  const changes = changesOf(written, before, inDoubt);
+  const changes = changesOf(written, before, toRecheck);
   const all: Change[] = [...leases, ...changes, { kind: 'revision', revision }];
   const outcome = changes.length + leases.length === 0 ? 'none' : 'applied';
   const applied: Applied = { outcome: { kind: outcome }, changes: all };
-  return { applied, isAfterGap, leasesInDoubt: [...inDoubt] };
+  return { applied, isAfterGap, leasesToRecheck: [...toRecheck] };
 }
 
 /** A key as it is at the end of a revision. */
-interface Written {
+interface WrittenKey {
   /** 0 = it was deleted. */
   readonly version: number;
   readonly record: Extract<Change, { kind: 'put' }>['record'] | undefined;
@@ -133,7 +133,7 @@ function recordOf(
   data: Uint8Array,
   granted: ReadonlySet<bigint>,
   before: StateReader,
-): Written['record'] {
+): WrittenKey['record'] {
   const { createRevision, modRevision, version, lease, valueStart, valueEnd } = fields;
   const isLive = lease !== 0n && (granted.has(lease) || before.getLease(lease) !== undefined);
   const value = data.subarray(valueStart, valueEnd);
@@ -142,9 +142,9 @@ function recordOf(
 
 /** @param detachedLeases collects the leases that lose a key */
 function changesOf(
-  written: ReadonlyMap<ByteString, Written>,
+  written: ReadonlyMap<ByteString, WrittenKey>,
   before: StateReader,
-  left: Set<bigint>,
+  detachedLeases: Set<bigint>,
 ): readonly Change[] {
   const changes: Change[] = [];
   const deleted: ByteString[] = [];
@@ -153,7 +153,7 @@ function changesOf(
     // The state already has this put if a key comparison fetched it.
     if (record !== undefined && head?.modRevision === record.modRevision) continue;
     const previousLease = attachedLease(before, key, head);
-    if (previousLease !== 0n && previousLease !== record?.lease) left.add(previousLease);
+    if (previousLease !== 0n && previousLease !== record?.lease) detachedLeases.add(previousLease);
     if (record !== undefined) changes.push({ kind: 'put', key, record, previousLease });
     else if (head !== undefined) {
       deleted.push(key);

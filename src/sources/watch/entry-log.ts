@@ -13,21 +13,21 @@ import type { RevisionPart } from './messages.ts';
  * A record's index is only a sequence number. Its term is the last revision in it, so the log's
  * lookup by term finds a revision.
  */
-const FIELDS_BYTES = 12;
+const PART_HEADER_BYTES = 12;
 /** Target size of a record; a single revision may be larger. */
-const ENTRY_BYTES = 64 * 1024;
+const RECORD_BYTES = 64 * 1024;
 const SEGMENT_BYTES = 64 * 1024 * 1024;
 /** Disk space is freed by whole segments, so a small log gets small segments. */
-const SEGMENTS_OF_FULL_LOG = 8;
+const MIN_SEGMENTS = 8;
 const TYPE = 0;
 /**
  * Number of trailing records that are searched for a history fingerprint. That many very rarely
  * hold only deletes.
  */
-const NEWEST_ENTRIES = 4;
+const NEWEST_RECORDS = 4;
 
 /** One revision of the source, as a pipeline entry. Its index is the revision. */
-export interface RevisionStep extends Entry {
+export interface RevisionEntry extends Entry {
   /**
    * The revision's leases and events; see entry-codec.ts. `data` stays empty, because a watch does
    * not show requests.
@@ -39,7 +39,7 @@ export interface RevisionStep extends Entry {
  * The on-disk log of revisions that were received but have not reached the destination. It keeps
  * them safe from the source's compactions while the destination is unavailable.
  */
-export class StepLog {
+export class EntryLog {
   readonly #log: SegmentedLog;
   readonly #maxBytes: number;
 
@@ -53,10 +53,10 @@ export class StepLog {
     clusterId: bigint,
     maxBytes: number,
     onFsync?: (seconds: number) => void,
-  ): Promise<StepLog> {
-    const segmentBytes = Math.min(SEGMENT_BYTES, Math.ceil(maxBytes / SEGMENTS_OF_FULL_LOG));
+  ): Promise<EntryLog> {
+    const segmentBytes = Math.min(SEGMENT_BYTES, Math.ceil(maxBytes / MIN_SEGMENTS));
     const options = { dir, clusterId, segmentBytes, ...(onFsync === undefined ? {} : { onFsync }) };
-    return new StepLog(await SegmentedLog.open(options), maxBytes);
+    return new EntryLog(await SegmentedLog.open(options), maxBytes);
   }
 
   /** The log holds the revisions after this one. */
@@ -97,20 +97,20 @@ export class StepLog {
    */
   append(parts: readonly RevisionPart[], upTo: number): void {
     const last = parts.at(-1)?.revision ?? this.last;
-    const all = upTo > last ? [...parts, { revision: upTo, bytes: NOTHING }] : parts;
-    const entries: Entry[] = [];
+    const all = upTo > last ? [...parts, { revision: upTo, bytes: NO_BYTES }] : parts;
+    const records: Entry[] = [];
     for (let from = 0; from < all.length; ) {
       let bytes = 0;
       let to = from;
-      while (to < all.length && (to === from || bytes < ENTRY_BYTES)) {
-        bytes += FIELDS_BYTES + (all[to] as RevisionPart).bytes.length;
+      while (to < all.length && (to === from || bytes < RECORD_BYTES)) {
+        bytes += PART_HEADER_BYTES + (all[to] as RevisionPart).bytes.length;
         to += 1;
       }
-      const index = this.#log.lastIndex + 1 + entries.length;
-      entries.push(entryOf(all.slice(from, to), bytes, index));
+      const index = this.#log.lastIndex + 1 + records.length;
+      records.push(encodeRecord(all.slice(from, to), bytes, index));
       from = to;
     }
-    this.#log.append(entries);
+    this.#log.append(records);
   }
 
   /** Resolves when everything appended is on disk. Throws LOG_WRITE. */
@@ -122,30 +122,30 @@ export class StepLog {
    * Reads revisions from `from` up to `to`, or the first few of them; at least one. The log must
    * cover the range. Throws LOG_DAMAGED.
    */
-  async read(from: number, to: number, maxBytes: number): Promise<readonly RevisionStep[]> {
+  async read(from: number, to: number, maxBytes: number): Promise<readonly RevisionEntry[]> {
     const first = this.#log.terms.firstIndexOfTerm(from);
-    const steps: RevisionStep[] = [];
+    const revisions: RevisionEntry[] = [];
     for (const { data } of await this.#log.read(first, this.#log.lastIndex, maxBytes)) {
       for (let at = 0; at < data.length; ) {
         const index = uint48At(data, at);
-        const start = at + FIELDS_BYTES;
+        const start = at + PART_HEADER_BYTES;
         at = start + uint48At(data, at + 6);
         if (index > to) {
           // No watched key changed between the last revision and `to`.
-          if (steps.length === 0) steps.push(stepOf(to, NOTHING));
-          return steps;
+          if (revisions.length === 0) revisions.push(revisionEntryOf(to, NO_BYTES));
+          return revisions;
         }
-        if (index >= from) steps.push(stepOf(index, data.subarray(start, at)));
+        if (index >= from) revisions.push(revisionEntryOf(index, data.subarray(start, at)));
       }
     }
-    return steps;
+    return revisions;
   }
 
   /** Returns the last few revisions, newest first; none after a reset. */
-  async newest(): Promise<readonly RevisionStep[]> {
+  async newest(): Promise<readonly RevisionEntry[]> {
     const { lastIndex, base } = this.#log;
     if (lastIndex <= base.index) return [];
-    const from = Math.max(base.index + 1, lastIndex - NEWEST_ENTRIES);
+    const from = Math.max(base.index + 1, lastIndex - NEWEST_RECORDS);
     const first = (this.#log.termAt(from - 1) ?? this.base) + 1;
     return (await this.read(first, this.last, Number.POSITIVE_INFINITY)).toReversed();
   }
@@ -165,20 +165,20 @@ export class StepLog {
   }
 }
 
-const NOTHING = new Uint8Array(0);
+const NO_BYTES = new Uint8Array(0);
 
-function stepOf(index: number, events: Uint8Array): RevisionStep {
-  return { index, term: 0, type: TYPE, data: NOTHING, events };
+function revisionEntryOf(index: number, events: Uint8Array): RevisionEntry {
+  return { index, term: 0, type: TYPE, data: NO_BYTES, events };
 }
 
-function entryOf(parts: readonly RevisionPart[], bytes: number, index: number): Entry {
+function encodeRecord(parts: readonly RevisionPart[], bytes: number, index: number): Entry {
   const data = Buffer.allocUnsafe(bytes);
   let at = 0;
   for (const part of parts) {
     data.writeUIntBE(part.revision, at, 6);
     data.writeUIntBE(part.bytes.length, at + 6, 6);
-    data.set(part.bytes, at + FIELDS_BYTES);
-    at += FIELDS_BYTES + part.bytes.length;
+    data.set(part.bytes, at + PART_HEADER_BYTES);
+    at += PART_HEADER_BYTES + part.bytes.length;
   }
   return { type: TYPE, term: parts.at(-1)?.revision ?? 0, index, data };
 }

@@ -2,15 +2,15 @@ import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { KeyRange } from '../../base/model/ranges.ts';
 import { Condition } from '../../base/util/condition.ts';
 import { pause } from '../../base/util/pause.ts';
-import type { PictureProgress, SourceConsumer } from '../../mirror/source/stream.ts';
-import { Comparison } from './comparison.ts';
-import { DatabaseCopy, isEverything } from './database-copy.ts';
+import type { SnapshotReadProgress, SourceConsumer } from '../../mirror/source/stream.ts';
+import { KeyComparison } from './comparison.ts';
+import { DatabaseCopy, isWholeKeyspace } from './database-copy.ts';
 import type { RevisionPart } from './messages.ts';
 import type { Gap } from './range-watch.ts';
 import type { WatchResources } from './resources.ts';
-import type { MadePicture } from './snapshot.ts';
+import type { SnapshotSummary } from './snapshot.ts';
 import type { SourceAccess } from './source-access.ts';
-import type { Questions } from './source-queries.ts';
+import type { SourceQueries } from './source-queries.ts';
 import { isRangeUnchanged } from './unchanged-range.ts';
 import { WatchFeed } from './watch-feed.ts';
 
@@ -25,11 +25,11 @@ const GAP_TEXTS = {
  * Whenever events are missing, it restarts the watches and fetches the keys that differ. WatchFeed
  * receives the events; DatabaseCopy and KeyComparison read the keys.
  */
-export class Following {
+export class WatchFollower {
   readonly #resources: WatchResources;
   readonly #access: SourceAccess;
   readonly #consumer: SourceConsumer;
-  readonly #questions: Questions;
+  readonly #queries: SourceQueries;
   /**
    * Notified when a full read starts, turns out to be unnecessary, or has to wait for a later
    * revision.
@@ -37,34 +37,34 @@ export class Following {
   readonly #gapAssessed = new Condition();
   #feed: WatchFeed | undefined;
   /** Aborted to stop the current set of watches. */
-  #epoch = new AbortController();
+  #watchAbort = new AbortController();
   #committed = 0;
   /** The full read in progress. */
-  #reading: Comparison | DatabaseCopy | undefined;
+  #fullRead: KeyComparison | DatabaseCopy | undefined;
   /** True when part of a revision arrived late during a key comparison. */
-  #isLate = false;
+  #hasLateParts = false;
   /** The revision of the last full read or key comparison. */
   #comparedAt = 0;
   /** The source's revision at the last `poll` that found no missing events. */
-  #lookedAt = 0;
+  #polledAt = 0;
   /**
    * If the state is known to differ at some revision, the next one. Replication is not caught up
    * until that arrives.
    */
-  #needed = 0;
+  #requiredRevision = 0;
   /** The newest revision with events that this process has received. */
   #writtenAt = 0;
   #comparisons = 0;
   #fullPauses = 0;
   #receivedBytes = 0;
   /** An early poll in flight, started because events are held back until it completes. */
-  #looking: Promise<void> | undefined;
+  #earlyPoll: Promise<void> | undefined;
 
   constructor(resources: WatchResources, access: SourceAccess, consumer: SourceConsumer) {
     this.#resources = resources;
     this.#access = access;
     this.#consumer = consumer;
-    this.#questions = access.questions;
+    this.#queries = access.queries;
   }
 
   /** The revision up to which the log may be read. */
@@ -88,8 +88,8 @@ export class Following {
   }
 
   /** Progress of the current full read, if there is one. */
-  get progress(): PictureProgress | undefined {
-    return this.#reading?.progress;
+  get progress(): SnapshotReadProgress | undefined {
+    return this.#fullRead?.progress;
   }
 
   get receivedBytes(): number {
@@ -103,7 +103,7 @@ export class Following {
 
   /** True while all watches are open, or the source's database is being downloaded. */
   get isOpen(): boolean {
-    return this.#feed?.isOpen === true || this.#reading instanceof DatabaseCopy;
+    return this.#feed?.isOpen === true || this.#fullRead instanceof DatabaseCopy;
   }
 
   /**
@@ -112,22 +112,22 @@ export class Following {
    */
   async run(): Promise<void> {
     const { signal } = this.#consumer;
-    const { worth, log } = this.#resources;
-    if (worth.broken === undefined) this.#commit(log.last);
+    const { watchState, log } = this.#resources;
+    if (watchState.fullReadReason === undefined) this.#commit(log.last);
     while (!signal.aborted) {
-      this.#epoch = new AbortController();
-      const both = AbortSignal.any([signal, this.#epoch.signal]);
+      this.#watchAbort = new AbortController();
+      const watchSignal = AbortSignal.any([signal, this.#watchAbort.signal]);
       try {
-        await this.#watch(both);
+        await this.#watch(watchSignal);
       } catch (error) {
-        if (!both.aborted) throw error;
+        if (!watchSignal.aborted) throw error;
       } finally {
-        this.#epoch.abort();
+        this.#watchAbort.abort();
         this.#receivedBytes += this.#feed?.receivedBytes ?? 0;
         this.#feed = undefined;
       }
     }
-    await this.#looking;
+    await this.#earlyPoll;
   }
 
   /**
@@ -135,18 +135,18 @@ export class Following {
    * silently lose events that are compacted before they were sent. If the revision that the log had
    * at the previous poll is not compacted yet, every compacted event had already been received.
    */
-  async look(): Promise<number | undefined> {
+  async poll(): Promise<number | undefined> {
     const { errors } = this.#resources.context;
     const { history } = this.#access;
     const { signal } = this.#consumer;
     try {
       const revision = await history.check();
-      if (await this.#hasLost()) return revision;
-      this.#lookedAt = revision;
-      this.#feed?.askForProgress(revision);
-      return Math.max(revision, this.#needed);
+      if (await this.#detectLostEvents()) return revision;
+      this.#polledAt = revision;
+      this.#feed?.requestProgress(revision);
+      return Math.max(revision, this.#requiredRevision);
     } catch (error) {
-      if (!signal.aborted) errors.note(toSyncerError(error));
+      if (!signal.aborted) errors.record(toSyncerError(error));
       await pause(1_000, signal).catch(() => undefined);
       return undefined;
     }
@@ -158,16 +158,16 @@ export class Following {
    * it, nor before it is known whether keys differ, so this waits for both.
    */
   async barrier(revision: number, signal: AbortSignal): Promise<number> {
-    const { worth, log } = this.#resources;
-    await this.#hasLost();
-    const isInDoubt = (): boolean =>
-      worth.broken !== undefined &&
-      this.#reading === undefined &&
-      Math.max(revision, this.#needed) <= log.last;
-    await this.#gapAssessed.until(() => !isInDoubt(), { signal });
+    const { watchState, log } = this.#resources;
+    await this.#detectLostEvents();
+    const isGapUnassessed = (): boolean =>
+      watchState.fullReadReason !== undefined &&
+      this.#fullRead === undefined &&
+      Math.max(revision, this.#requiredRevision) <= log.last;
+    await this.#gapAssessed.until(() => !isGapUnassessed(), { signal });
     // The source's latest writes may be to unwatched keys, which produce no events.
-    this.#feed?.hurryTo(revision);
-    return Math.max(revision, this.#needed);
+    this.#feed?.requestProgressUrgently(revision);
+    return Math.max(revision, this.#requiredRevision);
   }
 
   /**
@@ -175,10 +175,10 @@ export class Following {
    * so that it survives a restart. Returns undefined if a key comparison already covers the
    * revision.
    */
-  gapBefore(revision: number): Promise<void> | undefined {
+  handleGapBefore(revision: number): Promise<void> | undefined {
     if (revision <= this.#comparedAt) return undefined;
-    this.#lost('events lost');
-    return this.#resources.worth.note();
+    this.#handleGap('events lost');
+    return this.#resources.watchState.save();
   }
 
   /**
@@ -186,18 +186,18 @@ export class Following {
    * space.
    */
   async trim(): Promise<void> {
-    const { kept, log } = this.#resources;
-    await log.trim(kept.state.durable.index);
-    this.#feed?.roomMade();
+    const { local, log } = this.#resources;
+    await log.trim(local.state.durable.index);
+    this.#feed?.resumeIfSpace();
   }
 
   /** Runs one set of watches, together with a full read if one is needed. */
   async #watch(signal: AbortSignal): Promise<void> {
-    const { worth, ranges } = this.#resources;
-    if (worth.broken === 'first copy' && isEverything(ranges)) await this.#copyDatabase(signal);
-    let comparison: Comparison | undefined;
-    if (worth.broken !== undefined) {
-      await worth.note();
+    const { watchState, ranges } = this.#resources;
+    if (watchState.fullReadReason === 'first copy' && isWholeKeyspace(ranges)) await this.#copyDatabase(signal);
+    let comparison: KeyComparison | undefined;
+    if (watchState.fullReadReason !== undefined) {
+      await watchState.save();
       comparison = await this.#beginComparison(signal);
     }
     const feed = this.#openFeed(signal);
@@ -212,27 +212,27 @@ export class Following {
     await this.#readAll(copy, () => copy.run(signal));
   }
 
-  async #beginComparison(signal: AbortSignal): Promise<Comparison | undefined> {
-    const { log, worth } = this.#resources;
-    const { state } = this.#resources.kept;
+  async #beginComparison(signal: AbortSignal): Promise<KeyComparison | undefined> {
+    const { log, watchState } = this.#resources;
+    const { state } = this.#resources.local;
     const { errors } = this.#resources.context;
     const options = {
       signal,
       gapAfter: Math.max(this.#committed, state.confirmed.index),
-      reached: () => this.#consumer.checkpoint()?.index ?? 0,
-      onDifferent: (revision: number) => {
-        this.#needed = revision + 1;
+      destinationRevision: () => this.#consumer.checkpoint()?.index ?? 0,
+      onIdleMismatch: (revision: number) => {
+        this.#requiredRevision = revision + 1;
         this.#gapAssessed.notify();
         const text =
           'keys differ from those of the source, which is idle: write any key at the source to trigger the repair';
         errors.report(new SyncerError('SOURCE_EVENTS_LOST', text));
       },
     };
-    const comparison = await Comparison.begin(this.#resources, this.#access, options);
+    const comparison = await KeyComparison.begin(this.#resources, this.#access, options);
     if (comparison === undefined) {
       this.#comparisons += 1;
       // `markResynced` takes effect immediately, even if its write to disk fails later.
-      const saved = worth.mended(log.last, undefined);
+      const saved = watchState.markResynced(log.last, undefined);
       this.#gapAssessed.notify();
       await saved;
       this.#commit(log.last);
@@ -241,7 +241,7 @@ export class Following {
   }
 
   #openFeed(signal: AbortSignal): WatchFeed {
-    const { client, ranges, log, worth } = this.#resources;
+    const { client, ranges, log, watchState } = this.#resources;
     const { errors, logger } = this.#resources.context;
     const { history, leases } = this.#access;
     const options = {
@@ -251,22 +251,22 @@ export class Following {
       leases,
       logger,
       signal,
-      answersProgress: () => !this.#questions.isProxy,
+      answersProgress: () => !this.#queries.isProxy,
       isUnchanged: (range: KeyRange, revisions: [number, number]) =>
-        isRangeUnchanged(client.many, range, revisions),
-      isProgressTrue: () => this.#questions.faults?.progressOvertakes === false,
-      mostProgress: () => this.#mostProgress,
+        isRangeUnchanged(client.bulk, range, revisions),
+      isProgressReliable: () => this.#queries.watchBugs?.progressOvertakes === false,
+      maxProgress: () => this.#maxProgress,
       onHeldBack: () => {
-        this.#looking ??= this.look().then(() => {
-          this.#looking = undefined;
+        this.#earlyPoll ??= this.poll().then(() => {
+          this.#earlyPoll = undefined;
         });
       },
-      onHeard: () => this.#questions.heard(),
+      onContact: () => this.#queries.recordContact(),
       verify: () => history.verify(),
-      onKept: (revision: number, parts: readonly RevisionPart[]) => {
-        worth.told(parts);
+      onAppended: (revision: number, parts: readonly RevisionPart[]) => {
+        watchState.recordAppended(parts);
         this.#writtenAt = parts.at(-1)?.revision ?? this.#writtenAt;
-        if (worth.broken === undefined) this.#commit(revision);
+        if (watchState.fullReadReason === undefined) this.#commit(revision);
       },
       onFull: () => {
         this.#fullPauses += 1;
@@ -274,13 +274,13 @@ export class Following {
           new SyncerError('LOG_FULL', 'the local log is full: watches are paused until the destination catches up'),
         );
       },
-      onWaiting: () => {
+      onWaitingForSpace: () => {
         this.trim().catch((error: unknown) => this.#consumer.onFailed(toSyncerError(error)));
       },
-      onLate: () => this.#late(),
-      onGap: (gap: Gap) => this.#lost(gap),
-      onTrouble: (error: SyncerError) => {
-        errors.note(error);
+      onLate: () => this.#handleLateParts(),
+      onGap: (gap: Gap) => this.#handleGap(gap),
+      onError: (error: SyncerError) => {
+        errors.record(error);
       },
       onFailed: this.#consumer.onFailed,
     };
@@ -288,34 +288,34 @@ export class Following {
   }
 
   /** Fetches the missing keys, while the watches deliver new events. */
-  async #compare(comparison: Comparison, feed: WatchFeed): Promise<void> {
-    this.#isLate = false;
-    await this.#readAll(comparison, () => comparison.run(revision => feed.kept(revision)));
-    if (this.#isLate) this.#lost('events lost');
+  async #compare(comparison: KeyComparison, feed: WatchFeed): Promise<void> {
+    this.#hasLateParts = false;
+    await this.#readAll(comparison, () => comparison.run(revision => feed.waitForLog(revision)));
+    if (this.#hasLateParts) this.#handleGap('events lost');
   }
 
   /** Runs a full read, and notifies the pipeline if it produces a snapshot. */
   async #readAll(
-    reading: Comparison | DatabaseCopy,
-    run: () => Promise<MadePicture | undefined>,
+    fullRead: KeyComparison | DatabaseCopy,
+    run: () => Promise<SnapshotSummary | undefined>,
   ): Promise<void> {
-    const { log, worth } = this.#resources;
+    const { log, watchState } = this.#resources;
     const { logger } = this.#resources.context;
-    const reason = worth.broken;
-    this.#reading = reading;
+    const reason = watchState.fullReadReason;
+    this.#fullRead = fullRead;
     this.#gapAssessed.notify();
     try {
-      const picture = await run();
-      if (picture === undefined) return;
-      const { landmark, ...made } = picture;
-      logger.info({ ...made, reason }, 'read all keys of the source');
-      this.#comparedAt = made.revision;
+      const snapshot = await run();
+      if (snapshot === undefined) return;
+      const { fingerprint, ...summary } = snapshot;
+      logger.info({ ...summary, reason }, 'read all keys of the source');
+      this.#comparedAt = summary.revision;
       if (reason !== 'first copy') this.#comparisons += 1;
-      await worth.mended(made.revision, landmark);
-      this.#consumer.onPicture();
+      await watchState.markResynced(summary.revision, fingerprint);
+      this.#consumer.onSnapshotReady();
       this.#commit(log.last);
     } finally {
-      this.#reading = undefined;
+      this.#fullRead = undefined;
     }
   }
 
@@ -326,41 +326,41 @@ export class Following {
   }
 
   /** Handles parts that arrived after their revision was appended to the log without them. */
-  #late(): void {
+  #handleLateParts(): void {
     // A comparison in progress may have read its keys before the late revision.
-    if (this.#resources.worth.broken === undefined) this.#lost('events lost');
-    else this.#isLate = true;
+    if (this.#resources.watchState.fullReadReason === undefined) this.#handleGap('events lost');
+    else this.#hasLateParts = true;
   }
 
   /** Handles missing events by restarting the watches and comparing all keys. */
-  #lost(reason: keyof typeof GAP_TEXTS): void {
-    const { worth } = this.#resources;
-    if (this.#epoch.signal.aborted) return;
+  #handleGap(reason: keyof typeof GAP_TEXTS): void {
+    const { watchState } = this.#resources;
+    if (this.#watchAbort.signal.aborted) return;
     // A comparison in progress must restart too: without the events, changes to the keys it has
     // already read are unknown.
-    worth.broken ??= reason;
+    watchState.fullReadReason ??= reason;
     const text = `${GAP_TEXTS[reason]}: comparing all keys instead`;
     this.#resources.context.errors.report(new SyncerError('SOURCE_EVENTS_LOST', text, { reason }));
-    this.#epoch.abort();
+    this.#watchAbort.abort();
   }
 
   /**
    * Returns true when an etcd version that can lose events has compacted past the last revision
    * known to be complete.
    */
-  async #hasLost(): Promise<boolean> {
-    const { log, worth } = this.#resources;
-    if (worth.broken !== undefined || this.#questions.faults?.losesEvents !== true) return false;
-    const released = log.last;
-    const isCompacted = await this.#questions.isCompacted(worth.whole);
+  async #detectLostEvents(): Promise<boolean> {
+    const { log, watchState } = this.#resources;
+    if (watchState.fullReadReason !== undefined || this.#queries.watchBugs?.losesEvents !== true) return false;
+    const lastLogged = log.last;
+    const isCompacted = await this.#queries.isCompacted(watchState.completeUpTo);
     // A concurrent check has already detected the loss.
-    if (worth.broken !== undefined) return true;
+    if (watchState.fullReadReason !== undefined) return true;
     if (isCompacted) {
-      this.#lost('events lost');
+      this.#handleGap('events lost');
       return true;
     }
-    worth.whole = released;
-    await worth.note();
+    watchState.completeUpTo = lastLogged;
+    await watchState.save();
     return false;
   }
 
@@ -369,9 +369,9 @@ export class Following {
    * events, the log must not reach the source's revision unchecked, because a key comparison needs
    * a revision newer than the log's last.
    */
-  get #mostProgress(): number {
-    return this.#questions.faults?.losesEvents === false
+  get #maxProgress(): number {
+    return this.#queries.watchBugs?.losesEvents === false
       ? Number.POSITIVE_INFINITY
-      : this.#lookedAt;
+      : this.#polledAt;
   }
 }

@@ -51,23 +51,23 @@ export interface KnownHistory {
 /**
  * Returns the reason why an observation cannot belong to the known history, or undefined if it can.
  */
-export function contradiction(known: KnownHistory, seen: Observation): string | undefined {
+export function findContradiction(known: KnownHistory, observed: Observation): string | undefined {
   const { record, revisions } = known;
   const highest = Math.max(record?.revision ?? 0, ...revisions);
-  if (seen.revision < highest) {
-    return `the source is at revision ${seen.revision}, but had already reached ${highest}`;
+  if (observed.revision < highest) {
+    return `the source is at revision ${observed.revision}, but had already reached ${highest}`;
   }
   // Only one member's terms are compared: a member that has just installed a snapshot may report an old term.
-  if (record?.memberId === seen.memberId && seen.term < record.term) {
-    return `the source is in raft term ${seen.term}, but had already reached term ${record.term}`;
+  if (record?.memberId === observed.memberId && observed.term < record.term) {
+    return `the source is in raft term ${observed.term}, but had already reached term ${record.term}`;
   }
-  const { raft } = seen;
+  const { raft } = observed;
   if (raft === undefined) return undefined;
-  if (record !== undefined && record.index > 0 && outruns(raft, record, seen.memberId)) {
+  if (record !== undefined && record.index > 0 && revisionOutrunsIndex(raft, record, observed.memberId)) {
     return `the source went from revision ${record.revision} to ${raft.revision} while its raft index went from ${record.index} to ${raft.index}, so it was restored from a backup`;
   }
   return revisions
-    .map(revision => logStartsAfter(raft.revision - raft.index, revision))
+    .map(revision => findLogStartConflict(raft.revision - raft.index, revision))
     .find(reason => reason !== undefined);
 }
 
@@ -75,7 +75,7 @@ export function contradiction(known: KnownHistory, seen: Observation): string | 
  * Returns the reason why a raft log that started at `logStart` cannot continue from `revision`, or
  * undefined if it can.
  */
-export function logStartsAfter(logStart: number, revision: number): string | undefined {
+export function findLogStartConflict(logStart: number, revision: number): string | undefined {
   if (revision === 0 || logStart <= revision) return undefined;
   return `the source's raft log begins at revision ${logStart} or later, and replication had reached revision ${revision}, so the source was restored from a backup in between`;
 }
@@ -86,7 +86,7 @@ export function logStartsAfter(logStart: number, revision: number): string | und
  * @param after a header read after the observation, so that its revision covers the observed raft
  *   index
  */
-export function recordOf(
+export function updateHistoryRecord(
   before: HistoryRecord | undefined,
   { raft }: Observation,
   after: SourceHeader,
@@ -101,10 +101,10 @@ export function recordOf(
  *
  * @param upToDateMember a member that has just served a linearizable read
  */
-function outruns(now: RaftPosition, before: RaftPosition, upToDate: string): boolean {
+function revisionOutrunsIndex(now: RaftPosition, before: RaftPosition, upToDateMember: string): boolean {
   const revisions = now.revision - before.revision;
   // A lagging member proves nothing. It may even have the same revision: logins and lease grants
   // only advance the index.
-  const isCurrent = revisions > 0 || (revisions === 0 && now.memberId === upToDate);
+  const isCurrent = revisions > 0 || (revisions === 0 && now.memberId === upToDateMember);
   return isCurrent && revisions > now.index - before.index;
 }

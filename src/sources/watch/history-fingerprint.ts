@@ -10,7 +10,7 @@ import { readRangePage } from './messages.ts';
  * A key as the source had it at one revision. History is immutable, so the same read must give the
  * same result until that revision is compacted.
  */
-export interface Landmark {
+export interface HistoryFingerprint {
   readonly key: ByteString;
   readonly revision: number;
   /** SHA-256 of the key's revisions, version and value. */
@@ -21,17 +21,17 @@ export interface Landmark {
  * Returns the fingerprint of a revision's last put that the same revision does not delete, if there
  * is one.
  */
-export function landmarkOf(revision: number, events: Uint8Array): Landmark | undefined {
+export function fingerprintOfEvents(revision: number, events: Uint8Array): HistoryFingerprint | undefined {
   const deleted = new Set<ByteString>();
   for (const { bytes, isPut } of [...rowsIn(events)].reverse()) {
     if (!isPut) deleted.add(keyOf(bytes));
-    else if (!deleted.has(keyOf(bytes))) return landmarkAt(revision, bytes);
+    else if (!deleted.has(keyOf(bytes))) return fingerprintOfRow(revision, bytes);
   }
   return undefined;
 }
 
 /** @param row an encoded KeyValue, as the source had it at `revision` */
-export function landmarkAt(revision: number, row: Uint8Array): Landmark {
+export function fingerprintOfRow(revision: number, row: Uint8Array): HistoryFingerprint {
   return { key: keyOf(row), revision, hash: hashOf(row) };
 }
 
@@ -40,17 +40,17 @@ export function landmarkAt(revision: number, row: Uint8Array): Landmark {
  * restore and new writes, the same revisions hold different keys. Returns undefined if it matches,
  * or if the revision is compacted.
  */
-export async function contradictsLandmark(
+export async function findFingerprintMismatch(
   client: Pick<EtcdClient, 'rangeBytes'>,
-  landmark: Landmark,
+  fingerprint: HistoryFingerprint,
 ): Promise<string | undefined> {
-  if (await isThere(client, landmark)) return undefined;
-  return `the source's data at revision ${landmark.revision} has changed since it was replicated`;
+  if (await matchesOrIsCompacted(client, fingerprint)) return undefined;
+  return `the source's data at revision ${fingerprint.revision} has changed since it was replicated`;
 }
 
-async function isThere(
+async function matchesOrIsCompacted(
   client: Pick<EtcdClient, 'rangeBytes'>,
-  { key, revision, hash }: Landmark,
+  { key, revision, hash }: HistoryFingerprint,
 ): Promise<boolean> {
   try {
     const request = { key: fromByteString(key), revision };

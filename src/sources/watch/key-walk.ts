@@ -11,7 +11,7 @@ import type { RangeReader } from './range-reader.ts';
  * etcd limits a page only by key count and builds it in memory. This bounds its cost when large
  * values follow small ones.
  */
-const MOST_KEYS = 1_000;
+const MAX_PAGE_KEYS = 1_000;
 /**
  * A multi-key page above this size is cancelled as it starts to arrive, and requested again with
  * fewer keys.
@@ -35,12 +35,12 @@ export interface WalkedPage extends RangePage {
 }
 
 /** Yields all keys of a range in ascending order, in pages of bounded size. Prefetches one page. */
-export async function* keyWalk(
+export async function* walkKeys(
   range: KeyRange,
   options: KeyWalkOptions,
 ): AsyncGenerator<WalkedPage> {
   const { pageBytes } = options;
-  const pager = new Pager(range, { prefix: NO_KEY, maxKeys: MOST_KEYS, pageBytes });
+  const pager = new Pager(range, { prefix: NO_KEY, maxKeys: MAX_PAGE_KEYS, pageBytes });
   const readNext = () => pager.next && readPage(pager, pager.next, options);
   let next = readNext();
   while (next !== undefined) {

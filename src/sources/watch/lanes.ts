@@ -8,9 +8,9 @@ const OVERTAKEN_MS = 1_000;
  */
 interface Lane {
   /** Revision of the last event received. */
-  seen: number;
+  lastEventRevision: number;
   /** According to the source, all events of this watch up to this revision have been received. */
-  shown: number;
+  reached: number;
   readonly waiting: RevisionPart[];
   waitingBytes: number;
   /**
@@ -22,7 +22,7 @@ interface Lane {
 /** The result of `release`. */
 export interface Released {
   /** Revisions newer than all that were released before, in order and without duplicates. */
-  readonly whole: readonly RevisionPart[];
+  readonly complete: readonly RevisionPart[];
   /** Parts of revisions that were already released without them. */
   readonly late: readonly RevisionPart[];
 }
@@ -33,15 +33,15 @@ export interface Released {
  * independently, so a revision is complete only when every watch has reached it. A "lane" is the
  * state of one watch, addressed by the index of its range. Pure.
  */
-export class Lanes {
+export class RevisionMerger {
   readonly #lanes: readonly Lane[];
   #released: number;
 
   /** @param from all watches begin after this revision */
   constructor(count: number, from: number) {
     this.#lanes = Array.from({ length: count }, () => ({
-      seen: from,
-      shown: from,
+      lastEventRevision: from,
+      reached: from,
       waiting: [],
       waitingBytes: 0,
       claim: undefined,
@@ -56,12 +56,12 @@ export class Lanes {
 
   /** The highest revision that any watch has reached. */
   get highest(): number {
-    return Math.max(...this.#lanes.map(({ shown }) => shown));
+    return Math.max(...this.#lanes.map(({ reached }) => reached));
   }
 
   /** Returns the revision up to which all events of a watch have been received. */
-  shownBy(lane: number): number {
-    return this.#laneAt(lane).shown;
+  reachedBy(lane: number): number {
+    return this.#laneAt(lane).reached;
   }
 
   /** Returns the size of a watch's revisions that are waiting for other watches. */
@@ -70,8 +70,8 @@ export class Lanes {
   }
 
   /** Returns the watches that have not reached a revision. */
-  behind(revision: number): readonly number[] {
-    return this.#lanes.flatMap(({ shown }, i) => (shown < revision ? [i] : []));
+  lanesBehind(revision: number): readonly number[] {
+    return this.#lanes.flatMap(({ reached }, i) => (reached < revision ? [i] : []));
   }
 
   /**
@@ -81,14 +81,14 @@ export class Lanes {
    * @param progress a revision up to which the watch has no further events
    */
   add(lane: number, parts: readonly RevisionPart[], progress = 0): void {
-    const to = this.#laneAt(lane);
+    const state = this.#laneAt(lane);
     for (const part of parts) {
-      if (part.revision <= to.seen) continue;
-      to.waiting.push(part);
-      to.waitingBytes += part.bytes.length;
-      to.seen = part.revision;
+      if (part.revision <= state.lastEventRevision) continue;
+      state.waiting.push(part);
+      state.waitingBytes += part.bytes.length;
+      state.lastEventRevision = part.revision;
     }
-    to.shown = Math.max(to.shown, to.seen, progress);
+    state.reached = Math.max(state.reached, state.lastEventRevision, progress);
   }
 
   /**
@@ -97,24 +97,24 @@ export class Lanes {
    * was then alive all that time and had nothing to send.
    */
   claim(lane: number, revision: number, nowMs: number): void {
-    const to = this.#laneAt(lane);
-    if (to.claim !== undefined && nowMs - to.claim.atMs < OVERTAKEN_MS) return;
-    to.shown = Math.max(to.shown, to.claim?.revision ?? 0);
-    to.claim = revision > to.shown ? { revision, atMs: nowMs } : undefined;
+    const state = this.#laneAt(lane);
+    if (state.claim !== undefined && nowMs - state.claim.atMs < OVERTAKEN_MS) return;
+    state.reached = Math.max(state.reached, state.claim?.revision ?? 0);
+    state.claim = revision > state.reached ? { revision, atMs: nowMs } : undefined;
   }
 
   /** Records that a read found a range unchanged up to a revision. Events up to it that still arrive cancel out, and are dropped. */
   skipTo(lane: number, revision: number): void {
-    const to = this.#laneAt(lane);
-    to.seen = Math.max(to.seen, revision);
-    to.shown = Math.max(to.shown, revision);
+    const state = this.#laneAt(lane);
+    state.lastEventRevision = Math.max(state.lastEventRevision, revision);
+    state.reached = Math.max(state.reached, revision);
   }
 
   /**
    * Discards a watch's unconfirmed progress claim, because events have arrived since, or its stream
    * is new or paused.
    */
-  doubt(lane: number): void {
+  dropClaim(lane: number): void {
     this.#laneAt(lane).claim = undefined;
   }
 
@@ -124,8 +124,8 @@ export class Lanes {
    * @param forceUpTo release up to this revision regardless; other parts of these revisions may
    *   then arrive late
    */
-  take(least = 0): Released {
-    const upTo = Math.max(least, Math.min(...this.#lanes.map(({ shown }) => shown)));
+  release(forceUpTo = 0): Released {
+    const upTo = Math.max(forceUpTo, Math.min(...this.#lanes.map(({ reached }) => reached)));
     const parts: RevisionPart[] = [];
     for (const lane of this.#lanes) {
       const { waiting } = lane;
@@ -141,9 +141,9 @@ export class Lanes {
     this.#released = Math.max(before, upTo);
     // Fast path: a single watch normally delivers each revision once, in order.
     const isInOrder = (parts[0]?.revision ?? upTo) > before;
-    if (this.#lanes.length === 1 && isInOrder) return { whole: parts, late: [] };
+    if (this.#lanes.length === 1 && isInOrder) return { complete: parts, late: [] };
     const late = parts.filter(({ revision }) => revision <= before);
-    return { whole: joined(parts.filter(({ revision }) => revision > before)), late: joined(late) };
+    return { complete: joinByRevision(parts.filter(({ revision }) => revision > before)), late: joinByRevision(late) };
   }
 
   #laneAt(lane: number): Lane {
@@ -152,12 +152,12 @@ export class Lanes {
 }
 
 /** Sorts parts by revision, and joins those of one revision. */
-function joined(parts: readonly RevisionPart[]): RevisionPart[] {
-  const whole: RevisionPart[] = [];
+function joinByRevision(parts: readonly RevisionPart[]): RevisionPart[] {
+  const complete: RevisionPart[] = [];
   for (const part of parts.toSorted((a, b) => a.revision - b.revision)) {
-    const last = whole.at(-1);
-    if (last?.revision !== part.revision) whole.push(part);
-    else whole[whole.length - 1] = { ...last, bytes: Buffer.concat([last.bytes, part.bytes]) };
+    const last = complete.at(-1);
+    if (last?.revision !== part.revision) complete.push(part);
+    else complete[complete.length - 1] = { ...last, bytes: Buffer.concat([last.bytes, part.bytes]) };
   }
-  return whole;
+  return complete;
 }

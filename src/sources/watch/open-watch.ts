@@ -11,17 +11,17 @@ import { toId } from '../../etcd/client/int64.ts';
 import { DatabaseSizes } from '../../mirror/source/database-sizes.ts';
 import type { Connection } from '../../mirror/source/kept-source.ts';
 import { saveSnapshot } from '../../mirror/source/save-snapshot.ts';
-import type { MeetSource } from '../../mirror/source/source.ts';
+import type { IdentifySource } from '../../mirror/source/source.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
-import { type KeptState, keptIndex } from '../../storage/data-dir/storage.ts';
-import { StepLog } from './entry-log.ts';
+import { type LocalState, localStateIndex } from '../../storage/data-dir/storage.ts';
+import { EntryLog } from './entry-log.ts';
 import type { WatchResources } from './resources.ts';
-import { areSameRanges, readStanding } from './state-file.ts';
+import { areSameRanges, readWatchState } from './state-file.ts';
 import { WatchSource } from './watch-source.ts';
-import { Worth } from './watch-state.ts';
+import { WatchState } from './watch-state.ts';
 
 /** Identifies the cluster that answers at the source's client URLs. */
-export const meetByClientUrls: MeetSource = async context => {
+export const identifyByClientUrls: IdentifySource = async context => {
   const { config } = context;
   const client = await openSourceClient(context);
   try {
@@ -43,36 +43,36 @@ async function memberIdsOf(client: EtcdClient): Promise<readonly bigint[]> {
 export async function openWatch(
   context: RunContext,
   clusterId: bigint,
-  kept: KeptState,
+  local: LocalState,
 ): Promise<Connection> {
   const { config, errors, metrics } = context;
-  const onTlsTrouble = (error: SyncerError): void => void errors.note(error);
+  const onTlsError = (error: SyncerError): void => void errors.record(error);
   const client = await openSourceClient(context, {
-    onTlsTrouble,
+    onTlsError,
     clusterId,
     usesHttp2: true,
   });
   const dir = config.dataDir.watch;
   try {
-    const log = await StepLog.open(dir, clusterId, config.logMaxSize, seconds =>
+    const log = await EntryLog.open(dir, clusterId, config.logMaxSize, seconds =>
       metrics.observe('etcd_syncer_log_fsync_seconds', seconds),
     );
     const ranges = rangesOf(config);
-    const position = keptIndex(kept);
-    const worth = await Worth.open({ dir, ranges, log, position });
+    const position = localStateIndex(local);
+    const watchState = await WatchState.open({ dir, ranges, log, position });
     const sizes = await DatabaseSizes.open(context);
-    const save = { client, sizes, dir: kept.snapshots.dir };
+    const save = { client, sizes, dir: local.snapshots.dir };
     const resources: WatchResources = {
       context,
-      kept,
+      local,
       client,
       clusterId,
       ranges,
-      readable: ranges[0]?.start || FROM_KEY,
+      readableKey: ranges[0]?.start || FROM_KEY,
       log,
-      worth,
+      watchState,
       raftFromMetrics: () => sizes.raftPosition(client.endpoint),
-      saveDatabase: asked => saveSnapshot({ ...save, ...asked }),
+      saveDatabase: options => saveSnapshot({ ...save, ...options }),
     };
     return {
       open: consumer => new WatchSource(resources, consumer),
@@ -92,7 +92,7 @@ export async function openWatch(
  * entries.
  */
 export async function wasWatched(dataDir: DataDir): Promise<boolean> {
-  return (await readStanding(dataDir.watch)) !== undefined;
+  return (await readWatchState(dataDir.watch)) !== undefined;
 }
 
 /**
@@ -100,8 +100,8 @@ export async function wasWatched(dataDir: DataDir): Promise<boolean> {
  * the new ones.
  */
 export async function watchesSameKeys(config: Config): Promise<boolean> {
-  const standing = await readStanding(config.dataDir.watch);
-  return standing === undefined || areSameRanges(standing.ranges, rangesOf(config));
+  const record = await readWatchState(config.dataDir.watch);
+  return record === undefined || areSameRanges(record.ranges, rangesOf(config));
 }
 
 /** Returns the ranges to watch: those of the replicated prefixes. */

@@ -15,7 +15,7 @@ import type { Config } from '../../config/options.ts';
 import { openSourceClient } from '../../config/source-client.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toPermissions } from '../../etcd/client/read-auth.ts';
-import { readStanding } from './state-file.ts';
+import { readWatchState } from './state-file.ts';
 
 /**
  * With --source=watch, this value of --prefix selects all prefixes that the source user may read.
@@ -28,7 +28,7 @@ const WRITE_ONLY = 1;
  * read. If the source is unreachable or rejects the login, falls back to the prefixes that were
  * last watched. Throws CONFIG_INVALID if no prefix is readable.
  */
-export async function withOwnPrefixes(context: Context): Promise<Config> {
+export async function resolveAutoPrefixes(context: Context): Promise<Config> {
   const { config, logger } = context;
   if (config.prefix.join() !== AUTO) return config;
   const clusterId = await config.dataDir.clusterId();
@@ -37,9 +37,9 @@ export async function withOwnPrefixes(context: Context): Promise<Config> {
     const prefixes = await readablePrefixes(client, logger);
     return { ...config, prefix: prefixes.map(textOf).filter(prefix => prefix !== '') };
   } catch (error) {
-    const standing = await readStanding(config.dataDir.watch);
-    if (!isSourceFailure(toSyncerError(error).code) || standing === undefined) throw error;
-    const watched = standing.ranges.map(({ start }) => textOf(start));
+    const record = await readWatchState(config.dataDir.watch);
+    if (!isSourceFailure(toSyncerError(error).code) || record === undefined) throw error;
+    const watched = record.ranges.map(({ start }) => textOf(start));
     logger.warn(
       { prefixes: watched, reason: errorText(error) },
       "could not read the source user's permissions, using the previously watched prefixes",
@@ -59,7 +59,7 @@ async function readablePrefixes(
   logger: Logger,
 ): Promise<readonly ByteString[]> {
   const { user } = client;
-  if (user === undefined || !(await client.authIsOn())) return ['' as ByteString];
+  if (user === undefined || !(await client.isAuthEnabled())) return ['' as ByteString];
   const roles = (await client.userRoles(utf8ToByteString(user))) ?? [];
   if (roles.includes(ROOT)) return ['' as ByteString];
   const permissions: Permission[] = [];

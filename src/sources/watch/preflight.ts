@@ -2,7 +2,7 @@ import { toSyncerError } from '../../base/errors/errors.ts';
 import {
   type Finding,
   failed,
-  look,
+  collectFindings,
   notice,
   ok,
   unknown,
@@ -15,60 +15,60 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isGrpcProxy } from '../../etcd/client/grpc-proxy.ts';
 import { leaseIds } from '../../etcd/client/leases.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
-import { lookAtServerEnds } from '../../mirror/preflight/certificate-expiry.ts';
-import { lookAtV2Keys } from '../../mirror/preflight/members.ts';
-import type { LookAtSourceOptions } from '../../mirror/source/source.ts';
+import { checkServerCertificates } from '../../mirror/preflight/certificate-expiry.ts';
+import { checkV2Keys } from '../../mirror/preflight/members.ts';
+import type { SourcePreflightOptions } from '../../mirror/source/source.ts';
 import type { SourceIdentity } from '../../mirror/writer/refuse-source.ts';
 import { serversOfSource } from '../../server/status/certificate-watch.ts';
-import { meetByClientUrls } from './open-watch.ts';
-import { faultsOf } from './release-faults.ts';
+import { identifyByClientUrls } from './open-watch.ts';
+import { watchBugsOf } from './release-faults.ts';
 
 /**
  * Checks that the source answers at its client URLs, and reports what a watch cannot replicate.
  * Failed checks become findings.
  */
-export async function* lookAtWatch(
-  options: LookAtSourceOptions,
+export async function* watchPreflight(
+  options: SourcePreflightOptions,
 ): AsyncGenerator<Finding, SourceIdentity | undefined> {
   const { config, logger, signal } = options;
-  let found: SourceIdentity | undefined;
-  yield* await look('source', async () => {
-    found = await meetByClientUrls(options);
-    return ok('source', `cluster ${found.clusterId.toString(16)} answers at its client URLs`);
+  let identity: SourceIdentity | undefined;
+  yield* await collectFindings('source', async () => {
+    identity = await identifyByClientUrls(options);
+    return ok('source', `cluster ${identity.clusterId.toString(16)} answers at its client URLs`);
   });
-  if (found === undefined || signal.aborted) return undefined;
+  if (identity === undefined || signal.aborted) return undefined;
   const client = await openSourceClient(options);
   try {
-    yield* await look('source keys', () => lookAtKeys(options, client));
-    yield* await look('source leases', () => lookAtLeases(client));
-    yield* await look('source users', () => lookAtUsers(client));
-    yield* await look('source release', () => lookAtRelease(client));
-    yield* await look('source proxy', () => checkProxy(options, client));
+    yield* await collectFindings('source keys', () => checkKeyAccess(options, client));
+    yield* await collectFindings('source leases', () => checkLeaseAccess(client));
+    yield* await collectFindings('source users', () => checkUserAccess(client));
+    yield* await collectFindings('source release', () => checkVersion(client));
+    yield* await collectFindings('source proxy', () => checkProxy(options, client));
   } finally {
     client.close();
   }
-  yield* await look('source certificates', () =>
-    lookAtServerEnds('source', serversOfSource(config, [])),
+  yield* await collectFindings('source certificates', () =>
+    checkServerCertificates('source', serversOfSource(config, [])),
   );
-  yield* await look('source v2 API', () => lookAtV2Keys(config, logger, signal));
-  return found;
+  yield* await collectFindings('source v2 API', () => checkV2Keys(config, logger, signal));
+  return identity;
 }
 
 /**
  * Summarizes in one finding whether --source=watch could replace the learner, and with which
  * limitations.
  */
-export async function lookAtWatchInstead(options: LookAtSourceOptions): Promise<Finding> {
+export async function checkWatchAlternative(options: SourcePreflightOptions): Promise<Finding> {
   const check = 'without a seat';
-  const lacks = ['remaining lease TTLs are not available'];
-  for await (const { state, code, text } of lookAtWatch(options)) {
+  const limitations = ['remaining lease TTLs are not available'];
+  for await (const { state, code, text } of watchPreflight(options)) {
     if (state === 'error') return unknown(check, `--source=watch would not work now: ${text}`);
-    if (state === 'notice' || code === 'SOURCE_GRPC_PROXY') lacks.push(text);
+    if (state === 'notice' || code === 'SOURCE_GRPC_PROXY') limitations.push(text);
   }
-  return ok(check, `--source=watch would work: ${lacks.join('; ')}`);
+  return ok(check, `--source=watch would work: ${limitations.join('; ')}`);
 }
 
-async function lookAtKeys({ config }: LookAtSourceOptions, client: EtcdClient): Promise<Finding> {
+async function checkKeyAccess({ config }: SourcePreflightOptions, client: EtcdClient): Promise<Finding> {
   const check = 'source keys';
   for (const prefix of keyFilterOf(config).sourcePrefixes) {
     try {
@@ -84,34 +84,34 @@ async function lookAtKeys({ config }: LookAtSourceOptions, client: EtcdClient): 
   return ok(check, 'the source user may read all replicated keys');
 }
 
-async function lookAtLeases(client: EtcdClient): Promise<Finding> {
+async function checkLeaseAccess(client: EtcdClient): Promise<Finding> {
   const check = 'source leases';
-  const isSeen = await isPermitted(() => leaseIds(client));
-  return isSeen
+  const isAllowed = await isPermitted(() => leaseIds(client));
+  return isAllowed
     ? ok(check, 'all leases can be listed')
     : notice(check, 'SOURCE_PERMISSION', 'the source user may not list leases, so leases without keys are not replicated');
 }
 
-async function lookAtUsers(client: EtcdClient): Promise<Finding> {
+async function checkUserAccess(client: EtcdClient): Promise<Finding> {
   const check = 'source users';
-  const isSeen = await isPermitted(() => client.userNames());
-  return isSeen
+  const isAllowed = await isPermitted(() => client.userNames());
+  return isAllowed
     ? ok(check, 'users and roles can be read')
     : notice(check, 'SOURCE_PERMISSION', 'reading users and roles requires the root role, so they are not replicated');
 }
 
-async function lookAtRelease(client: EtcdClient): Promise<Finding> {
+async function checkVersion(client: EtcdClient): Promise<Finding> {
   const check = 'source release';
   let version: string | undefined;
-  const isSeen = await isPermitted(async () => {
+  const isAllowed = await isPermitted(async () => {
     ({ version } = await client.status());
   });
-  if (!isSeen || !faultsOf(version).losesEvents) return ok(check, 'this etcd version is not known to lose watch events');
+  if (!isAllowed || !watchBugsOf(version).losesEvents) return ok(check, 'this etcd version is not known to lose watch events');
   const text = `etcd ${version} can lose watch events during a compaction: etcd-syncer detects this and compares all keys`;
   return notice(check, 'SOURCE_EVENTS_LOST', text);
 }
 
-async function checkProxy({ config }: LookAtSourceOptions, client: EtcdClient): Promise<Finding> {
+async function checkProxy({ config }: SourcePreflightOptions, client: EtcdClient): Promise<Finding> {
   const check = 'source proxy';
   if (!(await isGrpcProxy(client))) return ok(check, 'no `etcd grpc-proxy` detected');
   if (keyFilterOf(config).sourcePrefixes.includes('' as ByteString)) {

@@ -12,7 +12,7 @@ export class RangeReader {
   readonly #client: Pick<EtcdClient, 'rangeBytes'>;
   #first: number;
   #revision: number;
-  #count = 0;
+  #compactions = 0;
 
   /** @param revision the revision to read at; without one, call `begin` first */
   constructor(client: Pick<EtcdClient, 'rangeBytes'>, revision = 0) {
@@ -33,7 +33,7 @@ export class RangeReader {
 
   /** Number of times a compaction has forced the reader to a newer revision. */
   get compactions(): number {
-    return this.#count;
+    return this.#compactions;
   }
 
   /**
@@ -42,8 +42,8 @@ export class RangeReader {
    *
    * @param readableKey a key that the source user may read; it need not exist
    */
-  async begin(readable: ByteString): Promise<number> {
-    const { header } = await this.#ask({ key: fromByteString(readable), count_only: true });
+  async begin(readableKey: ByteString): Promise<number> {
+    const { header } = await this.#request({ key: fromByteString(readableKey), count_only: true });
     this.#revision = header.revision;
     this.#first ||= header.revision;
     return header.revision;
@@ -64,16 +64,16 @@ export class RangeReader {
     };
     for (;;) {
       try {
-        return await this.#ask({ ...request, revision: this.#revision }, maxBytes);
+        return await this.#request({ ...request, revision: this.#revision }, maxBytes);
       } catch (error) {
         if (!isEtcdError(error, 'has been compacted')) throw error;
-        this.#count += 1;
+        this.#compactions += 1;
         await this.begin(range.start === '' ? FROM_KEY : range.start);
       }
     }
   }
 
-  async #ask(request: RangeRequest, maxBytes?: number): Promise<RangePage> {
+  async #request(request: RangeRequest, maxBytes?: number): Promise<RangePage> {
     return readRangePage(await this.#client.rangeBytes(request, maxBytes));
   }
 }

@@ -9,7 +9,7 @@ import { isResponseTooLarge } from '../../etcd/client/grpc-errors.ts';
 import { type Header, type RevisionPart, readWatchMessage, type WatchMessage } from './messages.ts';
 
 /** A watch whose creation the source has not confirmed within this time is reopened. */
-const CREATED_MS = 10_000;
+const CREATE_TIMEOUT_MS = 10_000;
 const MAX_DELAY_MS = 2_000;
 /**
  * The largest watch response. After a larger one the keys are compared instead. Fragments are never requested: etcd
@@ -27,7 +27,7 @@ export interface WatchedRange {
    * Returns the revision up to which all events have been received. Each new stream starts after
    * it.
    */
-  readonly shown: () => number;
+  readonly reached: () => number;
   /**
    * Called with complete revisions, in order. `progress` is a revision up to which there are no
    * further events.
@@ -44,7 +44,7 @@ export interface RangeWatchOptions {
    */
   readonly verify: () => Promise<unknown>;
   readonly onGap: (gap: Gap) => void;
-  readonly onTrouble: (error: SyncerError) => void;
+  readonly onError: (error: SyncerError) => void;
   readonly logger: Logger;
   readonly signal: AbortSignal;
 }
@@ -53,7 +53,7 @@ export interface RangeWatchOptions {
 class Attempt {
   stage: 'creating' | 'verifying' | 'open' | 'ended' = 'creating';
   stream: WatchStream | undefined;
-  readonly held: Uint8Array[] = [];
+  readonly buffered: Uint8Array[] = [];
   readonly ended: Promise<Gap>;
   #resolve: (gap: Gap) => void = () => undefined;
   #reject: (error: unknown) => void = () => undefined;
@@ -85,7 +85,7 @@ export class RangeWatch {
   #attempt = new Attempt();
   #isPaused = false;
   /** True when the source cancelled the last watch and has not confirmed one since. */
-  #wasRefused = false;
+  #wasCancelled = false;
 
   constructor(options: RangeWatchOptions, watched: WatchedRange) {
     this.#options = options;
@@ -104,19 +104,19 @@ export class RangeWatch {
 
   /** Follows the range until the signal is aborted or there is a gap. Rejects with errors that a retry cannot fix. */
   async run(): Promise<void> {
-    const { logger, signal, onTrouble, onGap } = this.#options;
+    const { logger, signal, onError, onGap } = this.#options;
     const gap = await retry(() => this.#follow(), {
       logger,
       signal,
       what: 'watch the source',
       maxDelayMs: MAX_DELAY_MS,
-      onRetry: onTrouble,
+      onRetry: onError,
     });
     onGap(gap);
   }
 
   /** Requests a progress notification, which follows all events up to its revision. */
-  askForProgress(): void {
+  requestProgress(): void {
     if (this.isOpen) this.#attempt.stream?.requestProgress();
   }
 
@@ -142,13 +142,13 @@ export class RangeWatch {
   /** Follows one stream until it fails or reports a gap. */
   async #follow(): Promise<Gap> {
     const { client, signal } = this.#options;
-    const { range, shown } = this.#watched;
+    const { range, reached } = this.#watched;
     const attempt = new Attempt();
     this.#attempt = attempt;
     const request = {
       key: fromByteString(range.start === '' ? FROM_KEY : range.start),
       range_end: fromByteString(range.end ?? FROM_KEY),
-      start_revision: shown() + 1,
+      start_revision: reached() + 1,
       progress_notify: true,
     };
     attempt.stream = await client.watchBytes(request, MAX_MESSAGE_BYTES, {
@@ -162,9 +162,9 @@ export class RangeWatch {
     signal.addEventListener('abort', abort);
     if (signal.aborted) abort();
     const timer = setTimeout(() => {
-      const text = `the source did not confirm the watch within ${CREATED_MS / 1_000} s`;
+      const text = `the source did not confirm the watch within ${CREATE_TIMEOUT_MS / 1_000} s`;
       if (attempt.stage === 'creating') this.reopen(new SyncerError('SOURCE_UNREACHABLE', text));
-    }, CREATED_MS);
+    }, CREATE_TIMEOUT_MS);
     try {
       return await attempt.ended;
     } finally {
@@ -175,7 +175,7 @@ export class RangeWatch {
   }
 
   #receive(attempt: Attempt, bytes: Uint8Array): void {
-    if (attempt.stage === 'verifying') attempt.held.push(bytes);
+    if (attempt.stage === 'verifying') attempt.buffered.push(bytes);
     else if (attempt.stage !== 'ended') {
       try {
         this.#handle(attempt, readWatchMessage(bytes));
@@ -189,7 +189,7 @@ export class RangeWatch {
     const { onRevisions } = this.#watched;
     const { parts, header } = message;
     if (message.isCanceled) {
-      if (message.compactRevision === 0) throw this.#refusalOf(message.cancelReason);
+      if (message.compactRevision === 0) throw this.#cancellationError(message.cancelReason);
       attempt.finish('compacted');
     } else if (message.isCreated !== (attempt.stage === 'creating')) {
       throw new SyncerError(
@@ -197,7 +197,7 @@ export class RangeWatch {
         'the source did not confirm the watch exactly once',
       );
     } else if (message.isCreated) {
-      this.#wasRefused = false;
+      this.#wasCancelled = false;
       // This header has the source's current revision, not the progress of the watch.
       onRevisions([], 0, header);
       this.#verify(attempt).catch((error: unknown) => attempt.fail(error));
@@ -210,7 +210,7 @@ export class RangeWatch {
     await this.#options.verify();
     if (attempt.stage !== 'verifying') return;
     attempt.stage = 'open';
-    for (const bytes of attempt.held.splice(0)) this.#receive(attempt, bytes);
+    for (const bytes of attempt.buffered.splice(0)) this.#receive(attempt, bytes);
     if (!this.#isPaused) attempt.stream?.resume();
   }
 
@@ -219,9 +219,9 @@ export class RangeWatch {
    * "permission denied" to a token they have forgotten, for example after a restart, so the denial
    * is only final if it repeats with a new token.
    */
-  #refusalOf(reason: string): SyncerError {
-    const isFinal = this.#wasRefused && reason.toLowerCase().includes('permission denied');
-    this.#wasRefused = true;
+  #cancellationError(reason: string): SyncerError {
+    const isFinal = this.#wasCancelled && reason.toLowerCase().includes('permission denied');
+    this.#wasCancelled = true;
     this.#options.client.dropToken();
     const text = `the source cancelled the watch: ${reason || 'no reason given'}`;
     return new SyncerError(isFinal ? 'SOURCE_PERMISSION' : 'SOURCE_UNREACHABLE', text);

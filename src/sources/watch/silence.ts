@@ -14,7 +14,7 @@ export type SilenceAction = 'wait' | 'read' | 'reopen';
  * even when no key has changed, so its silence means a broken stream. A proxy does not, so the range has to be read to
  * tell a quiet range from a broken stream. Pure.
  */
-export class Silence {
+export class SilenceDetector {
   #bytes: number | undefined;
   #sinceMs = 0;
   #timeoutMs = FIRST_TIMEOUT_MS;
@@ -65,7 +65,7 @@ export class Silence {
   }
 
   /** Lifts the rate limit on reads once, for a waiting promotion. */
-  hurry(): void {
+  allowImmediateRead(): void {
     this.#nextReadMs = 0;
   }
 }

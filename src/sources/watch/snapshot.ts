@@ -1,25 +1,25 @@
 import { open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { AuthState } from '../../base/model/changes.ts';
-import { PictureWriter } from '../../storage/snapshot/key-snapshot-file.ts';
+import { KeySnapshotWriter } from '../../storage/snapshot/key-snapshot-file.ts';
 import { type CopyOptions, copyKeys } from './copy-keys.ts';
 import { rowsIn } from './entry-codec.ts';
-import type { StepLog } from './entry-log.ts';
-import { type Landmark, landmarkAt } from './history-fingerprint.ts';
+import type { EntryLog } from './entry-log.ts';
+import { type HistoryFingerprint, fingerprintOfRow } from './history-fingerprint.ts';
 import { fieldsOf } from './key-walk.ts';
-import type { LeaseBook } from './lease-book.ts';
+import type { LeaseCache } from './lease-book.ts';
 import type { RangeReader } from './range-reader.ts';
 import type { WatchResources } from './resources.ts';
 
-const PARTIAL = 'picture.partial';
+const PARTIAL_FILE = 'picture.partial';
 const READ_BYTES = 1024 * 1024;
 
-export interface PictureOptions extends CopyOptions {
+export interface BuildSnapshotOptions extends CopyOptions {
   /** A reader pinned to a revision after which the log has all events. */
   readonly reader: RangeReader;
   /** Resolves when the log has all events up to a revision. */
-  readonly kept: (revision: number) => Promise<void>;
-  readonly leases: LeaseBook;
+  readonly waitForLog: (revision: number) => Promise<void>;
+  readonly leases: LeaseCache;
   /**
    * Returns the users and roles. Called last, because they may change while keys are read and the
    * snapshot replaces them.
@@ -30,13 +30,13 @@ export interface PictureOptions extends CopyOptions {
 }
 
 /** Summary of a finished snapshot. All fields but the fingerprint are logged under these names. */
-export interface MadePicture {
+export interface SnapshotSummary {
   readonly revision: number;
   readonly keys: number;
   /** Number of keys whose values had to be fetched. */
   readonly fetched: number;
   /** undefined = no value was fetched. */
-  readonly landmark: Landmark | undefined;
+  readonly fingerprint: HistoryFingerprint | undefined;
 }
 
 /**
@@ -45,30 +45,30 @@ export interface MadePicture {
  * between the two are appended to the rows, so that applying the file in order gives the state at
  * the last revision.
  */
-export async function makePicture(
+export async function buildSnapshot(
   resources: WatchResources,
-  options: PictureOptions,
-): Promise<MadePicture> {
-  const { snapshots } = resources.kept;
-  const { reader, kept, leases } = options;
-  const file = join(snapshots.dir, PARTIAL);
+  options: BuildSnapshotOptions,
+): Promise<SnapshotSummary> {
+  const { snapshots } = resources.local;
+  const { reader, waitForLog, leases } = options;
+  const file = join(snapshots.dir, PARTIAL_FILE);
   const handle = await open(file, 'w', 0o600);
   try {
-    const picture = new PictureWriter(handle);
-    const copied = await copyKeys(picture, options);
+    const writer = new KeySnapshotWriter(handle);
+    const copied = await copyKeys(writer, options);
     const revision = reader.last;
     if (revision > reader.first) {
-      await kept(revision);
-      await addEvents(picture, resources.log, reader.first + 1, revision);
+      await waitForLog(revision);
+      await addEvents(writer, resources.log, reader.first + 1, revision);
     }
     await leases.ttls(copied.leases);
     const auth = await options.auth();
     await options.verify();
-    await picture.end(leases.all, { revision, compactRevision: -1, auth });
-    await snapshots.add(file, { index: revision, term: 0 }, undefined, picture.rows);
+    await writer.end(leases.all, { revision, compactRevision: -1, auth });
+    await snapshots.add(file, { index: revision, term: 0 }, undefined, writer.rows);
     const { newest, fetched } = copied;
-    const landmark = newest && landmarkAt(fieldsOf(newest).modRevision, newest);
-    return { revision, keys: picture.rows, fetched, landmark };
+    const fingerprint = newest && fingerprintOfRow(fieldsOf(newest).modRevision, newest);
+    return { revision, keys: writer.rows, fetched, fingerprint };
   } finally {
     await handle.close();
     await rm(file, { force: true });
@@ -76,16 +76,16 @@ export async function makePicture(
 }
 
 async function addEvents(
-  picture: PictureWriter,
-  log: StepLog,
+  writer: KeySnapshotWriter,
+  log: EntryLog,
   from: number,
   to: number,
 ): Promise<void> {
   for (let next = from; next <= to; ) {
-    const steps = await log.read(next, to, READ_BYTES);
-    for (const { events } of steps) {
-      for (const { bytes, isPut } of rowsIn(events)) await picture.add(bytes, isPut);
+    const entries = await log.read(next, to, READ_BYTES);
+    for (const { events } of entries) {
+      for (const { bytes, isPut } of rowsIn(events)) await writer.add(bytes, isPut);
     }
-    next = (steps.at(-1)?.index ?? to) + 1;
+    next = (entries.at(-1)?.index ?? to) + 1;
   }
 }

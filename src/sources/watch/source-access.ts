@@ -1,13 +1,13 @@
-import type { LeaseBook } from './lease-book.ts';
+import type { LeaseCache } from './lease-book.ts';
 import type { SourceHistory } from './source-history.ts';
-import type { Questions } from './source-queries.ts';
+import type { SourceQueries } from './source-queries.ts';
 
 /**
  * The components that query the source. They live as long as the WatchSource, across restarts of
  * its watches.
  */
 export interface SourceAccess {
-  readonly questions: Questions;
+  readonly queries: SourceQueries;
   readonly history: SourceHistory;
-  readonly leases: LeaseBook;
+  readonly leases: LeaseCache;
 }

@@ -9,17 +9,17 @@ import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { encodeAuth } from '../../storage/state/meta-codec.ts';
 
 /** Interval between AuthStatus calls, each of which costs the source a raft entry. */
-const ASK_MS = 10_000;
+const STATUS_INTERVAL_MS = 10_000;
 /**
  * Interval between full reads on an etcd version without AuthStatus. Each costs a raft entry per
  * user and role.
  */
-const READ_MS = 60_000;
+const FULL_READ_INTERVAL_MS = 60_000;
 /**
  * Interval between password downloads on such a version, which gives no sign that a password has
  * changed.
  */
-const PASSWORDS_MS = 3_600_000;
+const PASSWORDS_INTERVAL_MS = 3_600_000;
 /**
  * Password hashes are only in the database. Downloading it may take at most 1/FETCH_SHARE of the
  * time.
@@ -32,7 +32,7 @@ export interface SourceAuthOptions {
     'authStatus' | 'userNames' | 'userRoles' | 'roleNames' | 'rolePermissions'
   >;
   /** Returns the users and roles in the local state, with their password hashes. */
-  readonly held: () => AuthState;
+  readonly localAuth: () => AuthState;
   /**
    * Downloads the source's database, which has the password hashes, and returns the path of the
    * file.
@@ -52,10 +52,10 @@ export class SourceAuth {
    * Identifies the last version that was read: the auth status or, without AuthStatus, the encoded
    * users and roles.
    */
-  #seen = '';
+  #lastVersion = '';
   #last: AuthState | undefined;
   #isReadable = true;
-  #tellsChanges = true;
+  #hasAuthStatus = true;
   #fetchedMs = Number.NEGATIVE_INFINITY;
   #fetchTookMs = 0;
 
@@ -69,8 +69,8 @@ export class SourceAuth {
   }
 
   /** Time to wait before the next `read`. */
-  get pauseMs(): number {
-    return this.#tellsChanges ? ASK_MS : READ_MS;
+  get intervalMs(): number {
+    return this.#hasAuthStatus ? STATUS_INTERVAL_MS : FULL_READ_INTERVAL_MS;
   }
 
   /**
@@ -83,20 +83,20 @@ export class SourceAuth {
     const { client } = this.#options;
     try {
       const status = await client.authStatus();
-      this.#tellsChanges = status !== undefined;
-      if (status !== undefined && this.#seen === JSON.stringify(status)) return this.#last;
-      const named = { ...(await readAuth(client)), ...status };
+      this.#hasAuthStatus = status !== undefined;
+      if (status !== undefined && this.#lastVersion === JSON.stringify(status)) return this.#last;
+      const withoutHashes = { ...(await readAuth(client)), ...status };
       this.#isReadable = true;
-      const seen = status === undefined ? encodeAuth(named) : JSON.stringify(status);
-      if (seen === this.#seen && performance.now() < this.#fetchedMs + PASSWORDS_MS) {
+      const version = status === undefined ? encodeAuth(withoutHashes) : JSON.stringify(status);
+      if (version === this.#lastVersion && performance.now() < this.#fetchedMs + PASSWORDS_INTERVAL_MS) {
         return this.#last;
       }
-      const known = named.users.size === 0 ? named : status && this.#heldAt(status);
+      const known = withoutHashes.users.size === 0 ? withoutHashes : status && this.#localIfCurrent(status);
       if (known === undefined && !(isUrgent || this.#mayFetch)) return undefined;
       const auth = known ?? (await this.#fetch());
       await this.#options.verify();
       this.#last = auth;
-      this.#seen = seen;
+      this.#lastVersion = version;
       return this.#last;
     } catch (error) {
       if (toSyncerError(error).code !== 'SOURCE_PERMISSION') throw error;
@@ -109,9 +109,9 @@ export class SourceAuth {
    * Returns the state's users and roles if they are current, as after a restart or a first copy
    * from the database.
    */
-  #heldAt({ enabled, revision }: Pick<AuthState, 'enabled' | 'revision'>): AuthState | undefined {
-    const held = this.#options.held();
-    return held.revision === revision && held.enabled === enabled ? held : undefined;
+  #localIfCurrent({ enabled, revision }: Pick<AuthState, 'enabled' | 'revision'>): AuthState | undefined {
+    const local = this.#options.localAuth();
+    return local.revision === revision && local.enabled === enabled ? local : undefined;
   }
 
   get #mayFetch(): boolean {
@@ -133,8 +133,8 @@ export class SourceAuth {
 }
 
 /** Returns the changes that turn the users and roles of the state into those of the source. */
-export function authChanges(held: AuthState, wanted: AuthState): readonly Change[] {
-  return authDifference(held, wanted, held).map(mutation => ({
+export function authChanges(current: AuthState, wanted: AuthState): readonly Change[] {
+  return authDifference(current, wanted, current).map(mutation => ({
     kind: 'auth',
     auth: wanted,
     mutation,
@@ -146,24 +146,24 @@ export function authChanges(held: AuthState, wanted: AuthState): readonly Change
  * them there since it had `current`. Every user and role of the source is added again, which
  * removes any extra grants.
  */
-export function authAnew(held: AuthState, wanted: AuthState): readonly Change[] {
+export function authRewriteChanges(current: AuthState, wanted: AuthState): readonly Change[] {
   const without = <T>(from: ReadonlyMap<ByteString, T>, others: ReadonlyMap<ByteString, unknown>) =>
     new Map([...from].filter(([name]) => !others.has(name)));
-  const gone = {
-    ...held,
-    enabled: held.enabled && !wanted.enabled,
-    users: without(held.users, wanted.users),
-    roles: without(held.roles, wanted.roles),
+  const removed = {
+    ...current,
+    enabled: current.enabled && !wanted.enabled,
+    users: without(current.users, wanted.users),
+    roles: without(current.roles, wanted.roles),
   };
-  return authChanges(gone, wanted);
+  return authChanges(removed, wanted);
 }
 
 /** Returns the union of two sets of users and roles. Auth is enabled if it is in either. */
-export function together(some: AuthState, others: AuthState): AuthState {
+export function mergeAuth(first: AuthState, second: AuthState): AuthState {
   return {
-    ...others,
-    enabled: some.enabled || others.enabled,
-    users: new Map([...some.users, ...others.users]),
-    roles: new Map([...some.roles, ...others.roles]),
+    ...second,
+    enabled: first.enabled || second.enabled,
+    users: new Map([...first.users, ...second.users]),
+    roles: new Map([...first.roles, ...second.roles]),
   };
 }

@@ -8,7 +8,7 @@ import { isGrpcProxy } from '../../etcd/client/grpc-proxy.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { toId, toNumber } from '../../etcd/client/int64.ts';
 import type { RaftPosition, SourceHeader } from './history-evidence.ts';
-import { faultsOf, type ReleaseFaults } from './release-faults.ts';
+import { watchBugsOf, type WatchBugs } from './release-faults.ts';
 import type { WatchResources } from './resources.ts';
 
 const MAX_DELAY_MS = 2_000;
@@ -17,14 +17,14 @@ const MAX_DELAY_MS = 2_000;
  * Queries the source about itself: its revision, what it has compacted, and its version with its
  * known watch bugs.
  */
-export class Questions {
+export class SourceQueries {
   readonly #resources: WatchResources;
   readonly #signal: AbortSignal;
   #version: string | undefined;
   /** undefined until Status has been tried. */
   #mayCallStatus: boolean | undefined;
   #isProxy = false;
-  #heardMs: number | undefined;
+  #lastContactMs: number | undefined;
 
   /** @param signal cancels retries */
   constructor(resources: WatchResources, signal: AbortSignal) {
@@ -34,12 +34,12 @@ export class Questions {
 
   /** Milliseconds since the last response or message from the source; undefined = none yet. */
   get silentMs(): number | undefined {
-    return this.#heardMs === undefined ? undefined : performance.now() - this.#heardMs;
+    return this.#lastContactMs === undefined ? undefined : performance.now() - this.#lastContactMs;
   }
 
   /** Records that a response or a watch message has arrived. */
-  heard(): void {
-    this.#heardMs = performance.now();
+  recordContact(): void {
+    this.#lastContactMs = performance.now();
   }
 
   /** The etcd version of the member that answers; undefined = the source user may not read it. */
@@ -48,8 +48,8 @@ export class Questions {
   }
 
   /** The known watch bugs of that version; undefined until Status has been tried. */
-  get faults(): ReleaseFaults | undefined {
-    return this.#mayCallStatus === undefined ? undefined : faultsOf(this.#version);
+  get watchBugs(): WatchBugs | undefined {
+    return this.#mayCallStatus === undefined ? undefined : watchBugsOf(this.#version);
   }
 
   /** True when the source is reached through `etcd grpc-proxy`. */
@@ -61,7 +61,7 @@ export class Questions {
    * Detects the kind and version of the server on a new connection, since one address may lead to
    * several servers. Returns the same as `raftPosition`.
    */
-  async learnServer(): Promise<RaftPosition | undefined> {
+  async detectServer(): Promise<RaftPosition | undefined> {
     this.#isProxy = await isGrpcProxy(this.#resources.client);
     return await this.#status();
   }
@@ -90,16 +90,16 @@ export class Questions {
 
   /** Makes a linearizable read, and returns its header. */
   async header(): Promise<SourceHeader> {
-    const { client, readable } = this.#resources;
-    const { revision, term, memberId } = await readHeader(client, readable);
-    this.heard();
+    const { client, readableKey } = this.#resources;
+    const { revision, term, memberId } = await readHeader(client, readableKey);
+    this.recordContact();
     return { revision, term, memberId: memberId.toString(16) };
   }
 
   /** Returns true when the source has compacted this revision. */
   async isCompacted(revision: number): Promise<boolean> {
-    const { client, readable } = this.#resources;
-    const key = fromByteString(readable);
+    const { client, readableKey } = this.#resources;
+    const key = fromByteString(readableKey);
     try {
       await client.range({ key, revision, count_only: true });
       return false;
@@ -113,20 +113,20 @@ export class Questions {
    * Retries a query for the source's revision. Returns undefined on timeout, and rejects on
    * permanent errors.
    */
-  async within(
+  async revisionWithin(
     timeoutMs: number,
     signal: AbortSignal,
-    ask: (late: AbortSignal) => Promise<number>,
+    query: (deadline: AbortSignal) => Promise<number>,
   ): Promise<number | undefined> {
-    const late = withTimeout(signal, timeoutMs);
+    const deadline = withTimeout(signal, timeoutMs);
     try {
       return await this.retry(
         "read the source's revision",
-        () => orAborted(ask(late), late),
-        late,
+        () => orAborted(query(deadline), deadline),
+        deadline,
       );
     } catch (error) {
-      if (late.aborted) return undefined;
+      if (deadline.aborted) return undefined;
       throw error;
     }
   }
@@ -139,7 +139,7 @@ export class Questions {
       signal,
       what,
       maxDelayMs: MAX_DELAY_MS,
-      onRetry: error => errors.note(error),
+      onRetry: error => errors.record(error),
     });
   }
 }

@@ -2,9 +2,9 @@ import { join } from 'node:path';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, fromByteString, toByteString } from '../../base/model/bytes.ts';
 import type { KeyRange } from '../../base/model/ranges.ts';
-import { readIfThere, replaceFile } from '../../base/util/files.ts';
+import { readIfExists, replaceFile } from '../../base/util/files.ts';
 import type { HistoryRecord } from './history-evidence.ts';
-import type { Landmark } from './history-fingerprint.ts';
+import type { HistoryFingerprint } from './history-fingerprint.ts';
 
 const FILE = 'standing.json';
 const FORMAT = 1;
@@ -13,26 +13,26 @@ const FORMAT = 1;
  * The stored form of WatchState: how far the log and the state are complete, and which history they
  * belong to.
  */
-export interface Standing {
+export interface WatchStateRecord {
   /** The watched ranges. */
   readonly ranges: readonly KeyRange[];
   /** No event is missing up to this revision. */
-  readonly whole: number;
+  readonly completeUpTo: number;
   /**
    * True when events after `completeUpTo` are known to be missing. All keys must be compared before
    * replication continues.
    */
-  readonly isBroken: boolean;
+  readonly hasGap: boolean;
   /**
    * Distinguishes the source's history from that of a restored source; undefined = no key was put
    * yet.
    */
-  readonly landmark: Landmark | undefined;
+  readonly fingerprint: HistoryFingerprint | undefined;
   /** undefined = the source has not answered yet. */
   readonly history: HistoryRecord | undefined;
 }
 
-interface Stored {
+interface StoredJson {
   readonly format: number;
   readonly ranges: readonly (readonly [start: string, end: string | null])[];
   readonly whole: number;
@@ -49,21 +49,21 @@ interface Stored {
 }
 
 /** Reads standing.json; undefined = nothing has been watched yet. Throws DATA_DIR. */
-export async function readStanding(dir: string): Promise<Standing | undefined> {
+export async function readWatchState(dir: string): Promise<WatchStateRecord | undefined> {
   const path = join(dir, FILE);
   try {
-    const text = await readIfThere(path);
+    const text = await readIfExists(path);
     if (text === undefined) return undefined;
-    const { format, ranges, whole, broken, landmark, raft } = JSON.parse(text) as Stored;
+    const { format, ranges, whole: completeUpTo, broken, landmark, raft } = JSON.parse(text) as StoredJson;
     if (format !== FORMAT) throw new Error(`unsupported format ${format}, expected ${FORMAT}`);
     return {
       ranges: ranges.map(([start, end]) => ({
         start: decode(start),
         end: end === null ? undefined : decode(end),
       })),
-      whole,
-      isBroken: broken,
-      landmark: landmark && { ...landmark, key: decode(landmark.key) },
+      completeUpTo,
+      hasGap: broken,
+      fingerprint: landmark && { ...landmark, key: decode(landmark.key) },
       history: raft && {
         revision: raft.revision,
         index: raft.index,
@@ -78,18 +78,18 @@ export async function readStanding(dir: string): Promise<Standing | undefined> {
 }
 
 /** Replaces standing.json atomically. Throws DATA_DIR. */
-export async function writeStanding(dir: string, standing: Standing): Promise<void> {
+export async function writeWatchState(dir: string, record: WatchStateRecord): Promise<void> {
   const path = join(dir, FILE);
-  const { landmark, history } = standing;
-  const stored: Stored = {
+  const { fingerprint, history } = record;
+  const stored: StoredJson = {
     format: FORMAT,
-    ranges: standing.ranges.map(({ start, end }) => [
+    ranges: record.ranges.map(({ start, end }) => [
       encode(start),
       end === undefined ? null : encode(end),
     ]),
-    whole: standing.whole,
-    broken: standing.isBroken,
-    ...(landmark === undefined ? {} : { landmark: { ...landmark, key: encode(landmark.key) } }),
+    whole: record.completeUpTo,
+    broken: record.hasGap,
+    ...(fingerprint === undefined ? {} : { landmark: { ...fingerprint, key: encode(fingerprint.key) } }),
     ...(history === undefined ? {} : { raft: storedHistory(history) }),
   };
   try {
@@ -99,7 +99,7 @@ export async function writeStanding(dir: string, standing: Standing): Promise<vo
   }
 }
 
-function storedHistory(history: HistoryRecord): NonNullable<Stored['raft']> {
+function storedHistory(history: HistoryRecord): NonNullable<StoredJson['raft']> {
   const { revision, index, term, memberId, logStart } = history;
   return { revision, index, term, member: memberId, log_start: logStart };
 }

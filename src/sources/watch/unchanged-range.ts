@@ -1,7 +1,7 @@
 import type { KeyRange } from '../../base/model/ranges.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { PROXY_PAGE_BYTES } from '../../etcd/client/grpc-proxy.ts';
-import { fieldsOf, keyWalk } from './key-walk.ts';
+import { fieldsOf, walkKeys } from './key-walk.ts';
 import { RangeReader } from './range-reader.ts';
 
 /**
@@ -18,7 +18,7 @@ export async function isRangeUnchanged(
   const [before, reader] = [new RangeReader(client, from), new RangeReader(client, to)];
   const { count } = await before.read(range, 1, true);
   let keys = 0;
-  const pages = keyWalk(range, {
+  const pages = walkKeys(range, {
     reader,
     keysOnly: () => true,
     pageBytes: PROXY_PAGE_BYTES,

@@ -4,47 +4,47 @@ import type { Applied, AuthState, Change, StateReader } from '../../base/model/c
 import { pause } from '../../base/util/pause.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { leaseIds } from '../../etcd/client/leases.ts';
-import type { LeaseBook } from './lease-book.ts';
-import { authAnew, authChanges, type SourceAuth, together } from './source-auth.ts';
+import type { LeaseCache } from './lease-book.ts';
+import { authRewriteChanges, authChanges, type SourceAuth, mergeAuth } from './source-auth.ts';
 
 /**
  * Minimum interval between lease listings. With many leases, the interval is 1 ms per LEASES_PER_MS
  * leases.
  */
-const LEASES_MS = 5_000;
-const LEASES_A_MS = 2;
+const MIN_LIST_INTERVAL_MS = 5_000;
+const LEASES_PER_MS = 2;
 /**
  * Number of leases whose TTL is rechecked at each listing, round-robin. A lease without keys can be
  * granted again with another TTL without causing any event.
  */
 const REFRESHED_LEASES = 100;
 /** Interval of checking whether users and roles are due to be read. */
-const DUE_MS = 500;
+const AUTH_TICK_MS = 500;
 /**
  * Delay before rechecking leases, so that those that expire together are looked up in one batch.
  */
-const DOUBTS_MS = 100;
+const RECHECK_DELAY_MS = 100;
 
-export interface UnwatchedOptions {
+export interface LeaseAuthPollerOptions {
   readonly client: EtcdClient;
   readonly state: StateReader & {
     readonly resolved: { readonly index: number };
     leases(): Iterable<readonly [bigint, unknown]>;
   };
-  readonly leases: LeaseBook;
+  readonly leases: LeaseCache;
   readonly auth: SourceAuth;
   /** True on a passive instance, where users and roles only go into the local state. */
-  readonly isStandingBy: () => boolean;
+  readonly isPassive: () => boolean;
   /**
    * True when other instances may have written to the destination since it last matched the local
    * state.
    */
   readonly isShared: boolean;
   /** Reads the source's current revision. */
-  readonly askRevision: () => Promise<number>;
+  readonly fetchRevision: () => Promise<number>;
   /** Called when `take` has changes to return. */
-  readonly onNews: () => void;
-  readonly onTrouble: (error: SyncerError) => void;
+  readonly onChanges: () => void;
+  readonly onError: (error: SyncerError) => void;
   readonly signal: AbortSignal;
 }
 
@@ -52,8 +52,8 @@ export interface UnwatchedOptions {
  * Polls the source for what a watch does not show: leases that have no keys or have lost them, users and roles. Each
  * difference from the state becomes a change that belongs to no revision.
  */
-export class Unwatched {
-  readonly #options: UnwatchedOptions;
+export class LeaseAuthPoller {
+  readonly #options: LeaseAuthPollerOptions;
   /** TTLs in seconds of source leases that the state may lack, or have with a different TTL. */
   readonly #granted = new Map<bigint, number>();
   /**
@@ -61,44 +61,44 @@ export class Unwatched {
    */
   readonly #ended = new Map<bigint, number>();
   /** Leases that may have expired, or been granted again under the same ID. */
-  readonly #doubts = new Set<bigint>();
-  #asking: Promise<void> | undefined;
+  readonly #toRecheck = new Set<bigint>();
+  #rechecking: Promise<void> | undefined;
   #reading: Promise<void> = Promise.resolve();
   #auth: AuthState | undefined;
   /** True when the destination is known to have the same users and roles as the local state. */
-  #knowsAuth: boolean;
+  #isAuthInSync: boolean;
   /**
    * Every user and role that the state has had in the meantime: the previous active instance may
    * not have deleted those that were removed.
    */
-  #everHeld = NEW_AUTH_STATE;
+  #everSeenAuth = NEW_AUTH_STATE;
   #mayListLeases = true;
   /** Offset in the state's leases at which the next REFRESHED_LEASES start. */
   #refreshFrom = 0;
 
-  constructor(options: UnwatchedOptions) {
+  constructor(options: LeaseAuthPollerOptions) {
     this.#options = options;
-    this.#knowsAuth = !options.isShared;
+    this.#isAuthInSync = !options.isShared;
   }
 
   /** True when all leases can be listed, not only those that have keys. */
-  get seesLeases(): boolean {
+  get canListLeases(): boolean {
     return this.#mayListLeases;
   }
 
   /** True when the source user may read users and roles. */
-  get seesAuth(): boolean {
+  get canReadAuth(): boolean {
     return this.#options.auth.isReadable;
   }
 
   /** Polls until the signal is aborted. */
   async run(): Promise<void> {
-    await Promise.all([this.#lookAtLeases(), this.#lookAtAuth()]);
-    await Promise.all([this.#asking, this.#reading]);
+    await Promise.all([this.#pollLeases(), this.#pollAuth()]);
+    await Promise.all([this.#rechecking, this.#reading]);
   }
 
   /** Polls immediately, for a promotion, which cannot wait for the next regular poll. */
-  async lookNow(): Promise<void> {
+  async pollNow(): Promise<void> {
     await Promise.all([this.#compareLeases(), this.#readAuth(true)]);
   }
 
@@ -106,16 +106,16 @@ export class Unwatched {
    * Records that the destination's users and roles may differ from the state's, so that all are
    * written again.
    */
-  doubtAuth(): void {
-    this.#knowsAuth = false;
+  invalidateAuth(): void {
+    this.#isAuthInSync = false;
   }
 
   /** Schedules a check of whether the source still has these leases, and with which TTLs. */
-  doubtLeases(ids: readonly bigint[]): void {
+  recheckLeases(ids: readonly bigint[]): void {
     if (ids.length === 0) return;
-    for (const id of ids) this.#doubts.add(id);
-    this.#asking ??= this.#ask().finally(() => {
-      this.#asking = undefined;
+    for (const id of ids) this.#toRecheck.add(id);
+    this.#rechecking ??= this.#runRechecks().finally(() => {
+      this.#rechecking = undefined;
     });
   }
 
@@ -132,9 +132,9 @@ export class Unwatched {
   *#leaseChanges(): Generator<Change> {
     const { state } = this.#options;
     for (const [id, ttl] of this.#granted) {
-      const held = state.getLease(id);
-      if (held === undefined) yield { kind: 'lease-grant', id, ttl };
-      else if (held.ttl !== ttl) yield { kind: 'lease-ttl', id, ttl };
+      const local = state.getLease(id);
+      if (local === undefined) yield { kind: 'lease-grant', id, ttl };
+      else if (local.ttl !== ttl) yield { kind: 'lease-ttl', id, ttl };
     }
     this.#granted.clear();
     for (const [id, revision] of this.#ended) {
@@ -142,7 +142,7 @@ export class Unwatched {
       if (state.resolved.index < revision) continue;
       this.#ended.delete(id);
       // A lease that still has keys was granted again under the same ID.
-      if (state.getLease(id) !== undefined && isEmpty(state, id))
+      if (state.getLease(id) !== undefined && hasNoKeys(state, id))
         yield { kind: 'lease-revoke', id };
     }
   }
@@ -151,43 +151,43 @@ export class Unwatched {
     const auth = this.#auth;
     if (auth === undefined) return;
     this.#auth = undefined;
-    const { state, isStandingBy } = this.#options;
-    if (!this.#knowsAuth) this.#everHeld = together(this.#everHeld, state.auth);
-    const isAnew = !this.#knowsAuth && !isStandingBy();
-    yield* isAnew ? authAnew(this.#everHeld, auth) : authChanges(state.auth, auth);
-    if (isAnew) this.#knowsAuth = true;
+    const { state, isPassive } = this.#options;
+    if (!this.#isAuthInSync) this.#everSeenAuth = mergeAuth(this.#everSeenAuth, state.auth);
+    const isRewrite = !this.#isAuthInSync && !isPassive();
+    yield* isRewrite ? authRewriteChanges(this.#everSeenAuth, auth) : authChanges(state.auth, auth);
+    if (isRewrite) this.#isAuthInSync = true;
   }
 
-  async #lookAtLeases(): Promise<void> {
+  async #pollLeases(): Promise<void> {
     const { signal } = this.#options;
     while (!signal.aborted) {
       let count = 0;
       try {
         count = await this.#compareLeases();
       } catch (error) {
-        if (!signal.aborted) this.#failed(error);
+        if (!signal.aborted) this.#reportError(error);
       }
-      await pause(Math.max(LEASES_MS, count / LEASES_A_MS), signal).catch(() => undefined);
+      await pause(Math.max(MIN_LIST_INTERVAL_MS, count / LEASES_PER_MS), signal).catch(() => undefined);
     }
   }
 
   /** Compares the source's leases with the state's, and returns their number. */
   async #compareLeases(): Promise<number> {
-    const { client, state, leases, onNews } = this.#options;
-    const there = await this.#listLeases(client);
-    const held = [...state.leases()].map(([id]) => id);
-    if (this.#refreshFrom >= held.length) this.#refreshFrom = 0;
-    this.doubtLeases(held.slice(this.#refreshFrom, this.#refreshFrom + REFRESHED_LEASES));
+    const { client, state, leases, onChanges } = this.#options;
+    const atSource = await this.#listLeases(client);
+    const local = [...state.leases()].map(([id]) => id);
+    if (this.#refreshFrom >= local.length) this.#refreshFrom = 0;
+    this.recheckLeases(local.slice(this.#refreshFrom, this.#refreshFrom + REFRESHED_LEASES));
     this.#refreshFrom += REFRESHED_LEASES;
-    if (there === undefined) {
-      this.doubtLeases(held.filter(id => isEmpty(state, id)));
-      return held.length;
+    if (atSource === undefined) {
+      this.recheckLeases(local.filter(id => hasNoKeys(state, id)));
+      return local.length;
     }
-    this.doubtLeases(held.filter(id => !there.has(id) && isEmpty(state, id)));
-    const unheld = [...there].filter(id => state.getLease(id) === undefined);
-    for (const [id, ttl] of await leases.ttls(unheld)) this.#note(id, ttl);
-    if (this.#granted.size > 0) onNews();
-    return there.size;
+    this.recheckLeases(local.filter(id => !atSource.has(id) && hasNoKeys(state, id)));
+    const missing = [...atSource].filter(id => state.getLease(id) === undefined);
+    for (const [id, ttl] of await leases.ttls(missing)) this.#recordTtl(id, ttl);
+    if (this.#granted.size > 0) onChanges();
+    return atSource.size;
   }
 
   /**
@@ -206,24 +206,24 @@ export class Unwatched {
     }
   }
 
-  async #ask(): Promise<void> {
-    const { leases, askRevision, onNews, signal } = this.#options;
+  async #runRechecks(): Promise<void> {
+    const { leases, fetchRevision, onChanges, signal } = this.#options;
     try {
-      while (this.#doubts.size > 0) {
-        await pause(DOUBTS_MS, signal);
-        const doubts = [...this.#doubts];
-        this.#doubts.clear();
-        const answers = await leases.refresh(doubts);
-        const revision = answers.some(([, ttl]) => ttl === 0) ? await askRevision() : 0;
+      while (this.#toRecheck.size > 0) {
+        await pause(RECHECK_DELAY_MS, signal);
+        const ids = [...this.#toRecheck];
+        this.#toRecheck.clear();
+        const answers = await leases.refresh(ids);
+        const revision = answers.some(([, ttl]) => ttl === 0) ? await fetchRevision() : 0;
         for (const [id, ttl] of answers) {
-          this.#note(id, ttl);
+          this.#recordTtl(id, ttl);
           if (ttl === 0) this.#ended.set(id, revision);
         }
-        if (this.#granted.size + this.#ended.size > 0) onNews();
+        if (this.#granted.size + this.#ended.size > 0) onChanges();
       }
     } catch (error) {
       // The next listing of all leases finds these leases again.
-      if (!signal.aborted) this.#failed(error);
+      if (!signal.aborted) this.#reportError(error);
     }
   }
 
@@ -231,49 +231,49 @@ export class Unwatched {
    * Records the TTL that the source has reported for a lease (0 = gone), replacing any earlier
    * report.
    */
-  #note(id: bigint, ttl: number): void {
+  #recordTtl(id: bigint, ttl: number): void {
     this.#ended.delete(id);
     if (ttl === 0 || ttl === this.#options.state.getLease(id)?.ttl) this.#granted.delete(id);
     else this.#granted.set(id, ttl);
   }
 
-  async #lookAtAuth(): Promise<void> {
-    const { auth, state, isStandingBy, signal } = this.#options;
+  async #pollAuth(): Promise<void> {
+    const { auth, state, isPassive, signal } = this.#options;
     let dueMs = 0;
-    let wasStandingBy = isStandingBy();
+    let wasPassive = isPassive();
     while (!signal.aborted) {
-      const isDue = performance.now() >= dueMs || wasStandingBy !== isStandingBy();
+      const isDue = performance.now() >= dueMs || wasPassive !== isPassive();
       // Wait for the first copy: it may include users and roles, which saves a second database
       // download.
       if (isDue && state.resolved.index > 0) {
-        wasStandingBy = isStandingBy();
+        wasPassive = isPassive();
         await this.#readAuth(false);
-        dueMs = performance.now() + auth.pauseMs;
+        dueMs = performance.now() + auth.intervalMs;
       }
-      await pause(DUE_MS, signal).catch(() => undefined);
+      await pause(AUTH_TICK_MS, signal).catch(() => undefined);
     }
   }
 
   /** Reads are serialized, so that an older response never replaces a newer one. */
   async #readAuth(isUrgent: boolean): Promise<void> {
-    const { auth, onNews, signal } = this.#options;
+    const { auth, onChanges, signal } = this.#options;
     this.#reading = this.#reading.then(async () => {
       try {
         this.#auth = (await auth.read(isUrgent)) ?? this.#auth;
-        if (this.#auth !== undefined) onNews();
+        if (this.#auth !== undefined) onChanges();
       } catch (error) {
-        if (!signal.aborted) this.#failed(error);
+        if (!signal.aborted) this.#reportError(error);
       }
     });
     await this.#reading;
   }
 
-  #failed(error: unknown): void {
-    this.#options.onTrouble(toSyncerError(error));
+  #reportError(error: unknown): void {
+    this.#options.onError(toSyncerError(error));
   }
 }
 
-function isEmpty(state: StateReader, id: bigint): boolean {
+function hasNoKeys(state: StateReader, id: bigint): boolean {
   for (const _ of state.scanAttachments(id)) return false;
   return true;
 }

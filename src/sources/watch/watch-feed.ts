@@ -2,14 +2,14 @@ import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { KeyRange } from '../../base/model/ranges.ts';
 import { pause } from '../../base/util/pause.ts';
 import { yieldTurn } from '../../base/util/yield-turn.ts';
-import { isEverything } from './database-copy.ts';
-import { leasesIn, stepData } from './entry-codec.ts';
-import type { StepLog } from './entry-log.ts';
-import { Lanes } from './lanes.ts';
-import type { LeaseBook } from './lease-book.ts';
+import { isWholeKeyspace } from './database-copy.ts';
+import { leasesIn, encodeRevisionEntry } from './entry-codec.ts';
+import type { EntryLog } from './entry-log.ts';
+import { RevisionMerger } from './lanes.ts';
+import type { LeaseCache } from './lease-book.ts';
 import type { Header, RevisionPart } from './messages.ts';
 import { RangeWatch, type RangeWatchOptions } from './range-watch.ts';
-import { Silence } from './silence.ts';
+import { SilenceDetector } from './silence.ts';
 
 /**
  * Delay between fsyncs. On a disk shared with the source, constant syncing would delay the source's
@@ -24,17 +24,17 @@ const MAX_AHEAD_BYTES = 16 * 1024 * 1024;
  * How long a revision waits for its parts in other ranges when progress notifications are
  * unreliable.
  */
-const TOGETHER_MS = 1_000;
+const MERGE_WAIT_MS = 1_000;
 /**
  * Interval of repeating a progress request, which a member drops silently while the watch is
  * behind.
  */
-const ASK_AGAIN_MS = 250;
+const PROGRESS_RETRY_MS = 250;
 
 export interface WatchFeedOptions extends RangeWatchOptions {
   readonly ranges: readonly KeyRange[];
-  readonly log: StepLog;
-  readonly leases: LeaseBook;
+  readonly log: EntryLog;
+  readonly leases: LeaseCache;
   /** Returns false when the source is known to ignore progress requests. */
   readonly answersProgress: () => boolean;
   /**
@@ -46,21 +46,21 @@ export interface WatchFeedOptions extends RangeWatchOptions {
    * Returns true when a requested progress notification is guaranteed to follow all events that it
    * covers.
    */
-  readonly isProgressTrue: () => boolean;
+  readonly isProgressReliable: () => boolean;
   /**
    * Returns the highest revision for which progress is accepted; later events may have been lost.
    */
-  readonly mostProgress: () => number;
+  readonly maxProgress: () => number;
   /** Called while events are waiting for other ranges whose progress is capped by `maxProgress`. */
   readonly onHeldBack: () => void;
   /** Called for every message from the source. */
-  readonly onHeard: () => void;
+  readonly onContact: () => void;
   /** Called when the log has all events up to this revision, with the parts just appended. */
-  readonly onKept: (revision: number, parts: readonly RevisionPart[]) => void;
+  readonly onAppended: (revision: number, parts: readonly RevisionPart[]) => void;
   /** Called when the log is full. The watches are paused until there is space. */
   readonly onFull: () => void;
   /** Called repeatedly while the watches are paused. Call `resumeIfSpace` after freeing space. */
-  readonly onWaiting: () => void;
+  readonly onWaitingForSpace: () => void;
   /** Called with parts of revisions that were already released without them. */
   readonly onLate: (parts: readonly RevisionPart[]) => void;
   /** Called on a fatal error, after which nothing more is appended to the log. */
@@ -70,20 +70,20 @@ export interface WatchFeedOptions extends RangeWatchOptions {
 /** Watches all ranges and appends their events to the log, as complete revisions in order. */
 export class WatchFeed {
   readonly #options: WatchFeedOptions;
-  readonly #lanes: Lanes;
+  readonly #merger: RevisionMerger;
   readonly #watches: readonly RangeWatch[];
-  readonly #silences: readonly Silence[];
+  readonly #silenceDetectors: readonly SilenceDetector[];
   /** Watches with an unanswered progress request. */
-  readonly #asked = new Set<number>();
+  readonly #progressPending = new Set<number>();
   /** The highest revision for which progress was requested. */
-  #wanted = 0;
+  #targetRevision = 0;
   #waiting: RevisionPart[] = [];
   #waitingBytes = 0;
   #header: Header | undefined;
   #wake: (() => void) | undefined;
-  #together: NodeJS.Timeout | undefined;
+  #mergeTimer: NodeJS.Timeout | undefined;
   /** Pending calls of `waitForLog`. They are woken whenever the log grows, and on abort. */
-  #awaitsKept: (() => void)[] = [];
+  #logWaiters: (() => void)[] = [];
   #syncing: Promise<void> | undefined;
   #isPaused = false;
   #receivedBytes = 0;
@@ -91,14 +91,14 @@ export class WatchFeed {
   /** @param from the log's last revision; the watches start after it */
   constructor(options: WatchFeedOptions, from: number) {
     this.#options = options;
-    this.#lanes = new Lanes(options.ranges.length, from);
+    this.#merger = new RevisionMerger(options.ranges.length, from);
     this.#watches = options.ranges.map((range, lane) => this.#watchOf(range, lane));
-    this.#silences = options.ranges.map(() => new Silence());
+    this.#silenceDetectors = options.ranges.map(() => new SilenceDetector());
   }
 
   /** The revision up to which all events have been received. */
   get released(): number {
-    return this.#lanes.released;
+    return this.#merger.released;
   }
 
   /** The header of the last message: the member that sent it, and the source's revision. */
@@ -120,36 +120,36 @@ export class WatchFeed {
    * errors.
    */
   async run(): Promise<void> {
-    const keeping = this.#keep().catch((error: unknown) => {
+    const appending = this.#appendLoop().catch((error: unknown) => {
       if (!this.#options.signal.aborted) this.#options.onFailed(toSyncerError(error));
     });
-    const asking = setInterval(() => {
+    const progressTimer = setInterval(() => {
       this.#checkSilence();
-      if (this.#isPaused) return this.#options.onWaiting();
-      this.#asked.clear();
-      this.askForProgress(this.#wanted);
-      const { released, highest } = this.#lanes;
-      if (highest > Math.max(released, this.#options.mostProgress())) this.#options.onHeldBack();
-    }, ASK_AGAIN_MS);
+      if (this.#isPaused) return this.#options.onWaitingForSpace();
+      this.#progressPending.clear();
+      this.requestProgress(this.#targetRevision);
+      const { released, highest } = this.#merger;
+      if (highest > Math.max(released, this.#options.maxProgress())) this.#options.onHeldBack();
+    }, PROGRESS_RETRY_MS);
     try {
       await Promise.all(this.#watches.map(watch => watch.run()));
     } catch (error) {
       if (!this.#options.signal.aborted) throw error;
     } finally {
-      clearInterval(asking);
-      clearTimeout(this.#together);
+      clearInterval(progressTimer);
+      clearTimeout(this.#mergeTimer);
     }
-    await keeping;
+    await appending;
   }
 
   /** Requests a progress notification from the watches that have not reached this revision. */
-  askForProgress(revision: number): void {
-    this.#wanted = Math.max(this.#wanted, revision);
+  requestProgress(revision: number): void {
+    this.#targetRevision = Math.max(this.#targetRevision, revision);
     if (!this.#options.answersProgress()) return;
-    for (const lane of this.#lanes.behind(Math.min(revision, this.#options.mostProgress()))) {
-      if (this.#asked.has(lane)) continue;
-      this.#asked.add(lane);
-      this.#watches[lane]?.askForProgress();
+    for (const lane of this.#merger.lanesBehind(Math.min(revision, this.#options.maxProgress()))) {
+      if (this.#progressPending.has(lane)) continue;
+      this.#progressPending.add(lane);
+      this.#watches[lane]?.requestProgress();
     }
   }
 
@@ -157,23 +157,23 @@ export class WatchFeed {
    * Like `requestProgress`, for a promotion: reads that replace progress notifications skip their
    * rate limit.
    */
-  hurryTo(revision: number): void {
-    for (const silence of this.#silences) silence.hurry();
-    this.askForProgress(revision);
+  requestProgressUrgently(revision: number): void {
+    for (const detector of this.#silenceDetectors) detector.allowImmediateRead();
+    this.requestProgress(revision);
   }
 
   /** Resolves when the log has all events up to a revision. */
-  async kept(revision: number): Promise<void> {
+  async waitForLog(revision: number): Promise<void> {
     const { log, signal } = this.#options;
-    this.askForProgress(revision);
+    this.requestProgress(revision);
     while (log.last < revision) {
       signal.throwIfAborted();
-      await new Promise<void>(resolve => this.#awaitsKept.push(resolve));
+      await new Promise<void>(resolve => this.#logWaiters.push(resolve));
     }
   }
 
   /** Resumes paused watches if the log and the memory buffer have space again. */
-  roomMade(): void {
+  resumeIfSpace(): void {
     if (!this.#isPaused || this.#isFull) return;
     this.#isPaused = false;
     this.#throttle();
@@ -182,26 +182,26 @@ export class WatchFeed {
   #watchOf(range: KeyRange, lane: number): RangeWatch {
     return new RangeWatch(this.#options, {
       range,
-      shown: () => this.#lanes.shownBy(lane),
+      reached: () => this.#merger.reachedBy(lane),
       onRevisions: (parts, progress, header) => this.#receive(lane, parts, progress, header),
     });
   }
 
   /** Handles watches that are behind the source and receive nothing. */
   #checkSilence(): void {
-    const { ranges, mostProgress, answersProgress } = this.#options;
-    const target = Math.min(this.#wanted, mostProgress());
+    const { ranges, maxProgress, answersProgress } = this.#options;
+    const target = Math.min(this.#targetRevision, maxProgress());
     // A watch of the whole keyspace gets an event for every revision, so it needs no progress
     // notifications.
-    const isAnswered = answersProgress() || isEverything(ranges);
+    const isAnswered = answersProgress() || isWholeKeyspace(ranges);
     for (const [lane, watch] of this.#watches.entries()) {
-      const shown = this.#lanes.shownBy(lane);
-      const bytes = shown < target ? watch.receivedBytes : undefined;
-      const action = this.#silences[lane]?.next(bytes, isAnswered, performance.now());
-      if (action === 'read') void this.#readRange(lane, shown, target);
+      const reached = this.#merger.reachedBy(lane);
+      const bytes = reached < target ? watch.receivedBytes : undefined;
+      const action = this.#silenceDetectors[lane]?.next(bytes, isAnswered, performance.now());
+      if (action === 'read') void this.#readRange(lane, reached, target);
       else if (action === 'reopen') {
         const via = answersProgress() ? '' : ' through `etcd grpc-proxy`';
-        const text = `the source is at revision ${target}, but the watch${via} has delivered nothing after revision ${shown}`;
+        const text = `the source is at revision ${target}, but the watch${via} has delivered nothing after revision ${reached}`;
         watch.reopen(new SyncerError('SOURCE_WATCH_SILENT', text));
       }
     }
@@ -209,58 +209,58 @@ export class WatchFeed {
 
   /** Moves a watch to revision `to` if a read shows that its range has not changed since `from`. */
   async #readRange(lane: number, from: number, to: number): Promise<void> {
-    const { ranges, isUnchanged, onTrouble, signal } = this.#options;
+    const { ranges, isUnchanged, onError, signal } = this.#options;
     let isQuiet = false;
     try {
       isQuiet = await isUnchanged(ranges[lane] as KeyRange, [from, to]);
     } catch (error) {
-      if (!signal.aborted) onTrouble(toSyncerError(error));
+      if (!signal.aborted) onError(toSyncerError(error));
     }
     // Events that arrived during the read may be the first half of a change that the read could not see.
-    const isCurrent = this.#lanes.shownBy(lane) === from && !signal.aborted;
-    this.#silences[lane]?.readFinished(isCurrent && !isQuiet, performance.now());
+    const isCurrent = this.#merger.reachedBy(lane) === from && !signal.aborted;
+    this.#silenceDetectors[lane]?.readFinished(isCurrent && !isQuiet, performance.now());
     if (!isCurrent || !isQuiet) return;
-    this.#lanes.skipTo(lane, to);
+    this.#merger.skipTo(lane, to);
     this.#release();
   }
 
-  #receive(lane: number, parts: readonly RevisionPart[], told: number, header: Header): void {
-    const { mostProgress, isProgressTrue, onHeard } = this.#options;
-    const lanes = this.#lanes;
-    const progress = Math.min(told, mostProgress());
-    const [isTrue, before] = [isProgressTrue(), lanes.shownBy(lane)];
+  #receive(lane: number, parts: readonly RevisionPart[], notified: number, header: Header): void {
+    const { maxProgress, isProgressReliable, onContact } = this.#options;
+    const merger = this.#merger;
+    const progress = Math.min(notified, maxProgress());
+    const [isReliable, before] = [isProgressReliable(), merger.reachedBy(lane)];
     this.#header = header;
-    onHeard();
-    lanes.add(lane, parts, isTrue ? progress : 0);
-    if (told === 0) lanes.doubt(lane);
-    else if (!isTrue) lanes.claim(lane, progress, performance.now());
+    onContact();
+    merger.add(lane, parts, isReliable ? progress : 0);
+    if (notified === 0) merger.dropClaim(lane);
+    else if (!isReliable) merger.claim(lane, progress, performance.now());
     // If the response brought no progress, the request is not repeated until the next interval.
-    if (lanes.shownBy(lane) > before) {
-      this.#asked.delete(lane);
-      this.#silences[lane]?.delivered();
+    if (merger.reachedBy(lane) > before) {
+      this.#progressPending.delete(lane);
+      this.#silenceDetectors[lane]?.delivered();
     }
     this.#release();
-    if (lanes.released >= lanes.highest) return;
-    if (isTrue) this.askForProgress(lanes.highest);
+    if (merger.released >= merger.highest) return;
+    if (isReliable) this.requestProgress(merger.highest);
     else this.#releaseSoon();
   }
 
   /** Releases everything received so far, after giving the parts in other ranges time to arrive. */
   #releaseSoon(): void {
-    const { highest } = this.#lanes;
-    this.#together ??= setTimeout(() => {
-      this.#together = undefined;
+    const { highest } = this.#merger;
+    this.#mergeTimer ??= setTimeout(() => {
+      this.#mergeTimer = undefined;
       // The other parts cannot arrive while the watches are paused.
       if (!this.#isPaused) this.#release(highest);
-      if (this.#lanes.released < this.#lanes.highest) this.#releaseSoon();
-    }, TOGETHER_MS);
+      if (this.#merger.released < this.#merger.highest) this.#releaseSoon();
+    }, MERGE_WAIT_MS);
   }
 
   /** @param forceUpTo see RevisionMerger.release */
-  #release(least = 0): void {
-    const { whole, late } = this.#lanes.take(least);
+  #release(forceUpTo = 0): void {
+    const { complete, late } = this.#merger.release(forceUpTo);
     if (late.length > 0) this.#options.onLate(late);
-    for (const part of whole) {
+    for (const part of complete) {
       this.#waiting.push(part);
       this.#waitingBytes += part.bytes.length;
       this.#receivedBytes += part.bytes.length;
@@ -279,9 +279,9 @@ export class WatchFeed {
    */
   #throttle(): void {
     for (const [lane, watch] of this.#watches.entries()) {
-      if (this.#isPaused || this.#lanes.waitingBytesOf(lane) >= MAX_AHEAD_BYTES) {
+      if (this.#isPaused || this.#merger.waitingBytesOf(lane) >= MAX_AHEAD_BYTES) {
         watch.pause();
-        this.#lanes.doubt(lane);
+        this.#merger.dropClaim(lane);
       } else watch.resume();
     }
   }
@@ -292,11 +292,11 @@ export class WatchFeed {
   }
 
   /** Appends released revisions to the log until the signal is aborted. */
-  async #keep(): Promise<void> {
-    const { log, signal, onKept } = this.#options;
+  async #appendLoop(): Promise<void> {
+    const { log, signal, onAppended } = this.#options;
     signal.addEventListener('abort', () => {
       this.#wake?.();
-      this.#tellKept();
+      this.#wakeLogWaiters();
     });
     while (!signal.aborted) {
       if (this.#waiting.length === 0 && this.released <= log.last) {
@@ -307,10 +307,10 @@ export class WatchFeed {
         continue;
       }
       const upTo = this.released;
-      const parts = await this.#take();
+      const parts = await this.#takeWaiting();
       log.append(parts, upTo);
-      onKept(upTo, parts);
-      this.#tellKept();
+      onAppended(upTo, parts);
+      this.#wakeLogWaiters();
       this.#syncing ??= this.#sync();
       // Revisions that arrive in the meantime share the next log record.
       await yieldTurn();
@@ -318,9 +318,9 @@ export class WatchFeed {
     await this.#syncing;
   }
 
-  #tellKept(): void {
-    const waiting = this.#awaitsKept;
-    this.#awaitsKept = [];
+  #wakeLogWaiters(): void {
+    const waiting = this.#logWaiters;
+    this.#logWaiters = [];
     for (const wake of waiting) wake();
   }
 
@@ -331,7 +331,7 @@ export class WatchFeed {
       do {
         await pause(SYNC_MS, signal).catch(() => undefined);
         await log.sync();
-        this.roomMade();
+        this.resumeIfSpace();
       } while (log.durable < log.last && !signal.aborted);
     } catch (error) {
       onFailed(toSyncerError(error));
@@ -343,20 +343,20 @@ export class WatchFeed {
    * Takes all waiting revisions, and prepends to each the TTLs of the leases that it is the first
    * to use.
    */
-  async #take(): Promise<readonly RevisionPart[]> {
+  async #takeWaiting(): Promise<readonly RevisionPart[]> {
     const parts = this.#waiting;
     this.#waiting = [];
     this.#waitingBytes = 0;
-    const named = parts.map(({ bytes }) => leasesIn(bytes));
-    const met = new Map(await this.#options.leases.news(new Set(named.flatMap(ids => [...ids]))));
-    if (met.size === 0) return parts;
+    const leaseIdsByPart = parts.map(({ bytes }) => leasesIn(bytes));
+    const newTtls = new Map(await this.#options.leases.unrecorded(new Set(leaseIdsByPart.flatMap(ids => [...ids]))));
+    if (newTtls.size === 0) return parts;
     return parts.map((part, i) => {
-      const news = [...(named[i] ?? [])].flatMap(id => {
-        const ttl = met.get(id);
-        met.delete(id);
+      const newLeases = [...(leaseIdsByPart[i] ?? [])].flatMap(id => {
+        const ttl = newTtls.get(id);
+        newTtls.delete(id);
         return ttl === undefined ? [] : [[id, ttl] as const];
       });
-      return { ...part, bytes: stepData(part.bytes, news) };
+      return { ...part, bytes: encodeRevisionEntry(part.bytes, newLeases) };
     });
   }
 }

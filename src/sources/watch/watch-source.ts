@@ -1,18 +1,18 @@
 import { toSyncerError } from '../../base/errors/errors.ts';
 import type { Applied } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
-import { AskedStand } from '../../mirror/source/polled-progress.ts';
+import { PolledProgress } from '../../mirror/source/polled-progress.ts';
 import type {
   Backlog,
-  End,
-  GivenUp,
+  ReplicationEnd,
+  RetireResult,
   IncomingSnapshot,
   SourceConsumer,
   SourceContact,
-  SourceStand,
+  SourceProgress,
   SourceStats,
   SourceStream,
-  Steps,
+  SourceEntries,
   StreamIdentity,
 } from '../../mirror/source/stream.ts';
 import type { Checkpoint } from '../../mirror/writer/types.ts';
@@ -21,20 +21,20 @@ import {
   type SourceStatus,
   singlePeer,
 } from '../../server/status/source-status.ts';
-import { decide } from './entry-codec.ts';
-import type { RevisionStep } from './entry-log.ts';
-import { Following } from './following.ts';
-import { LeaseBook } from './lease-book.ts';
-import { givenUp } from './offline-source.ts';
+import { evaluateRevision } from './entry-codec.ts';
+import type { RevisionEntry } from './entry-log.ts';
+import { WatchFollower } from './following.ts';
+import { LeaseCache } from './lease-book.ts';
+import { retireResultOf } from './offline-source.ts';
 import type { WatchResources } from './resources.ts';
 import { SourceAuth } from './source-auth.ts';
 import { SourceHistory } from './source-history.ts';
-import { Questions } from './source-queries.ts';
-import { Unwatched } from './unwatched.ts';
+import { SourceQueries } from './source-queries.ts';
+import { LeaseAuthPoller } from './unwatched.ts';
 
 const READ_BYTES = 256 * 1024;
 /** How long a promotion waits for the source's revision after replication has ended. */
-const LAST_LOOK_MS = 5_000;
+const FINAL_POLL_TIMEOUT_MS = 5_000;
 
 /**
  * Follows an etcd cluster through watches on its client port. This is the source to use when
@@ -46,62 +46,62 @@ const LAST_LOOK_MS = 5_000;
  */
 export class WatchSource implements SourceStream {
   readonly identity: StreamIdentity;
-  readonly steps: Steps<RevisionStep>;
+  readonly entries: SourceEntries<RevisionEntry>;
   readonly #backlog: Backlog;
   readonly #resources: WatchResources;
   readonly #consumer: SourceConsumer;
-  readonly #questions: Questions;
+  readonly #queries: SourceQueries;
   readonly #history: SourceHistory;
-  readonly #leases: LeaseBook;
-  readonly #asked: AskedStand;
-  readonly #unwatched: Unwatched;
-  readonly #following: Following;
+  readonly #leases: LeaseCache;
+  readonly #progress: PolledProgress;
+  readonly #poller: LeaseAuthPoller;
+  readonly #follower: WatchFollower;
   #running: Promise<unknown> = Promise.resolve();
 
   constructor(resources: WatchResources, consumer: SourceConsumer) {
     const { context, log, client, clusterId, saveDatabase } = resources;
-    const { state } = resources.kept;
+    const { state } = resources.local;
     this.#resources = resources;
     this.#consumer = consumer;
     this.identity = { kind: 'watch', clusterId };
     const { signal } = consumer;
-    const questions = new Questions(resources, signal);
-    this.#questions = questions;
-    const history = new SourceHistory(resources, questions, consumer);
+    const queries = new SourceQueries(resources, signal);
+    this.#queries = queries;
+    const history = new SourceHistory(resources, queries, consumer);
     this.#history = history;
-    this.#leases = new LeaseBook({
+    this.#leases = new LeaseCache({
       client,
-      retry: (what, attempt) => questions.retry(what, attempt),
+      retry: (what, attempt) => queries.retry(what, attempt),
     });
-    const access = { questions, history, leases: this.#leases };
-    this.#following = new Following(resources, access, consumer);
-    this.#asked = new AskedStand({
-      ask: () => this.#following.look(),
+    const access = { queries: queries, history, leases: this.#leases };
+    this.#follower = new WatchFollower(resources, access, consumer);
+    this.#progress = new PolledProgress({
+      ask: () => this.#follower.poll(),
       commit: () => this.committed,
-      onAnswer: consumer.onStand,
+      onAnswer: consumer.onSourceProgress,
       signal,
     });
-    this.#unwatched = new Unwatched({
+    this.#poller = new LeaseAuthPoller({
       client,
       state,
       isShared: context.config.ha,
       leases: this.#leases,
       auth: new SourceAuth({
         client,
-        held: () => state.auth,
+        localAuth: () => state.auth,
         saveDatabase: () => saveDatabase({ onProgress: () => undefined, signal }),
         verify: () => history.verify(),
       }),
-      askRevision: () => history.check(),
-      isStandingBy: consumer.isStandingBy,
-      onNews: consumer.onStand,
-      onTrouble: error => context.errors.note(error),
+      fetchRevision: () => history.check(),
+      isPassive: consumer.isPassive,
+      onChanges: consumer.onSourceProgress,
+      onError: error => context.errors.record(error),
       signal,
     });
-    this.steps = {
+    this.entries = {
       read: (from, to) => log.read(from, to, READ_BYTES),
-      decide: step => this.#decide(step),
-      beside: () => this.#unwatched.take(),
+      decide: entry => this.#decide(entry),
+      outOfBandChanges: () => this.#poller.take(),
     };
     this.#backlog = {
       get durableIndex() {
@@ -115,24 +115,24 @@ export class WatchSource implements SourceStream {
   }
 
   get committed(): number {
-    return this.#following.committed;
+    return this.#follower.committed;
   }
 
-  get progress(): SourceStand {
-    return this.#asked;
+  get progress(): SourceProgress {
+    return this.#progress;
   }
 
   get contact(): SourceContact {
-    return { silentMs: this.#questions.silentMs };
+    return { silentMs: this.#queries.silentMs };
   }
 
   get incomingSnapshot(): IncomingSnapshot | undefined {
-    const { progress } = this.#following;
+    const { progress } = this.#follower;
     return progress && { progress };
   }
 
   stats(): SourceStats {
-    const { receivedBytes, comparisons, fullPauses } = this.#following;
+    const { receivedBytes, comparisons, fullPauses } = this.#follower;
     return {
       received: this.#resources.log.last,
       receivedBytes,
@@ -149,8 +149,8 @@ export class WatchSource implements SourceStream {
   }
 
   get #status(): SourceStatus {
-    const { silentMs, version } = this.#questions;
-    const { memberId, isOpen } = this.#following;
+    const { silentMs, version } = this.#queries;
+    const { memberId, isOpen } = this.#follower;
     const server = memberId.toString(16);
     const silentSeconds = Math.round(silentMs ?? 0) / 1_000;
     const secondsSinceHeard = silentMs === undefined ? undefined : silentSeconds;
@@ -168,85 +168,85 @@ export class WatchSource implements SourceStream {
   }
 
   get #sections(): SourceSections {
-    const { seesLeases, seesAuth } = this.#unwatched;
-    const { comparisons } = this.#following;
-    return { watch: { comparisons, all_leases: seesLeases, auth: seesAuth } };
+    const { canListLeases, canReadAuth } = this.#poller;
+    const { comparisons } = this.#follower;
+    return { watch: { comparisons, all_leases: canListLeases, auth: canReadAuth } };
   }
 
   async start(signal: AbortSignal): Promise<void> {
     const { log } = this.#resources;
-    const { state, snapshots } = this.#resources.kept;
+    const { state, snapshots } = this.#resources.local;
     signal.throwIfAborted();
     const position = Math.max(state.confirmed.index, snapshots.find()?.position.index ?? 0);
     if (log.last < position || log.base > position) await log.reset(position);
-    this.#leases.know([...state.leases()].map(([id, { ttl }]) => [id, ttl]));
-    const following = this.#following.run().catch((error: unknown) => {
+    this.#leases.register([...state.leases()].map(([id, { ttl }]) => [id, ttl]));
+    const following = this.#follower.run().catch((error: unknown) => {
       if (!this.#consumer.signal.aborted) this.#consumer.onFailed(toSyncerError(error));
     });
-    void this.#asked.run();
-    this.#running = Promise.all([following, this.#unwatched.run()]);
+    void this.#progress.run();
+    this.#running = Promise.all([following, this.#poller.run()]);
   }
 
   async stop(): Promise<void> {
     await this.#running;
-    await this.#resources.worth.idle();
+    await this.#resources.watchState.flush();
     await this.#resources.log.close();
   }
 
   holds({ index }: Position): boolean {
-    const { log, worth } = this.#resources;
+    const { log, watchState } = this.#resources;
     // Missing events leave a gap in the log.
-    return worth.broken === undefined && index >= log.base && index <= log.last;
+    return watchState.fullReadReason === undefined && index >= log.base && index <= log.last;
   }
 
   async verify({ index }: Checkpoint): Promise<void> {
     // Auth changes create no revision, so a first copy at the checkpoint's revision may still have
     // different users than the destination.
-    if (index > 0 && this.#resources.kept.state.confirmed.index === 0) this.#unwatched.doubtAuth();
-    this.#history.expect(index);
+    if (index > 0 && this.#resources.local.state.confirmed.index === 0) this.#poller.invalidateAuth();
+    this.#history.setDestinationRevision(index);
   }
 
   async confirmed(): Promise<void> {
-    await this.#following.trim();
+    await this.#follower.trim();
   }
 
   async barrier(timeoutMs: number, signal: AbortSignal): Promise<number | undefined> {
-    return await this.#questions.within(timeoutMs, signal, async late => {
+    return await this.#queries.revisionWithin(timeoutMs, signal, async deadline => {
       const askedMs = performance.now();
-      await this.#unwatched.lookNow();
+      await this.#poller.pollNow();
       const revision = await this.#history.check();
-      const needed = await this.#following.barrier(revision, late);
-      if (needed > revision) this.#asked.answered(needed, askedMs);
+      const needed = await this.#follower.barrier(revision, deadline);
+      if (needed > revision) this.#progress.recordResponse(needed, askedMs);
       return needed;
     });
   }
 
-  async retire(end: End, signal: AbortSignal): Promise<GivenUp> {
+  async retire(end: ReplicationEnd, signal: AbortSignal): Promise<RetireResult> {
     try {
       const ask = (): Promise<number> => this.#history.check();
-      return givenUp(end, await this.#questions.within(LAST_LOOK_MS, signal, ask));
+      return retireResultOf(end, await this.#queries.revisionWithin(FINAL_POLL_TIMEOUT_MS, signal, ask));
     } catch (error) {
       // The destination is already marked as promoted, so this error only leaves the source's last
       // revision unknown.
-      this.#resources.context.errors.note(toSyncerError(error));
-      return givenUp(end, undefined);
+      this.#resources.context.errors.record(toSyncerError(error));
+      return retireResultOf(end, undefined);
     }
   }
 
   async writesAfter(index: number): Promise<number | undefined> {
     // The log may be trimmed and a key comparison does not count writes, so only a count of zero is
     // certain.
-    return this.#following.changedAt <= index ? 0 : undefined;
+    return this.#follower.changedAt <= index ? 0 : undefined;
   }
 
-  #decide({ index, events }: RevisionStep): Applied | Promise<Applied> {
-    const { applied, isAfterGap, leasesInDoubt } = decide(
+  #decide({ index, events }: RevisionEntry): Applied | Promise<Applied> {
+    const { applied, isAfterGap, leasesToRecheck } = evaluateRevision(
       index,
       events,
-      this.#resources.kept.state,
+      this.#resources.local.state,
     );
-    this.#unwatched.doubtLeases(leasesInDoubt);
-    const noting = isAfterGap ? this.#following.gapBefore(index) : undefined;
-    return noting === undefined ? applied : noting.then(() => applied);
+    this.#poller.recheckLeases(leasesToRecheck);
+    const savingGap = isAfterGap ? this.#follower.handleGapBefore(index) : undefined;
+    return savingGap === undefined ? applied : savingGap.then(() => applied);
   }
 }

@@ -1,22 +1,22 @@
 import type { KeyRange } from '../../base/model/ranges.ts';
-import type { StepLog } from './entry-log.ts';
+import type { EntryLog } from './entry-log.ts';
 import type { HistoryRecord } from './history-evidence.ts';
-import { type Landmark, landmarkOf } from './history-fingerprint.ts';
+import { type HistoryFingerprint, fingerprintOfEvents } from './history-fingerprint.ts';
 import type { RevisionPart } from './messages.ts';
 import type { Gap } from './range-watch.ts';
-import { readStanding, writeStanding } from './state-file.ts';
+import { readWatchState, writeWatchState } from './state-file.ts';
 
 /**
  * Why all keys must be read: there is no copy yet, or events are missing that the source can no
  * longer send.
  */
-export type Reason = 'first copy' | Gap | 'events lost';
+export type FullReadReason = 'first copy' | Gap | 'events lost';
 
-export interface WorthOptions {
+export interface WatchStateOptions {
   /** The directory of standing.json. */
   readonly dir: string;
   readonly ranges: readonly KeyRange[];
-  readonly log: StepLog;
+  readonly log: EntryLog;
   /** The revision of the state, or of a newer pending snapshot; 0 = there is neither. */
   readonly position: number;
 }
@@ -25,88 +25,88 @@ export interface WorthOptions {
  * Tracks how far the local log and state are complete and which history they belong to, and stores
  * that for the next start.
  */
-export class Worth {
-  readonly #options: WorthOptions;
+export class WatchState {
+  readonly #options: WatchStateOptions;
   /** No event is missing up to this revision. */
-  whole: number;
+  completeUpTo: number;
   /**
    * Set when events are missing or there is no copy yet. The log must not be read until all keys
    * have been compared.
    */
-  broken: Reason | undefined;
+  fullReadReason: FullReadReason | undefined;
   /** The source's raft position when it was last verified. */
   history: HistoryRecord | undefined;
-  #landmark: Landmark | undefined;
+  #fingerprint: HistoryFingerprint | undefined;
   /** The revision from which the next fingerprint is computed, on demand. */
   #newest: RevisionPart | undefined;
   #writing: Promise<void> = Promise.resolve();
 
-  private constructor(options: WorthOptions, whole: number, landmark: Landmark | undefined) {
+  private constructor(options: WatchStateOptions, completeUpTo: number, fingerprint: HistoryFingerprint | undefined) {
     this.#options = options;
-    this.whole = whole;
-    this.#landmark = landmark;
+    this.completeUpTo = completeUpTo;
+    this.#fingerprint = fingerprint;
   }
 
   /**
    * Loads the stored state, and takes the fingerprint from the end of the log if possible. Throws
    * DATA_DIR or LOG_DAMAGED.
    */
-  static async open(options: WorthOptions): Promise<Worth> {
+  static async open(options: WatchStateOptions): Promise<WatchState> {
     const { dir, log, position } = options;
-    const standing = await readStanding(dir);
-    let landmark = standing?.landmark;
+    const record = await readWatchState(dir);
+    let fingerprint = record?.fingerprint;
     for (const { index, events } of await log.newest()) {
-      const newer = landmarkOf(index, events);
+      const newer = fingerprintOfEvents(index, events);
       if (newer === undefined) continue;
-      landmark = newer;
+      fingerprint = newer;
       break;
     }
     // Without standing.json, the state was built by a learner and is complete up to its position.
-    const worth = new Worth(options, standing?.whole ?? position, landmark);
-    worth.history = standing?.history;
-    if (position === 0) worth.broken = 'first copy';
-    else if (standing?.isBroken === true) worth.broken = 'events lost';
-    await worth.note();
-    return worth;
+    const watchState = new WatchState(options, record?.completeUpTo ?? position, fingerprint);
+    watchState.history = record?.history;
+    if (position === 0) watchState.fullReadReason = 'first copy';
+    else if (record?.hasGap === true) watchState.fullReadReason = 'events lost';
+    await watchState.save();
+    return watchState;
   }
 
   /** Records revisions that were appended to the log. The newest provides the next fingerprint. */
-  told(parts: readonly RevisionPart[]): void {
+  recordAppended(parts: readonly RevisionPart[]): void {
     this.#newest = parts.at(-1) ?? this.#newest;
   }
 
   /** Records that all keys were read at a revision, so that nothing is missing up to it. */
-  async mended(revision: number, landmark: Landmark | undefined): Promise<void> {
-    this.whole = revision;
-    this.broken = undefined;
-    if ((landmark?.revision ?? 0) > (this.landmark?.revision ?? 0)) this.#landmark = landmark;
-    await this.note();
+  async markResynced(revision: number, fingerprint: HistoryFingerprint | undefined): Promise<void> {
+    this.completeUpTo = revision;
+    this.fullReadReason = undefined;
+    if ((fingerprint?.revision ?? 0) > (this.fingerprint?.revision ?? 0)) this.#fingerprint = fingerprint;
+    await this.save();
   }
 
   /** The fingerprint of a recent put at the source; undefined = no key was put yet. */
-  get landmark(): Landmark | undefined {
+  get fingerprint(): HistoryFingerprint | undefined {
     const newest = this.#newest;
     this.#newest = undefined;
     if (newest !== undefined) {
-      this.#landmark = landmarkOf(newest.revision, newest.bytes) ?? this.#landmark;
+      this.#fingerprint = fingerprintOfEvents(newest.revision, newest.bytes) ?? this.#fingerprint;
     }
-    return this.#landmark;
+    return this.#fingerprint;
   }
 
   /** Writes standing.json. Writes are serialized. Throws DATA_DIR. */
-  async note(): Promise<void> {
+  async save(): Promise<void> {
     const { dir, ranges } = this.#options;
     const write = async (): Promise<void> => {
-      const { whole, landmark, history } = this;
-      const isBroken = this.broken !== undefined;
-      await writeStanding(dir, { ranges, whole, isBroken, landmark, history });
+      const { completeUpTo, fingerprint, history } = this;
+      const hasGap = this.fullReadReason !== undefined;
+      await writeWatchState(dir, { ranges, completeUpTo, hasGap, fingerprint, history });
     };
     this.#writing = this.#writing.catch(() => undefined).then(write);
     await this.#writing;
   }
 
   /** Waits for the writes in flight. */
-  async idle(): Promise<void> {
+  async flush(): Promise<void> {
     await this.#writing.catch(() => undefined);
   }
 }

@@ -1,4 +1,4 @@
-import { CutOff, JuteReader } from './jute.ts';
+import { TruncatedRecordError, JuteReader } from './jute.ts';
 
 /**
  * Buffers the unread bytes of a connection. Quorum packets have no length prefix, so only parsing
@@ -8,13 +8,13 @@ export class ByteFeed {
   #chunks: Buffer[] = [];
   #bytes: Buffer = Buffer.alloc(0);
   #pos = 0;
-  #arrived = 0;
+  #chunkBytes = 0;
   /** Minimum size of the next record, counted from `#pos`. */
   #needed = 1;
 
   push(chunk: Buffer): void {
     this.#chunks.push(chunk);
-    this.#arrived += chunk.length;
+    this.#chunkBytes += chunk.length;
   }
 
   /**
@@ -30,7 +30,7 @@ export class ByteFeed {
       this.#needed = 1;
       return record;
     } catch (error) {
-      if (!(error instanceof CutOff)) throw error;
+      if (!(error instanceof TruncatedRecordError)) throw error;
       this.#needed = error.end - this.#pos;
       return this.#join() ? this.read(parse) : undefined;
     }
@@ -39,13 +39,13 @@ export class ByteFeed {
   /** Appends the received chunks to the unread bytes, once there are enough for the next record. */
   #join(): boolean {
     const left = this.#bytes.length - this.#pos;
-    if (this.#chunks.length === 0 || left + this.#arrived < this.#needed) return false;
+    if (this.#chunks.length === 0 || left + this.#chunkBytes < this.#needed) return false;
     this.#bytes =
       left === 0 && this.#chunks.length === 1
         ? (this.#chunks[0] as Buffer)
         : Buffer.concat([this.#bytes.subarray(this.#pos), ...this.#chunks]);
     this.#chunks = [];
-    this.#arrived = 0;
+    this.#chunkBytes = 0;
     this.#pos = 0;
     return true;
   }

@@ -1,7 +1,7 @@
 import type { Applied, Change, StateReader } from '../../base/model/changes.ts';
 import { successor } from '../../base/model/ranges.ts';
 import { WriteTxn } from '../../base/model/write-txn.ts';
-import type { Reading } from './history.ts';
+import type { NodeBatch } from './history.ts';
 import {
   ASSUMED_TIMEOUT_MS,
   isEmptyRoot,
@@ -9,7 +9,7 @@ import {
   keyOf,
   leaseOf,
   REVISION,
-  secondsOf,
+  leaseTtlOf,
 } from './keys.ts';
 import { isTtl, type Operation, type Transaction } from './transaction.ts';
 
@@ -25,53 +25,53 @@ export function changesOf(transaction: Transaction, before: StateReader): Applie
   const id = leaseOf(session);
   if (opens !== undefined) {
     const isNew = before.getLease(id) === undefined;
-    return applied(isNew ? [{ kind: 'lease-grant', id, ttl: secondsOf(opens) }] : []);
+    return applied(isNew ? [{ kind: 'lease-grant', id, ttl: leaseTtlOf(opens) }] : []);
   }
   const keys = new WriteTxn(before, zxid);
   if (closes === undefined) {
-    for (const operation of transaction.operations) change(keys, operation);
-    return applied(finished(keys));
+    for (const operation of transaction.operations) applyOperation(keys, operation);
+    return applied(finishTxn(keys));
   }
   keys.deleteLeased(id);
   if (before.getLease(id) === undefined) {
     // Nodes that outlived their session have no lease, so only the transaction's path list covers
     // them.
-    for (const path of closes.paths ?? []) change(keys, { kind: 'delete', path });
-    return applied(finished(keys));
+    for (const path of closes.paths ?? []) applyOperation(keys, { kind: 'delete', path });
+    return applied(finishTxn(keys));
   }
-  return applied([...finished(keys), { kind: 'lease-revoke', id }]);
+  return applied([...finishTxn(keys), { kind: 'lease-revoke', id }]);
 }
 
 /**
  * Maps a client's batch of changed nodes to etcd changes. A client cannot see sessions, only the
  * owners of nodes, so a lease is granted with its first key and revoked with its last.
  */
-export function changesOfReading({ zxid, nodes }: Reading, before: StateReader): Applied {
+export function changesOfBatch({ zxid, nodes }: NodeBatch, before: StateReader): Applied {
   const keys = new WriteTxn(before, zxid);
   const [bound, unbound] = [new Set<bigint>(), new Set<bigint>()];
   for (const [key, node] of nodes) {
-    const had = before.getKeyHead(key);
-    unbound.add(had?.lease ?? 0n);
+    const previous = before.getKeyHead(key);
+    unbound.add(previous?.lease ?? 0n);
     if (node === undefined || isEmptyRoot(key, node.data)) {
       keys.deleteRange(key, successor(key));
       continue;
     }
     const lease = leaseOf(node.owner);
     bound.add(lease);
-    if (had?.modRevision !== node.modified) keys.put(key, node.data, lease, node.modified);
+    if (previous?.modRevision !== node.modified) keys.put(key, node.data, lease, node.modified);
   }
   const isKnown = (id: bigint): boolean => before.getLease(id) !== undefined;
   const keepsKeys = (id: bigint): boolean => {
     for (const key of before.scanAttachments(id)) if (!nodes.has(key)) return true;
     return bound.has(id);
   };
-  const ttl = secondsOf(ASSUMED_TIMEOUT_MS);
-  const begun = [...bound].filter(id => id !== 0n && !isKnown(id));
-  const ended = [...unbound].filter(id => isKnown(id) && !keepsKeys(id));
+  const ttl = leaseTtlOf(ASSUMED_TIMEOUT_MS);
+  const granted = [...bound].filter(id => id !== 0n && !isKnown(id));
+  const revoked = [...unbound].filter(id => isKnown(id) && !keepsKeys(id));
   return applied([
-    ...begun.map(id => ({ kind: 'lease-grant', id, ttl }) as const),
-    ...finished(keys),
-    ...ended.map(id => ({ kind: 'lease-revoke', id }) as const),
+    ...granted.map(id => ({ kind: 'lease-grant', id, ttl }) as const),
+    ...finishTxn(keys),
+    ...revoked.map(id => ({ kind: 'lease-revoke', id }) as const),
   ]);
 }
 
@@ -79,13 +79,13 @@ export function changesOfReading({ zxid, nodes }: Reading, before: StateReader):
  * Finishes the transaction and returns its changes. If there are any, the last one sets the fixed
  * REVISION.
  */
-function finished(keys: WriteTxn): Change[] {
+function finishTxn(keys: WriteTxn): Change[] {
   const changes = keys.finish();
   if (changes.length > 0) changes[changes.length - 1] = { kind: 'revision', revision: REVISION };
   return changes;
 }
 
-function change(keys: WriteTxn, operation: Operation): void {
+function applyOperation(keys: WriteTxn, operation: Operation): void {
   const key = keyOf(operation.path);
   if (isSystem(key) || operation.kind === 'acl') return;
   if (operation.kind === 'delete' || isEmptyRoot(key, operation.data))

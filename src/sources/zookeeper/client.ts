@@ -2,19 +2,19 @@ import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.
 import { type ByteString, toByteString } from '../../base/model/bytes.ts';
 import { pause } from '../../base/util/pause.ts';
 import { formatBytes } from '../../base/util/units.ts';
-import { type Address, Connection, describeAddress, explain } from './connection.ts';
-import { CutOff, JuteError, JuteReader, JuteWriter, MAX_LENGTH } from './jute.ts';
+import { type Address, Connection, describeAddress, diagnoseTlsFailure } from './connection.ts';
+import { TruncatedRecordError, JuteError, JuteReader, JuteWriter, MAX_LENGTH } from './jute.ts';
 import { ROOT } from './keys.ts';
 import { resolveAll } from './resolve.ts';
 import { Code, serverError } from './server-errors.ts';
-import type { SeenNode } from './tree.ts';
+import type { NodeData } from './tree.ts';
 
 /** The requested session timeout; the server may grant less. */
-const SESSION_MS = 30_000;
+const SESSION_TIMEOUT_MS = 30_000;
 /**
  * How long to wait for a graceful close, which removes the session's ephemeral nodes immediately.
  */
-const CLOSE_MS = 2_000;
+const CLOSE_TIMEOUT_MS = 2_000;
 
 /** ZooDefs.OpCode, as clients use them. */
 const Op = {
@@ -31,9 +31,9 @@ const Op = {
 } as const;
 
 /** Reserved xids: of watch events, pings and authentication. */
-const EVENT = -1;
-const PING = -2;
-const AUTH = -4;
+const EVENT_XID = -1;
+const PING_XID = -2;
+const AUTH_XID = -4;
 
 /** Size limit of a list of children. Parsing takes about three times that much memory. */
 const MAX_LIST_BYTES = 256 * 1024 * 1024;
@@ -47,26 +47,26 @@ const THROTTLED_PAUSES_MS = [100, 200, 400, 800, 1_600, 3_200];
 const EPHEMERAL = 1;
 const CONTAINER = 4;
 /** Perms.ALL. Nodes created by this client have an open ACL. */
-const ALL = 31;
+const ALL_PERMISSIONS = 31;
 
 const ANY_VERSION = -1;
 /** AddWatchMode.PERSISTENT_RECURSIVE. */
 const RECURSIVE = 1;
 /** xids are positive ints, and wrap around after this one. */
-const LAST_NUMBER = 2 ** 31 - 1;
+const MAX_XID = 2 ** 31 - 1;
 
 /** A request about a node. */
 interface Request {
   readonly type: number;
   /** The verb for error messages, such as "read". */
-  readonly what: string;
+  readonly verb: string;
   readonly path: ByteString;
   /** Writes the fields after the path, if there are any. */
   readonly write?: (body: JuteWriter) => JuteWriter;
 }
 
 /** A node as returned by getData. */
-export interface ClientNode extends SeenNode {
+export interface ClientNode extends NodeData {
   readonly children: number;
 }
 
@@ -80,16 +80,16 @@ export interface ZooKeeperClientOptions {
   readonly signal: AbortSignal;
 }
 
-interface Answer {
+interface Reply {
   readonly code: number;
   readonly reader: JuteReader;
 }
 
-interface Question {
-  readonly number: number;
+interface PendingRequest {
+  readonly xid: number;
   /** The parent's path, if this is a getChildren request. */
-  readonly listOf: ByteString | undefined;
-  readonly resolve: (answer: Answer) => void;
+  readonly parentPath: ByteString | undefined;
+  readonly resolve: (reply: Reply) => void;
   readonly reject: (error: SyncerError) => void;
 }
 
@@ -102,12 +102,12 @@ interface Question {
  */
 export class ZooKeeperClient {
   readonly #connection: Connection;
-  readonly #questions: Question[] = [];
+  readonly #pending: PendingRequest[] = [];
   readonly #signal: AbortSignal;
   readonly #abort = (): void => this.#connection.close();
-  #pinging: NodeJS.Timeout | undefined;
+  #pingTimer: NodeJS.Timeout | undefined;
   #onChange: ((path: ByteString) => void) | undefined;
-  #asked = 0;
+  #requestCount = 0;
   #zxid = 0;
   #failure: SyncerError | undefined;
 
@@ -132,19 +132,19 @@ export class ZooKeeperClient {
     const first = all.findIndex(address => describeAddress(address) === after) + 1;
     for (const address of [...all.slice(first), ...all.slice(0, first)]) {
       try {
-        return await ZooKeeperClient.#meet(address, login, signal);
+        return await ZooKeeperClient.#connect(address, login, signal);
       } catch (error) {
         signal.throwIfAborted();
         errors.push(toSyncerError(error));
       }
     }
-    const telling = errors.find(({ code }) => code !== 'SOURCE_UNREACHABLE');
-    if (telling !== undefined) throw telling;
+    const specific = errors.find(({ code }) => code !== 'SOURCE_UNREACHABLE');
+    if (specific !== undefined) throw specific;
     const texts = errors.map(({ message }) => message).join('; ');
     throw new SyncerError('SOURCE_UNREACHABLE', `could not open a session with any ZooKeeper server: ${texts}`);
   }
 
-  static async #meet(
+  static async #connect(
     address: Address,
     { user, password }: ZooKeeperClientOptions['login'],
     signal: AbortSignal,
@@ -152,13 +152,13 @@ export class ZooKeeperClient {
     const connection = await Connection.open(address, signal);
     const client = new ZooKeeperClient(connection, signal);
     try {
-      await client.#begin();
+      await client.#handshake();
       if (user !== undefined) await client.#authenticate(user, password ?? '');
       return client;
     } catch (error) {
       client.#end(toSyncerError(error));
       // A server's rejection of the client certificate only shows after the TLS handshake.
-      throw (await explain(address, error)) ?? error;
+      throw (await diagnoseTlsFailure(address, error)) ?? error;
     }
   }
 
@@ -172,7 +172,7 @@ export class ZooKeeperClient {
     return describeAddress(this.#connection.address);
   }
 
-  get connection(): Pick<Connection, 'name' | 'heardMs' | 'received'> {
+  get connection(): Pick<Connection, 'name' | 'lastReceivedMs' | 'receivedBytes'> {
     return this.#connection;
   }
 
@@ -185,7 +185,7 @@ export class ZooKeeperClient {
     this.#onChange = onChange;
     const write = (body: JuteWriter): JuteWriter => body.int(RECURSIVE);
     for (const path of roots) {
-      await this.#ask({ type: Op.AddWatch, what: 'watch', path, write }, () => true);
+      await this.#request({ type: Op.AddWatch, verb: 'watch', path, write }, () => true);
     }
   }
 
@@ -194,27 +194,27 @@ export class ZooKeeperClient {
    * before this call.
    */
   async sync(): Promise<void> {
-    await this.#ask({ type: Op.Sync, what: 'sync', path: ROOT }, () => true);
+    await this.#request({ type: Op.Sync, verb: 'sync', path: ROOT }, () => true);
   }
 
   /** Returns undefined if the node does not exist. */
   async read(path: ByteString): Promise<ClientNode | undefined> {
-    const request = { type: Op.GetData, what: 'read', path, write: withoutWatch };
-    return await this.#ask(request, reader => {
+    const request = { type: Op.GetData, verb: 'read', path, write: withoutWatch };
+    return await this.#request(request, reader => {
       const data = reader.buffer();
-      const [created, modified] = [reader.safe(), reader.safe()];
+      const [created, modified] = [reader.safeLong(), reader.safeLong()];
       reader.skip(8 + 8 + 4 + 4 + 4); // ctime, mtime, versions
       const owner = BigInt.asUintN(64, reader.long());
       reader.skip(4); // Length of the data.
-      const [children, childrenChanged] = [reader.int(), reader.safe()];
+      const [children, childrenChanged] = [reader.int(), reader.safeLong()];
       return { data, created, modified, childrenChanged, owner, children };
     });
   }
 
   /** Returns the names of a node's children; none if the node does not exist. */
   async children(path: ByteString): Promise<readonly ByteString[]> {
-    const request = { type: Op.GetChildren, what: 'list', path, write: withoutWatch };
-    const found = await this.#ask(request, reader => {
+    const request = { type: Op.GetChildren, verb: 'list', path, write: withoutWatch };
+    const found = await this.#request(request, reader => {
       const names: ByteString[] = [];
       for (let left = reader.count(); left > 0; left -= 1)
         names.push(toByteString(reader.buffer()));
@@ -235,54 +235,54 @@ export class ZooKeeperClient {
   /** Removes a node, if it exists. */
   async remove(path: ByteString): Promise<void> {
     const write = (body: JuteWriter): JuteWriter => body.int(ANY_VERSION);
-    await this.#ask({ type: Op.Delete, what: 'remove', path, write }, () => true);
+    await this.#request({ type: Op.Delete, verb: 'remove', path, write }, () => true);
   }
 
   /** Closes the session, which removes its ephemeral nodes. */
   async close(): Promise<void> {
     if (this.#failure === undefined) {
-      const late = setTimeout(() => this.#connection.close(), CLOSE_MS);
+      const closeTimer = setTimeout(() => this.#connection.close(), CLOSE_TIMEOUT_MS);
       // The server may close the connection instead of replying.
       await this.#send(Op.CloseSession, body => body).catch(() => undefined);
-      clearTimeout(late);
+      clearTimeout(closeTimer);
     }
     this.#end(new SyncerError('SOURCE_UNREACHABLE', 'the ZooKeeper session was closed'));
   }
 
-  async #begin(): Promise<void> {
+  async #handshake(): Promise<void> {
     const connection = this.#connection;
-    const hello = new JuteWriter()
+    const connectRequest = new JuteWriter()
       .int(0)
       .long(0n)
-      .int(SESSION_MS)
+      .int(SESSION_TIMEOUT_MS)
       .long(0n)
       .buffer(Buffer.alloc(16));
-    connection.send(framed(hello.bool(false).finish()));
-    const answer = await connection.read(readFrame).catch((error: unknown) => {
-      throw error instanceof JuteError ? notForClients(connection, error) : error;
+    connection.send(framed(connectRequest.bool(false).finish()));
+    const reply = await connection.read(readFrame).catch((error: unknown) => {
+      throw error instanceof JuteError ? notAClientPortError(connection, error) : error;
     });
-    const timeoutMs = readSafely(connection, new JuteReader(answer), reader => {
+    const timeoutMs = readSafely(connection, new JuteReader(reply), reader => {
       reader.skip(4); // Version of the protocol.
       return reader.int();
     });
-    if (timeoutMs <= 0) throw notForClients(connection, 'it did not grant a session');
-    this.#pinging = setInterval(() => {
-      connection.send(framed(new JuteWriter().int(PING).int(Op.Ping).finish()));
-    }, Math.min(timeoutMs, SESSION_MS) / 3);
+    if (timeoutMs <= 0) throw notAClientPortError(connection, 'it did not grant a session');
+    this.#pingTimer = setInterval(() => {
+      connection.send(framed(new JuteWriter().int(PING_XID).int(Op.Ping).finish()));
+    }, Math.min(timeoutMs, SESSION_TIMEOUT_MS) / 3);
     void this.#listen();
   }
 
   async #authenticate(user: string, password: string): Promise<void> {
     const login = (body: JuteWriter): JuteWriter =>
       body.int(0).text('digest').text(`${user}:${password}`);
-    const { code } = await this.#send(Op.Auth, login, undefined, AUTH);
+    const { code } = await this.#send(Op.Auth, login, undefined, AUTH_XID);
     if (code !== Code.Ok) throw serverError(code, this.server, 'log in');
   }
 
   async #create(type: number, path: ByteString, data: Uint8Array, flags: number): Promise<void> {
     const write = (body: JuteWriter): JuteWriter =>
-      body.buffer(data).int(1).int(ALL).text('world').text('anyone').int(flags);
-    if (await this.#ask({ type, what: 'create', path, write }, () => true)) return;
+      body.buffer(data).int(1).int(ALL_PERMISSIONS).text('world').text('anyone').int(flags);
+    if (await this.#request({ type, verb: 'create', path, write }, () => true)) return;
     throw serverError(Code.NoNode, this.server, `create ${quoted(path)}`);
   }
 
@@ -290,39 +290,39 @@ export class ZooKeeperClient {
    * Sends a request, retrying while it is throttled, and parses the reply. Returns undefined if the
    * node does not exist.
    */
-  async #ask<T>(
-    { type, what, path, write = body => body }: Request,
+  async #request<T>(
+    { type, verb, path, write = body => body }: Request,
     read: (reader: JuteReader) => T,
   ): Promise<T | undefined> {
     const bytes = Buffer.from(path, 'latin1');
-    const listOf = type === Op.GetChildren ? path : undefined;
-    const send = (): Promise<Answer> => this.#send(type, body => write(body.buffer(bytes)), listOf);
-    let answer = await send();
+    const parentPath = type === Op.GetChildren ? path : undefined;
+    const send = (): Promise<Reply> => this.#send(type, body => write(body.buffer(bytes)), parentPath);
+    let reply = await send();
     for (const pauseMs of THROTTLED_PAUSES_MS) {
-      if (answer.code !== Code.Throttled) break;
+      if (reply.code !== Code.Throttled) break;
       await pause(pauseMs, this.#signal);
-      answer = await send();
+      reply = await send();
     }
-    const { code, reader } = answer;
+    const { code, reader } = reply;
     if (code === Code.Ok) return readSafely(this.#connection, reader, read);
     if (code === Code.NoNode) return undefined;
     if (type === Op.AddWatch && (code === Code.Unimplemented || code === Code.Marshalling)) {
       const text = `${this.#connection.name} does not support recursive watches`;
       throw new SyncerError('ZOOKEEPER_NO_WATCH', text);
     }
-    throw serverError(code, this.server, `${what} ${quoted(path)}`);
+    throw serverError(code, this.server, `${verb} ${quoted(path)}`);
   }
 
   async #send(
     type: number,
     write: (body: JuteWriter) => JuteWriter,
-    listOf?: ByteString,
-    number = (this.#asked++ % LAST_NUMBER) + 1,
-  ): Promise<Answer> {
+    parentPath?: ByteString,
+    xid = (this.#requestCount++ % MAX_XID) + 1,
+  ): Promise<Reply> {
     if (this.#failure !== undefined) throw this.#failure;
     return await new Promise((resolve, reject) => {
-      this.#questions.push({ number, listOf, resolve, reject });
-      this.#connection.send(framed(write(new JuteWriter().int(number).int(type)).finish()));
+      this.#pending.push({ xid, parentPath, resolve, reject });
+      this.#connection.send(framed(write(new JuteWriter().int(xid).int(type)).finish()));
     });
   }
 
@@ -330,13 +330,13 @@ export class ZooKeeperClient {
     const connection = this.#connection;
     try {
       for (;;) {
-        const frame = connection.readHere(this.#readAnswer);
-        if (frame === undefined) await connection.more();
-        else this.#take(frame);
+        const frame = connection.tryRead(this.#readReplyFrame);
+        if (frame === undefined) await connection.waitForData();
+        else this.#handleFrame(frame);
       }
     } catch (error) {
       this.#end(
-        error instanceof JuteError ? notForClients(connection, error) : toSyncerError(error),
+        error instanceof JuteError ? notAClientPortError(connection, error) : toSyncerError(error),
       );
     }
   }
@@ -345,54 +345,54 @@ export class ZooKeeperClient {
    * Reads a frame. Only a getChildren reply may exceed the usual limit, because `jute.maxbuffer`
    * does not bound it.
    */
-  readonly #readAnswer = (reader: JuteReader): Buffer => {
+  readonly #readReplyFrame = (reader: JuteReader): Buffer => {
     const start = reader.pos;
     const length = reader.int();
-    const question = this.#questions[0];
+    const pending = this.#pending[0];
     if (
       length <= MAX_LENGTH ||
-      question?.listOf === undefined ||
-      reader.int() !== question.number
+      pending?.parentPath === undefined ||
+      reader.int() !== pending.xid
     ) {
       reader.pos = start;
       return readFrame(reader);
     }
     if (length > MAX_LIST_BYTES) {
-      const text = `could not list the children of ${quoted(question.listOf)}: their names take ${formatBytes(length)}, and a client reads at most ${formatBytes(MAX_LIST_BYTES)}`;
+      const text = `could not list the children of ${quoted(pending.parentPath)}: their names take ${formatBytes(length)}, and a client reads at most ${formatBytes(MAX_LIST_BYTES)}`;
       throw new SyncerError('ZOOKEEPER_LIST_TOO_LARGE', text);
     }
     reader.skip(length - 4);
     return reader.bytes.subarray(start + 4, reader.pos);
   };
 
-  #take(frame: Buffer): void {
+  #handleFrame(frame: Buffer): void {
     const reader = new JuteReader(frame);
     const head = (): readonly [number, number, number] => [
       reader.int(),
-      reader.safe(-1),
+      reader.safeLong(-1),
       reader.int(),
     ];
-    const [number, zxid, code] = readSafely(this.#connection, reader, head);
-    if (number === PING) return;
-    if (number === EVENT && this.#onChange !== undefined) {
+    const [xid, zxid, code] = readSafely(this.#connection, reader, head);
+    if (xid === PING_XID) return;
+    if (xid === EVENT_XID && this.#onChange !== undefined) {
       this.#onChange(readSafely(this.#connection, reader, readEvent));
       return;
     }
     // Only replies advance the zxid: an event belongs to a transaction whose other events may not
     // have arrived yet.
     this.#zxid = Math.max(this.#zxid, zxid);
-    const [question] = this.#questions;
-    if (question?.number !== number) throw new JuteError(`unexpected reply with xid ${number}`);
-    this.#questions.shift();
-    question.resolve({ code, reader });
+    const [pending] = this.#pending;
+    if (pending?.xid !== xid) throw new JuteError(`unexpected reply with xid ${xid}`);
+    this.#pending.shift();
+    pending.resolve({ code, reader });
   }
 
   #end(error: SyncerError): void {
     this.#failure ??= error;
-    clearInterval(this.#pinging);
+    clearInterval(this.#pingTimer);
     this.#signal.removeEventListener('abort', this.#abort);
     this.#connection.close();
-    for (const { reject } of this.#questions.splice(0)) reject(this.#failure);
+    for (const { reject } of this.#pending.splice(0)) reject(this.#failure);
   }
 }
 
@@ -431,12 +431,12 @@ function readSafely<T>(
   try {
     return read(reader);
   } catch (error) {
-    const isGarbled = error instanceof CutOff || error instanceof JuteError;
-    throw isGarbled ? notForClients(connection, error) : error;
+    const isGarbled = error instanceof TruncatedRecordError || error instanceof JuteError;
+    throw isGarbled ? notAClientPortError(connection, error) : error;
   }
 }
 
-function notForClients({ name }: Connection, reason: unknown): SyncerError {
+function notAClientPortError({ name }: Connection, reason: unknown): SyncerError {
   const text = `${name} does not respond like a ZooKeeper client port: ${errorText(reason)}`;
   return new SyncerError('ZOOKEEPER_CLIENT_PORT', text);
 }

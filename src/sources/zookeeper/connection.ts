@@ -5,14 +5,14 @@ import type { TlsSource } from '../../base/tls/tls.ts';
 import { ByteFeed } from './byte-feed.ts';
 import type { JuteReader } from './jute.ts';
 
-const CONNECT_MS = 5_000;
+const CONNECT_TIMEOUT_MS = 5_000;
 /** The read timeout, unless `expectHeartbeat` raises it. */
-const SILENT_MS = 20_000;
+const READ_TIMEOUT_MS = 20_000;
 /**
  * Reading pauses above this many unread bytes: a snapshot may arrive faster than the disk can write
  * it.
  */
-const MAX_UNREAD = 2 * 1024 * 1024;
+const MAX_UNREAD_BYTES = 2 * 1024 * 1024;
 
 /** A server's host and port, with the TLS settings for it. */
 export interface Address {
@@ -29,12 +29,12 @@ export class Connection {
   readonly address: Address;
   readonly #socket: Socket;
   readonly #feed = new ByteFeed();
-  #silence: NodeJS.Timeout;
-  #silentMs = SILENT_MS;
+  #readTimer: NodeJS.Timeout;
+  #readTimeoutMs = READ_TIMEOUT_MS;
   #hasTimedOut = false;
   #unread = 0;
-  #received = 0;
-  #heardMs = performance.now();
+  #receivedBytes = 0;
+  #lastReceivedMs = performance.now();
   #failure: SyncerError | undefined;
   #wake: () => void = () => undefined;
 
@@ -44,8 +44,8 @@ export class Connection {
     socket.setNoDelay(true);
     // The socket's own timeout restarts on every write, so outgoing pings would hide a hung server.
     socket.setTimeout(0);
-    this.#silence = this.#startReadTimeout();
-    socket.on('data', chunk => this.#take(chunk));
+    this.#readTimer = this.#startReadTimeout();
+    socket.on('data', chunk => this.#onData(chunk));
     socket.on('error', error => this.#fail(`broke the connection: ${errorText(error)}`));
     socket.on('close', () => this.#fail('closed the connection'));
   }
@@ -64,7 +64,7 @@ export class Connection {
     signal.addEventListener('abort', abort);
     try {
       await new Promise<void>((resolve, reject) => {
-        socket.setTimeout(CONNECT_MS, () => reject(new Error('connection timed out')));
+        socket.setTimeout(CONNECT_TIMEOUT_MS, () => reject(new Error('connection timed out')));
         socket.once(tls === undefined ? 'connect' : 'secureConnect', resolve);
         socket.once('error', reject);
         socket.once('close', () => reject(new Error('it closed the connection')));
@@ -76,19 +76,19 @@ export class Connection {
       signal.throwIfAborted();
       const text = `${describeAddress(address)}: ${errorText(error)}`;
       const failure = new SyncerError('SOURCE_UNREACHABLE', text, {}, { cause: error });
-      throw (await explain(address, error)) ?? failure;
+      throw (await diagnoseTlsFailure(address, error)) ?? failure;
     } finally {
       signal.removeEventListener('abort', abort);
     }
   }
 
   /** When data last arrived, by performance.now(). */
-  get heardMs(): number {
-    return this.#heardMs;
+  get lastReceivedMs(): number {
+    return this.#lastReceivedMs;
   }
 
-  get received(): number {
-    return this.#received;
+  get receivedBytes(): number {
+    return this.#receivedBytes;
   }
 
   get name(): string {
@@ -101,11 +101,11 @@ export class Connection {
 
   /** Sets the read timeout for a server that sends something at least every `intervalMs`. */
   expectHeartbeat(intervalMs: number): void {
-    const silentMs = Math.max(SILENT_MS, 2 * intervalMs);
-    if (silentMs === this.#silentMs || this.#failure !== undefined) return;
-    this.#silentMs = silentMs;
-    clearTimeout(this.#silence);
-    this.#silence = this.#startReadTimeout();
+    const timeoutMs = Math.max(READ_TIMEOUT_MS, 2 * intervalMs);
+    if (timeoutMs === this.#readTimeoutMs || this.#failure !== undefined) return;
+    this.#readTimeoutMs = timeoutMs;
+    clearTimeout(this.#readTimer);
+    this.#readTimer = this.#startReadTimeout();
   }
 
   /**
@@ -114,19 +114,19 @@ export class Connection {
    */
   async read<T>(parse: (reader: JuteReader) => T): Promise<T> {
     for (;;) {
-      const record = this.readHere(parse);
+      const record = this.tryRead(parse);
       if (record !== undefined) return record;
-      await this.more();
+      await this.waitForData();
     }
   }
 
   /** Returns the next record if it is completely buffered. Throws JuteError on malformed data. */
-  readHere<T>(parse: (reader: JuteReader) => T): T | undefined {
+  tryRead<T>(parse: (reader: JuteReader) => T): T | undefined {
     return this.#feed.read(parse);
   }
 
   /** Waits for more data. Throws SOURCE_UNREACHABLE if the connection has ended. */
-  async more(): Promise<void> {
+  async waitForData(): Promise<void> {
     if (this.#unread === 0) {
       if (this.#failure !== undefined) throw this.#failure;
       await new Promise<void>(resolve => {
@@ -147,27 +147,27 @@ export class Connection {
     this.#socket.destroy();
   }
 
-  #take(chunk: Buffer): void {
-    this.#heardMs = performance.now();
-    this.#silence.refresh();
-    this.#received += chunk.length;
+  #onData(chunk: Buffer): void {
+    this.#lastReceivedMs = performance.now();
+    this.#readTimer.refresh();
+    this.#receivedBytes += chunk.length;
     this.#unread += chunk.length;
     this.#feed.push(chunk);
-    if (this.#unread > MAX_UNREAD) this.#socket.pause();
+    if (this.#unread > MAX_UNREAD_BYTES) this.#socket.pause();
     this.#wake();
   }
 
   #startReadTimeout(): NodeJS.Timeout {
     return setTimeout(() => {
       this.#hasTimedOut = true;
-      this.#fail(`sent nothing for ${Math.round(this.#silentMs / 1_000)} seconds`);
-    }, this.#silentMs);
+      this.#fail(`sent nothing for ${Math.round(this.#readTimeoutMs / 1_000)} seconds`);
+    }, this.#readTimeoutMs);
   }
 
   #fail(what: string): void {
     const text = `${describeAddress(this.address)} ${what}`;
     this.#failure ??= new SyncerError('SOURCE_UNREACHABLE', text);
-    clearTimeout(this.#silence);
+    clearTimeout(this.#readTimer);
     this.#wake();
     this.#socket.destroy();
   }
@@ -179,7 +179,7 @@ export function describeAddress({ host, port, ip }: Address): string {
 }
 
 /** Returns a specific error if TLS caused the connection failure. */
-export async function explain(
+export async function diagnoseTlsFailure(
   { host, port, tls }: Address,
   failure: unknown,
 ): Promise<SyncerError | undefined> {

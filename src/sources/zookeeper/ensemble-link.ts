@@ -3,35 +3,35 @@ import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { RunContext } from '../../config/context.ts';
-import type { PictureProgress } from '../../mirror/source/stream.ts';
+import type { SnapshotReadProgress } from '../../mirror/source/stream.ts';
 import { DigestPolicy } from './digest-policy.ts';
-import { ReadingStep, TransactionStep, type ZooKeeperStep } from './entries.ts';
-import { BrokenHistory, History } from './history.ts';
+import { NodeBatchEntry, TransactionEntry, type ZooKeeperEntry } from './entries.ts';
+import { BrokenHistoryError, History } from './history.ts';
 import { hex } from './packets.ts';
-import { PictureIntake, type PictureIntakeOptions } from './snapshot-intake.ts';
-import type { Port, Visit } from './visit.ts';
+import { EnsembleSnapshotIntake, type EnsembleSnapshotIntakeOptions } from './snapshot-intake.ts';
+import type { Port, Subscription } from './visit.ts';
 
 /**
  * Minimum interval between snapshot requests, each of which makes the leader serialize its whole
  * tree.
  */
-const BETWEEN_SNAPSHOTS_MS = 10_000;
+const MIN_SNAPSHOT_INTERVAL_MS = 10_000;
 /**
  * Limit on the bytes queued for the destination. Above it, the link disconnects until the queue has
  * drained to half.
  */
 const MAX_WAITING_BYTES = 64 * 1024 * 1024;
-const LOOK_MS = 500;
+const POLL_MS = 500;
 const MAX_DELAY_MS = 2_000;
 /**
  * Maximum retry delay after a server has accepted the connection and then dropped it: it may be
  * shedding load.
  */
-const MAX_TURNED_AWAY_MS = 15_000;
+const MAX_REJECTED_DELAY_MS = 15_000;
 
 type LinkContext = Pick<RunContext, 'logger' | 'errors'>;
 
-export interface EnsembleLinkOptions extends PictureIntakeOptions {
+export interface EnsembleLinkOptions extends EnsembleSnapshotIntakeOptions {
   readonly port: Port;
   /** Returns the bytes queued for the destination. */
   readonly waitingBytes: () => number;
@@ -39,16 +39,16 @@ export interface EnsembleLinkOptions extends PictureIntakeOptions {
    * Drops the entries that the destination already has. Called repeatedly while the queue is too
    * large.
    */
-  readonly makeRoom: () => void;
+  readonly trimQueue: () => void;
   /** Called with the next entry. While `isSnapshotPending`, the entry comes after that snapshot. */
-  readonly onStep: (step: ZooKeeperStep) => void;
+  readonly onEntry: (entry: ZooKeeperEntry) => void;
   /**
    * A snapshot is starting. Transactions after `history.committed` are no longer part of the
    * ensemble's history.
    */
   readonly onSnapshot: () => void;
   /** The local tree is in sync with a leader that has a quorum. */
-  readonly onSettled: () => void;
+  readonly onSynced: () => void;
   /** Called with the last zxid that the leader has proposed. */
   readonly onPing: (zxid: number) => void;
   /** The ensemble has this transaction, which cannot be applied until a snapshot has arrived. */
@@ -63,16 +63,16 @@ export class EnsembleLink {
   readonly history = new History();
   readonly #context: LinkContext;
   readonly #options: EnsembleLinkOptions;
-  readonly #picture: PictureIntake;
+  readonly #intake: EnsembleSnapshotIntake;
   readonly #digests = new DigestPolicy();
-  #visit: Visit | undefined;
+  #subscription: Subscription | undefined;
   /**
    * True once the current connection has received a ping, which shows that the server did not
    * reject it.
    */
   #wasPinged = false;
   #epoch = 0;
-  #heardMs: number | undefined;
+  #lastReceivedMs: number | undefined;
   #receivedBefore = 0;
   #snapshotMs = Number.NEGATIVE_INFINITY;
   #snapshots = 0;
@@ -80,11 +80,11 @@ export class EnsembleLink {
   constructor(context: LinkContext, options: EnsembleLinkOptions) {
     this.#context = context;
     this.#options = options;
-    this.#picture = new PictureIntake(this.history, options);
+    this.#intake = new EnsembleSnapshotIntake(this.history, options);
   }
 
-  get isPictureComing(): boolean {
-    return this.#picture.isComing;
+  get isSnapshotPending(): boolean {
+    return this.#intake.isPending;
   }
 
   /**
@@ -93,21 +93,21 @@ export class EnsembleLink {
    * @param silentLimitMs the silence after which the connection counts as dead
    */
   isResponsive(silentLimitMs: number): boolean {
-    const isHeard = this.#visit !== undefined && (this.silentMs ?? 0) < silentLimitMs;
-    return isHeard && !this.#picture.isBlocked;
+    const isAlive = this.#subscription !== undefined && (this.silentMs ?? 0) < silentLimitMs;
+    return isAlive && !this.#intake.isBlocked;
   }
 
   /** The progress of a snapshot that is being received. */
-  get progress(): PictureProgress | undefined {
-    const { tree, zxid, isSettled } = this.history;
-    if (!this.#picture.isGathering || isSettled) return undefined;
+  get progress(): SnapshotReadProgress | undefined {
+    const { tree, zxid, isSynced } = this.history;
+    if (!this.#intake.isCollecting || isSynced) return undefined;
     const seconds = (performance.now() - this.#snapshotMs) / 1_000;
     return { step: 'reading', index: zxid, done: tree.size, total: 0, seconds };
   }
 
   /** The address of the connected server, if any. */
   get server(): string | undefined {
-    return this.#visit?.connection.name;
+    return this.#subscription?.connection.name;
   }
 
   /** The epoch of the leader that was followed last; 0 = none yet. */
@@ -117,12 +117,12 @@ export class EnsembleLink {
 
   /** Milliseconds since data last arrived; undefined = none yet. */
   get silentMs(): number | undefined {
-    const heardMs = this.#visit?.connection.heardMs ?? this.#heardMs;
-    return heardMs === undefined ? undefined : performance.now() - heardMs;
+    const lastReceivedMs = this.#subscription?.connection.lastReceivedMs ?? this.#lastReceivedMs;
+    return lastReceivedMs === undefined ? undefined : performance.now() - lastReceivedMs;
   }
 
   get receivedBytes(): number {
-    return this.#receivedBefore + (this.#visit?.connection.received ?? 0);
+    return this.#receivedBefore + (this.#subscription?.connection.receivedBytes ?? 0);
   }
 
   /** Number of snapshots that the ensemble has started to send. */
@@ -137,19 +137,19 @@ export class EnsembleLink {
   async run(): Promise<never> {
     const { logger, errors } = this.#context;
     const { signal } = this.#options;
-    const options = { logger, signal, onRetry: (error: SyncerError) => errors.note(error) };
+    const options = { logger, signal, onRetry: (error: SyncerError) => errors.record(error) };
     const joinAndFollow = async (): Promise<void> => {
-      await this.#mayJoin();
+      await this.#waitBeforeJoin();
       const what = 'join the ZooKeeper ensemble';
-      const visit = await retry(() => this.#join(), { ...options, what, maxDelayMs: MAX_DELAY_MS });
-      await this.#follow(visit);
+      const subscription = await retry(() => this.#join(), { ...options, what, maxDelayMs: MAX_DELAY_MS });
+      await this.#follow(subscription);
     };
     try {
       const what = 'sync with the ZooKeeper ensemble';
-      for (;;) await retry(joinAndFollow, { ...options, what, maxDelayMs: MAX_TURNED_AWAY_MS });
+      for (;;) await retry(joinAndFollow, { ...options, what, maxDelayMs: MAX_REJECTED_DELAY_MS });
     } finally {
-      await this.#leave();
-      await this.#picture.idle();
+      await this.#disconnect();
+      await this.#intake.idle();
     }
   }
 
@@ -157,52 +157,52 @@ export class EnsembleLink {
    * True while the link stays disconnected because too many transactions are queued for the
    * destination.
    */
-  get isWaitingForRoom(): boolean {
-    return this.#visit === undefined && this.#options.waitingBytes() > MAX_WAITING_BYTES / 2;
+  get isWaitingForSpace(): boolean {
+    return this.#subscription === undefined && this.#options.waitingBytes() > MAX_WAITING_BYTES / 2;
   }
 
   /**
    * Waits until the queue has space and another snapshot is allowed. Any join may cause one: the
    * server decides.
    */
-  async #mayJoin(): Promise<void> {
-    const { signal, makeRoom } = this.#options;
-    while (this.isWaitingForRoom) {
-      await pause(LOOK_MS, signal);
-      makeRoom();
+  async #waitBeforeJoin(): Promise<void> {
+    const { signal, trimQueue } = this.#options;
+    while (this.isWaitingForSpace) {
+      await pause(POLL_MS, signal);
+      trimQueue();
     }
-    await pause(this.#snapshotMs + BETWEEN_SNAPSHOTS_MS - performance.now(), signal);
+    await pause(this.#snapshotMs + MIN_SNAPSHOT_INTERVAL_MS - performance.now(), signal);
   }
 
-  async #join(): Promise<Visit> {
+  async #join(): Promise<Subscription> {
     const { port, signal, onPing, onAhead } = this.#options;
-    const picture = this.#picture;
+    const intake = this.#intake;
     this.#wasPinged = false;
     try {
-      this.#visit = await port.visit({
+      this.#subscription = await port.subscribe({
         history: this.history,
         signal,
-        meetDestination: () => picture.meetDestination(),
+        waitForCheckpoint: () => intake.waitForCheckpoint(),
         onSnapshot: async () => {
           this.#snapshotMs = performance.now();
           this.#snapshots += 1;
           this.#options.onSnapshot();
-          await picture.begin();
+          await intake.begin();
           onAhead(this.history.zxid);
         },
-        onNodes: nodes => picture.take(nodes),
+        onNodes: nodes => intake.addNodes(nodes),
         onTransaction: (transaction, isNew) => {
           this.#checkDigest();
-          if (picture.isGathering) picture.follow(transaction);
-          else if (isNew) this.#pass(new TransactionStep(transaction));
+          if (intake.isCollecting) intake.addTransaction(transaction);
+          else if (isNew) this.#emit(new TransactionEntry(transaction));
         },
-        onReading: reading => {
-          if (picture.isGathering) picture.see(reading);
-          else this.#pass(new ReadingStep(reading));
+        onBatch: batch => {
+          if (intake.isCollecting) intake.addBatch(batch);
+          else this.#emit(new NodeBatchEntry(batch));
         },
-        onSettled: () => {
-          picture.settle();
-          this.#options.onSettled();
+        onSynced: () => {
+          intake.finishIfReady();
+          this.#options.onSynced();
         },
         onPing: zxid => {
           this.#wasPinged = true;
@@ -213,39 +213,39 @@ export class EnsembleLink {
         onWarning: warning => this.#warn(warning),
       });
     } catch (error) {
-      await this.#leave();
+      await this.#disconnect();
       throw error;
     }
-    this.#epoch = this.#visit.epoch;
-    return this.#visit;
+    this.#epoch = this.#subscription.epoch;
+    return this.#subscription;
   }
 
   /**
    * Returns when a working connection has ended. Throws if it never worked, so that the caller
    * backs off.
    */
-  async #follow(visit: Visit): Promise<void> {
+  async #follow(subscription: Subscription): Promise<void> {
     const { errors, logger } = this.#context;
     const { signal } = this.#options;
     const { server } = this;
     logger.info(
-      { server, epoch: this.#epoch, as: this.#options.port.way },
+      { server, epoch: this.#epoch, as: this.#options.port.role },
       'following the ZooKeeper ensemble',
     );
     try {
-      await visit.follow();
+      await subscription.follow();
     } catch (cause) {
       signal.throwIfAborted();
       const error = toSyncerError(cause);
       if (!isRetried(error.code)) throw error;
-      if (cause instanceof BrokenHistory) {
+      if (cause instanceof BrokenHistoryError) {
         this.#options.onAhead(this.history.zxid);
-        this.history.forget();
+        this.history.discard();
       } else if (!this.#wasPinged) throw error;
-      errors.note(error);
+      errors.record(error);
       logger.warn({ code: error.code, server, error }, 'disconnected from the ZooKeeper ensemble');
     } finally {
-      await this.#leave();
+      await this.#disconnect();
     }
   }
 
@@ -253,11 +253,11 @@ export class EnsembleLink {
   #checkDigest(): void {
     const { digestDiffers, zxid } = this.history;
     const nowMs = performance.now();
-    const canSnapshot = !this.#picture.isComing && nowMs - this.#snapshotMs >= BETWEEN_SNAPSHOTS_MS;
+    const canSnapshot = !this.#intake.isPending && nowMs - this.#snapshotMs >= MIN_SNAPSHOT_INTERVAL_MS;
     const action = this.#digests.decide(digestDiffers, canSnapshot, nowMs);
     if (action === 'none') return;
     const text = `after transaction ${hex(zxid)} the leader's digest differs from the local copy's`;
-    if (action === 'snapshot') throw new BrokenHistory(`${text}: requesting a snapshot`);
+    if (action === 'snapshot') throw new BrokenHistoryError(`${text}: requesting a snapshot`);
     const advice =
       'replication continues without digest verification. Run `etcd-syncer check` to verify the destination';
     this.#warn(
@@ -267,26 +267,26 @@ export class EnsembleLink {
 
   #warn(warning: SyncerError): void {
     const { errors, logger } = this.#context;
-    errors.note(warning);
+    errors.record(warning);
     logger.warn({ code: warning.code }, warning.message);
   }
 
-  #pass(step: ZooKeeperStep): void {
-    const { onStep, waitingBytes } = this.#options;
-    onStep(step);
+  #emit(entry: ZooKeeperEntry): void {
+    const { onEntry, waitingBytes } = this.#options;
+    onEntry(entry);
     if (waitingBytes() <= MAX_WAITING_BYTES) return;
     throw new SyncerError('ZOOKEEPER_LEFT', 'too many changes are queued for the destination');
   }
 
-  async #leave(): Promise<void> {
-    const visit = this.#visit;
-    this.#visit = undefined;
-    this.#receivedBefore += visit?.connection.received ?? 0;
-    this.#heardMs = visit?.connection.heardMs ?? this.#heardMs;
-    await visit?.leave();
+  async #disconnect(): Promise<void> {
+    const subscription = this.#subscription;
+    this.#subscription = undefined;
+    this.#receivedBefore += subscription?.connection.receivedBytes ?? 0;
+    this.#lastReceivedMs = subscription?.connection.lastReceivedMs ?? this.#lastReceivedMs;
+    await subscription?.close();
     // An unfinished snapshot is discarded with the connection, so the next connection must request
     // a new one.
-    if (!this.history.isSettled || this.#picture.isGathering) this.history.forget();
-    await this.#picture.abandon();
+    if (!this.history.isSynced || this.#intake.isCollecting) this.history.discard();
+    await this.#intake.abandon();
   }
 }

@@ -1,16 +1,16 @@
 import { EMPTY_BYTES } from '../../base/model/bytes.ts';
 import type { Applied, StateReader } from '../../base/model/changes.ts';
-import type { Step } from '../../base/model/position.ts';
-import { entryOfId } from '../../etcd/wire/entry-id.ts';
-import { changesOf, changesOfReading } from './changes.ts';
-import type { Reading } from './history.ts';
+import type { SourceEntry } from '../../base/model/position.ts';
+import { placeholderEntry } from '../../etcd/wire/entry-id.ts';
+import { changesOf, changesOfBatch } from './changes.ts';
+import type { NodeBatch } from './history.ts';
 import type { Transaction } from './transaction.ts';
 
 /** Approximate memory overhead of an entry, or of a node in a batch, on top of paths and values. */
 const OVERHEAD_BYTES = 400;
 
 /** An entry from an ensemble. Its index is a zxid. */
-export interface ZooKeeperStep extends Step {
+export interface ZooKeeperEntry extends SourceEntry {
   /** Estimated memory use while it is queued. */
   readonly bytes: number;
   /** True when it contains a client's write. */
@@ -22,7 +22,7 @@ export interface ZooKeeperStep extends Step {
  * A transaction received as an observer. The tree's digest after it distinguishes it from those of
  * other histories.
  */
-export class TransactionStep implements ZooKeeperStep {
+export class TransactionEntry implements ZooKeeperEntry {
   readonly index: number;
   readonly term = 0;
   readonly type = 0;
@@ -40,7 +40,7 @@ export class TransactionStep implements ZooKeeperStep {
 
   /** Encoded on demand, which happens once per batch of writes to the destination. */
   get data(): Uint8Array {
-    return entryOfId(this.index, this.#transaction.digest ?? 0n).data;
+    return placeholderEntry(this.index, this.#transaction.digest ?? 0n).data;
   }
 
   get isWrite(): boolean {
@@ -56,27 +56,27 @@ export class TransactionStep implements ZooKeeperStep {
  * Changed nodes that were read as a client. It stands in for all transactions since the previous
  * batch.
  */
-export class ReadingStep implements ZooKeeperStep {
+export class NodeBatchEntry implements ZooKeeperEntry {
   readonly index: number;
   readonly term = 0;
   readonly type = 0;
   readonly data = EMPTY_BYTES;
   readonly bytes: number = OVERHEAD_BYTES;
-  readonly #reading: Reading;
+  readonly #batch: NodeBatch;
 
-  constructor(reading: Reading) {
-    this.index = reading.zxid;
-    this.#reading = reading;
-    for (const [path, node] of reading.nodes) {
+  constructor(batch: NodeBatch) {
+    this.index = batch.zxid;
+    this.#batch = batch;
+    for (const [path, node] of batch.nodes) {
       this.bytes += OVERHEAD_BYTES + path.length + (node?.data.length ?? 0);
     }
   }
 
   get isWrite(): boolean {
-    return this.#reading.nodes.size > 0;
+    return this.#batch.nodes.size > 0;
   }
 
   changes(before: StateReader): Applied {
-    return changesOfReading(this.#reading, before);
+    return changesOfBatch(this.#batch, before);
   }
 }

@@ -3,20 +3,20 @@ import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
 import { Condition } from '../../base/util/condition.ts';
 import { epochOf, hex } from './packets.ts';
 import type { Transaction } from './transaction.ts';
-import { DataTree, type SeenNode, STAT_BYTES } from './tree.ts';
+import { DataTree, type NodeData, STAT_BYTES } from './tree.ts';
 
 /** Nodes that a client has read again after watch events. They reflect all changes up to `zxid`. */
-export interface Reading {
+export interface NodeBatch {
   readonly zxid: number;
   /** undefined = the server reported that the node does not exist. */
-  readonly nodes: ReadonlyMap<ByteString, SeenNode | undefined>;
+  readonly nodes: ReadonlyMap<ByteString, NodeData | undefined>;
 }
 
 /**
  * The received transactions have a gap, or belong to a different history. Only a snapshot can
  * recover from this.
  */
-export class BrokenHistory extends SyncerError {
+export class BrokenHistoryError extends SyncerError {
   constructor(text: string) {
     super('ZOOKEEPER_COPY', text);
   }
@@ -32,16 +32,16 @@ export class History {
   readonly advanced = new Condition();
   #tree = new DataTree();
   #zxid = 0;
-  #isSettled = false;
-  #isLed = false;
+  #isSynced = false;
+  #isLeaderEstablished = false;
   #committed = 0;
-  #proven = 0;
-  #unproven = 0;
-  #mismatches = 0;
+  #digestMatches = 0;
+  #withoutDigest = 0;
+  #digestMismatches = 0;
   /**
    * The result of the digest check for the last transaction since the snapshot, if there was one.
    */
-  #proof: 'equal' | 'differs' | 'absent' | undefined;
+  #lastDigestCheck: 'equal' | 'differs' | 'absent' | undefined;
   /** The current connection continues the tree of an earlier one, so only the digest shows that the ensemble is the same. */
   #isResumed = false;
 
@@ -55,8 +55,8 @@ export class History {
   }
 
   /** True when the tree is exactly the ensemble's at `zxid`. */
-  get isSettled(): boolean {
-    return this.#isSettled;
+  get isSynced(): boolean {
+    return this.#isSynced;
   }
 
   /**
@@ -68,26 +68,26 @@ export class History {
   }
 
   /** Number of transactions after which the local digest matched the leader's. */
-  get proven(): number {
-    return this.#proven;
+  get digestMatches(): number {
+    return this.#digestMatches;
   }
 
   /**
    * Number of transactions without a digest: before ZooKeeper 3.6, or with
    * `zookeeper.digest.enabled=false`.
    */
-  get unproven(): number {
-    return this.#unproven;
+  get withoutDigest(): number {
+    return this.#withoutDigest;
   }
 
   /** Number of transactions after which the local digest differed from the leader's. */
-  get mismatches(): number {
-    return this.#mismatches;
+  get digestMismatches(): number {
+    return this.#digestMismatches;
   }
 
   /** True when the digests differed after the last transaction. */
   get digestDiffers(): boolean {
-    return this.#proof === 'differs';
+    return this.#lastDigestCheck === 'differs';
   }
 
   /**
@@ -96,19 +96,19 @@ export class History {
    * can be compared with the local state.
    */
   get resumeAfter(): number {
-    return this.#proof === undefined || this.#proof === 'equal' ? this.#zxid : 0;
+    return this.#lastDigestCheck === undefined || this.#lastDigestCheck === 'equal' ? this.#zxid : 0;
   }
 
   /**
    * Starts an empty tree for a fuzzy snapshot, which may also include transactions after `zxid`.
    */
-  begin(zxid: number): void {
+  beginSnapshot(zxid: number): void {
     // Use a new seed, in case the hashes of two paths have collided.
     this.#tree = new DataTree(Math.floor(Math.random() * 2 ** 32));
     this.#zxid = zxid;
-    this.#isSettled = false;
+    this.#isSynced = false;
     this.#isResumed = false;
-    this.#proof = undefined;
+    this.#lastDigestCheck = undefined;
   }
 
   /**
@@ -116,7 +116,7 @@ export class History {
    * (DataTree.java).
    */
   beginEmpty(): void {
-    this.begin(0);
+    this.beginSnapshot(0);
     const [data, stat] = [Buffer.alloc(0), Buffer.alloc(STAT_BYTES)];
     for (const path of ['', '/zookeeper', '/zookeeper/quota', '/zookeeper/config']) {
       this.#tree.load({ path: Buffer.from(path), data, stat, isOpen: true });
@@ -124,13 +124,13 @@ export class History {
   }
 
   /** Discards an untrustworthy tree, so that the next server is asked for a snapshot. */
-  forget(): void {
-    this.begin(0);
+  discard(): void {
+    this.beginSnapshot(0);
   }
 
   /** Records a connection to a new leader, which may not have a quorum yet. */
-  meet(): void {
-    this.#isLed = false;
+  markNewConnection(): void {
+    this.#isLeaderEstablished = false;
     this.#isResumed = true;
   }
 
@@ -138,9 +138,9 @@ export class History {
    * Records that the leader has a quorum, and that all transactions concurrent with the snapshot
    * have arrived.
    */
-  settle(): void {
-    this.#isSettled = true;
-    this.#isLed = true;
+  markSynced(): void {
+    this.#isSynced = true;
+    this.#isLeaderEstablished = true;
     this.#committed = Math.max(this.#committed, this.#zxid);
   }
 
@@ -148,18 +148,18 @@ export class History {
    * Applies a client's batch in place of the transactions that it covers. Throws
    * BrokenHistoryError.
    */
-  see({ zxid, nodes }: Reading): void {
-    if (this.#isSettled && zxid <= this.#zxid) {
-      throw new BrokenHistory(`nodes have changed, but the server's zxid is still ${hex(zxid)}`);
+  applyBatch({ zxid, nodes }: NodeBatch): void {
+    if (this.#isSynced && zxid <= this.#zxid) {
+      throw new BrokenHistoryError(`nodes have changed, but the server's zxid is still ${hex(zxid)}`);
     }
     // Apply deletions last: a parent that was read before them has an outdated pzxid.
-    for (const isGone of [false, true]) {
+    for (const isDeleted of [false, true]) {
       for (const [path, node] of nodes) {
-        if ((node === undefined) === isGone) this.#tree.see(fromByteString(path), node, zxid);
+        if ((node === undefined) === isDeleted) this.#tree.update(fromByteString(path), node, zxid);
       }
     }
     this.#zxid = zxid;
-    if (this.#isSettled) this.#committed = Math.max(this.#committed, zxid);
+    if (this.#isSynced) this.#committed = Math.max(this.#committed, zxid);
     this.advanced.notify();
   }
 
@@ -167,16 +167,16 @@ export class History {
    * Applies the next transaction. Returns false if it is not new, because the snapshot covered it
    * at least in part. Throws BrokenHistoryError if it is out of sequence.
    */
-  take(transaction: Transaction): boolean {
+  applyTransaction(transaction: Transaction): boolean {
     const { zxid } = transaction;
     const isNew = zxid > this.#zxid;
-    if (isNew ? !follows(zxid, this.#zxid) : this.#isSettled) {
-      throw new BrokenHistory(`transaction ${hex(zxid)} is out of sequence: the previous one was ${hex(this.#zxid)}`);
+    if (isNew ? !follows(zxid, this.#zxid) : this.#isSynced) {
+      throw new BrokenHistoryError(`transaction ${hex(zxid)} is out of sequence: the previous one was ${hex(this.#zxid)}`);
     }
     this.#tree.apply(transaction);
     if (isNew) this.#zxid = zxid;
-    if (this.#isSettled) this.#compareDigest(transaction);
-    if (this.#isLed) this.#committed = Math.max(this.#committed, zxid);
+    if (this.#isSynced) this.#compareDigest(transaction);
+    if (this.#isLeaderEstablished) this.#committed = Math.max(this.#committed, zxid);
     this.advanced.notify();
     return isNew;
   }
@@ -184,24 +184,24 @@ export class History {
   #compareDigest(transaction: Transaction): void {
     const { zxid, digest } = transaction;
     if (digest === this.#tree.digest) {
-      this.#proven += 1;
-      this.#proof = 'equal';
+      this.#digestMatches += 1;
+      this.#lastDigestCheck = 'equal';
       return;
     }
-    if (digest === undefined && isVoid(transaction)) return;
-    if (digest === undefined) this.#unproven += 1;
-    else this.#mismatches += 1;
-    this.#proof = digest === undefined ? 'absent' : 'differs';
+    if (digest === undefined && isFailed(transaction)) return;
+    if (digest === undefined) this.#withoutDigest += 1;
+    else this.#digestMismatches += 1;
+    this.#lastDigestCheck = digest === undefined ? 'absent' : 'differs';
     if (!this.#isResumed) return;
     const reason = digest === undefined ? 'has no digest' : "has a digest that differs from the local copy's";
-    throw new BrokenHistory(
+    throw new BrokenHistoryError(
       `after a reconnect, transaction ${hex(zxid)} ${reason}: requesting a snapshot to verify the ensemble`,
     );
   }
 }
 
 /** Returns true for a failed transaction, which changes nothing and has no digest. */
-function isVoid({ operations, opens, closes }: Transaction): boolean {
+function isFailed({ operations, opens, closes }: Transaction): boolean {
   return operations.length === 0 && opens === undefined && closes === undefined;
 }
 

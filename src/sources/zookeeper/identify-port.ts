@@ -49,7 +49,7 @@ const SASL_IN_PROGRESS = 0;
  * An OBSERVERINFO packet that is also a valid message for an election port. That port reads the lower half of the zxid
  * as a length, and the remaining 28 bytes as a notification. A leader reads only the upper half, the epoch.
  */
-const INTRODUCTION = encodePacket(
+const OBSERVER_INFO = encodePacket(
   Packet.ObserverInfo,
   NOTIFICATION_BYTES,
   new JuteWriter().long(PROBE_SERVER_ID).int(LEARNER_PROTOCOL).long(0n).finish(),
@@ -68,8 +68,8 @@ const SRVR = Buffer.concat([Buffer.from('srvr'), Buffer.alloc(16, 0xff)]);
  */
 const SRVR_ANSWER = /^(Zookeeper versio|This ZooKeeper i|srvr is not exec)/i;
 
-const introduce: Probe = async connection => {
-  connection.send(INTRODUCTION);
+const probeObserverInfo: Probe = async connection => {
+  connection.send(OBSERVER_INFO);
   return await connection.read(reader => {
     const typeOrLength = reader.int();
     if (typeOrLength === Packet.LeaderInfo) return 'quorum';
@@ -80,7 +80,7 @@ const introduce: Probe = async connection => {
   });
 };
 
-const askSrvr: Probe = async connection => {
+const probeSrvr: Probe = async connection => {
   connection.send(SRVR);
   const start = await connection.read(reader => {
     reader.skip(16);
@@ -90,7 +90,7 @@ const askSrvr: Probe = async connection => {
 };
 
 /** After a failed login, a leader closes the connection if SASL is required, and continues if it is optional. */
-const askQuorumSasl: Probe = async connection => {
+const probeQuorumSasl: Probe = async connection => {
   connection.send(SASL_REQUEST);
   // DIGEST-MD5 ignores the first token and sends a challenge; it rejects the second.
   if ((await connection.read(readSaslStatus)) === SASL_IN_PROGRESS) {
@@ -98,7 +98,7 @@ const askQuorumSasl: Probe = async connection => {
     await connection.read(readSaslStatus);
   }
   try {
-    return await introduce(connection);
+    return await probeObserverInfo(connection);
   } catch (error) {
     if (error instanceof JuteError) throw error;
     return 'quorum-sasl';
@@ -106,16 +106,16 @@ const askQuorumSasl: Probe = async connection => {
 };
 
 /** An election port with SASL expects the login after the server ID. */
-const askElectionSasl: Probe = async connection => {
-  connection.send(Buffer.concat([INTRODUCTION.subarray(0, 8), SASL_REQUEST]));
+const probeElectionSasl: Probe = async connection => {
+  connection.send(Buffer.concat([OBSERVER_INFO.subarray(0, 8), SASL_REQUEST]));
   await connection.read(readSaslStatus);
   return 'election';
 };
 
 /** The probe for the expected kind comes first, so that a correct address gets only that one. */
 const PROBES = {
-  quorum: [introduce, askSrvr, askQuorumSasl, askElectionSasl],
-  client: [askSrvr, introduce, askQuorumSasl, askElectionSasl],
+  quorum: [probeObserverInfo, probeSrvr, probeQuorumSasl, probeElectionSasl],
+  client: [probeSrvr, probeObserverInfo, probeQuorumSasl, probeElectionSasl],
 } as const;
 
 export type ExpectedPort = keyof typeof PROBES;
@@ -162,8 +162,8 @@ async function runProbe(
     if (kind !== undefined && !isTimedOut) return { kind };
     throw new JuteError('the reply is in an unknown protocol');
   } catch (failure) {
-    const silence = new Error(`no answer within ${ANSWER_TIMEOUT_MS / 1_000} s`);
-    return { failure: isTimedOut ? silence : failure, isTimedOut };
+    const timeoutError = new Error(`no answer within ${ANSWER_TIMEOUT_MS / 1_000} s`);
+    return { failure: isTimedOut ? timeoutError : failure, isTimedOut };
   } finally {
     clearTimeout(timer);
     signal.removeEventListener('abort', close);

@@ -13,7 +13,7 @@ export class JuteError extends Error {
 }
 
 /** The data ends in the middle of a record. The rest may still be in flight. */
-export class CutOff extends Error {
+export class TruncatedRecordError extends Error {
   override readonly name = 'CutOff';
   /** The minimum length that the data must have. */
   readonly end: number;
@@ -33,35 +33,35 @@ export class JuteReader {
     this.pos = pos;
   }
 
-  get rest(): number {
+  get remaining(): number {
     return this.bytes.length - this.pos;
   }
 
   int(): number {
-    return this.bytes.readInt32BE(this.#take(4));
+    return this.bytes.readInt32BE(this.#advance(4));
   }
 
   long(): bigint {
-    return this.bytes.readBigInt64BE(this.#take(8));
+    return this.bytes.readBigInt64BE(this.#advance(8));
   }
 
   /** Reads a long that must be a safe integer of at least `min`. */
-  safe(least = 0): number {
-    const at = this.#take(8);
+  safeLong(min = 0): number {
+    const at = this.#advance(8);
     const value = this.bytes.readInt32BE(at) * 2 ** 32 + this.bytes.readUInt32BE(at + 4);
-    if (value < least || !Number.isSafeInteger(value))
+    if (value < min || !Number.isSafeInteger(value))
       throw new JuteError(`${value} is out of range`);
     return value;
   }
 
   bool(): boolean {
-    return this.bytes[this.#take(1)] !== 0;
+    return this.bytes[this.#advance(1)] !== 0;
   }
 
   /** Reads a buffer or a string as bytes. Null is returned as empty. */
   buffer(): Buffer {
     const length = this.#length();
-    const at = this.#take(length);
+    const at = this.#advance(length);
     return this.bytes.subarray(at, at + length);
   }
 
@@ -75,7 +75,7 @@ export class JuteReader {
   }
 
   skip(count: number): void {
-    this.#take(count);
+    this.#advance(count);
   }
 
   #length(): number {
@@ -84,9 +84,9 @@ export class JuteReader {
     return Math.max(0, length);
   }
 
-  #take(count: number): number {
+  #advance(count: number): number {
     const at = this.pos;
-    if (at + count > this.bytes.length) throw new CutOff(at + count);
+    if (at + count > this.bytes.length) throw new TruncatedRecordError(at + count);
     this.pos = at + count;
     return at;
   }

@@ -25,13 +25,13 @@ export function pathOf(prefix: ByteString): ByteString {
 }
 
 /** Returns true when a path is `root` or one of its descendants. */
-export function isBelow(path: ByteString, root: ByteString): boolean {
+export function isAtOrBelow(path: ByteString, root: ByteString): boolean {
   if (!path.startsWith(root)) return false;
   return root.endsWith('/') || path.length === root.length || path[root.length] === '/';
 }
 
 /** Returns the ancestors of a node, starting with the root. */
-export function pathsAbove(path: ByteString): ByteString[] {
+export function ancestorsOf(path: ByteString): ByteString[] {
   return [...path.matchAll(/\//g)].map(({ index }) => pathOf(path.slice(0, index) as ByteString));
 }
 
@@ -47,7 +47,7 @@ export function keyOf(path: Buffer): ByteString {
 
 /** Returns true when a key is one of ZooKeeper's own nodes, which are not replicated. */
 export function isSystem(key: ByteString): boolean {
-  return isBelow(key, SYSTEM);
+  return isAtOrBelow(key, SYSTEM);
 }
 
 /**
@@ -60,6 +60,6 @@ export function leaseOf(session: bigint): bigint {
 }
 
 /** Converts a session timeout to a lease TTL in seconds. */
-export function secondsOf(timeoutMs: number): number {
+export function leaseTtlOf(timeoutMs: number): number {
   return Math.max(1, Math.ceil(timeoutMs / 1_000));
 }

@@ -51,7 +51,7 @@ export class Membership {
     const listed = new Set(endpoints.flatMap(spellingsOf));
     const isListed = await Promise.all(
       voters.map(async ({ addresses }) =>
-        (await resolveAll(addresses, signal)).flatMap(spellingsOf).some(one => listed.has(one)),
+        (await resolveAll(addresses, signal)).flatMap(spellingsOf).some(name => listed.has(name)),
       ),
     );
     const unlisted = voters.filter((_, i) => isListed[i] !== true);
@@ -68,7 +68,7 @@ export class Membership {
 }
 
 function spellingsOf({ host, port, ip = host }: Endpoint): readonly string[] {
-  return [host, ip].map(one => `${one.toLowerCase()}:${port}`);
+  return [host, ip].map(name => `${name.toLowerCase()}:${port}`);
 }
 
 function textOf({ host, port }: Endpoint): string {

@@ -1,6 +1,6 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Connection } from './connection.ts';
-import { BrokenHistory, type History } from './history.ts';
+import { BrokenHistoryError, type History } from './history.ts';
 import { JuteError } from './jute.ts';
 import {
   ackEpoch,
@@ -14,21 +14,21 @@ import {
 } from './packets.ts';
 import { readSnapshot } from './snapshot.ts';
 import { decodeTransaction, type Transaction } from './transaction.ts';
-import type { SentNode } from './tree.ts';
+import type { SnapshotNode } from './tree.ts';
 
 /** Callbacks for the data that an ensemble sends, in order. */
 export interface ObserverEvents {
   /** A snapshot is starting, and will be loaded into a new tree. */
   readonly onSnapshot: () => Promise<void>;
   /** Nodes of the snapshot, already in the tree; the next ones are read when the promise resolves. */
-  readonly onNodes: (nodes: readonly SentNode[]) => Promise<void>;
+  readonly onNodes: (nodes: readonly SnapshotNode[]) => Promise<void>;
   /**
    * A transaction, already in the tree. `isNew` is false when the snapshot being synced already
    * covered it.
    */
   readonly onTransaction: (transaction: Transaction, isNew: boolean) => void;
   /** The leader has a quorum, and the tree matches the ensemble's from now on. */
-  readonly onSettled: () => void;
+  readonly onSynced: () => void;
   /** Called with the last zxid that the leader has proposed. */
   readonly onPing: (zxid: number) => void;
 }
@@ -83,16 +83,16 @@ export class Observer {
    */
   async join(): Promise<void> {
     const { connection, history, serverId } = this.#options;
-    history.meet();
+    history.markNewConnection();
     connection.send(observerInfo(serverId));
     const { type, zxid } = await connection.read(readPacket).catch((error: unknown) => {
-      throw notALeader(connection.name, errorText(error));
+      throw notALeaderError(connection.name, errorText(error));
     });
-    if (type !== Packet.LeaderInfo) throw notALeader(connection.name, `unexpected packet of type ${type}`);
+    if (type !== Packet.LeaderInfo) throw notALeaderError(connection.name, `unexpected packet of type ${type}`);
     this.#epoch = epochOf(zxid);
     if (this.#epoch < epochOf(history.zxid)) {
       const text = `the leader's epoch, ${this.#epoch}, is older than that of transaction ${hex(history.zxid)}, which was already received`;
-      throw new BrokenHistory(text);
+      throw new BrokenHistoryError(text);
     }
     this.#resumeAfter = history.resumeAfter;
     connection.send(ackEpoch(this.#resumeAfter));
@@ -118,9 +118,9 @@ export class Observer {
 
   async #next(): Promise<void> {
     const { connection } = this.#options;
-    const packet = connection.readHere(readPacket);
+    const packet = connection.tryRead(readPacket);
     if (packet === undefined) {
-      await connection.more();
+      await connection.waitForData();
       return;
     }
     this.#isAdmitted = true;
@@ -135,10 +135,10 @@ export class Observer {
     const { connection, history } = this.#options;
     switch (type) {
       case Packet.Inform:
-        this.#take(data);
+        this.#applyTransaction(data);
         return undefined;
       case Packet.InformAndActivate:
-        this.#take(data.subarray(LEADER_BYTES));
+        this.#applyTransaction(data.subarray(LEADER_BYTES));
         return undefined;
       case Packet.Proposal:
         this.#proposed.push(data);
@@ -157,19 +157,19 @@ export class Observer {
         history.beginEmpty();
         return this.#options.onSnapshot();
       case Packet.Truncate:
-        throw new BrokenHistory(
+        throw new BrokenHistoryError(
           `the ensemble is at ${hex(zxid)} and does not have transaction ${hex(history.zxid)}`,
         );
       case Packet.Snapshot:
         return this.#snapshot(zxid);
       case Packet.NewLeader:
-        this.#takeConfiguration(data);
+        this.#handleConfiguration(data);
         connection.send(encodePacket(Packet.Ack, zxid));
         return undefined;
       case Packet.UpToDate:
         connection.send(encodePacket(Packet.Ack, this.#epoch * 2 ** 32));
-        history.settle();
-        this.#options.onSettled();
+        history.markSynced();
+        this.#options.onSynced();
         return undefined;
       default:
         throw new JuteError(`unexpected packet of type ${type}`);
@@ -178,31 +178,31 @@ export class Observer {
 
   async #snapshot(zxid: number): Promise<void> {
     const { connection, history, onSnapshot, onNodes } = this.#options;
-    history.begin(zxid);
+    history.beginSnapshot(zxid);
     await onSnapshot();
     await readSnapshot(connection, history.tree, onNodes);
   }
 
   #commit(zxid: number): void {
     const data = this.#proposed.shift();
-    const committed = data === undefined ? undefined : this.#take(data);
+    const committed = data === undefined ? undefined : this.#applyTransaction(data);
     if (committed !== zxid) {
       throw new JuteError(`the commit of ${hex(zxid)} does not match proposal ${hex(committed ?? 0)}`);
     }
   }
 
-  #take(data: Buffer): number {
+  #applyTransaction(data: Buffer): number {
     const transaction = decodeTransaction(data);
-    const isNew = this.#options.history.take(transaction);
+    const isNew = this.#options.history.applyTransaction(transaction);
     this.#options.onTransaction(transaction, isNew);
     const [first] = transaction.operations;
     if (isNew && first?.kind === 'set' && first.path.equals(CONFIG_NODE)) {
-      this.#takeConfiguration(first.data);
+      this.#handleConfiguration(first.data);
     }
     return transaction.zxid;
   }
 
-  #takeConfiguration(data: Buffer): void {
+  #handleConfiguration(data: Buffer): void {
     const configuration = data.toString('latin1');
     this.#refuseOwnId(configuration);
     this.#options.onConfiguration?.(configuration);
@@ -223,6 +223,6 @@ export class Observer {
   }
 }
 
-function notALeader(name: string, said: string): SyncerError {
-  return new SyncerError('ZOOKEEPER_PORT', `${name} does not respond like a ZooKeeper leader: ${said}`);
+function notALeaderError(name: string, detail: string): SyncerError {
+  return new SyncerError('ZOOKEEPER_PORT', `${name} does not respond like a ZooKeeper leader: ${detail}`);
 }

@@ -5,8 +5,8 @@ import type { RunContext } from '../../config/context.ts';
 import { loadLogin, tlsFilesOf } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
 import type { Connection } from '../../mirror/source/kept-source.ts';
-import type { MeetSource } from '../../mirror/source/source.ts';
-import type { KeptState } from '../../storage/data-dir/storage.ts';
+import type { IdentifySource } from '../../mirror/source/source.ts';
+import type { LocalState } from '../../storage/data-dir/storage.ts';
 import { ClientPort } from './client-port.ts';
 import type { Address } from './connection.ts';
 import { QuorumPort } from './quorum-port.ts';
@@ -15,16 +15,16 @@ import { CheckedPort } from './wrong-port.ts';
 import { ZooKeeperSource } from './zookeeper-source.ts';
 
 /** Derives the ensemble's ID from --source-name, because ZooKeeper has no cluster ID. */
-export const nameEnsemble: MeetSource = async ({ config }) => ({
+export const identifyEnsemble: IdentifySource = async ({ config }) => ({
   clusterId: idOf(config),
   memberIds: [],
 });
 
 function idOf({ sourceName }: Pick<Config, 'sourceName'>): bigint {
-  return numberOf(`zookeeper ${sourceName}`);
+  return hashToId(`zookeeper ${sourceName}`);
 }
 
-function numberOf(name: string): bigint {
+function hashToId(name: string): bigint {
   return createHash('sha256').update(name).digest().readBigUInt64BE(0);
 }
 
@@ -35,7 +35,7 @@ function numberOf(name: string): bigint {
 export async function openZooKeeper(
   context: RunContext,
   id: bigint,
-  { state, snapshots }: KeptState,
+  { state, snapshots }: LocalState,
 ): Promise<Connection> {
   const { config, environment, logger, errors } = context;
   if (id !== idOf(config)) {
@@ -43,7 +43,7 @@ export async function openZooKeeper(
     throw new SyncerError('SOURCE_CLUSTER_MISMATCH', text);
   }
   // With --ha all instances observe at the same time, so each needs its own server ID.
-  const serverId = serverIdOf(config.ha ? numberOf(await config.dataDir.replicaId()) : id);
+  const serverId = serverIdOf(config.ha ? hashToId(await config.dataDir.instanceId()) : id);
   await config.dataDir.identity.write({
     clusterId: id,
     memberId: serverId,
@@ -58,7 +58,7 @@ export async function openZooKeeper(
   );
   const login = loadLogin('source', config, environment);
   const tls = await TlsSource.open(tlsFilesOf('source', config), logger, error => {
-    errors.note(error);
+    errors.record(error);
   });
   const addresses = addressesOf(isObserver ? config.ensemble : config.sourceClientEndpoints, tls);
   const port = new CheckedPort(

@@ -1,16 +1,16 @@
 import { SyncerError } from '../../base/errors/errors.ts';
-import { type Finding, failed, look, ok } from '../../base/errors/finding.ts';
+import { type Finding, failed, collectFindings, ok } from '../../base/errors/finding.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
 import { loadLogin, tlsFilesOf } from '../../config/load.ts';
-import type { IsAnswering, LookAtSourceOptions } from '../../mirror/source/source.ts';
+import type { IsAnswering, SourcePreflightOptions } from '../../mirror/source/source.ts';
 import { checkPrefixes } from '../../mirror/source/unmatched-prefixes.ts';
 import type { SourceIdentity } from '../../mirror/writer/refuse-source.ts';
 import { ZooKeeperClient, type ZooKeeperClientOptions } from './client.ts';
-import { type Address, explain } from './connection.ts';
+import { type Address, diagnoseTlsFailure } from './connection.ts';
 import { type ExpectedPort, identifyPort, type PortIdentity } from './identify-port.ts';
 import { isSystem, pathOf, ROOT } from './keys.ts';
-import { addressesOf, nameEnsemble } from './open-zookeeper.ts';
+import { addressesOf, identifyEnsemble } from './open-zookeeper.ts';
 import { resolveAll } from './resolve.ts';
 import { type Scope, scopeOf } from './scope.ts';
 import { endpointOf, wrongPortError } from './wrong-port.ts';
@@ -20,8 +20,8 @@ const NEEDS_CLIENT_PORT =
   'reading nodes needs --source-client-endpoints; `run` warns after its first snapshot';
 
 /** Checks that the ensemble can be followed at the configured ports. Throws only for unusable TLS files. */
-export async function* lookAtEnsemble(
-  options: LookAtSourceOptions,
+export async function* zookeeperPreflight(
+  options: SourcePreflightOptions,
 ): AsyncGenerator<Finding, SourceIdentity> {
   const { config, environment, logger, signal, withInbound } = options;
   const tls = await TlsSource.open(tlsFilesOf('source', config), logger);
@@ -29,7 +29,7 @@ export async function* lookAtEnsemble(
     const addresses = addressesOf(config.sourceClientEndpoints, tls);
     const access = () => ({ addresses, login: loadLogin('source', config, environment), signal });
     const isObserver = config.ensemble.length > 0;
-    const findings = await look(SOURCE, () =>
+    const findings = await collectFindings(SOURCE, () =>
       isObserver
         ? checkQuorumPorts(addressesOf(config.ensemble, tls), signal)
         : checkAsClient(access(), scopeOf(config)),
@@ -42,14 +42,14 @@ export async function* lookAtEnsemble(
   } finally {
     tls.close();
   }
-  return await nameEnsemble(options);
+  return await identifyEnsemble(options);
 }
 
 /**
  * An ensemble counts as answering when it can be followed: it has a leader, or lets a client read.
  */
 export const isEnsembleAnswering: IsAnswering = async options => {
-  for await (const { state, code, text } of lookAtEnsemble({ ...options, withInbound: false })) {
+  for await (const { state, code, text } of zookeeperPreflight({ ...options, withInbound: false })) {
     if (state === 'ok') return true;
     options.logger.info({ code, reason: text }, 'the source does not answer');
   }
@@ -88,7 +88,7 @@ async function noLeaderError(found: readonly PortIdentity[]): Promise<SyncerErro
 async function notALeaderError(address: Address, cause: SyncerError): Promise<SyncerError> {
   const text = `${endpointOf(address)} accepts connections but does not answer as a ZooKeeper leader: ${cause.message}`;
   // A server's rejection of the client certificate only shows after the TLS handshake.
-  return (await explain(address, cause)) ?? new SyncerError('ZOOKEEPER_PORT', text);
+  return (await diagnoseTlsFailure(address, cause)) ?? new SyncerError('ZOOKEEPER_PORT', text);
 }
 
 /** Checks that a client may watch and read the roots. */
@@ -105,8 +105,8 @@ async function checkAsClient(
   try {
     await client.watch(roots, () => undefined);
     for (const root of roots) await client.read(root);
-    const lacks = 'digests and session timeouts are only available through the quorum ports';
-    return [ok(SOURCE, `${client.connection.name} can be watched as a client: ${lacks}`), ...wrong];
+    const limitations = 'digests and session timeouts are only available through the quorum ports';
+    return [ok(SOURCE, `${client.connection.name} can be watched as a client: ${limitations}`), ...wrong];
   } finally {
     await client.close();
   }
@@ -125,14 +125,14 @@ async function identifyPorts(
 
 /** Checks the prefixes through the client port. An observer could see the nodes only by asking for a snapshot. */
 async function checkNodes(
-  { config, signal }: LookAtSourceOptions,
+  { config, signal }: SourcePreflightOptions,
   access: () => ZooKeeperClientOptions,
 ): Promise<readonly Finding[]> {
   if (config.sourceClientEndpoints.length === 0) {
     return await checkPrefixes(config, NEEDS_CLIENT_PORT);
   }
   let client: ZooKeeperClient | undefined;
-  const findings = await look('client ports', async () => {
+  const findings = await collectFindings('client ports', async () => {
     if (config.ensemble.length > 0) {
       const { wrong } = await identifyPorts(access().addresses, 'client', signal);
       if (wrong.length > 0) return wrong;

@@ -3,7 +3,7 @@ import { ProgressTracker } from '../../mirror/source/progress-tracker.ts';
 /**
  * Decay factor of the peak rate per ping. At one ping per second, the rate halves in about an hour.
  */
-const KEPT_SHARE = 0.9998;
+const RATE_DECAY = 0.9998;
 /** The first ping after a request may already have been in flight. The second cannot have been. */
 const PINGS_TO_WAIT = 2;
 /**
@@ -15,10 +15,10 @@ const POLL_MS = 100;
 /** The longest wait for a position, even from a server that keeps sending. */
 const MAX_WAIT_MS = 180_000;
 
-export interface StandOptions {
+export interface PingProgressOptions {
   /** Returns the last zxid received. */
   readonly received: () => number;
-  readonly onTold: () => void;
+  readonly onProgress: () => void;
   /** True while the connection is alive, so that a ping can be expected. */
   readonly isResponsive: () => boolean;
 }
@@ -27,19 +27,19 @@ export interface StandOptions {
  * Tracks the latest zxid reported by the leader, whose pings carry the last transaction that it has
  * proposed.
  */
-export class Stand extends ProgressTracker {
-  readonly #options: StandOptions;
+export class PingProgress extends ProgressTracker {
+  readonly #options: PingProgressOptions;
   #pings = 0;
   readonly #waiting = new Set<() => void>();
 
-  constructor(options: StandOptions) {
-    super(options.received, KEPT_SHARE);
+  constructor(options: PingProgressOptions) {
+    super(options.received, RATE_DECAY);
     this.#options = options;
   }
 
   /** Records a ping. A new leader reports the start of its epoch, which is not a transaction. */
-  told(zxid: number): void {
-    const { received, onTold } = this.#options;
+  recordPing(zxid: number): void {
+    const { received, onProgress } = this.#options;
     const nowMs = performance.now();
     const isEpochStart = zxid % 2 ** 32 === 0;
     const index = isEpochStart ? received() : zxid;
@@ -48,7 +48,7 @@ export class Stand extends ProgressTracker {
     // A ping reports a proposal, which is lost if its leader fails before committing it.
     this.record(isEpochStart ? index : Math.max(this.index, index), nowMs);
     this.#pings += 1;
-    onTold();
+    onProgress();
     for (const wake of this.#waiting) wake();
   }
 
@@ -56,9 +56,9 @@ export class Stand extends ProgressTracker {
    * Records that the ensemble has a transaction that cannot be applied until a snapshot has
    * arrived.
    */
-  ahead(zxid: number): void {
+  recordAhead(zxid: number): void {
     this.recordMissing(zxid);
-    this.#options.onTold();
+    this.#options.onProgress();
   }
 
   /**
@@ -66,28 +66,28 @@ export class Stand extends ProgressTracker {
    * The timeout only runs while the server is unresponsive: a healthy one takes up to half a tick
    * for its next ping, and longer while it sends a snapshot.
    */
-  async next(timeoutMs: number, signal: AbortSignal): Promise<number | undefined> {
-    const enough = this.#pings + PINGS_TO_WAIT;
-    const askedMs = performance.now();
-    let leftMs = timeoutMs;
+  async barrier(timeoutMs: number, signal: AbortSignal): Promise<number | undefined> {
+    const targetPings = this.#pings + PINGS_TO_WAIT;
+    const startedMs = performance.now();
+    let remainingMs = timeoutMs;
     return await new Promise(resolve => {
       const end = (index: number | undefined): void => {
         clearInterval(timer);
-        signal.removeEventListener('abort', give);
-        this.#waiting.delete(look);
+        signal.removeEventListener('abort', giveUp);
+        this.#waiting.delete(check);
         resolve(index);
       };
-      const give = (): void => end(undefined);
-      const look = (): void => {
-        if (this.#pings >= enough || performance.now() - askedMs >= IN_FLIGHT_MS) end(this.index);
+      const giveUp = (): void => end(undefined);
+      const check = (): void => {
+        if (this.#pings >= targetPings || performance.now() - startedMs >= IN_FLIGHT_MS) end(this.index);
       };
       const timer = setInterval(() => {
-        if (!this.#options.isResponsive()) leftMs -= POLL_MS;
-        if (leftMs <= 0 || performance.now() - askedMs >= MAX_WAIT_MS) give();
+        if (!this.#options.isResponsive()) remainingMs -= POLL_MS;
+        if (remainingMs <= 0 || performance.now() - startedMs >= MAX_WAIT_MS) giveUp();
       }, POLL_MS);
-      signal.addEventListener('abort', give);
-      this.#waiting.add(look);
-      if (signal.aborted) give();
+      signal.addEventListener('abort', giveUp);
+      this.#waiting.add(check);
+      if (signal.aborted) giveUp();
     });
   }
 }

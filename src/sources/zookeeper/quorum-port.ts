@@ -1,26 +1,26 @@
 import { ERROR_CODES } from '../../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
-import { type Address, Connection, describeAddress, explain } from './connection.ts';
+import { type Address, Connection, describeAddress, diagnoseTlsFailure } from './connection.ts';
 import { Heartbeat } from './heartbeat.ts';
-import { BrokenHistory } from './history.ts';
+import { BrokenHistoryError } from './history.ts';
 import { Membership, parseVoters } from './membership.ts';
 import { Observer } from './observer.ts';
 import { resolveAll } from './resolve.ts';
-import type { Listener, Port, Visit } from './visit.ts';
+import type { EnsembleListener, Port, Subscription } from './visit.ts';
 
 /**
  * Follows an ensemble as an observer, through its leader's quorum port. This delivers every
  * transaction exactly.
  */
 export class QuorumPort implements Port {
-  readonly way = 'observer';
+  readonly role = 'observer';
   readonly #addresses: readonly Address[];
   readonly #serverId: bigint;
   /**
    * Addresses that accepted a connection but were not a leader, such as proxies. The others are
    * tried first.
    */
-  readonly #idle = new Set<string>();
+  readonly #nonLeaders = new Set<string>();
   readonly #heartbeat = new Heartbeat();
   readonly #membership: Membership;
   #configuration: string | undefined;
@@ -37,19 +37,19 @@ export class QuorumPort implements Port {
     return this.#heartbeat.intervalMs;
   }
 
-  async visit(listener: Listener): Promise<Visit> {
+  async subscribe(listener: EnsembleListener): Promise<Subscription> {
     const { signal, history } = listener;
     const connection = await this.#dial(signal);
     const heartbeat = this.#heartbeat;
-    let isSettled = false;
+    let isSynced = false;
     const observer = new Observer({
       ...listener,
       connection,
       serverId: this.#serverId,
-      onSettled: () => {
-        isSettled = true;
+      onSynced: () => {
+        isSynced = true;
         connection.expectHeartbeat(heartbeat.intervalMs);
-        listener.onSettled();
+        listener.onSynced();
       },
       onPing: zxid => {
         heartbeat.ping(performance.now());
@@ -62,30 +62,30 @@ export class QuorumPort implements Port {
         });
       },
     });
-    const leave = async (): Promise<void> => {
-      signal.removeEventListener('abort', leave);
-      heartbeat.disconnected(isSettled && connection.hasTimedOut);
+    const close = async (): Promise<void> => {
+      signal.removeEventListener('abort', close);
+      heartbeat.disconnected(isSynced && connection.hasTimedOut);
       connection.close();
     };
-    signal.addEventListener('abort', leave);
+    signal.addEventListener('abort', close);
     try {
       await observer.join();
     } catch (error) {
-      if (error instanceof BrokenHistory) history.forget();
-      else this.#idle.add(describeAddress(connection.address));
-      await leave();
+      if (error instanceof BrokenHistoryError) history.discard();
+      else this.#nonLeaders.add(describeAddress(connection.address));
+      await close();
       // A server's rejection of the client certificate only shows after the TLS handshake.
-      throw (await explain(connection.address, error)) ?? error;
+      throw (await diagnoseTlsFailure(connection.address, error)) ?? error;
     }
-    this.#idle.clear();
-    return { connection, epoch: observer.epoch, follow: () => observer.follow(), leave };
+    this.#nonLeaders.clear();
+    return { connection, epoch: observer.epoch, follow: () => observer.follow(), close };
   }
 
   /**
    * Warns, once per configuration, about ZooKeeper 3.4 and about voters that --source-endpoints
    * lacks.
    */
-  async #checkConfiguration(configuration: string, { signal, onWarning }: Listener): Promise<void> {
+  async #checkConfiguration(configuration: string, { signal, onWarning }: EnsembleListener): Promise<void> {
     if (configuration === this.#configuration) return;
     this.#configuration = configuration;
     if (configuration === '') {
@@ -108,9 +108,9 @@ export class QuorumPort implements Port {
    */
   async #dial(signal: AbortSignal): Promise<Connection> {
     const all = await resolveAll(this.#addresses, signal);
-    const isIdle = (address: Address): boolean => this.#idle.has(describeAddress(address));
-    if (all.every(isIdle)) this.#idle.clear();
-    const addresses = all.filter(address => !isIdle(address));
+    const isNonLeader = (address: Address): boolean => this.#nonLeaders.has(describeAddress(address));
+    if (all.every(isNonLeader)) this.#nonLeaders.clear();
+    const addresses = all.filter(address => !isNonLeader(address));
     const others = new AbortController();
     const dialing = addresses.map(address =>
       Connection.open(address, AbortSignal.any([signal, others.signal])),
@@ -121,10 +121,10 @@ export class QuorumPort implements Port {
       return first;
     } catch (cause) {
       signal.throwIfAborted();
-      this.#idle.clear();
+      this.#nonLeaders.clear();
       const errors = (cause as AggregateError).errors.map(toSyncerError);
-      const ofTls = errors.find(({ code }) => ERROR_CODES[code].about === 'connection');
-      if (ofTls !== undefined) throw ofTls;
+      const tlsError = errors.find(({ code }) => ERROR_CODES[code].about === 'connection');
+      if (tlsError !== undefined) throw tlsError;
       const texts = errors.map(({ message }) => message).join('; ');
       const unlisted = this.#missing.map(server => `; ${server} is not in --source-endpoints`);
       const text = `could not connect to the ensemble's leader: ${texts}${unlisted.join('')}`;

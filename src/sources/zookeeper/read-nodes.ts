@@ -7,9 +7,9 @@ import { covers, type Scope } from './scope.ts';
  * Pipelined reads in flight. A server answers thousands per second that way, but only hundreds one
  * at a time.
  */
-export const READS = 200;
+export const READS_IN_FLIGHT = 200;
 /** getChildren requests in flight. In a Dubbo registry, one reply can have megabytes. */
-const LISTS = 8;
+const LISTS_IN_FLIGHT = 8;
 
 /**
  * Reads the nodes of a scope as a client, parents first. Writes continue meanwhile, so the result
@@ -29,8 +29,8 @@ export async function readNodes(
     for (const name of await client.children(parent)) unread.push((prefix + name) as ByteString);
   };
   while (unread.length + unlisted.length > 0) {
-    if (unread.length < READS) await Promise.all(unlisted.splice(-LISTS).map(list));
-    const paths = unread.splice(-READS).filter(path => covers(scope, path));
+    if (unread.length < READS_IN_FLIGHT) await Promise.all(unlisted.splice(-LISTS_IN_FLIGHT).map(list));
+    const paths = unread.splice(-READS_IN_FLIGHT).filter(path => covers(scope, path));
     const nodes = await Promise.all(paths.map(path => client.read(path)));
     for (const [i, path] of paths.entries()) {
       const node = nodes[i];

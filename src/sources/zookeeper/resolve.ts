@@ -20,7 +20,7 @@ export async function resolveAll<A extends Pick<Address, 'host' | 'port'>>(
   const resolve = async (address: A): Promise<readonly A[]> => {
     if (isIP(address.host) !== 0) return [address];
     const found = await orAborted(lookup(address.host, { all: true }), limit).catch(() => []);
-    const ips = [...new Set(found.map(one => one.address))];
+    const ips = [...new Set(found.map(record => record.address))];
     return ips.length === 0 ? [address] : ips.map(ip => ({ ...address, ip }));
   };
   const resolved = await Promise.all(addresses.map(resolve));

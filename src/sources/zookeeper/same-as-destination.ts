@@ -6,7 +6,7 @@ import { openDestinationClient } from '../../config/destination-client.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { targetPages } from '../../mirror/writer/key-pages.ts';
 import type { Checkpoint } from '../../mirror/writer/types.ts';
-import type { Picture } from '../../storage/snapshot/snapshot-file.ts';
+import type { KeySnapshot } from '../../storage/snapshot/snapshot-file.ts';
 import { hex } from './packets.ts';
 import { isAccountedFor, Survivors } from './same-history.ts';
 import type { DataTree } from './tree.ts';
@@ -18,9 +18,9 @@ import type { DataTree } from './tree.ts';
  * at the destination, and every key there must match such a node, or one that was changed or
  * deleted since. Keys with a lease prove nothing, since they may have expired.
  */
-export async function findForeign(
+export async function findDestinationDivergence(
   context: Context,
-  snapshot: Picture,
+  snapshot: KeySnapshot,
   tree: DataTree,
   { index, keepsForeign = false }: Checkpoint,
   signal: AbortSignal,
@@ -28,11 +28,11 @@ export async function findForeign(
   const { config, logger } = context;
   const client = await openDestinationClient(context);
   const filter = keyFilterOf(config);
-  const there = new Set<number>();
+  const presentSlots = new Set<number>();
   const survivors = new Survivors();
   try {
     const pages = targetPages({
-      client: client.many,
+      client: client.bulk,
       filter,
       after: '' as ByteString,
       keysOnly: false,
@@ -42,37 +42,37 @@ export async function findForeign(
       for (const [key, { value, lease }] of page) {
         const path = Buffer.from(filter.unmap(key), 'latin1');
         const node = tree.find(path);
-        if (node !== undefined) there.add(node.place);
+        if (node !== undefined) presentSlots.add(node.slot);
         // If the destination has other writers, only missing keys are evidence.
         if (lease !== 0n || keepsForeign) continue;
         survivors.count(node, index);
-        const isOurs =
+        const isConsistent =
           node === undefined
             ? isAccountedFor(path, tree, index)
-            : node.modified > index || tree.holds(path, value);
-        if (!isOurs)
+            : node.modified > index || tree.hasValue(path, value);
+        if (!isConsistent)
           return `the destination's key ${JSON.stringify(key)} does not match the ensemble's tree at ${hex(index)}`;
       }
     }
   } finally {
     client.close();
   }
-  return survivors.divergence(index) ?? (await findMissing(snapshot, tree, index, filter, there));
+  return survivors.divergence(index) ?? (await findMissing(snapshot, tree, index, filter, presentSlots));
 }
 
 async function findMissing(
-  snapshot: Picture,
+  snapshot: KeySnapshot,
   tree: DataTree,
   index: number,
   filter: KeyFilter,
-  there: ReadonlySet<number>,
+  presentSlots: ReadonlySet<number>,
 ): Promise<string | undefined> {
   for await (const rows of snapshot.rows()) {
     for (const { key, record } of rows) {
       if (record === undefined || record.lease !== 0n || record.modRevision > index) continue;
       const node = tree.find(Buffer.from(key, 'latin1'));
       const isReplicated = filter.map(key) !== undefined && node?.modified === record.modRevision;
-      if (!isReplicated || there.has(node.place)) continue;
+      if (!isReplicated || presentSlots.has(node.slot)) continue;
       return `${JSON.stringify(key)} was written by transaction ${hex(record.modRevision)}, but is missing from the destination at ${hex(index)}`;
     }
   }

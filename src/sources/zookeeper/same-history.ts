@@ -2,13 +2,13 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyHead, StateReader } from '../../base/model/changes.ts';
 import { successor } from '../../base/model/ranges.ts';
 import { yieldTurn } from '../../base/util/yield-turn.ts';
-import type { Picture } from '../../storage/snapshot/snapshot-file.ts';
-import { pathsAbove } from './keys.ts';
+import type { KeySnapshot } from '../../storage/snapshot/snapshot-file.ts';
+import { ancestorsOf } from './keys.ts';
 import { hex } from './packets.ts';
-import type { DataTree, PlacedNode } from './tree.ts';
+import type { DataTree, TreeNode } from './tree.ts';
 
 /** Keys checked per turn of the event loop, which takes a few milliseconds. */
-const TURN_KEYS = 1_000;
+const KEYS_PER_TURN = 1_000;
 
 /** The parts of the local state that are needed to compare histories. */
 export type KnownState = Pick<StateReader, 'getKeyHead' | 'scanKeys'> & {
@@ -30,8 +30,8 @@ export type KnownState = Pick<StateReader, 'getKeyHead' | 'scanKeys'> & {
  * @param tree the tree of the snapshot, or a later one
  * @param isCommon returns true for paths that were read for both the snapshot and the state
  */
-export async function findDivergence(
-  snapshot: Picture,
+export async function findStateDivergence(
+  snapshot: KeySnapshot,
   tree: DataTree,
   known: KnownState,
   isCommon: (path: ByteString) => boolean,
@@ -44,8 +44,8 @@ export async function findDivergence(
       if (record.modRevision > index || !isCurrent(tree, key, record)) continue;
       const before = known.getKeyHead(key);
       if (before?.modRevision === record.modRevision || (before?.lease ?? 0n) !== 0n) continue;
-      const had = before === undefined ? 'none' : hex(before.modRevision);
-      return `${JSON.stringify(key)} was written by transaction ${hex(record.modRevision)}, but its last replicated write at ${hex(index)} was ${had}`;
+      const replicatedZxid = before === undefined ? 'none' : hex(before.modRevision);
+      return `${JSON.stringify(key)} was written by transaction ${hex(record.modRevision)}, but its last replicated write at ${hex(index)} was ${replicatedZxid}`;
     }
   }
   return await findLost(tree, known, isCommon);
@@ -69,21 +69,21 @@ async function findLost(
         if (node === undefined && !isAccountedFor(path, tree, index)) {
           return `${JSON.stringify(key)} existed at ${hex(index)}, and has disappeared without being deleted`;
         }
-        if (node?.modified === record.modRevision && !tree.holds(path, record.value)) {
+        if (node?.modified === record.modRevision && !tree.hasValue(path, record.value)) {
           return `${JSON.stringify(key)} has a different value than the one replicated from transaction ${hex(node.modified)}`;
         }
         const isLost = node === undefined || node.created > record.modRevision;
         // An empty node at the top of the scope may be a container, which is removed with its last
         // ephemeral child.
         const mayBeContainer =
-          record.value.length === 0 && !isCommon(pathsAbove(key).at(-1) ?? key);
+          record.value.length === 0 && !isCommon(ancestorsOf(key).at(-1) ?? key);
         if (!(isLost && mayBeContainer)) survivors.count(node, record.modRevision);
       }
       last = key;
       count += 1;
-      if (count === TURN_KEYS) break;
+      if (count === KEYS_PER_TURN) break;
     }
-    from = count === TURN_KEYS && last !== undefined ? successor(last) : undefined;
+    from = count === KEYS_PER_TURN && last !== undefined ? successor(last) : undefined;
     await yieldTurn();
   }
   return survivors.divergence(known.resolved.index);
@@ -99,7 +99,7 @@ export class Survivors {
   #found = 0;
 
   /** Counts a replicated persistent node that existed at `zxid`; `node` is what the snapshot has at its path. */
-  count(node: PlacedNode | undefined, zxid: number): void {
+  count(node: TreeNode | undefined, zxid: number): void {
     // The root exists in every ensemble, and no transaction created it.
     if (node?.created === 0) return;
     this.#expected += 1;

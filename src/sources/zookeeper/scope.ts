@@ -1,8 +1,8 @@
 import { z } from 'zod';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import type { ReplicationConfig } from '../../config/options/replication.ts';
-import { type Format, Slot } from '../../storage/data-dir/slot.ts';
-import { isBelow, isSystem, pathOf, ROOT } from './keys.ts';
+import { type FileFormat, AtomicFile } from '../../storage/data-dir/slot.ts';
+import { isAtOrBelow, isSystem, pathOf, ROOT } from './keys.ts';
 
 /** The nodes that are read: the subtrees of `roots`, minus the subtrees of `excluded`. */
 export interface Scope {
@@ -24,8 +24,8 @@ export function scopeOf(config: Pick<ReplicationConfig, 'prefix' | 'excludePrefi
 }
 
 export function covers({ roots, excluded }: Scope, path: ByteString): boolean {
-  const isAbove = (root: ByteString): boolean => isBelow(path, root);
-  return roots.some(isAbove) && !excluded.some(isAbove) && !isSystem(path);
+  const containsPath = (root: ByteString): boolean => isAtOrBelow(path, root);
+  return roots.some(containsPath) && !excluded.some(containsPath) && !isSystem(path);
 }
 
 /**
@@ -43,7 +43,7 @@ const STORED = z.object({
   scopes: z.array(z.object({ roots: PATHS, excluded: PATHS })).min(1),
   since: z.number(),
 });
-const FORMAT: Format<ScopeRecord> = {
+const FORMAT: FileFormat<ScopeRecord> = {
   parse: text => STORED.parse(JSON.parse(text)),
   print: record => `${JSON.stringify({ format: 1, ...record })}\n`,
 };
@@ -54,13 +54,13 @@ const FORMAT: Format<ScopeRecord> = {
  * that its key must be deleted.
  */
 export class StateScope {
-  readonly #slot: Slot<ScopeRecord>;
+  readonly #file: AtomicFile<ScopeRecord>;
   readonly #current: Scope;
   readonly #stateIndex: () => number;
   #record: ScopeRecord = { scopes: [WHOLE_TREE], since: 0 };
 
   private constructor(path: string, current: Scope, stateIndex: () => number) {
-    this.#slot = new Slot(path, FORMAT);
+    this.#file = new AtomicFile(path, FORMAT);
     this.#current = current;
     this.#stateIndex = stateIndex;
   }
@@ -68,7 +68,7 @@ export class StateScope {
   /** @param stateIndex returns the last zxid that the state has on disk */
   static async open(path: string, current: Scope, stateIndex: () => number): Promise<StateScope> {
     const scope = new StateScope(path, current, stateIndex);
-    scope.#record = (await scope.#slot.read()) ?? scope.#record;
+    scope.#record = (await scope.#file.read()) ?? scope.#record;
     return scope;
   }
 
@@ -84,10 +84,10 @@ export class StateScope {
   }
 
   /** Records that the snapshot at this zxid is about to become the state. Throws DATA_DIR. */
-  async pictured(since: number): Promise<void> {
+  async recordSnapshot(since: number): Promise<void> {
     if (this.#record.scopes.every(scope => this.#isCurrent(scope))) return;
     const record = { scopes: [...this.#others, this.#current], since };
-    await this.#slot.write(record);
+    await this.#file.write(record);
     this.#record = record;
   }
 

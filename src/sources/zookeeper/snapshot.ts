@@ -1,7 +1,7 @@
 import type { Connection } from './connection.ts';
 import { JuteError, type JuteReader } from './jute.ts';
 import { readAcl } from './transaction.ts';
-import { type DataTree, type LoadedNode, type SentNode, STAT_BYTES } from './tree.ts';
+import { type DataTree, type LoadedNode, type SnapshotNode, STAT_BYTES } from './tree.ts';
 
 /** The path that marks the end of the nodes. */
 const END = Buffer.from('/');
@@ -20,29 +20,29 @@ const OPEN = -1n;
 export async function readSnapshot(
   connection: Connection,
   tree: DataTree,
-  onNodes: (nodes: readonly SentNode[]) => Promise<void>,
+  onNodes: (nodes: readonly SnapshotNode[]) => Promise<void>,
 ): Promise<void> {
   await readEach(connection, reader => {
     tree.sessions.set(BigInt.asUintN(64, reader.long()), Math.max(0, reader.int()));
   });
-  const open = new Set([OPEN]);
+  const openAclIds = new Set([OPEN]);
   await readEach(connection, reader => {
     const id = reader.long();
-    if (readAcl(reader)) open.add(id);
+    if (readAcl(reader)) openAclIds.add(id);
   });
-  let isWhole = false;
-  while (!isWhole) {
-    const nodes: SentNode[] = [];
+  let isComplete = false;
+  while (!isComplete) {
+    const nodes: SnapshotNode[] = [];
     for (;;) {
-      const stored = connection.readHere(readNode);
-      isWhole = stored?.path.equals(END) === true;
-      if (stored === undefined || isWhole) break;
+      const stored = connection.tryRead(readNode);
+      isComplete = stored?.path.equals(END) === true;
+      if (stored === undefined || isComplete) break;
       const { path, data, stat, acl } = stored;
-      tree.load({ path, data, stat, isOpen: open.has(acl) });
+      tree.load({ path, data, stat, isOpen: openAclIds.has(acl) });
       nodes.push({ path, data });
     }
     if (nodes.length > 0) await onNodes(nodes);
-    if (!isWhole) await connection.more();
+    if (!isComplete) await connection.waitForData();
   }
   const signature = await connection.read(reader => reader.text());
   if (signature !== SIGNATURE) throw new JuteError('the snapshot does not end with the expected signature');

@@ -1,4 +1,4 @@
-import { CutOff, JuteError, JuteReader } from './jute.ts';
+import { TruncatedRecordError, JuteError, JuteReader } from './jute.ts';
 
 /**
  * The ephemeralOwner of a container, which the server deletes once its last child is gone
@@ -96,7 +96,7 @@ export function decodeTransaction(bytes: Buffer): Transaction {
   try {
     return decode(new JuteReader(bytes));
   } catch (error) {
-    if (error instanceof CutOff) throw new JuteError('a transaction is truncated');
+    if (error instanceof TruncatedRecordError) throw new JuteError('a transaction is truncated');
     throw error;
   }
 }
@@ -104,19 +104,19 @@ export function decodeTransaction(bytes: Buffer): Transaction {
 function decode(reader: JuteReader): Transaction {
   const session = BigInt.asUintN(64, reader.long());
   reader.int(); // cxid
-  const head = { session, zxid: reader.safe(), time: reader.safe() };
+  const head = { session, zxid: reader.safeLong(), time: reader.safeLong() };
   const type = reader.int();
-  const body = bodyOf(type, reader, session);
-  const digest = digestOf(reader);
-  if (reader.rest > 0) {
-    throw new JuteError(`a transaction of type ${type} has ${reader.rest} trailing bytes`);
+  const body = readBody(type, reader, session);
+  const digest = readDigest(reader);
+  if (reader.remaining > 0) {
+    throw new JuteError(`a transaction of type ${type} has ${reader.remaining} trailing bytes`);
   }
   return { ...head, ...body, digest };
 }
 
 type Body = Pick<Transaction, 'operations' | 'opens' | 'closes'>;
 
-function bodyOf(type: number, reader: JuteReader, session: bigint): Body {
+function readBody(type: number, reader: JuteReader, session: bigint): Body {
   switch (type) {
     case Op.Error:
       reader.int();
@@ -124,16 +124,16 @@ function bodyOf(type: number, reader: JuteReader, session: bigint): Body {
     case Op.CreateSession:
       return { operations: [], opens: Math.max(0, reader.int()) };
     case Op.CloseSession:
-      return { operations: [], closes: { paths: closedPaths(reader) } };
+      return { operations: [], closes: { paths: readClosedPaths(reader) } };
     case Op.Multi:
-      return { operations: multi(reader, session) };
+      return { operations: readMulti(reader, session) };
     default:
       return { operations: [operation(type, reader, session)].filter(isEffective) };
   }
 }
 
 /** Decodes the operations of a multi. If one has failed, none was applied. */
-function multi(reader: JuteReader, session: bigint): readonly Operation[] {
+function readMulti(reader: JuteReader, session: bigint): readonly Operation[] {
   const operations: (Operation | undefined)[] = [];
   let hasFailed = false;
   for (let left = reader.count(); left > 0; left -= 1) {
@@ -153,16 +153,16 @@ function operation(type: number, reader: JuteReader, session: bigint): Operation
   switch (type) {
     case Op.Create:
     case Op.Create2: {
-      const node = created(reader);
+      const node = readCreate(reader);
       const owner = reader.bool() ? session : 0n;
       return { ...node, owner, parentVersion: reader.int() };
     }
     case Op.CreateContainer:
-      return { ...created(reader), owner: CONTAINER, parentVersion: reader.int() };
+      return { ...readCreate(reader), owner: CONTAINER, parentVersion: reader.int() };
     case Op.CreateTtl: {
-      const node = created(reader);
+      const node = readCreate(reader);
       const parentVersion = reader.int();
-      return { ...node, owner: TTL_MARK | BigInt(reader.safe()), parentVersion };
+      return { ...node, owner: TTL_MARK | BigInt(reader.safeLong()), parentVersion };
     }
     case Op.Delete:
     case Op.DeleteContainer:
@@ -186,7 +186,7 @@ function operation(type: number, reader: JuteReader, session: bigint): Operation
   }
 }
 
-function created(reader: JuteReader) {
+function readCreate(reader: JuteReader) {
   const path = reader.buffer();
   const data = reader.buffer();
   return { kind: 'create' as const, path, data, isOpen: readAcl(reader) };
@@ -199,12 +199,12 @@ export function readAcl(reader: JuteReader): boolean {
     const permissions = reader.int();
     const scheme = reader.buffer();
     const id = reader.buffer();
-    if (permissions === ALL && scheme.equals(WORLD) && id.equals(ANYONE)) isOpen = true;
+    if (permissions === ALL_PERMISSIONS && scheme.equals(WORLD) && id.equals(ANYONE)) isOpen = true;
   }
   return isOpen;
 }
 
-const ALL = 31;
+const ALL_PERMISSIONS = 31;
 const WORLD = Buffer.from('world');
 const ANYONE = Buffer.from('anyone');
 
@@ -212,8 +212,8 @@ const ANYONE = Buffer.from('anyone');
  * Reads the paths of a closeSession. There is no list up to 3.5, or when `closeSessionTxn.enabled`
  * is off.
  */
-function closedPaths(reader: JuteReader): readonly Buffer[] | undefined {
-  if (reader.rest === 0 || isDigest(reader)) return undefined;
+function readClosedPaths(reader: JuteReader): readonly Buffer[] | undefined {
+  if (reader.remaining === 0 || isDigest(reader)) return undefined;
   const paths: Buffer[] = [];
   for (let left = reader.count(); left > 0; left -= 1) paths.push(reader.buffer());
   return paths;
@@ -223,16 +223,16 @@ function closedPaths(reader: JuteReader): readonly Buffer[] | undefined {
  * Returns true when only a digest, of any version, remains. The only path list of the same size is
  * a single path of four bytes, such as "/abc".
  */
-function isDigest({ rest, bytes, pos }: JuteReader): boolean {
-  if (rest !== DIGEST_BYTES) return false;
+function isDigest({ remaining, bytes, pos }: JuteReader): boolean {
+  if (remaining !== DIGEST_BYTES) return false;
   return !bytes.subarray(pos, pos + ONE_SHORT_PATH.length).equals(ONE_SHORT_PATH);
 }
 
 /** A count of 1, a length of 4, and a slash. */
 const ONE_SHORT_PATH = Buffer.from('00000001000000042f', 'hex');
 
-function digestOf(reader: JuteReader): bigint | undefined {
-  if (reader.rest === 0) return undefined;
+function readDigest(reader: JuteReader): bigint | undefined {
+  if (reader.remaining === 0) return undefined;
   const version = reader.int();
   const digest = BigInt.asUintN(64, reader.long());
   return version === DIGEST_VERSION ? digest : undefined;

@@ -2,11 +2,11 @@ import { type FileHandle, open, rename, rm } from 'node:fs/promises';
 import { NEW_AUTH_STATE } from '../../base/model/auth.ts';
 import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
 import { encodeKeyValue } from '../../etcd/wire/backend-encode.ts';
-import { PictureFile, PictureWriter } from '../../storage/snapshot/key-snapshot-file.ts';
-import type { Reading } from './history.ts';
-import { isEmptyRoot, isSystem, keyOf, leaseOf, REVISION, secondsOf } from './keys.ts';
+import { KeySnapshotFile, KeySnapshotWriter } from '../../storage/snapshot/key-snapshot-file.ts';
+import type { NodeBatch } from './history.ts';
+import { isEmptyRoot, isSystem, keyOf, leaseOf, REVISION, leaseTtlOf } from './keys.ts';
 import { isTtl, type Transaction } from './transaction.ts';
-import type { DataTree, SentNode } from './tree.ts';
+import type { DataTree, SnapshotNode } from './tree.ts';
 
 /** An encoded row, with its key and lease. */
 interface Row {
@@ -22,16 +22,16 @@ type Lease = readonly [bigint, number];
  * Writes a snapshot file of an ensemble, with each node once, in its final state. Changes that
  * arrive during the transfer replace the rows of their nodes.
  */
-export class EnsemblePicture {
+export class TreeSnapshotWriter {
   readonly path: string;
   readonly #tree: DataTree;
   readonly #file: FileHandle;
-  readonly #writer: PictureWriter;
+  readonly #writer: KeySnapshotWriter;
   /**
    * Leases of sessions that closed during the transfer. Up to ZooKeeper 3.5, a close does not list
    * the session's nodes.
    */
-  readonly #ended = new Set<bigint>();
+  readonly #closedLeases = new Set<bigint>();
   /** Nodes that changed during the transfer; undefined = deleted. */
   readonly #changed = new Map<ByteString, Row | undefined>();
 
@@ -39,15 +39,15 @@ export class EnsemblePicture {
     this.path = path;
     this.#tree = tree;
     this.#file = file;
-    this.#writer = new PictureWriter(file);
+    this.#writer = new KeySnapshotWriter(file);
   }
 
-  static async open(path: string, tree: DataTree): Promise<EnsemblePicture> {
-    return new EnsemblePicture(path, tree, await open(path, 'w', 0o600));
+  static async open(path: string, tree: DataTree): Promise<TreeSnapshotWriter> {
+    return new TreeSnapshotWriter(path, tree, await open(path, 'w', 0o600));
   }
 
   /** Writes nodes that were just loaded into the tree. */
-  async take(nodes: readonly SentNode[]): Promise<void> {
+  async addNodes(nodes: readonly SnapshotNode[]): Promise<void> {
     for (const { path, data } of nodes) {
       const row = this.#rowOf(path, data);
       if (row !== undefined) await this.#writer.add(row.bytes);
@@ -57,7 +57,7 @@ export class EnsemblePicture {
   /**
    * Records the effect of a transaction that follows the snapshot. It must already be in the tree.
    */
-  follow({ zxid, session, operations, closes }: Transaction): void {
+  addTransaction({ zxid, session, operations, closes }: Transaction): void {
     for (const operation of operations) {
       const { kind, path } = operation;
       if (kind === 'delete') this.#changed.set(keyOf(path), undefined);
@@ -66,11 +66,11 @@ export class EnsemblePicture {
         this.#changed.set(keyOf(path), this.#rowOf(path, operation.data));
     }
     for (const path of closes?.paths ?? []) this.#changed.set(keyOf(path), undefined);
-    if (closes !== undefined) this.#ended.add(leaseOf(session));
+    if (closes !== undefined) this.#closedLeases.add(leaseOf(session));
   }
 
   /** Records nodes that a client has read again. They must already be in the tree. */
-  see({ nodes }: Reading): void {
+  addBatch({ nodes }: NodeBatch): void {
     for (const [key, node] of nodes) {
       this.#changed.set(key, node && this.#rowOf(fromByteString(key), node.data));
     }
@@ -81,11 +81,11 @@ export class EnsemblePicture {
     // Capture the sessions now: one that closes while the file is written still has its nodes in
     // it.
     const leases = [...this.#tree.sessions].map(
-      ([session, timeoutMs]) => [leaseOf(session), secondsOf(timeoutMs)] as const,
+      ([session, timeoutMs]) => [leaseOf(session), leaseTtlOf(timeoutMs)] as const,
     );
     await finish(this.#writer, this.#file, leases);
-    const isFinal = this.#changed.size + this.#ended.size === 0;
-    return isFinal ? this.#writer.rows : await this.#asItIsNow(leases);
+    const isFinal = this.#changed.size + this.#closedLeases.size === 0;
+    return isFinal ? this.#writer.rows : await this.#rewriteWithChanges(leases);
   }
 
   /** Closes and deletes the unfinished file. */
@@ -95,26 +95,26 @@ export class EnsemblePicture {
   }
 
   /** Rewrites the file: the unchanged rows first, then the changed ones. */
-  async #asItIsNow(leases: readonly Lease[]): Promise<number> {
-    const all = `${this.path}.all`;
-    await rename(this.path, all);
+  async #rewriteWithChanges(leases: readonly Lease[]): Promise<number> {
+    const originalPath = `${this.path}.all`;
+    await rename(this.path, originalPath);
     const file = await open(this.path, 'w', 0o600);
-    const writer = new PictureWriter(file);
+    const writer = new KeySnapshotWriter(file);
     {
-      await using before = await PictureFile.open(all);
-      for await (const rows of before.rows()) {
+      await using original = await KeySnapshotFile.open(originalPath);
+      for await (const rows of original.rows()) {
         for (const { key, record } of rows) {
-          const isGone = record === undefined || this.#ended.has(record.lease);
-          if (!isGone && !this.#changed.has(key))
+          const isDeleted = record === undefined || this.#closedLeases.has(record.lease);
+          if (!isDeleted && !this.#changed.has(key))
             await writer.add(encodeKeyValue({ key, ...record }));
         }
       }
     }
     for (const row of this.#changed.values()) {
-      if (row !== undefined && !this.#ended.has(row.lease)) await writer.add(row.bytes);
+      if (row !== undefined && !this.#closedLeases.has(row.lease)) await writer.add(row.bytes);
     }
     await finish(writer, file, leases);
-    await rm(all, { force: true });
+    await rm(originalPath, { force: true });
     return writer.rows;
   }
 
@@ -126,15 +126,15 @@ export class EnsemblePicture {
     const { created, modified, owner } = node;
     // A session that opened during the snapshot may own nodes in the tree before it is in the
     // session list.
-    const isTimed = isTtl(owner) && !this.#tree.sessions.has(owner);
-    const lease = isTimed ? 0n : leaseOf(owner);
+    const isTtlNode = isTtl(owner) && !this.#tree.sessions.has(owner);
+    const lease = isTtlNode ? 0n : leaseOf(owner);
     const revisions = { createRevision: Math.max(1, created), modRevision: modified, version: 1 };
     return { key, lease, bytes: encodeKeyValue({ key, ...revisions, lease, value }) };
   }
 }
 
 async function finish(
-  writer: PictureWriter,
+  writer: KeySnapshotWriter,
   file: FileHandle,
   leases: readonly Lease[],
 ): Promise<void> {

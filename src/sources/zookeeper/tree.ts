@@ -27,11 +27,11 @@ const FLAGS = 76;
 const NODE_BYTES = 80;
 
 const IS_SYSTEM = 1;
-const IS_CLOSED = 2;
+const IS_RESTRICTED = 2;
 
 /** Nodes per page. Memory grows in pages of 320 KB, which are never copied. */
 const PAGE_NODES = 4_096;
-const NO_PLACE = -1;
+const NO_SLOT = -1;
 const SLASH = 0x2f;
 const ROOT = Buffer.alloc(0);
 /**
@@ -41,20 +41,20 @@ const ROOT = Buffer.alloc(0);
 const SYSTEM = Buffer.from('/zookeeper/');
 
 /** A node of a snapshot. Its buffers are views, valid only as long as the received bytes. */
-export interface SentNode {
+export interface SnapshotNode {
   readonly path: Buffer;
   readonly data: Buffer;
 }
 
 /** A node of a snapshot, with the fields that the tree keeps. */
-export interface LoadedNode extends SentNode {
+export interface LoadedNode extends SnapshotNode {
   /** STAT_BYTES in the digest's order. */
   readonly stat: Buffer;
   readonly isOpen: boolean;
 }
 
 /** The fields of a node that a client reads and the tree keeps. */
-export interface SeenNode {
+export interface NodeData {
   readonly data: Buffer;
   /** czxid, mzxid and pzxid. */
   readonly created: number;
@@ -65,9 +65,9 @@ export interface SeenNode {
 }
 
 /** A node as stored in the tree. */
-export interface PlacedNode {
+export interface TreeNode {
   /** The node's slot in the tree's memory, unique as long as the node exists. */
-  readonly place: number;
+  readonly slot: number;
   /** czxid and mzxid. */
   readonly created: number;
   readonly modified: number;
@@ -91,14 +91,14 @@ export class DataTree {
    * Slots by 53-bit path hash. With a million paths, two collide once in 16,000 runs, which shows
    * as a digest mismatch.
    */
-  readonly #places = new Map<number, number>();
+  readonly #slots = new Map<number, number>();
   /** The slots of each session's nodes. Up to ZooKeeper 3.5, closeSession does not list them. */
   readonly #owned = new Map<bigint, Set<number>>();
   /** Open sessions, with their timeouts in milliseconds. */
   readonly sessions = new Map<bigint, number>();
   readonly #seed: number;
   #digest = 0n;
-  #closed = 0;
+  #restrictedCount = 0;
 
   /** @param seed seeds the path hash, so that a collision does not repeat with the next tree */
   constructor(seed = 0) {
@@ -111,31 +111,31 @@ export class DataTree {
   }
 
   get size(): number {
-    return this.#places.size;
+    return this.#slots.size;
   }
 
   /** Number of nodes with a restrictive ACL, excluding ZooKeeper's own. */
-  get closed(): number {
-    return this.#closed;
+  get restrictedCount(): number {
+    return this.#restrictedCount;
   }
 
   has(path: Buffer): boolean {
-    return this.#placeOf(path) !== NO_PLACE;
+    return this.#slotOf(path) !== NO_SLOT;
   }
 
-  find(path: Buffer): PlacedNode | undefined {
-    const place = this.#placeOf(path);
-    return place === NO_PLACE ? undefined : this.#read(place);
+  find(path: Buffer): TreeNode | undefined {
+    const slot = this.#slotOf(path);
+    return slot === NO_SLOT ? undefined : this.#read(slot);
   }
 
   /** Returns true when a node has this value, judging by its CRC-32. */
-  holds(path: Buffer, data: Uint8Array): boolean {
-    const place = this.#placeOf(path);
-    return place !== NO_PLACE && this.#node(place).readUInt32LE(CRC) === crcOf(path, data);
+  hasValue(path: Buffer, data: Uint8Array): boolean {
+    const slot = this.#slotOf(path);
+    return slot !== NO_SLOT && this.#node(slot).readUInt32LE(CRC) === crcOf(path, data);
   }
 
-  *nodes(): Generator<PlacedNode> {
-    for (const place of this.#places.values()) yield this.#read(place);
+  *nodes(): Generator<TreeNode> {
+    for (const slot of this.#slots.values()) yield this.#read(slot);
   }
 
   /**
@@ -143,34 +143,34 @@ export class DataTree {
    * not exist.
    */
   childrenChanged(path: Buffer): number | undefined {
-    const place = this.#placeOf(path);
-    return place === NO_PLACE ? undefined : readLong(this.#node(place), PZXID);
+    const slot = this.#slotOf(path);
+    return slot === NO_SLOT ? undefined : readLong(this.#node(slot), PZXID);
   }
 
   /** Adds a node of a snapshot. Parents must come before their children. */
   load({ path, data, stat, isOpen }: LoadedNode): void {
-    const place = this.#add(path, this.#placeOf(parentOf(path)));
-    const node = this.#node(place);
+    const slot = this.#add(path, this.#slotOf(parentOf(path)));
+    const node = this.#node(slot);
     stat.copy(node, 0);
-    this.#fill(place, node, path, data, isOpen);
+    this.#fill(slot, node, path, data, isOpen);
   }
 
   /**
    * Updates a node as a client read it at `zxid`; undefined = it was deleted. A tree built this way
    * has no digest to compare, and its sessions are inferred from the owners of its nodes.
    */
-  see(path: Buffer, seen: SeenNode | undefined, zxid: number): void {
+  update(path: Buffer, current: NodeData | undefined, zxid: number): void {
     const before = this.find(path);
-    if (seen === undefined) this.#delete(path, zxid);
+    if (current === undefined) this.#delete(path, zxid);
     else {
-      if (before !== undefined) this.#remove(before.place);
+      if (before !== undefined) this.#remove(before.slot);
       const stat = Buffer.alloc(STAT_BYTES);
-      writeLong(stat, seen.created, CZXID);
-      writeLong(stat, seen.modified, MZXID);
-      writeLong(stat, seen.childrenChanged, PZXID);
-      stat.writeBigUInt64BE(seen.owner, OWNER);
-      this.load({ path, data: seen.data, stat, isOpen: true });
-      if (seen.owner !== 0n) this.sessions.set(seen.owner, ASSUMED_TIMEOUT_MS);
+      writeLong(stat, current.created, CZXID);
+      writeLong(stat, current.modified, MZXID);
+      writeLong(stat, current.childrenChanged, PZXID);
+      stat.writeBigUInt64BE(current.owner, OWNER);
+      this.load({ path, data: current.data, stat, isOpen: true });
+      if (current.owner !== 0n) this.sessions.set(current.owner, ASSUMED_TIMEOUT_MS);
     }
     if (before === undefined || this.#owned.get(before.owner)?.size !== 0) return;
     this.#owned.delete(before.owner);
@@ -188,9 +188,9 @@ export class DataTree {
     if (closes === undefined) return;
     this.sessions.delete(session);
     for (const path of closes.paths ?? []) this.#delete(path, zxid);
-    for (const place of this.#owned.get(session) ?? []) {
-      this.#touch(this.#node(place).readInt32LE(PARENT), zxid);
-      this.#remove(place);
+    for (const slot of this.#owned.get(session) ?? []) {
+      this.#recordChildDeleted(this.#node(slot).readInt32LE(PARENT), zxid);
+      this.#remove(slot);
     }
     this.#owned.delete(session);
   }
@@ -205,20 +205,20 @@ export class DataTree {
       this.#create(operation, zxid, time);
       return;
     }
-    const place = this.#placeOf(path);
-    if (place === NO_PLACE) return;
-    const node = this.#node(place);
-    this.#subtract(node);
+    const slot = this.#slotOf(path);
+    if (slot === NO_SLOT) return;
+    const node = this.#node(slot);
+    this.#subtractFromDigest(node);
     if (kind === 'acl') {
       node.writeInt32BE(operation.version, AVERSION);
-      this.#mark(node, operation.isOpen);
+      this.#setAclFlag(node, operation.isOpen);
     } else {
       writeLong(node, zxid, MZXID);
       writeLong(node, time, MTIME);
       node.writeInt32BE(operation.version, VERSION);
       node.writeUInt32LE(crcOf(path, operation.data), CRC);
     }
-    this.#count(node);
+    this.#addToDigest(node);
   }
 
   #create(
@@ -226,101 +226,101 @@ export class DataTree {
     zxid: number,
     time: number,
   ): void {
-    const parent = this.#placeOf(parentOf(path));
-    if (parent === NO_PLACE) return;
-    this.#countChild(this.#node(parent), parentVersion, zxid);
+    const parent = this.#slotOf(parentOf(path));
+    if (parent === NO_SLOT) return;
+    this.#recordChildCreated(this.#node(parent), parentVersion, zxid);
     if (this.has(path)) return;
-    const place = this.#add(path, parent);
-    const node = this.#node(place);
+    const slot = this.#add(path, parent);
+    const node = this.#node(slot);
     node.fill(0, 0, STAT_BYTES);
     for (const at of [CZXID, MZXID, PZXID]) writeLong(node, zxid, at);
     for (const at of [CTIME, MTIME]) writeLong(node, time, at);
     node.writeBigUInt64BE(owner, OWNER);
-    this.#fill(place, node, path, data, isOpen);
+    this.#fill(slot, node, path, data, isOpen);
   }
 
-  #countChild(parent: Buffer, version: number, zxid: number): void {
+  #recordChildCreated(parent: Buffer, version: number, zxid: number): void {
     const before = parent.readInt32BE(CVERSION);
     const after = version === -1 ? before + 1 : version;
     if (after <= before) return;
-    this.#subtract(parent);
+    this.#subtractFromDigest(parent);
     parent.writeInt32BE(after, CVERSION);
     writeLong(parent, zxid, PZXID);
-    this.#count(parent);
+    this.#addToDigest(parent);
   }
 
   #delete(path: Buffer, zxid: number): void {
-    this.#touch(this.#placeOf(parentOf(path)), zxid);
-    const place = this.#placeOf(path);
-    if (place !== NO_PLACE) this.#remove(place);
+    this.#recordChildDeleted(this.#slotOf(parentOf(path)), zxid);
+    const slot = this.#slotOf(path);
+    if (slot !== NO_SLOT) this.#remove(slot);
   }
 
   /** Advances a parent's pzxid after a child was deleted. */
-  #touch(parent: number, zxid: number): void {
-    if (parent === NO_PLACE) return;
+  #recordChildDeleted(parent: number, zxid: number): void {
+    if (parent === NO_SLOT) return;
     const node = this.#node(parent);
     if (readLong(node, PZXID) >= zxid) return;
-    this.#subtract(node);
+    this.#subtractFromDigest(node);
     writeLong(node, zxid, PZXID);
-    this.#count(node);
+    this.#addToDigest(node);
   }
 
   #add(path: Buffer, parent: number): number {
-    const place = this.#free.pop() ?? this.#used++;
-    if (place >= this.#pages.length * PAGE_NODES) {
+    const slot = this.#free.pop() ?? this.#used++;
+    if (slot >= this.#pages.length * PAGE_NODES) {
       this.#pages.push(Buffer.alloc(PAGE_NODES * NODE_BYTES));
     }
     const hash = hashOf(path, this.#seed);
-    const node = this.#node(place);
+    const node = this.#node(slot);
     node.writeInt32LE(parent, PARENT);
     node.writeDoubleLE(hash, HASH);
     node[FLAGS] = startsWith(path, SYSTEM) ? IS_SYSTEM : 0;
-    this.#places.set(hash, place);
-    return place;
+    this.#slots.set(hash, slot);
+    return slot;
   }
 
   /** Completes a node whose stat is already written. */
-  #fill(place: number, node: Buffer, path: Buffer, data: Buffer, isOpen: boolean): void {
+  #fill(slot: number, node: Buffer, path: Buffer, data: Buffer, isOpen: boolean): void {
     node.writeUInt32LE(crcOf(path, data), CRC);
-    this.#mark(node, isOpen);
-    this.#count(node);
+    this.#setAclFlag(node, isOpen);
+    this.#addToDigest(node);
     const owner = node.readBigUInt64BE(OWNER);
     if (owner === 0n) return;
     const owned = this.#owned.get(owner);
-    if (owned === undefined) this.#owned.set(owner, new Set([place]));
-    else owned.add(place);
+    if (owned === undefined) this.#owned.set(owner, new Set([slot]));
+    else owned.add(slot);
   }
 
-  #remove(place: number): void {
-    const node = this.#node(place);
-    this.#subtract(node);
-    this.#mark(node, true);
-    this.#owned.get(node.readBigUInt64BE(OWNER))?.delete(place);
-    this.#places.delete(node.readDoubleLE(HASH));
-    this.#free.push(place);
+  #remove(slot: number): void {
+    const node = this.#node(slot);
+    this.#subtractFromDigest(node);
+    this.#setAclFlag(node, true);
+    this.#owned.get(node.readBigUInt64BE(OWNER))?.delete(slot);
+    this.#slots.delete(node.readDoubleLE(HASH));
+    this.#free.push(slot);
   }
 
-  #mark(node: Buffer, isOpen: boolean): void {
+  #setAclFlag(node: Buffer, isOpen: boolean): void {
     const flags = node[FLAGS] as number;
     // /zookeeper/config is read-only on every ensemble, and is not replicated.
     if ((flags & IS_SYSTEM) !== 0) return;
-    if ((flags & IS_CLOSED) !== 0) this.#closed -= 1;
-    if (!isOpen) this.#closed += 1;
-    node[FLAGS] = isOpen ? flags & ~IS_CLOSED : flags | IS_CLOSED;
+    if ((flags & IS_RESTRICTED) !== 0) this.#restrictedCount -= 1;
+    if (!isOpen) this.#restrictedCount += 1;
+    node[FLAGS] = isOpen ? flags & ~IS_RESTRICTED : flags | IS_RESTRICTED;
   }
 
-  #count(node: Buffer): void {
-    this.#digest = BigInt.asUintN(64, this.#digest + partOf(node));
+  #addToDigest(node: Buffer): void {
+    this.#digest = BigInt.asUintN(64, this.#digest + nodeDigest(node));
   }
 
-  #subtract(node: Buffer): void {
-    this.#digest = BigInt.asUintN(64, this.#digest - partOf(node));
+  #subtractFromDigest(node: Buffer): void {
+    this.#digest = BigInt.asUintN(64, this.#digest - nodeDigest(node));
   }
 
-  #read(place: number): PlacedNode {
-    const node = this.#node(place);
+  #read(slot: number): TreeNode {
+    const node = this.#node(slot);
     return {
-      place,
+      slot,
       created: readLong(node, CZXID),
       modified: readLong(node, MZXID),
       version: node.readInt32BE(VERSION),
@@ -328,13 +328,13 @@ export class DataTree {
     };
   }
 
-  #placeOf(path: Buffer): number {
-    return this.#places.get(hashOf(path, this.#seed)) ?? NO_PLACE;
+  #slotOf(path: Buffer): number {
+    return this.#slots.get(hashOf(path, this.#seed)) ?? NO_SLOT;
   }
 
-  #node(place: number): Buffer {
-    const start = (place % PAGE_NODES) * NODE_BYTES;
-    return (this.#pages[Math.floor(place / PAGE_NODES)] as Buffer).subarray(
+  #node(slot: number): Buffer {
+    const start = (slot % PAGE_NODES) * NODE_BYTES;
+    return (this.#pages[Math.floor(slot / PAGE_NODES)] as Buffer).subarray(
       start,
       start + NODE_BYTES,
     );
@@ -342,17 +342,17 @@ export class DataTree {
 }
 
 /** Returns a node's contribution to the digest. */
-function partOf(node: Buffer): bigint {
+function nodeDigest(node: Buffer): bigint {
   if (((node[FLAGS] as number) & IS_SYSTEM) !== 0) return 0n;
   return BigInt(crc32(node.subarray(0, STAT_BYTES), node.readUInt32LE(CRC)));
 }
 
 function crcOf(path: Buffer, data: Uint8Array): number {
-  return crc32(data, crc32(nameOf(path)));
+  return crc32(data, crc32(digestPathOf(path)));
 }
 
 /** The root's path is "/" in transactions, but empty in snapshots and in the digest. */
-function nameOf(path: Buffer): Buffer {
+function digestPathOf(path: Buffer): Buffer {
   return path.length === 1 ? ROOT : path;
 }
 

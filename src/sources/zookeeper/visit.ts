@@ -1,41 +1,41 @@
 import type { SyncerError } from '../../base/errors/errors.ts';
 import type { Connection } from './connection.ts';
-import type { History, Reading } from './history.ts';
+import type { History, NodeBatch } from './history.ts';
 import type { ObserverEvents } from './observer.ts';
 
 /** Receives everything that an ensemble sends, through either kind of port. */
-export interface Listener extends ObserverEvents {
+export interface EnsembleListener extends ObserverEvents {
   readonly history: History;
   readonly signal: AbortSignal;
   /** A batch of changed nodes, already in the tree. */
-  readonly onReading: (reading: Reading) => void;
+  readonly onBatch: (batch: NodeBatch) => void;
   /**
    * Waits for the destination's checkpoint. After this, no snapshot older than the checkpoint is
    * emitted.
    */
-  readonly meetDestination: () => Promise<void>;
+  readonly waitForCheckpoint: () => Promise<void>;
   /** A problem that does not stop replication. */
   readonly onWarning: (warning: SyncerError) => void;
 }
 
 /** One accepted connection to a server, which delivers the ensemble's changes. */
-export interface Visit {
-  readonly connection: Pick<Connection, 'name' | 'heardMs' | 'received'>;
+export interface Subscription {
+  readonly connection: Pick<Connection, 'name' | 'lastReceivedMs' | 'receivedBytes'>;
   /** The epoch of the ensemble's leader. */
   readonly epoch: number;
   /** Calls the listener until the connection ends. */
   follow(): Promise<never>;
-  leave(): Promise<void>;
+  close(): Promise<void>;
 }
 
 /** A way to follow an ensemble: QuorumPort or ClientPort. */
 export interface Port {
-  readonly way: 'observer' | 'client';
+  readonly role: 'observer' | 'client';
   /**
    * The interval at which an idle server sends something; undefined = the port polls it every
    * second.
    */
   readonly heartbeatMs: number | undefined;
   /** Connects to a server. Leaves nothing open if it fails. */
-  visit(listener: Listener): Promise<Visit>;
+  subscribe(listener: EnsembleListener): Promise<Subscription>;
 }

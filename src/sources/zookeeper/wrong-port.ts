@@ -2,7 +2,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { Address } from './connection.ts';
 import { type ExpectedPort, identifyPort, type PortIdentity } from './identify-port.ts';
 import { resolveAll } from './resolve.ts';
-import type { Listener, Port, Visit } from './visit.ts';
+import type { EnsembleListener, Port, Subscription } from './visit.ts';
 
 const OPTION = { quorum: '--source-endpoints', client: '--source-client-endpoints' } as const;
 const QUORUM_PORTS = 'the quorum ports (the first port of each server.N=host:2888:3888 in zoo.cfg)';
@@ -98,21 +98,21 @@ export class CheckedPort implements Port {
     this.#addresses = addresses;
   }
 
-  get way(): Port['way'] {
-    return this.#port.way;
+  get role(): Port['role'] {
+    return this.#port.role;
   }
 
   get heartbeatMs(): number | undefined {
     return this.#port.heartbeatMs;
   }
 
-  async visit(listener: Listener): Promise<Visit> {
+  async subscribe(listener: EnsembleListener): Promise<Subscription> {
     if (!this.#hasConnected) {
-      const expected = this.way === 'observer' ? 'quorum' : 'client';
+      const expected = this.role === 'observer' ? 'quorum' : 'client';
       await refuseWrongPorts(this.#addresses, expected, listener.signal);
     }
-    const visit = await this.#port.visit(listener);
+    const subscription = await this.#port.subscribe(listener);
     this.#hasConnected = true;
-    return visit;
+    return subscription;
   }
 }

@@ -5,15 +5,15 @@ import { Condition } from '../../base/util/condition.ts';
 import type { RunContext } from '../../config/context.ts';
 import type {
   Backlog,
-  End,
-  GivenUp,
+  ReplicationEnd,
+  RetireResult,
   IncomingSnapshot,
   SourceConsumer,
   SourceContact,
-  SourceStand,
+  SourceProgress,
   SourceStats,
   SourceStream,
-  Steps,
+  SourceEntries,
   StreamIdentity,
 } from '../../mirror/source/stream.ts';
 import type { Checkpoint } from '../../mirror/writer/types.ts';
@@ -23,21 +23,21 @@ import {
   singlePeer,
 } from '../../server/status/source-status.ts';
 import type { PendingSnapshots } from '../../storage/snapshot/pending-snapshots.ts';
-import { ManyKeys } from '../../storage/state/live-ahead.ts';
+import { TooManyKeys } from '../../storage/state/live-ahead.ts';
 import type { State } from '../../storage/state/state.ts';
 import { EnsembleLink } from './ensemble-link.ts';
-import type { ZooKeeperStep } from './entries.ts';
-import { StepQueue } from './entry-queue.ts';
-import { NO_PLACE } from './offline-source.ts';
-import { Stand } from './progress.ts';
-import { findForeign } from './same-as-destination.ts';
-import type { PictureIntakeOptions } from './snapshot-intake.ts';
+import type { ZooKeeperEntry } from './entries.ts';
+import { ZooKeeperEntryQueue } from './entry-queue.ts';
+import { NO_LEARNER_TEXT } from './offline-source.ts';
+import { PingProgress } from './progress.ts';
+import { findDestinationDivergence } from './same-as-destination.ts';
+import type { EnsembleSnapshotIntakeOptions } from './snapshot-intake.ts';
 import type { Port } from './visit.ts';
 
 /** Maximum number of entries that the apply loop reads at a time. */
-const READ_AT_ONCE = 1_000;
+const MAX_READ_ENTRIES = 1_000;
 /** How long to wait for the leader to report its position. */
-const TELL_MS = 5_000;
+const POSITION_TIMEOUT_MS = 5_000;
 
 interface ZooKeeperSourceOptions {
   /** The ID derived for the ensemble, which has none of its own; see identifyEnsemble. */
@@ -45,7 +45,7 @@ interface ZooKeeperSourceOptions {
   /** The observer's server ID. */
   readonly serverId: bigint;
   readonly port: Port;
-  readonly scope: PictureIntakeOptions['scope'];
+  readonly scope: EnsembleSnapshotIntakeOptions['scope'];
   readonly state: State;
   readonly snapshots: PendingSnapshots;
 }
@@ -60,16 +60,16 @@ interface ZooKeeperSourceOptions {
  */
 export class ZooKeeperSource implements SourceStream {
   readonly identity: StreamIdentity;
-  readonly steps: Steps<ZooKeeperStep>;
+  readonly entries: SourceEntries<ZooKeeperEntry>;
   readonly #backlog: Backlog;
   readonly #options: ZooKeeperSourceOptions;
   readonly #consumer: SourceConsumer;
-  readonly #queue = new StepQueue();
+  readonly #queue = new ZooKeeperEntryQueue();
   readonly #link: EnsembleLink;
-  readonly #stand: Stand;
-  #meet: (checkpoint: Checkpoint) => void = () => undefined;
-  readonly #met = new Promise<Checkpoint>(resolve => {
-    this.#meet = resolve;
+  readonly #progress: PingProgress;
+  #resolveCheckpoint: (checkpoint: Checkpoint) => void = () => undefined;
+  readonly #checkpoint = new Promise<Checkpoint>(resolve => {
+    this.#resolveCheckpoint = resolve;
   });
   readonly #advanced = new Condition();
   #committed = 0;
@@ -85,37 +85,37 @@ export class ZooKeeperSource implements SourceStream {
       scope,
       snapshots,
       known: state,
-      checkpoint: () => this.#met,
-      findForeign: (snapshot, tree, checkpoint) =>
-        findForeign(context, snapshot, tree, checkpoint, consumer.signal),
+      checkpoint: () => this.#checkpoint,
+      findDestinationDivergence: (snapshot, tree, checkpoint) =>
+        findDestinationDivergence(context, snapshot, tree, checkpoint, consumer.signal),
       signal: consumer.signal,
       waitingBytes: () => this.#queue.bytes,
-      makeRoom: () => this.#queue.drop(state.durable.index),
-      onStep: step => {
-        this.#queue.push(step);
+      trimQueue: () => this.#queue.drop(state.durable.index),
+      onEntry: entry => {
+        this.#queue.push(entry);
         this.#commit();
       },
-      onSnapshot: () => this.#queue.cut(this.#link.history.committed),
-      onSettled: () => this.#commit(),
-      onPicture: index => this.#pictured(index),
+      onSnapshot: () => this.#queue.truncateAfter(this.#link.history.committed),
+      onSynced: () => this.#commit(),
+      onSnapshotReady: index => this.#onSnapshotReady(index),
       onPing: zxid => {
         // Until the snapshot is verified, the ping may be from a different ensemble, so it must not
         // satisfy a barrier.
-        if (this.#link.isPictureComing) this.#ahead(zxid);
-        else this.#stand.told(zxid);
+        if (this.#link.isSnapshotPending) this.#recordAhead(zxid);
+        else this.#progress.recordPing(zxid);
       },
-      onAhead: zxid => this.#ahead(zxid),
+      onAhead: zxid => this.#recordAhead(zxid),
       onFailed: consumer.onFailed,
     });
-    this.#stand = new Stand({
+    this.#progress = new PingProgress({
       received: () => this.#link.history.zxid,
-      onTold: consumer.onStand,
-      isResponsive: () => this.#link.isResponsive(Math.max(TELL_MS, 2 * (port.heartbeatMs ?? 0))),
+      onProgress: consumer.onSourceProgress,
+      isResponsive: () => this.#link.isResponsive(Math.max(POSITION_TIMEOUT_MS, 2 * (port.heartbeatMs ?? 0))),
     });
     const queue = this.#queue;
-    this.steps = {
-      read: async (from, to) => queue.read(from, to, READ_AT_ONCE),
-      decide: step => decide(step, state),
+    this.entries = {
+      read: async (from, to) => queue.read(from, to, MAX_READ_ENTRIES),
+      decide: entry => decide(entry, state),
     };
     this.#backlog = {
       durableIndex: 0,
@@ -130,8 +130,8 @@ export class ZooKeeperSource implements SourceStream {
     return this.#committed;
   }
 
-  get progress(): SourceStand {
-    return this.#stand;
+  get progress(): SourceProgress {
+    return this.#progress;
   }
 
   get contact(): SourceContact {
@@ -139,7 +139,7 @@ export class ZooKeeperSource implements SourceStream {
   }
 
   get incomingSnapshot(): IncomingSnapshot | undefined {
-    return this.#link.isPictureComing ? { progress: this.#link.progress } : undefined;
+    return this.#link.isSnapshotPending ? { progress: this.#link.progress } : undefined;
   }
 
   stats(): SourceStats {
@@ -147,7 +147,7 @@ export class ZooKeeperSource implements SourceStream {
       received: this.#link.history.zxid,
       receivedBytes: this.#link.receivedBytes,
       backlog: this.#backlog,
-      isBacklogFull: this.#link.isWaitingForRoom,
+      isBacklogFull: this.#link.isWaitingForSpace,
       status: this.#status,
       sections: this.#sections,
       totals: this.#totals,
@@ -181,17 +181,17 @@ export class ZooKeeperSource implements SourceStream {
 
   get #sections(): SourceSections {
     const { history, snapshots } = this.#link;
-    const { tree, proven, unproven, mismatches, digestDiffers } = history;
+    const { tree, digestMatches, withoutDigest, digestMismatches, digestDiffers } = history;
     return {
       zookeeper: {
-        way: this.#options.port.way,
+        way: this.#options.port.role,
         nodes: tree.size,
         sessions: tree.sessions.size,
-        closed_nodes: tree.closed,
-        digests_equal: proven,
-        digest_mismatches: mismatches,
+        closed_nodes: tree.restrictedCount,
+        digests_equal: digestMatches,
+        digest_mismatches: digestMismatches,
         digest_differs: digestDiffers,
-        without_digest: unproven,
+        without_digest: withoutDigest,
         snapshots,
       },
     };
@@ -200,9 +200,9 @@ export class ZooKeeperSource implements SourceStream {
   get #totals(): SourceStats['totals'] {
     const { history, snapshots, receivedBytes } = this.#link;
     return [
-      ['etcd_syncer_zookeeper_proven_total', history.proven],
-      ['etcd_syncer_zookeeper_unproven_total', history.unproven],
-      ['etcd_syncer_zookeeper_digest_mismatches_total', history.mismatches],
+      ['etcd_syncer_zookeeper_proven_total', history.digestMatches],
+      ['etcd_syncer_zookeeper_unproven_total', history.withoutDigest],
+      ['etcd_syncer_zookeeper_digest_mismatches_total', history.digestMismatches],
       ['etcd_syncer_zookeeper_snapshots_total', snapshots],
       ['etcd_syncer_peer_received_bytes_total', receivedBytes],
     ];
@@ -221,11 +221,11 @@ export class ZooKeeperSource implements SourceStream {
 
   holds({ index }: Position): boolean {
     // Entries that follow a pending snapshot are useless without it.
-    return !this.#link.isPictureComing && this.#queue.has(index);
+    return !this.#link.isSnapshotPending && this.#queue.has(index);
   }
 
   async verify(checkpoint: Checkpoint): Promise<void> {
-    this.#meet(checkpoint);
+    this.#resolveCheckpoint(checkpoint);
     const { seeding, keepsForeign = false } = checkpoint;
     if (seeding === undefined || keepsForeign || !this.#options.scope.hasChanged) return;
     // Wait for the first snapshot: comparing the destination with the old state would delete the
@@ -238,37 +238,37 @@ export class ZooKeeperSource implements SourceStream {
   }
 
   async barrier(timeoutMs: number, signal: AbortSignal): Promise<number | undefined> {
-    return await this.#stand.next(timeoutMs, signal);
+    return await this.#progress.barrier(timeoutMs, signal);
   }
 
-  async retire({ index }: End, signal: AbortSignal): Promise<GivenUp> {
-    const told = await this.barrier(TELL_MS, signal);
-    const missed = told === undefined ? undefined : this.#queue.writesAfter(index);
-    return { text: NO_PLACE, missed };
+  async retire({ index }: ReplicationEnd, signal: AbortSignal): Promise<RetireResult> {
+    const sourceIndex = await this.barrier(POSITION_TIMEOUT_MS, signal);
+    const missed = sourceIndex === undefined ? undefined : this.#queue.writesAfter(index);
+    return { text: NO_LEARNER_TEXT, missed };
   }
 
   async writesAfter(index: number): Promise<number | undefined> {
     return this.#queue.writesAfter(index);
   }
 
-  #ahead(zxid: number): void {
-    const here = Math.max(this.#committed, this.#options.state.resolved.index);
+  #recordAhead(zxid: number): void {
+    const localIndex = Math.max(this.#committed, this.#options.state.resolved.index);
     // The start of an epoch is not a transaction.
-    if (zxid > here && zxid % 2 ** 32 !== 0) this.#stand.ahead(zxid);
+    if (zxid > localIndex && zxid % 2 ** 32 !== 0) this.#progress.recordAhead(zxid);
   }
 
   /** Makes received transactions readable, unless they have to wait for a pending snapshot. */
   #commit(): void {
     const { committed } = this.#link.history;
-    if (this.#link.isPictureComing || committed <= this.#committed) return;
+    if (this.#link.isSnapshotPending || committed <= this.#committed) return;
     this.#committed = committed;
     this.#consumer.onCommitted(committed);
     this.#advanced.notify();
   }
 
-  #pictured(index: number): void {
+  #onSnapshotReady(index: number): void {
     this.#queue.drop(index);
-    this.#consumer.onPicture();
+    this.#consumer.onSnapshotReady();
     this.#committed = Math.max(index, this.#link.history.committed);
     this.#consumer.onCommitted(this.#committed);
     this.#advanced.notify();
@@ -279,11 +279,11 @@ export class ZooKeeperSource implements SourceStream {
  * Computes an entry's changes synchronously, unless a session has so many nodes that reading them
  * would block the event loop.
  */
-function decide(step: ZooKeeperStep, state: State): Applied | Promise<Applied> {
+function decide(entry: ZooKeeperEntry, state: State): Applied | Promise<Applied> {
   try {
-    return step.changes(state);
+    return entry.changes(state);
   } catch (error) {
-    if (!(error instanceof ManyKeys)) throw error;
-    return state.readAhead(error).then(() => decide(step, state));
+    if (!(error instanceof TooManyKeys)) throw error;
+    return state.readAhead(error).then(() => decide(entry, state));
   }
 }

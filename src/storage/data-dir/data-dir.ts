@@ -5,11 +5,11 @@ import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts'
 import { type DirectoryLock, lockDirectory } from '../log/lock.ts';
 import { readLogCluster } from '../log/recover.ts';
 import { PendingSnapshots } from '../snapshot/pending-snapshots.ts';
-import { IDENTITY, type Identity } from './identity.ts';
-import { type KnownVersions, VERSIONS } from './known-versions.ts';
-import { LastHeard } from './last-heard.ts';
-import { SETTLED, type SettledEntries } from './resolved-entries.ts';
-import { type Format, LINE, SeatNotes, Slot } from './slot.ts';
+import { IDENTITY_FORMAT, type Identity } from './identity.ts';
+import { type KnownVersions, VERSIONS_FORMAT } from './known-versions.ts';
+import { TimestampFile } from './last-heard.ts';
+import { SETTLED_FORMAT, type SettledEntries } from './resolved-entries.ts';
+import { type FileFormat, LINE_FORMAT, LearnerMarkers, AtomicFile } from './slot.ts';
 
 /*
  * The layout of the data directory. Read this file first, then storage.ts. A directory written by
@@ -52,12 +52,12 @@ const NAMES = {
 export const ADMIN_SOCKET = 'admin.sock';
 
 /** Prefixes of file names that end with a cluster ID or a learner's member ID. */
-const FORMER_STATE = 'former-state-';
-const SEAT_LEFT = 'seat-left-';
-const SEAT_PROMOTED = 'seat-promoted-';
+const FORMER_STATE_PREFIX = 'former-state-';
+const LEFT_MARKER_PREFIX = 'seat-left-';
+const PROMOTED_MARKER_PREFIX = 'seat-promoted-';
 
-/** A history is identified by a Unix time in milliseconds; see `judgeHistory`. */
-const HISTORY: Format<number> = {
+/** A history is identified by a Unix time in milliseconds; see `validateHistory`. */
+const HISTORY_FORMAT: FileFormat<number> = {
   parse: text => {
     if (/^\d+\s*$/.test(text) && Number.isSafeInteger(Number(text))) return Number(text);
     throw new Error('it does not contain a valid history ID');
@@ -91,7 +91,7 @@ export class DataDir {
       await mkdir(this.path, { recursive: true, mode: 0o700 });
       const lock = await lockDirectory(this.path);
       try {
-        await this.#removeBrokenOff();
+        await this.#removeIncomplete();
       } catch (error) {
         await lock.release();
         throw error;
@@ -110,101 +110,101 @@ export class DataDir {
 
   /** The raft log: received entries and the hard state. */
   get log(): string {
-    return this.#at('log');
+    return this.#pathOf('log');
   }
 
   /** With --source=watch: the log of received revisions. */
   get watch(): string {
-    return this.#at('watch');
+    return this.#pathOf('watch');
   }
 
   /** The source's state, as far as the destination has it. */
   get state(): string {
-    return this.#at('state');
+    return this.#pathOf('state');
   }
 
   /** Snapshots from the leader that have not been loaded yet. */
   get snapshots(): string {
-    return this.#at('snapshots');
+    return this.#pathOf('snapshots');
   }
 
   /**
    * Key snapshots, built locally for sources that send no database file, that have not been loaded
    * yet.
    */
-  get pictures(): string {
-    return this.#at('pictures');
+  get keySnapshots(): string {
+    return this.#pathOf('pictures');
   }
 
   /** User and role changes that were not replicated. */
   get heldAuth(): string {
-    return this.#at('heldAuth');
+    return this.#pathOf('heldAuth');
   }
 
   /** Files from a former history, moved here to be deleted. */
   get former(): string {
-    return this.#at('former');
+    return this.#pathOf('former');
   }
 
   /** With --ha: the copy of the state that is being sent to a passive instance. */
   get stateCopy(): string {
-    return this.#at('stateCopy');
+    return this.#pathOf('stateCopy');
   }
 
   /** With --ha: the copy of the active instance's state that is being received. */
   get stateReceived(): string {
-    return this.#at('stateReceived');
+    return this.#pathOf('stateReceived');
   }
 
   /**
    * The state from a cluster's former history, kept until the destination has been resynchronized.
    */
   formerStateOf(clusterId: bigint): string {
-    return join(this.path, `${FORMER_STATE}${clusterId.toString(16)}`);
+    return join(this.path, `${FORMER_STATE_PREFIX}${clusterId.toString(16)}`);
   }
 
   async findFormerState(): Promise<{ dir: string; clusterId: string } | undefined> {
-    const name = (await readdir(this.path)).find(one => one.startsWith(FORMER_STATE));
+    const name = (await readdir(this.path)).find(entry => entry.startsWith(FORMER_STATE_PREFIX));
     if (name === undefined) return undefined;
-    return { dir: join(this.path, name), clusterId: name.slice(FORMER_STATE.length) };
+    return { dir: join(this.path, name), clusterId: name.slice(FORMER_STATE_PREFIX.length) };
   }
 
   /** The learner that the directory belongs to. */
-  get identity(): Slot<Identity> {
-    return this.#slot('identity', IDENTITY);
+  get identity(): AtomicFile<Identity> {
+    return this.#file('identity', IDENTITY_FORMAT);
   }
 
   /**
-   * The source history that the directory belongs to (see `judgeHistory`). A missing file means the
+   * The source history that the directory belongs to (see `validateHistory`). A missing file means the
    * first one.
    */
-  get history(): Slot<number> {
-    return this.#slot('history', HISTORY);
+  get history(): AtomicFile<number> {
+    return this.#file('history', HISTORY_FORMAT);
   }
 
   /** Present if replication stopped because the source lost committed entries. Holds the reason. */
-  get sourceDiverged(): Slot<string> {
-    return this.#slot('sourceDiverged', LINE);
+  get sourceDiverged(): AtomicFile<string> {
+    return this.#file('sourceDiverged', LINE_FORMAT);
   }
 
   /** With --mode=replica: the mapping from source entries to positions in the standby's log. */
   get standby(): string {
-    return this.#at('standby');
+    return this.#pathOf('standby');
   }
 
   /** With --mode=replica: the standby's own snapshot, while a failover cancels its watches. */
   get standbySnapshot(): string {
-    return this.#at('standbySnapshot');
+    return this.#pathOf('standbySnapshot');
   }
 
   /** With --mode=replica: the difference that was found between the source and the standby. */
-  get standbyDiverged(): Slot<string> {
-    return this.#slot('standbyDiverged', LINE);
+  get standbyDiverged(): AtomicFile<string> {
+    return this.#file('standbyDiverged', LINE_FORMAT);
   }
 
   /** With --mode=replica: present once the standby is promoted and elects its own leader. */
-  get standbyPromoted(): Slot<string> {
-    return this.#slot('standbyPromoted', LINE);
+  get standbyPromoted(): AtomicFile<string> {
+    return this.#file('standbyPromoted', LINE_FORMAT);
   }
 
   /**
@@ -212,40 +212,40 @@ export class DataDir {
    * them.
    */
   get ensembleScope(): string {
-    return this.#at('ensembleScope');
+    return this.#pathOf('ensembleScope');
   }
 
   /** The members' last known etcd versions, which determine what an entry does. */
-  get sourceVersions(): Slot<KnownVersions> {
-    return this.#slot('sourceVersions', VERSIONS);
+  get sourceVersions(): AtomicFile<KnownVersions> {
+    return this.#file('sourceVersions', VERSIONS_FORMAT);
   }
 
   /** The readings chosen for ambiguous entries. */
-  get settledReadings(): Slot<SettledEntries> {
-    return this.#slot('settledReadings', SETTLED);
+  get settledReadings(): AtomicFile<SettledEntries> {
+    return this.#file('settledReadings', SETTLED_FORMAT);
   }
 
   /** The time of the last contact with the source. */
-  get sourceHeard(): LastHeard {
-    return new LastHeard(this.#at('sourceHeard'));
+  get lastContact(): TimestampFile {
+    return new TimestampFile(this.#pathOf('sourceHeard'));
   }
 
   /** The last time this instance had everything that the source had committed. */
-  get sourceLevel(): LastHeard {
-    return new LastHeard(this.#at('sourceLevel'));
+  get lastCaughtUp(): TimestampFile {
+    return new TimestampFile(this.#pathOf('sourceLevel'));
   }
 
   /** Learners that `leave` removed permanently. */
-  get seatsLeft(): SeatNotes {
-    return new SeatNotes(join(this.path, SEAT_LEFT), 'given up by `etcd-syncer leave`');
+  get leftLearners(): LearnerMarkers {
+    return new LearnerMarkers(join(this.path, LEFT_MARKER_PREFIX), 'given up by `etcd-syncer leave`');
   }
 
   /**
    * Learners that were promoted to voter. A tool that promotes every learner would promote a
    * replacement too, and each time the source would briefly depend on etcd-syncer's vote.
    */
-  get seatsPromoted(): SeatNotes {
-    return new SeatNotes(join(this.path, SEAT_PROMOTED), 'made a voter of the source');
+  get promotedLearners(): LearnerMarkers {
+    return new LearnerMarkers(join(this.path, PROMOTED_MARKER_PREFIX), 'made a voter of the source');
   }
 
   /**
@@ -264,39 +264,39 @@ export class DataDir {
    * call. The ID lasts as long as the directory, because the entries that a learner acknowledged
    * exist in that directory only.
    */
-  async replicaId(): Promise<string> {
-    const slot = this.#slot('replicaId', LINE);
-    const found = await slot.read();
+  async instanceId(): Promise<string> {
+    const file = this.#file('replicaId', LINE_FORMAT);
+    const found = await file.read();
     if (found !== undefined && /^[0-9a-f-]{36}$/.test(found)) return found;
-    const made = randomUUID();
-    await slot.write(made);
-    return made;
+    const created = randomUUID();
+    await file.write(created);
+    return created;
   }
 
   /** Returns true if etcd-syncer created the file or folder with this name. */
-  isOurs(name: string): boolean {
-    const isNote = name.startsWith(SEAT_LEFT) || name.startsWith(SEAT_PROMOTED);
-    return isNote || Object.values(NAMES).some(ours => name === ours);
+  ownsFile(name: string): boolean {
+    const isMarker = name.startsWith(LEFT_MARKER_PREFIX) || name.startsWith(PROMOTED_MARKER_PREFIX);
+    return isMarker || Object.values(NAMES).some(owned => name === owned);
   }
 
   /**
    * Removes partial state copies, partial snapshots and files from a former history, which may have
    * filled the disk.
    */
-  async #removeBrokenOff(): Promise<void> {
+  async #removeIncomplete(): Promise<void> {
     for (const dir of [this.stateCopy, this.stateReceived, this.former])
       await rm(dir, { recursive: true, force: true });
-    const there = await readdir(this.path);
-    for (const dir of [this.snapshots, this.pictures])
-      if (there.includes(basename(dir))) await PendingSnapshots.open(dir);
+    const names = await readdir(this.path);
+    for (const dir of [this.snapshots, this.keySnapshots])
+      if (names.includes(basename(dir))) await PendingSnapshots.open(dir);
   }
 
-  #at(name: keyof typeof NAMES): string {
+  #pathOf(name: keyof typeof NAMES): string {
     return join(this.path, NAMES[name]);
   }
 
-  #slot<Value>(name: keyof typeof NAMES, format: Format<Value>): Slot<Value> {
-    return new Slot(this.#at(name), format);
+  #file<Value>(name: keyof typeof NAMES, format: FileFormat<Value>): AtomicFile<Value> {
+    return new AtomicFile(this.#pathOf(name), format);
   }
 }
 

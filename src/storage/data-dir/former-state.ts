@@ -2,7 +2,7 @@ import { mkdir, readdir, rename, rm, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
-import { lackOfRoom } from '../../base/util/files.ts';
+import { diskSpaceShortage } from '../../base/util/files.ts';
 import { State } from '../state/state.ts';
 import type { TableReader } from '../state/state-tables.ts';
 import type { DataDir } from './data-dir.ts';
@@ -30,7 +30,7 @@ export class FormerState {
    * destination has not been resynchronized since, so the newer state says little about its
    * contents.
    */
-  async keep(clusterId: bigint): Promise<void> {
+  async moveAside(clusterId: bigint): Promise<void> {
     const { path, state } = this.#dataDir;
     if ((await this.#dataDir.findFormerState()) !== undefined) return;
     if (!(await readdir(path)).includes(basename(state))) return;
@@ -46,7 +46,7 @@ export class FormerState {
     const files = await readdir(dir, { recursive: true });
     const sizes = await Promise.all(files.map(async file => (await stat(join(dir, file))).size));
     const bytes = sizes.reduce((sum, size) => sum + size, 0);
-    if ((await lackOfRoom(dir, NEEDED_STATES * bytes)) !== undefined) await this.drop();
+    if ((await diskSpaceShortage(dir, NEEDED_STATES * bytes)) !== undefined) await this.drop();
   }
 
   /** Returns undefined if there is no readable former state. */
@@ -94,16 +94,16 @@ export async function emptyDataDir(dataDir: DataDir): Promise<void> {
 async function empty(dataDir: DataDir, clusterId: bigint | undefined): Promise<void> {
   const { path, former, log, watch, identity } = dataDir;
   const state = new FormerState(dataDir);
-  if (clusterId !== undefined) await state.keep(clusterId);
+  if (clusterId !== undefined) await state.moveAside(clusterId);
   await mkdir(former, { recursive: true, mode: 0o700 });
-  const there = await readdir(path);
-  const ours = there.filter(name => dataDir.isOurs(name) && name !== basename(former));
+  const names = await readdir(path);
+  const owned = names.filter(name => dataDir.ownsFile(name) && name !== basename(former));
   // Move the files that identify the source last, so that a crash never leaves a state without
   // them.
   const last = [log, watch, identity.path]
     .map(file => basename(file))
-    .filter(name => ours.includes(name));
-  for (const name of [...ours.filter(other => !last.includes(other)), ...last]) {
+    .filter(name => owned.includes(name));
+  for (const name of [...owned.filter(other => !last.includes(other)), ...last]) {
     await rm(join(former, name), { recursive: true, force: true });
     await rename(join(path, name), join(former, name));
   }

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { HEX_ID } from '../../base/util/stored-json.ts';
-import type { Format } from './slot.ts';
+import type { FileFormat } from './slot.ts';
 
 /** The source and the learner that a data directory belongs to. */
 export interface Identity {
@@ -12,11 +12,11 @@ export interface Identity {
 }
 
 /** The parts of a learner's membership that its identity is built from. */
-interface TakenSeat extends Omit<Identity, 'sourcePeers'> {
+interface AcquiredMembership extends Omit<Identity, 'sourcePeers'> {
   readonly others: readonly { readonly peerUrls: readonly string[] }[];
 }
 
-export function identityOf({ clusterId, memberId, peerUrls, others }: TakenSeat): Identity {
+export function identityOf({ clusterId, memberId, peerUrls, others }: AcquiredMembership): Identity {
   const sourcePeers = others.flatMap(member => member.peerUrls);
   return { clusterId, memberId, peerUrls, sourcePeers };
 }
@@ -28,7 +28,7 @@ const STORED = z.object({
   source_peers: z.array(z.string()).default([]),
 });
 
-export const IDENTITY: Format<Identity> = {
+export const IDENTITY_FORMAT: FileFormat<Identity> = {
   parse: text => {
     const fields = STORED.safeParse(JSON.parse(text)).data;
     if (fields === undefined) throw new Error('it does not contain a valid learner identity');

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import type { Format } from './slot.ts';
+import type { FileFormat } from './slot.ts';
 
 /** The current and previous etcd versions of the source's members, one per member. */
 export interface KnownVersions {
@@ -22,7 +22,7 @@ const format = z.union([
  * The versions are stored because entries must be interpreted while the source is unreachable, even
  * after a restart.
  */
-export const VERSIONS: Format<KnownVersions> = {
+export const VERSIONS_FORMAT: FileFormat<KnownVersions> = {
   parse: text => format.parse(JSON.parse(text)),
   print: known => JSON.stringify({ ...known, now: [...known.now].sort() }),
 };

@@ -1,8 +1,8 @@
 import { readFile, stat, utimes, writeFile } from 'node:fs/promises';
 
-const EVERY_MS = 1_000;
+const WRITE_INTERVAL_MS = 1_000;
 /** The stored rate is rewritten only if it changes by more than one part in this many. */
-const RATE_SHARE = 4;
+const RATE_TOLERANCE_DIVISOR = 4;
 /** The largest backward step expected of a synchronized clock. */
 const CLOCK_STEP_MS = 2_000;
 
@@ -11,9 +11,9 @@ const CLOCK_STEP_MS = 2_000;
  * accurate to one second. A promotion that runs after this process has exited uses it to report the
  * window in which writes may have been lost.
  */
-export class LastHeard {
+export class TimestampFile {
   readonly #path: string;
-  #keptMs = Number.NEGATIVE_INFINITY;
+  #lastWriteMs = Number.NEGATIVE_INFINITY;
   #rate = 0;
 
   constructor(path: string) {
@@ -27,10 +27,10 @@ export class LastHeard {
    * @param rate entries per second committed by the source, stored as the file's content when it
    *   changes
    */
-  note(agoMs = 0, rate = 0): void {
+  record(agoMs = 0, rate = 0): void {
     const now = performance.now();
-    if (now - this.#keptMs < EVERY_MS) return;
-    this.#keptMs = now;
+    if (now - this.#lastWriteMs < WRITE_INTERVAL_MS) return;
+    this.#lastWriteMs = now;
     const time = new Date(Date.now() - agoMs);
     const touch = (): Promise<void> => utimes(this.#path, time, time);
     const write = async (): Promise<void> => {
@@ -38,8 +38,8 @@ export class LastHeard {
       await writeFile(this.#path, String(Math.ceil(rate)), { mode: 0o600 });
       await touch();
     };
-    const isOther = Math.abs(rate - this.#rate) > this.#rate / RATE_SHARE;
-    (isOther ? write() : touch().catch(write)).catch(() => undefined);
+    const hasRateChanged = Math.abs(rate - this.#rate) > this.#rate / RATE_TOLERANCE_DIVISOR;
+    (hasRateChanged ? write() : touch().catch(write)).catch(() => undefined);
   }
 
   /**

@@ -34,7 +34,7 @@ export class LogSpace {
    * Call when an append is dropped. Reports LOG_FULL once while the log stays full, and trims
    * again, because the most recently confirmed entries may not have been durable at the last trim.
    */
-  full(): void {
+  handleFull(): void {
     const { log, state, maxBytes, errors, onFailed } = this.#options;
     if (!this.#isFull) {
       errors.report(new SyncerError('LOG_FULL', `the local log has reached its limit of ${maxBytes} bytes`));

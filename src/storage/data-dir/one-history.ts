@@ -1,10 +1,10 @@
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { DataDir } from './data-dir.ts';
-import type { Slot } from './slot.ts';
+import type { AtomicFile } from './slot.ts';
 
 /** Delay before reading the source's commit index a second time. */
-const AGAIN_MS = 5_000;
+const RECHECK_MS = 5_000;
 
 /**
  * Runs `follow`, unless the source was previously found to have lost committed entries. That
@@ -14,20 +14,20 @@ const AGAIN_MS = 5_000;
  *
  * @param notify informs the other instances once the finding is stored locally. Must not reject.
  */
-export async function inOneHistory(
+export async function followUnlessDiverged(
   dataDir: DataDir,
   follow: () => Promise<void>,
-  tell: (reason: string) => Promise<void>,
+  notify: (reason: string) => Promise<void>,
 ): Promise<void> {
-  const before = await readDivergence(dataDir);
-  if (before !== undefined) throw before;
+  const stored = await readDivergence(dataDir);
+  if (stored !== undefined) throw stored;
   try {
     await follow();
   } catch (error) {
     const { code, message } = toSyncerError(error);
     if (code === 'SOURCE_HISTORY_DIVERGED') {
-      await note(dataDir.sourceDiverged, message);
-      await tell(message);
+      await recordDivergence(dataDir.sourceDiverged, message);
+      await notify(message);
     }
     throw error;
   }
@@ -40,16 +40,16 @@ export async function inOneHistory(
  *
  * @param readCommit returns the source's commit index, or undefined if the source never answered
  */
-export async function historyLost(
+export async function detectLostHistory(
   index: number,
-  ask: () => Promise<number | undefined>,
+  readCommit: () => Promise<number | undefined>,
   signal: AbortSignal,
 ): Promise<SyncerError | undefined> {
-  if (((await ask()) ?? index) >= index) return undefined;
-  await pause(AGAIN_MS, signal);
-  const told = (await ask()) ?? index;
-  if (told >= index) return undefined;
-  const text = `the source has only committed up to entry ${told}, but the destination already has entry ${index}`;
+  if (((await readCommit()) ?? index) >= index) return undefined;
+  await pause(RECHECK_MS, signal);
+  const commit = (await readCommit()) ?? index;
+  if (commit >= index) return undefined;
+  const text = `the source has only committed up to entry ${commit}, but the destination already has entry ${index}`;
   return new SyncerError('SOURCE_HISTORY_DIVERGED', text);
 }
 
@@ -62,9 +62,9 @@ export async function readDivergence({
   return new SyncerError('SOURCE_HISTORY_DIVERGED', `${sourceDiverged.path}: ${reason}`);
 }
 
-async function note(slot: Slot<string>, reason: string): Promise<void> {
+async function recordDivergence(file: AtomicFile<string>, reason: string): Promise<void> {
   try {
-    await slot.write(reason);
+    await file.write(reason);
   } catch (cause) {
     const text = `${reason}; do not restart etcd-syncer, because this could not be recorded: ${errorText(cause)}`;
     throw new SyncerError('SOURCE_HISTORY_DIVERGED', text, {}, { cause });

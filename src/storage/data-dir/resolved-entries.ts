@@ -1,10 +1,10 @@
-import type { Format, Slot } from './slot.ts';
+import type { FileFormat, AtomicFile } from './slot.ts';
 
 /**
  * Number of readings kept for entries that this instance will never replay. A passive instance may
  * still need them.
  */
-const KEPT_FOR_STANDBYS = 1_000;
+const KEPT_FOR_PASSIVE_INSTANCES = 1_000;
 
 /**
  * Stores the reading (the interpretation) chosen for each ambiguous entry, in a small file in the
@@ -12,18 +12,18 @@ const KEPT_FOR_STANDBYS = 1_000;
  * the destination got, whatever the members would answer by then.
  */
 export class SettledReadings {
-  readonly #slot: Slot<SettledEntries>;
+  readonly #file: AtomicFile<SettledEntries>;
   #entries: SettledEntries;
   #byIndex: ReadonlyMap<number, SettledReading>;
 
-  constructor(slot: Slot<SettledEntries>, entries: SettledEntries = NONE) {
-    this.#slot = slot;
+  constructor(file: AtomicFile<SettledEntries>, entries: SettledEntries = NONE) {
+    this.#file = file;
     this.#entries = entries;
     this.#byIndex = byIndex(entries);
   }
 
-  static async open(slot: Slot<SettledEntries>): Promise<SettledReadings> {
-    return new SettledReadings(slot, await slot.read());
+  static async open(file: AtomicFile<SettledEntries>): Promise<SettledReadings> {
+    return new SettledReadings(file, await file.read());
   }
 
   /** All stored readings, for passive instances. Each change creates a new object. */
@@ -32,7 +32,7 @@ export class SettledReadings {
   }
 
   /** Returns the reading chosen for an entry, or undefined if it was never settled. */
-  of(index: number, term: number): string | undefined {
+  get(index: number, term: number): string | undefined {
     const settled = this.#byIndex.get(index);
     return settled?.term === term ? settled.reading : undefined;
   }
@@ -40,10 +40,10 @@ export class SettledReadings {
   /**
    * Adds a reading durably. Of the readings up to index `durable`, only the most recent are kept.
    */
-  async keep(settled: SettledReading, durable: number): Promise<void> {
+  async add(settled: SettledReading, durable: number): Promise<void> {
     const { forgotten, readings } = this.#entries;
     const past = readings.filter(({ index }) => index <= durable);
-    const dropped = past.slice(0, -KEPT_FOR_STANDBYS);
+    const dropped = past.slice(0, -KEPT_FOR_PASSIVE_INSTANCES);
     await this.replace({
       forgotten: dropped.at(-1)?.index ?? forgotten,
       readings: [...readings.slice(dropped.length), settled],
@@ -52,7 +52,7 @@ export class SettledReadings {
 
   /** Durably replaces all readings, for example with those of the active instance. */
   async replace(entries: SettledEntries): Promise<void> {
-    await this.#slot.write(entries);
+    await this.#file.write(entries);
     this.#entries = entries;
     this.#byIndex = byIndex(entries);
   }
@@ -79,11 +79,11 @@ interface SettledReading {
 
 const NONE: SettledEntries = { forgotten: 0, readings: [] };
 
-export const SETTLED: Format<SettledEntries> = {
+export const SETTLED_FORMAT: FileFormat<SettledEntries> = {
   parse: text => {
-    const kept = JSON.parse(text);
+    const stored = JSON.parse(text);
     // The older format is a plain list of readings.
-    return Array.isArray(kept) ? { forgotten: 0, readings: kept } : kept;
+    return Array.isArray(stored) ? { forgotten: 0, readings: stored } : stored;
   },
   print: entries => `${JSON.stringify(entries)}\n`,
 };

@@ -1,26 +1,26 @@
 import { access } from 'node:fs/promises';
 import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
-import { readIfThere, replaceFile } from '../../base/util/files.ts';
+import { readIfExists, replaceFile } from '../../base/util/files.ts';
 
 /** Converts between a value and the text of its file. */
-export interface Format<Value> {
+export interface FileFormat<Value> {
   /** Throws if the text is not a valid value. */
   readonly parse: (text: string) => Value;
   readonly print: (value: Value) => string;
 }
 
 /** A string followed by a newline. */
-export const LINE: Format<string> = { parse: text => text.trim(), print: text => `${text}\n` };
+export const LINE_FORMAT: FileFormat<string> = { parse: text => text.trim(), print: text => `${text}\n` };
 
 /**
  * A small file that is replaced atomically: after a crash it holds either the old value or the new
  * one.
  */
-export class Slot<Value> {
+export class AtomicFile<Value> {
   readonly path: string;
-  readonly #format: Format<Value>;
+  readonly #format: FileFormat<Value>;
 
-  constructor(path: string, format: Format<Value>) {
+  constructor(path: string, format: FileFormat<Value>) {
     this.path = path;
     this.#format = format;
   }
@@ -30,15 +30,15 @@ export class Slot<Value> {
    */
   async read(): Promise<Value | undefined> {
     try {
-      const text = await readIfThere(this.path);
+      const text = await readIfExists(this.path);
       return text === undefined ? undefined : this.#format.parse(text);
     } catch (cause) {
-      throw failed('read', this.path, cause);
+      throw fileError('read', this.path, cause);
     }
   }
 
-  async change(value: Value): Promise<void> {
-    const text = await readIfThere(this.path).catch(() => undefined);
+  async writeIfChanged(value: Value): Promise<void> {
+    const text = await readIfExists(this.path).catch(() => undefined);
     if (text !== this.#format.print(value)) await this.write(value);
   }
 
@@ -47,7 +47,7 @@ export class Slot<Value> {
     try {
       await replaceFile(this.path, this.#format.print(value));
     } catch (cause) {
-      throw failed('write', this.path, cause);
+      throw fileError('write', this.path, cause);
     }
   }
 }
@@ -56,7 +56,7 @@ export class Slot<Value> {
  * A set of learner IDs, stored as one marker file each. The ID is in the file name because a
  * command may run as a different user than the service, which then cannot read the file's content.
  */
-export class SeatNotes {
+export class LearnerMarkers {
   readonly #prefix: string;
   readonly #text: string;
 
@@ -77,16 +77,16 @@ export class SeatNotes {
       return true;
     } catch (cause) {
       if (systemCode(cause) === 'ENOENT') return false;
-      throw failed('check for', path, cause);
+      throw fileError('check for', path, cause);
     }
   }
 
   /** Resolves once the marker is durable. Throws DATA_DIR. */
   async add(memberId: bigint): Promise<void> {
-    await new Slot(this.pathOf(memberId), LINE).write(this.#text);
+    await new AtomicFile(this.pathOf(memberId), LINE_FORMAT).write(this.#text);
   }
 }
 
-function failed(what: string, path: string, cause: unknown): SyncerError {
-  return new SyncerError('DATA_DIR', `could not ${what} ${path}: ${errorText(cause)}`, {}, { cause });
+function fileError(action: string, path: string, cause: unknown): SyncerError {
+  return new SyncerError('DATA_DIR', `could not ${action} ${path}: ${errorText(cause)}`, {}, { cause });
 }

@@ -11,10 +11,10 @@ import { SettledReadings } from './resolved-entries.ts';
 
 const SEGMENT_BYTES = 64 * 1024 * 1024;
 /** Disk space is freed in whole segments, so a small log gets small segments. */
-const SEGMENTS_OF_FULL_LOG = 8;
+const MIN_SEGMENTS_PER_LOG = 8;
 
 /** The data that every kind of source keeps on the local disk. */
-export interface KeptState {
+export interface LocalState {
   readonly state: State;
   readonly snapshots: PendingSnapshots;
   /** The source history that this data belongs to. */
@@ -23,7 +23,7 @@ export interface KeptState {
 }
 
 /** The local state together with a learner's raft log. */
-export interface Storage extends KeptState {
+export interface Storage extends LocalState {
   readonly log: SegmentedLog;
   readonly settled: SettledReadings;
 }
@@ -38,36 +38,36 @@ export async function openStorage(
   maxLogBytes: number,
   onFsync: (seconds: number) => void,
 ): Promise<Storage> {
-  const segmentBytes = Math.min(SEGMENT_BYTES, Math.ceil(maxLogBytes / SEGMENTS_OF_FULL_LOG));
+  const segmentBytes = Math.min(SEGMENT_BYTES, Math.ceil(maxLogBytes / MIN_SEGMENTS_PER_LOG));
   const log = await SegmentedLog.open({ dir: dataDir.log, clusterId, segmentBytes, onFsync });
   const state = await State.open(dataDir.state, clusterId, 'raft');
   // Entries confirmed by the destination are committed, and may be ahead of what was fsynced
   // locally.
   const { confirmed } = state;
-  if (log.base.index <= confirmed.index && !holds(log, confirmed)) await log.reset(confirmed);
+  if (log.base.index <= confirmed.index && !logContains(log, confirmed)) await log.reset(confirmed);
   const snapshots = await PendingSnapshots.open(dataDir.snapshots);
   await snapshots.removeUpTo(state.confirmed.index);
   // The newest pending snapshot may already have been acknowledged to the leader.
   const newest = snapshots.find()?.position;
-  if (newest !== undefined && !holds(log, newest)) await log.reset(newest);
+  if (newest !== undefined && !logContains(log, newest)) await log.reset(newest);
   const settled = await SettledReadings.open(dataDir.settledReadings);
   const history = (await dataDir.history.read()) ?? 0;
   return { log, state, snapshots, settled, history, former: new FormerState(dataDir) };
 }
 
 /** Opens the local state for a source that manages its own log. */
-export async function openKeptState(
+export async function openLocalState(
   dataDir: DataDir,
   clusterId: bigint,
   kind: SourceKind,
-): Promise<KeptState> {
+): Promise<LocalState> {
   const state = await State.open(dataDir.state, clusterId, kind);
   // Remove the raft source's log and snapshots, whose positions are meaningless to this source. The
   // learner's identity is kept for `leave`.
   for (const dir of [dataDir.log, dataDir.snapshots]) {
     await rm(dir, { recursive: true, force: true });
   }
-  const snapshots = await PendingSnapshots.open(dataDir.pictures);
+  const snapshots = await PendingSnapshots.open(dataDir.keySnapshots);
   await snapshots.removeUpTo(state.confirmed.index);
   const history = (await dataDir.history.read()) ?? 0;
   return { state, snapshots, history, former: new FormerState(dataDir) };
@@ -77,19 +77,19 @@ export async function openKeptState(
  * Returns the last index that is available without the log: that of the confirmed state, or of a
  * newer pending snapshot.
  */
-export function keptIndex({ state, snapshots }: KeptState): number {
+export function localStateIndex({ state, snapshots }: LocalState): number {
   return Math.max(state.confirmed.index, snapshots.find()?.position.index ?? 0);
 }
 
-export async function closeKeptState({ state, former }: KeptState): Promise<void> {
+export async function closeLocalState({ state, former }: LocalState): Promise<void> {
   await former.close();
   await state.close();
 }
 
 /** A position from a 3.4 snapshot file has term 0, which matches any term. */
-function holds(log: SegmentedLog, { index, term }: Position): boolean {
-  const held = log.termAt(index);
-  return held !== undefined && (term === 0 || held === term);
+function logContains(log: SegmentedLog, { index, term }: Position): boolean {
+  const logTerm = log.termAt(index);
+  return logTerm !== undefined && (term === 0 || logTerm === term);
 }
 
 export async function closeStorage({ state, log, former }: Storage): Promise<void> {
@@ -102,7 +102,7 @@ export async function closeStorage({ state, log, former }: Storage): Promise<voi
  * Runs `work`, then `close`. If both fail, the error from `work` is thrown, because it may need to
  * be recorded for the next start, and the error from `close` is only logged.
  */
-export async function closing(
+export async function runThenClose(
   work: () => Promise<unknown>,
   close: () => Promise<void>,
   logger: Logger,
@@ -110,8 +110,8 @@ export async function closing(
   try {
     await work();
   } catch (error) {
-    await close().catch((behind: unknown) => {
-      logger.warn({ reason: errorText(behind) }, 'could not close the storage cleanly');
+    await close().catch((closeError: unknown) => {
+      logger.warn({ reason: errorText(closeError) }, 'could not close the storage cleanly');
     });
     throw error;
   }

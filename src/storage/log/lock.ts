@@ -1,7 +1,7 @@
 import { stat, unlink } from 'node:fs/promises';
 import { connect, createServer, type Server } from 'node:net';
 import { SyncerError, systemCode } from '../../base/errors/errors.ts';
-import { giveToOwner } from '../../base/util/files.ts';
+import { restoreOwnership } from '../../base/util/files.ts';
 import { type SocketPath, socketPath } from '../../base/util/socket-path.ts';
 
 const SETTLE_MS = 50;
@@ -23,17 +23,17 @@ export interface DirectoryLock extends AsyncDisposable {
 export async function lockDirectory(dir: string): Promise<DirectoryLock> {
   const name = await socketPath(dir, 'lock');
   try {
-    return lockOf(dir, await take(dir, name.path), name);
+    return lockOf(dir, await acquire(dir, name.path), name);
   } catch (error) {
     await name.free();
     throw error;
   }
 }
 
-async function take(dir: string, path: string): Promise<Server> {
+async function acquire(dir: string, path: string): Promise<Server> {
   for (let attempt = 0; attempt < 3; attempt += 1) {
     const server = await listen(path);
-    if (server !== undefined && (await isStillOurs(path))) return server;
+    if (server !== undefined && (await stillOwnsSocket(path))) return server;
     server?.close();
     if (server === undefined && (await isAlive(path))) {
       throw new SyncerError('LOG_LOCKED', `${dir} is in use by another process`);
@@ -62,7 +62,7 @@ function listen(path: string): Promise<Server | undefined> {
  * Two processes may both have removed a stale socket. The one whose socket ends up at the path
  * wins.
  */
-async function isStillOurs(path: string): Promise<boolean> {
+async function stillOwnsSocket(path: string): Promise<boolean> {
   const before = await inode(path);
   await new Promise(resolve => setTimeout(resolve, SETTLE_MS));
   const after = await inode(path);
@@ -100,7 +100,7 @@ async function removeStale(path: string): Promise<void> {
 
 function lockOf(dir: string, server: Server, name: SocketPath): DirectoryLock {
   const release = async (): Promise<void> => {
-    await giveToOwner(dir);
+    await restoreOwnership(dir);
     await new Promise<void>((resolve, reject) =>
       server.close(error => (error ? reject(error) : resolve())),
     );

@@ -53,7 +53,7 @@ export function putEntries(
 ): EntryRun {
   const payload = at + RECORD_HEADER_BYTES;
   const end = putRunEntries(buffer, payload, entries, from, to);
-  seal(buffer, at, RecordType.Entries, end);
+  writeRecordHeader(buffer, at, RecordType.Entries, end);
   const { term, index } = entries[from] as Entry;
   return new EntryRun(buffer, payload, end, term, index, to - from);
 }
@@ -65,7 +65,7 @@ export function putHardState(buffer: Buffer, at: number, hardState: HardState): 
   buffer.writeUIntBE(hardState.term, payload, 6);
   buffer.writeBigUInt64BE(hardState.vote, payload + 6);
   buffer.writeUIntBE(hardState.commit, payload + 14, 6);
-  seal(buffer, at, RecordType.HardState, payload + HARD_STATE_BYTES);
+  writeRecordHeader(buffer, at, RecordType.HardState, payload + HARD_STATE_BYTES);
 }
 
 export const BASE_RECORD_BYTES = RECORD_HEADER_BYTES + BASE_BYTES;
@@ -74,7 +74,7 @@ export function putBase(buffer: Buffer, at: number, base: Position): void {
   const payload = at + RECORD_HEADER_BYTES;
   buffer.writeUIntBE(base.index, payload, 6);
   buffer.writeUIntBE(base.term, payload + 6, 6);
-  seal(buffer, at, RecordType.Base, payload + BASE_BYTES);
+  writeRecordHeader(buffer, at, RecordType.Base, payload + BASE_BYTES);
 }
 
 export const BATCH_RECORD_BYTES = RECORD_HEADER_BYTES + BATCH_BYTES;
@@ -83,10 +83,10 @@ export function putBatch(buffer: Buffer, at: number, durableBytes: number): void
   const payload = at + RECORD_HEADER_BYTES;
   BATCH_MAGIC.copy(buffer, payload);
   buffer.writeUIntBE(durableBytes, payload + 8, 6);
-  seal(buffer, at, RecordType.Batch, payload + BATCH_BYTES);
+  writeRecordHeader(buffer, at, RecordType.Batch, payload + BATCH_BYTES);
 }
 
-function seal(buffer: Buffer, at: number, type: number, end: number): void {
+function writeRecordHeader(buffer: Buffer, at: number, type: number, end: number): void {
   buffer.writeUInt32BE(end - at - RECORD_HEADER_BYTES, at + 4);
   buffer.writeUInt8(type, at + 8);
   buffer.writeUInt32BE(crc32(buffer.subarray(at + 4, end)), at);

@@ -111,7 +111,7 @@ class Recovery {
               return true;
             }
             fault =
-              segment === undefined ? 'no base record' : this.#takeRecord(record, segment, offset);
+              segment === undefined ? 'no base record' : this.#replayRecord(record, segment, offset);
             return fault === undefined;
           });
     if (fault === undefined && goodBytes < sizeBytes) {
@@ -151,7 +151,7 @@ class Recovery {
   }
 
   /** Replays a record. Returns a description of the problem if it is invalid. */
-  #takeRecord(record: LogRecord, segment: Segment, offset: number): string | undefined {
+  #replayRecord(record: LogRecord, segment: Segment, offset: number): string | undefined {
     if (record.kind === 'hard-state') {
       this.#hardState = record.hardState;
       segment.isDurable = true;

@@ -50,11 +50,11 @@ export async function scanSegment(
     let length: number | undefined;
     for (;;) {
       const inBuffer = at - bufferStart;
-      const have = buffer.length - inBuffer;
-      if (have >= RECORD_HEADER_BYTES) {
+      const available = buffer.length - inBuffer;
+      if (available >= RECORD_HEADER_BYTES) {
         length = payloadLength(buffer, inBuffer);
         if (length === undefined) return { goodBytes: at, sizeBytes: size };
-        if (have >= RECORD_HEADER_BYTES + length) break;
+        if (available >= RECORD_HEADER_BYTES + length) break;
       }
       const wanted = RECORD_HEADER_BYTES + (length ?? 0);
       // A length that exceeds the file is corrupt, so do not allocate memory for it.

@@ -87,7 +87,7 @@ export class SegmentedLog {
       const contents = await recoverLog(options.dir, options.clusterId);
       const log = new SegmentedLog(options, contents);
       if (log.#segments.length === 0) log.#startSegment({ index: 0, term: 0 }, 1);
-      if (contents.replaced.length > 0) await log.#endReset(contents.replaced);
+      if (contents.replaced.length > 0) await log.#finishReset(contents.replaced);
       return log;
     } catch (error) {
       throw error instanceof SyncerError ? error : writeError(error);
@@ -152,14 +152,14 @@ export class SegmentedLog {
     const mark = marks[at];
     if (mark === undefined) return 0;
     const next = marks[at + 1];
-    const begin = this.#bytesBehind(mark);
-    const end = next === undefined ? 0 : this.#bytesBehind(next);
+    const begin = this.#bytesFrom(mark);
+    const end = next === undefined ? 0 : this.#bytesFrom(next);
     const entries = (next?.index ?? this.lastIndex + 1) - mark.index;
-    const share = Math.max(0, index + 1 - mark.index) / entries;
-    return Math.round(begin - share * (begin - end));
+    const fraction = Math.max(0, index + 1 - mark.index) / entries;
+    return Math.round(begin - fraction * (begin - end));
   }
 
-  #bytesBehind({ segment, offset }: Mark): number {
+  #bytesFrom({ segment, offset }: Mark): number {
     let bytes = this.#buffer.bytes - offset;
     for (const each of this.#segments) if (each.number >= segment.number) bytes += each.sizeBytes;
     return bytes;
@@ -261,7 +261,7 @@ export class SegmentedLog {
    * or below `index`.
    */
   async trim(index: number): Promise<void> {
-    if (index >= this.lastIndex) await this.#leaveFullSegment();
+    if (index >= this.lastIndex) await this.#rotateFullSegment();
     // The first segment kept must be durable, because until then the older ones hold the only copy
     // of the term and vote. Its base entry must also still be in the log: if a leader overwrote
     // that entry, the segment holds replacements that precede its own base.
@@ -280,7 +280,7 @@ export class SegmentedLog {
    * Starts a new segment so that the full one can be trimmed. A log at its size limit receives no
    * append that would do so.
    */
-  async #leaveFullSegment(): Promise<void> {
+  async #rotateFullSegment(): Promise<void> {
     const { number, sizeBytes } = this.#current;
     const isFull = sizeBytes >= (this.#options.segmentBytes ?? SEGMENT_BYTES);
     if (!isFull || this.#buffer.bytes > 0 || this.#failure !== undefined) return;
@@ -303,14 +303,14 @@ export class SegmentedLog {
       commit: Math.max(this.#hardState.commit, base.index),
     };
     this.#startSegment(base, (dropped.at(-1)?.number ?? 0) + 1);
-    await this.#endReset(dropped);
+    await this.#finishReset(dropped);
   }
 
   /**
    * Makes the new segment durable, with the term and vote, before removing the old ones. Recovery
    * trusts the last base record.
    */
-  async #endReset(dropped: readonly Segment[]): Promise<void> {
+  async #finishReset(dropped: readonly Segment[]): Promise<void> {
     this.#needsWrite = true;
     await this.sync();
     await removeSegments(dropped);
@@ -333,7 +333,7 @@ export class SegmentedLog {
     const segment = this.#current;
     const offset = segment.sizeBytes + this.#buffer.bytes;
     const { to, bytes } = runAt(entries, from);
-    const { buffer, at } = this.#buffer.room(records.RECORD_HEADER_BYTES + bytes);
+    const { buffer, at } = this.#buffer.reserve(records.RECORD_HEADER_BYTES + bytes);
     const run = records.putEntries(buffer, at, entries, from, to);
     for (let i = 0; i < run.count; i += 1) this.#terms.push(run.term);
     this.#marks.add(run.first, run.count, segment, offset);
@@ -365,7 +365,7 @@ export class SegmentedLog {
       return;
     }
     // Writes are sequential, so everything before this record is durable by the time it is written.
-    const { buffer, at } = this.#buffer.room(records.BATCH_RECORD_BYTES);
+    const { buffer, at } = this.#buffer.reserve(records.BATCH_RECORD_BYTES);
     records.putBatch(buffer, at, sizeBytes);
   }
 
@@ -374,16 +374,16 @@ export class SegmentedLog {
     this.#segments.push({ number, path, file: undefined, isDurable: false, base, sizeBytes: 0 });
     this.#marks.breakRun();
     const header = records.segmentHeader(this.#options.clusterId);
-    const room = this.#buffer.room(header.length + records.BASE_RECORD_BYTES);
-    header.copy(room.buffer, room.at);
-    records.putBase(room.buffer, room.at + header.length, base);
+    const reserved = this.#buffer.reserve(header.length + records.BASE_RECORD_BYTES);
+    header.copy(reserved.buffer, reserved.at);
+    records.putBase(reserved.buffer, reserved.at + header.length, base);
     this.#needsWrite = true;
   }
 
   async #write(): Promise<void> {
     try {
       this.#beginWrite();
-      const hardState = this.#buffer.room(records.HARD_STATE_RECORD_BYTES);
+      const hardState = this.#buffer.reserve(records.HARD_STATE_RECORD_BYTES);
       records.putHardState(hardState.buffer, hardState.at, this.#hardState);
       this.#needsWrite = false;
       this.#writtenCommit = this.#hardState.commit;
@@ -400,7 +400,7 @@ export class SegmentedLog {
       const started = performance.now();
       await segment.file.datasync();
       this.#options.onFsync?.((performance.now() - started) / 1000);
-      this.#buffer.written();
+      this.#buffer.markWritten();
       segment.isDurable = true;
       this.#durableIndex = Math.max(this.#durableIndex, Math.min(last, this.#truncatedTo));
       this.#cache.evict(this.#durableIndex);

@@ -10,7 +10,7 @@ export class WriteBuffer {
   #pos = 0;
   #full: Buffer[] = [];
   #bytes = 0;
-  #taken = 0;
+  #inFlightBytes = 0;
 
   /** Bytes waiting for the next write. */
   get bytes(): number {
@@ -19,11 +19,11 @@ export class WriteBuffer {
 
   /** Bytes waiting for the next write, plus those of the in-flight write. */
   get unwritten(): number {
-    return this.#bytes + this.#taken;
+    return this.#bytes + this.#inFlightBytes;
   }
 
   /** Reserves `count` bytes, which the caller must fill immediately. */
-  room(count: number): { readonly buffer: Buffer; readonly at: number } {
+  reserve(count: number): { readonly buffer: Buffer; readonly at: number } {
     if (this.#pos + count > this.#chunk.length) {
       if (this.#pos > this.#start) this.#full.push(this.#chunk.subarray(this.#start, this.#pos));
       this.#chunk = Buffer.allocUnsafeSlow(Math.max(CHUNK_BYTES, count));
@@ -42,13 +42,13 @@ export class WriteBuffer {
     if (this.#pos > this.#start) buffers.push(this.#chunk.subarray(this.#start, this.#pos));
     this.#full = [];
     this.#start = this.#pos;
-    this.#taken = this.#bytes;
+    this.#inFlightBytes = this.#bytes;
     this.#bytes = 0;
     return buffers;
   }
 
   /** Records that the buffers from the last `take` are on disk. */
-  written(): void {
-    this.#taken = 0;
+  markWritten(): void {
+    this.#inFlightBytes = 0;
   }
 }

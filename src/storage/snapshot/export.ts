@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
 import type { FileHandle } from 'node:fs/promises';
-import { refuseExisting, writeNewFile } from './new-file.ts';
+import { requireCreatable, writeNewFile } from './new-file.ts';
 import { SnapshotFile } from './snapshot-file.ts';
 
-interface Exported {
+interface ExportResult {
   /** The size of the new file. */
   readonly bytes: number;
   /** In hex. */
@@ -15,8 +15,8 @@ interface Exported {
  * checks. The source file is verified first. The target appears only once it is complete and
  * synced. Throws SNAPSHOT_WRITE if it exists or cannot be written.
  */
-export async function exportSnapshot(source: string, target: string): Promise<Exported> {
-  await refuseExisting(target);
+export async function exportSnapshot(source: string, target: string): Promise<ExportResult> {
+  await requireCreatable(target);
   await using file = await SnapshotFile.open(source);
   await file.verify();
   return await writeNewFile(
@@ -29,7 +29,7 @@ export async function exportSnapshot(source: string, target: string): Promise<Ex
   );
 }
 
-async function copy(file: SnapshotFile, handle: FileHandle): Promise<Exported> {
+async function copy(file: SnapshotFile, handle: FileHandle): Promise<ExportResult> {
   const hash = createHash('sha256');
   for await (const chunk of file.chunks()) {
     hash.update(chunk);

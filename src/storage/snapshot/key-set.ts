@@ -1,6 +1,6 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 
-const FIRST_SLOTS = 1 << 12;
+const INITIAL_SLOTS = 1 << 12;
 /** Each slot takes 8 bytes. */
 const MAX_SLOTS = 1 << 24;
 const MAX_LOAD = 0.7;
@@ -17,14 +17,14 @@ export const MAX_KEYS = Math.floor(MAX_SLOTS * MAX_LOAD * 0.95);
  * count as one. Among 100 million keys, the probability of such a collision is 1 in 1,800.
  */
 export class KeySet {
-  readonly #part: number;
-  readonly #parts: number;
-  #slots = new Uint32Array(FIRST_SLOTS * 2);
+  readonly #partition: number;
+  readonly #partitions: number;
+  #slots = new Uint32Array(INITIAL_SLOTS * 2);
   #size = 0;
 
-  constructor(part = 0, parts = 1) {
-    this.#part = part;
-    this.#parts = parts;
+  constructor(partition = 0, partitions = 1) {
+    this.#partition = partition;
+    this.#partitions = partitions;
   }
 
   /**
@@ -33,8 +33,8 @@ export class KeySet {
    */
   add(key: ByteString): 'added' | 'held' | 'other' {
     const [low, high] = hashOf(key);
-    if (low % this.#parts !== this.#part) return 'other';
-    const slot = find(this.#slots, low, high);
+    if (low % this.#partitions !== this.#partition) return 'other';
+    const slot = findSlot(this.#slots, low, high);
     if (this.#slots[slot + 1] !== 0) return 'held';
     this.#slots[slot] = low;
     this.#slots[slot + 1] = high;
@@ -45,7 +45,7 @@ export class KeySet {
 
   has(key: ByteString): boolean {
     const [low, high] = hashOf(key);
-    return this.#slots[find(this.#slots, low, high) + 1] !== 0;
+    return this.#slots[findSlot(this.#slots, low, high) + 1] !== 0;
   }
 
   #grow(): void {
@@ -53,7 +53,7 @@ export class KeySet {
     for (let at = 0; at < this.#slots.length; at += 2) {
       const [low, high] = [this.#slots[at] as number, this.#slots[at + 1] as number];
       if (high === 0) continue;
-      const slot = find(grown, low, high);
+      const slot = findSlot(grown, low, high);
       grown[slot] = low;
       grown[slot + 1] = high;
     }
@@ -62,7 +62,7 @@ export class KeySet {
 }
 
 /** Returns the slot that holds a hash, or the free slot where it belongs. */
-function find(slots: Uint32Array, low: number, high: number): number {
+function findSlot(slots: Uint32Array, low: number, high: number): number {
   const mask = slots.length - 2;
   let slot = high & mask;
   while (slots[slot + 1] !== 0 && (slots[slot] !== low || slots[slot + 1] !== high)) {

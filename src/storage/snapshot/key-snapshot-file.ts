@@ -5,7 +5,7 @@ import { sliceToByteString } from '../../base/model/bytes.ts';
 import type { AuthState, LeaseRecord } from '../../base/model/changes.ts';
 import { NEW_MEMBERSHIP } from '../../base/model/membership.ts';
 import { writeAll } from '../../base/util/files.ts';
-import { damaged, readFailed } from '../../etcd/bbolt/faults.ts';
+import { snapshotDamaged, readFailed } from '../../etcd/bbolt/faults.ts';
 import { decodeLease, KeyValueFields } from '../../etcd/wire/backend.ts';
 import { encodeLease } from '../../etcd/wire/backend-encode.ts';
 import { Reader, WireError, Writer } from '../../etcd/wire/cursor.ts';
@@ -13,7 +13,7 @@ import { decodeAuth, encodeAuth } from '../state/meta-codec.ts';
 import { checkPosition } from './load-state.ts';
 import type { PendingSnapshot } from './pending-snapshots.ts';
 import type { SnapshotRow } from './rows.ts';
-import type { Picture } from './snapshot-file.ts';
+import type { KeySnapshot } from './snapshot-file.ts';
 import { SnapshotFile } from './snapshot-file.ts';
 
 /*
@@ -31,16 +31,16 @@ import { SnapshotFile } from './snapshot-file.ts';
  *
  * A later row for a key replaces an earlier one.
  */
-const PICTURE_MAGIC = Buffer.from('ESPICT\x01\n', 'latin1');
+const MAGIC = Buffer.from('ESPICT\x01\n', 'latin1');
 const HEADER_BYTES = 9;
-const PLACE_BYTES = 6;
+const OFFSET_BYTES = 6;
 const Type = { Rows: 1, Leases: 2, End: 3 } as const;
 /** A record is flushed once it reaches this size. */
 const RECORD_BYTES = 256 * 1024;
 const PUT_TAG = 0x0a;
 const DELETE_TAG = 0x12;
 
-interface PictureEnd {
+interface KeySnapshotEnd {
   readonly revision: number;
   /** -1 if never compacted, or unknown. */
   readonly compactRevision: number;
@@ -48,7 +48,7 @@ interface PictureEnd {
 }
 
 /** Writes a key snapshot sequentially, holding at most one record in memory. */
-export class PictureWriter {
+export class KeySnapshotWriter {
   readonly #handle: FileHandle;
   readonly #writer = new Writer(2 * RECORD_BYTES);
   #bytes = 0;
@@ -76,9 +76,9 @@ export class PictureWriter {
   }
 
   /** Writes the leases and the end record after the rows, and syncs the file. */
-  async end(leases: Iterable<readonly [bigint, number]>, end: PictureEnd): Promise<void> {
+  async end(leases: Iterable<readonly [bigint, number]>, end: KeySnapshotEnd): Promise<void> {
     await this.#flush(Type.Rows);
-    const place = this.#bytes;
+    const leasesOffset = this.#bytes;
     for (const [id, ttl] of leases) {
       this.#writer.bytesField(1, encodeLease(id, ttl));
       if (this.#writer.length >= RECORD_BYTES) await this.#flush(Type.Leases);
@@ -88,9 +88,9 @@ export class PictureWriter {
     const text = JSON.stringify({ revision, compactRevision, auth: encodeAuth(auth) });
     this.#writer.raw(Buffer.from(text));
     await this.#flush(Type.End);
-    const last = Buffer.alloc(PLACE_BYTES);
-    last.writeUIntBE(place, 0, PLACE_BYTES);
-    await writeAll(this.#handle, [last], this.#bytes);
+    const trailer = Buffer.alloc(OFFSET_BYTES);
+    trailer.writeUIntBE(leasesOffset, 0, OFFSET_BYTES);
+    await writeAll(this.#handle, [trailer], this.#bytes);
     await this.#handle.sync();
   }
 
@@ -98,8 +98,8 @@ export class PictureWriter {
     const payload = this.#writer.finish();
     this.#writer.reset();
     if (this.#bytes === 0) {
-      await writeAll(this.#handle, [PICTURE_MAGIC], 0);
-      this.#bytes = PICTURE_MAGIC.length;
+      await writeAll(this.#handle, [MAGIC], 0);
+      this.#bytes = MAGIC.length;
     }
     if (payload.length === 0) return;
     const header = Buffer.alloc(HEADER_BYTES);
@@ -111,7 +111,7 @@ export class PictureWriter {
   }
 }
 
-interface PictureRecord {
+interface KeySnapshotRecord {
   readonly type: number;
   readonly payload: Buffer;
   readonly next: number;
@@ -121,20 +121,20 @@ interface PictureRecord {
  * Reads a file written by `KeySnapshotWriter`. All methods may throw SNAPSHOT_DAMAGED or
  * SNAPSHOT_READ.
  */
-export class PictureFile implements Picture {
+export class KeySnapshotFile implements KeySnapshot {
   readonly path: string;
-  readonly meta: Picture['meta'];
+  readonly meta: KeySnapshot['meta'];
   readonly #handle: FileHandle;
-  readonly #place: number;
+  readonly #leasesOffset: number;
 
-  private constructor(path: string, handle: FileHandle, place: number, meta: Picture['meta']) {
+  private constructor(path: string, handle: FileHandle, leasesOffset: number, meta: KeySnapshot['meta']) {
     this.path = path;
     this.#handle = handle;
-    this.#place = place;
+    this.#leasesOffset = leasesOffset;
     this.meta = meta;
   }
 
-  static async open(path: string): Promise<PictureFile> {
+  static async open(path: string): Promise<KeySnapshotFile> {
     let handle: FileHandle;
     try {
       handle = await open(path, 'r');
@@ -143,11 +143,11 @@ export class PictureFile implements Picture {
     }
     try {
       const { size } = await handle.stat();
-      const place = (await readAt(path, handle, size - PLACE_BYTES, PLACE_BYTES)).readUIntBE(0, 6);
-      let record = await recordAt(path, handle, place);
+      const leasesOffset = (await readAt(path, handle, size - OFFSET_BYTES, OFFSET_BYTES)).readUIntBE(0, 6);
+      let record = await recordAt(path, handle, leasesOffset);
       while (record.type === Type.Leases) record = await recordAt(path, handle, record.next);
-      if (record.type !== Type.End) throw damaged(path, undefined, 'the end record is missing');
-      const end = JSON.parse(record.payload.toString('utf8')) as PictureEnd & { auth: string };
+      if (record.type !== Type.End) throw snapshotDamaged(path, undefined, 'the end record is missing');
+      const end = JSON.parse(record.payload.toString('utf8')) as KeySnapshotEnd & { auth: string };
       const auth = decodeAuth(end.auth) ?? NEW_AUTH_STATE;
       const { revision, compactRevision } = end;
       const meta = {
@@ -158,7 +158,7 @@ export class PictureFile implements Picture {
         alarms: [],
         membership: NEW_MEMBERSHIP,
       };
-      return new PictureFile(path, handle, place, meta);
+      return new KeySnapshotFile(path, handle, leasesOffset, meta);
     } catch (error) {
       await handle.close();
       throw readFailed(path, error);
@@ -166,7 +166,7 @@ export class PictureFile implements Picture {
   }
 
   async *leases(): AsyncGenerator<readonly (readonly [bigint, LeaseRecord])[]> {
-    for await (const payload of this.#payloads(this.#place, Type.Leases)) {
+    for await (const payload of this.#payloads(this.#leasesOffset, Type.Leases)) {
       const batch: (readonly [bigint, LeaseRecord])[] = [];
       const reader = new Reader(payload);
       while (!reader.done) {
@@ -179,8 +179,8 @@ export class PictureFile implements Picture {
   }
 
   async *rows(): AsyncGenerator<readonly SnapshotRow[]> {
-    for await (const payload of this.#payloads(PICTURE_MAGIC.length, Type.Rows)) {
-      yield this.#decoded(payload);
+    for await (const payload of this.#payloads(MAGIC.length, Type.Rows)) {
+      yield this.#decodeRows(payload);
     }
   }
 
@@ -194,7 +194,7 @@ export class PictureFile implements Picture {
 
   /** Yields the payloads of consecutive records of one type. */
   async *#payloads(from: number, type: number): AsyncGenerator<Buffer> {
-    for (let at = from; at < this.#place || type === Type.Leases; ) {
+    for (let at = from; at < this.#leasesOffset || type === Type.Leases; ) {
       const record = await recordAt(this.path, this.#handle, at);
       if (record.type !== type) return;
       yield record.payload;
@@ -202,7 +202,7 @@ export class PictureFile implements Picture {
     }
   }
 
-  #decoded(payload: Buffer): readonly SnapshotRow[] {
+  #decodeRows(payload: Buffer): readonly SnapshotRow[] {
     const rows: SnapshotRow[] = [];
     const reader = new Reader(payload);
     try {
@@ -213,7 +213,7 @@ export class PictureFile implements Picture {
         rows.push(rowOf(payload, tag === PUT_TAG));
       }
     } catch (error) {
-      if (error instanceof WireError) throw damaged(this.path, undefined, error.message);
+      if (error instanceof WireError) throw snapshotDamaged(this.path, undefined, error.message);
       throw error;
     }
     return rows;
@@ -235,11 +235,11 @@ function rowOf(payload: Buffer, isPut: boolean): SnapshotRow {
   };
 }
 
-async function recordAt(path: string, handle: FileHandle, at: number): Promise<PictureRecord> {
+async function recordAt(path: string, handle: FileHandle, at: number): Promise<KeySnapshotRecord> {
   const header = await readAt(path, handle, at, HEADER_BYTES);
   const payload = await readAt(path, handle, at + HEADER_BYTES, header.readUInt32BE(4));
   if (crc32(payload, crc32(header.subarray(4))) !== header.readUInt32BE(0)) {
-    throw damaged(path, undefined, `checksum mismatch in the record at byte ${at}`);
+    throw snapshotDamaged(path, undefined, `checksum mismatch in the record at byte ${at}`);
   }
   return { type: header.readUInt8(8), payload, next: at + HEADER_BYTES + payload.length };
 }
@@ -250,10 +250,10 @@ async function readAt(
   at: number,
   length: number,
 ): Promise<Buffer> {
-  if (at < 0 || length > 2 ** 31) throw damaged(path, undefined, `invalid record offset or length at byte ${at}`);
+  if (at < 0 || length > 2 ** 31) throw snapshotDamaged(path, undefined, `invalid record offset or length at byte ${at}`);
   const buffer = Buffer.allocUnsafe(length);
   const { bytesRead } = await handle.read(buffer, 0, length, at);
-  if (bytesRead < length) throw damaged(path, undefined, `unexpected end of file at byte ${at + bytesRead}`);
+  if (bytesRead < length) throw snapshotDamaged(path, undefined, `unexpected end of file at byte ${at + bytesRead}`);
   return buffer;
 }
 
@@ -261,13 +261,13 @@ async function readAt(
  * Opens a pending snapshot in either format. The whole file was verified before it became pending.
  * Throws SNAPSHOT_FOREIGN if it does not match its recorded position.
  */
-export async function openPicture({ file, position }: PendingSnapshot): Promise<Picture> {
-  if (await isPictureFile(file)) return await PictureFile.open(file);
+export async function openKeySnapshot({ file, position }: PendingSnapshot): Promise<KeySnapshot> {
+  if (await isKeySnapshotFile(file)) return await KeySnapshotFile.open(file);
   const snapshot = await SnapshotFile.open(file, 'known');
   try {
     // The positions of a watch source are revisions, which have no term.
-    const isOfWatch = position.term === 0 && position.index === snapshot.meta.revision;
-    if (!isOfWatch) checkPosition(snapshot, position);
+    const isFromWatch = position.term === 0 && position.index === snapshot.meta.revision;
+    if (!isFromWatch) checkPosition(snapshot, position);
   } catch (error) {
     await snapshot.close();
     throw error;
@@ -275,12 +275,12 @@ export async function openPicture({ file, position }: PendingSnapshot): Promise<
   return snapshot;
 }
 
-async function isPictureFile(path: string): Promise<boolean> {
+async function isKeySnapshotFile(path: string): Promise<boolean> {
   try {
     await using handle = await open(path, 'r');
-    const magic = Buffer.alloc(PICTURE_MAGIC.length);
+    const magic = Buffer.alloc(MAGIC.length);
     await handle.read(magic, 0, magic.length, 0);
-    return magic.equals(PICTURE_MAGIC);
+    return magic.equals(MAGIC);
   } catch (error) {
     throw readFailed(path, error);
   }

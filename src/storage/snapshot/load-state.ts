@@ -7,7 +7,7 @@ import type { Position } from '../../base/model/position.ts';
 import { encodeKeyRecord, encodeLeaseRecord } from '../state/record-codec.ts';
 import { attachmentKey, leaseKey, storeReader, type TableReader } from '../state/state-tables.ts';
 import type { Store } from '../state/store.ts';
-import type { Picture, SnapshotFile, SnapshotRow } from './snapshot-file.ts';
+import type { KeySnapshot, SnapshotFile, SnapshotRow } from './snapshot-file.ts';
 
 /**
  * A transaction ends with the batch that reaches this many rows, or this many bytes of keys and
@@ -15,19 +15,19 @@ import type { Picture, SnapshotFile, SnapshotRow } from './snapshot-file.ts';
  * commits, and the neighboring pages that it reads stay mapped and count towards the process's
  * memory.
  */
-const STEP_ROWS = 8_000;
-const STEP_BYTES = 3 * 1024 * 1024;
+const TXN_ROWS = 8_000;
+const TXN_BYTES = 3 * 1024 * 1024;
 /**
  * The extra cost of attaching a key to a lease. Attachments are ordered by lease, so each may dirty
  * a different page.
  */
-const BINDING_BYTES = 4_096;
+const ATTACHMENT_BYTES = 4_096;
 /**
  * The size of the buffer that is reused to encode every record. The store copies what it is given.
  */
-const ROOM_BYTES = 64 * 1024;
+const SCRATCH_BYTES = 64 * 1024;
 /** The store's memory map is released after this many transactions. */
-const STEPS_MAPPED = 16;
+const TXNS_PER_REMAP = 16;
 /** How long to check lease attachments before yielding to the event loop. */
 const TURN_MS = 10;
 const NO_KEY = '' as ByteString;
@@ -53,26 +53,26 @@ interface LoadOptions {
  * Throws SNAPSHOT_DAMAGED, SNAPSHOT_FOREIGN or STATE_WRITE.
  */
 export async function loadState(
-  snapshot: Picture,
+  snapshot: KeySnapshot,
   store: Store,
   options: LoadOptions,
 ): Promise<void> {
   const { onProgress, signal } = options;
   await loadLeases(snapshot, store, signal);
   let rows = 0;
-  let taken = 0;
+  let transactions = 0;
   for await (const batch of loadRows(snapshot, store, signal)) {
     rows += batch.length;
     onProgress(rows);
-    taken += 1;
-    if (taken % STEPS_MAPPED === 0) await store.releaseMapped();
+    transactions += 1;
+    if (transactions % TXNS_PER_REMAP === 0) await store.releaseMapped();
   }
   await finishLoad(snapshot, store, options);
 }
 
 /** The first step of `loadState`. */
 export async function loadLeases(
-  snapshot: Picture,
+  snapshot: KeySnapshot,
   store: Store,
   signal: AbortSignal,
 ): Promise<void> {
@@ -89,23 +89,23 @@ export async function loadLeases(
  * transaction's rows while it is being written.
  */
 export async function* loadRows(
-  snapshot: Picture,
+  snapshot: KeySnapshot,
   store: Store,
   signal: AbortSignal,
 ): AsyncGenerator<readonly SnapshotRow[]> {
   // Allocating a buffer per record would cause most of the garbage.
-  const room = Buffer.allocUnsafeSlow(ROOM_BYTES);
+  const scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
   let storing = Promise.resolve();
-  const step = async (rows: readonly SnapshotRow[]): Promise<void> => {
+  const startTransaction = async (rows: readonly SnapshotRow[]): Promise<void> => {
     // Concurrent transactions would share `scratch` and double the memory use.
     await storing;
-    storing = store.load(() => putRows(store, rows, room));
+    storing = store.load(() => putRows(store, rows, scratch));
     // The next await reports a failure. Until then it must not count as an unhandled rejection.
     storing.catch(() => undefined);
   };
   try {
-    for await (const rows of steps(snapshot.rows())) {
-      await step(rows);
+    for await (const rows of transactionBatches(snapshot.rows())) {
+      await startTransaction(rows);
       yield rows;
       signal.throwIfAborted();
     }
@@ -117,7 +117,7 @@ export async function* loadRows(
 }
 
 /** Regroups the rows into one batch per transaction. */
-async function* steps(
+async function* transactionBatches(
   batches: AsyncIterable<readonly SnapshotRow[]>,
 ): AsyncGenerator<readonly SnapshotRow[]> {
   let rows: SnapshotRow[] = [];
@@ -126,9 +126,9 @@ async function* steps(
     for (const row of batch) {
       rows.push(row);
       bytes += row.key.length + (row.record?.value.length ?? 0);
-      if (row.record?.lease) bytes += row.key.length + BINDING_BYTES;
+      if (row.record?.lease) bytes += row.key.length + ATTACHMENT_BYTES;
     }
-    if (rows.length < STEP_ROWS && bytes < STEP_BYTES) continue;
+    if (rows.length < TXN_ROWS && bytes < TXN_BYTES) continue;
     yield rows;
     rows = [];
     bytes = 0;
@@ -137,13 +137,13 @@ async function* steps(
 }
 
 /** Must be called inside a transaction. */
-function putRows(store: Store, rows: readonly SnapshotRow[], room: Buffer): void {
+function putRows(store: Store, rows: readonly SnapshotRow[], scratch: Buffer): void {
   for (const { key, record } of rows) {
     if (record === undefined) {
       store.key.remove(key);
       continue;
     }
-    store.key.put(key, encodeKeyRecord(record, room));
+    store.key.put(key, encodeKeyRecord(record, scratch));
     if (record.lease !== 0n) store.attachment.put(attachmentKey(record.lease, key), PRESENT);
   }
 }
@@ -153,12 +153,12 @@ function putRows(store: Store, rows: readonly SnapshotRow[], room: Buffer): void
  * position.
  */
 export async function finishLoad(
-  snapshot: Picture,
+  snapshot: KeySnapshot,
   store: Store,
   { position, membership, signal }: Omit<LoadOptions, 'onProgress'>,
 ): Promise<void> {
   const { meta } = snapshot;
-  await unbindReplaced(store, signal);
+  await removeStaleAttachments(store, signal);
   await store.commit(
     {
       position,
@@ -179,13 +179,13 @@ export async function finishLoad(
  * attachment from a key's latest row is valid, and only if that lease exists (lessor Attach at
  * restore).
  */
-async function unbindReplaced(store: Store, signal: AbortSignal): Promise<void> {
+async function removeStaleAttachments(store: Store, signal: AbortSignal): Promise<void> {
   const reader = storeReader(store);
   let from: ByteString | undefined = NO_KEY;
   while (from !== undefined) {
-    const { replaced, next } = replacedFrom(store, reader, from);
+    const { stale, next } = findStaleAttachments(store, reader, from);
     await store.load(() => {
-      for (const binding of replaced) store.attachment.remove(binding);
+      for (const attachment of stale) store.attachment.remove(attachment);
     });
     signal.throwIfAborted();
     from = next;
@@ -196,25 +196,25 @@ async function unbindReplaced(store: Store, signal: AbortSignal): Promise<void> 
  * Collects stale attachments for one turn of the event loop. `next` is where to resume, or
  * undefined when the scan is complete.
  */
-function replacedFrom(
+function findStaleAttachments(
   store: Store,
   reader: TableReader,
   from: ByteString,
-): { readonly replaced: readonly ByteString[]; readonly next: ByteString | undefined } {
+): { readonly stale: readonly ByteString[]; readonly next: ByteString | undefined } {
   const startedMs = performance.now();
-  const replaced: ByteString[] = [];
-  for (const [binding] of store.attachment.scan(from, undefined)) {
-    if (!isBound(reader, binding)) replaced.push(binding);
+  const stale: ByteString[] = [];
+  for (const [attachment] of store.attachment.scan(from, undefined)) {
+    if (!isCurrentAttachment(reader, attachment)) stale.push(attachment);
     if (performance.now() - startedMs >= TURN_MS) {
-      return { replaced, next: `${binding}\0` as ByteString };
+      return { stale, next: `${attachment}\0` as ByteString };
     }
   }
-  return { replaced, next: undefined };
+  return { stale, next: undefined };
 }
 
-function isBound(reader: TableReader, binding: ByteString): boolean {
-  const lease = Buffer.from(binding.slice(0, 8), 'latin1').readBigInt64BE(0);
-  const key = binding.slice(8) as ByteString;
+function isCurrentAttachment(reader: TableReader, attachment: ByteString): boolean {
+  const lease = Buffer.from(attachment.slice(0, 8), 'latin1').readBigInt64BE(0);
+  const key = attachment.slice(8) as ByteString;
   return reader.getKey(key)?.lease === lease && reader.getLease(lease) !== undefined;
 }
 
@@ -222,7 +222,7 @@ function isBound(reader: TableReader, binding: ByteString): boolean {
  * The file does not record which applier a running etcd 3.4 or 3.5 member uses. This returns the
  * one that a member would choose when starting from the file (EtcdServer restoreAlarms).
  */
-function alarmState({ meta }: Picture): AlarmState {
+function alarmState({ meta }: KeySnapshot): AlarmState {
   const raised: AlarmState = { alarms: meta.alarms, runtimeApplier: 'normal' };
   if (isRaised(raised, AlarmType.Corrupt)) return { ...raised, runtimeApplier: 'corrupt' };
   return isRaised(raised, AlarmType.NoSpace) ? { ...raised, runtimeApplier: 'capped' } : raised;

@@ -33,18 +33,18 @@ export async function writeNewFile<T, U>(
   write: (handle: FileHandle, path: string) => Promise<T>,
   use: (file: NewFile<T>) => Promise<U>,
 ): Promise<U> {
-  await refuseExisting(target);
+  await requireCreatable(target);
   const partial = join(dirname(target), `.${basename(target)}.${randomUUID()}.partial`);
   try {
-    const written = await writing(target, async () => {
+    const written = await withWriteError(target, async () => {
       await using handle = await open(partial, 'wx+', 0o600);
       const result = await write(handle, partial);
       await handle.sync();
       return result;
     });
-    return await use({ written, publish: () => writing(target, () => publish(partial, target)) });
+    return await use({ written, publish: () => withWriteError(target, () => publish(partial, target)) });
   } finally {
-    await writing(target, () => rm(partial, { force: true }));
+    await withWriteError(target, () => rm(partial, { force: true }));
   }
 }
 
@@ -56,31 +56,31 @@ async function publish(partial: string, target: string): Promise<void> {
   try {
     await link(partial, target);
   } catch (error) {
-    if (systemCode(error) === 'EEXIST') throw exists(target);
+    if (systemCode(error) === 'EEXIST') throw alreadyExists(target);
     if (!NO_LINKS.has(systemCode(error))) throw error;
-    await refuseExisting(target);
+    await requireCreatable(target);
     await rename(partial, target);
   }
   await syncDirectory(dirname(target));
 }
 
 /** Throws SNAPSHOT_WRITE if the file already exists or its directory is not writable. */
-export async function refuseExisting(target: string): Promise<void> {
+export async function requireCreatable(target: string): Promise<void> {
   try {
     await access(target);
   } catch (error) {
     if (systemCode(error) !== 'ENOENT') throw writeFailed(target, error);
-    await writing(target, () => access(dirname(target), constants.W_OK));
+    await withWriteError(target, () => access(dirname(target), constants.W_OK));
     return;
   }
-  throw exists(target);
+  throw alreadyExists(target);
 }
 
-function exists(target: string): SyncerError {
+function alreadyExists(target: string): SyncerError {
   return new SyncerError('SNAPSHOT_WRITE', `${target} already exists`, { file: target });
 }
 
-async function writing<T>(target: string, work: () => Promise<T>): Promise<T> {
+async function withWriteError<T>(target: string, work: () => Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (error) {

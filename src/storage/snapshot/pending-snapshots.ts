@@ -7,8 +7,8 @@ import { replaceFile, syncDirectory } from '../../base/util/files.ts';
 import { decodeMembership, encodeMembership } from '../state/meta-codec.ts';
 
 /** The name prefix of a file that is not yet known to be complete. */
-export const RECEIVING = 'receiving-';
-const RECORD = /^(\d{1,16})-(\d{1,16})\.json$/;
+export const RECEIVING_PREFIX = 'receiving-';
+const RECORD_NAME = /^(\d{1,16})-(\d{1,16})\.json$/;
 
 /** A snapshot that is stored durably but has not been loaded into the state yet. */
 export interface PendingSnapshot {
@@ -100,14 +100,14 @@ export class PendingSnapshots {
     await this.#remove(found => found <= index);
   }
 
-  async #remove(isOver: (index: number) => boolean): Promise<void> {
-    const removed = [...this.#pending.values()].filter(({ position }) => isOver(position.index));
+  async #remove(isObsolete: (index: number) => boolean): Promise<void> {
+    const removed = [...this.#pending.values()].filter(({ position }) => isObsolete(position.index));
     for (const { position } of removed) this.#pending.delete(position.index);
     for (const path of removed.flatMap(pathsOf)) await rm(path, { force: true });
   }
 
   async #read(name: string, names: readonly string[]): Promise<void> {
-    const [, index, term] = RECORD.exec(name) ?? [];
+    const [, index, term] = RECORD_NAME.exec(name) ?? [];
     if (index === undefined || term === undefined) return;
     const position = { index: Number(index), term: Number(term) };
     if (!names.includes(`${nameOf(position)}.db`)) return;

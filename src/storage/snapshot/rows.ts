@@ -1,6 +1,6 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyRecord, LeaseRecord } from '../../base/model/changes.ts';
-import { damaged } from '../../etcd/bbolt/faults.ts';
+import { snapshotDamaged } from '../../etcd/bbolt/faults.ts';
 import type { Page } from '../../etcd/bbolt/page.ts';
 import { decodeLease, KeyValueFields } from '../../etcd/wire/backend.ts';
 import { Reader, WireError } from '../../etcd/wire/cursor.ts';
@@ -53,7 +53,7 @@ export function readRow(file: string, leaf: Page, index: number): KeyValueFields
   const length = leaf.keySize(index);
   const main = mainRevision(bytes, start, length);
   if (main < 0 || leaf.isBucket(index)) {
-    throw damaged(file, leaf.id, `the key of row ${index} is not a revision`);
+    throw snapshotDamaged(file, leaf.id, `the key of row ${index} is not a revision`);
   }
   const from = start + length;
   const to = from + leaf.valueSize(index);
@@ -65,16 +65,16 @@ export function readRow(file: string, leaf: Page, index: number): KeyValueFields
     throw malformed(file, leaf, index, error);
   }
   if (fields.keyStart === fields.keyEnd) {
-    throw damaged(file, leaf.id, `row ${index} has an empty key`);
+    throw snapshotDamaged(file, leaf.id, `row ${index} has an empty key`);
   }
-  const fault = isPut ? faultOf(fields, main) : undefined;
-  if (fault !== undefined) {
-    throw damaged(file, leaf.id, `row ${index} (revision ${main}): ${fault}`);
+  const problem = isPut ? validatePut(fields, main) : undefined;
+  if (problem !== undefined) {
+    throw snapshotDamaged(file, leaf.id, `row ${index} (revision ${main}): ${problem}`);
   }
   return fields;
 }
 
-function faultOf(
+function validatePut(
   { createRevision, modRevision, version }: KeyValueFields,
   main: number,
 ): string | undefined {
@@ -92,17 +92,17 @@ export function decodeLeaseRow(
 ): readonly [bigint, LeaseRecord] {
   const key = leaf.key(index);
   if (key.length !== 8 || leaf.isBucket(index)) {
-    throw damaged(file, leaf.id, `the key of lease ${index} is not a lease ID`);
+    throw snapshotDamaged(file, leaf.id, `the key of lease ${index} is not a lease ID`);
   }
-  const { id, ttl, remainingTtl } = decoded(file, leaf, index, leaf.value(index), decodeLease);
+  const { id, ttl, remainingTtl } = decodeElement(file, leaf, index, leaf.value(index), decodeLease);
   if (id !== key.readBigInt64BE(0)) {
-    throw damaged(file, leaf.id, `the ID of lease ${index} does not match its key`);
+    throw snapshotDamaged(file, leaf.id, `the ID of lease ${index} does not match its key`);
   }
   return [id, { ttl, remainingTtl }];
 }
 
 /** Decodes the bytes of a bucket element. Throws SNAPSHOT_DAMAGED. */
-export function decoded<T>(
+export function decodeElement<T>(
   file: string,
   leaf: { readonly id: number },
   index: number,
@@ -124,5 +124,5 @@ function malformed(
   error: unknown,
 ): unknown {
   if (!(error instanceof WireError)) return error;
-  return damaged(file, leaf.id, `element ${index}: ${error.message}`);
+  return snapshotDamaged(file, leaf.id, `element ${index}: ${error.message}`);
 }

@@ -9,11 +9,11 @@ import type {
   User,
 } from '../../base/model/changes.ts';
 import type { Bucket, Database } from '../../etcd/bbolt/database.ts';
-import { damaged } from '../../etcd/bbolt/faults.ts';
+import { snapshotDamaged } from '../../etcd/bbolt/faults.ts';
 import type { PageSet } from '../../etcd/bbolt/page-set.ts';
 import { decodeAlarm, decodeRole, decodeUser } from '../../etcd/wire/backend.ts';
 import { decodeConfChangeContext } from '../../etcd/wire/conf-change.ts';
-import { decoded } from './rows.ts';
+import { decodeElement } from './rows.ts';
 import { BucketName, decodeUint64, mainRevision } from './schema.ts';
 
 /** The memory limit for all small buckets together: users, roles, members and so on. */
@@ -103,9 +103,9 @@ class SmallBucketReader {
     return new Map((await this.elements(name)).map(element => [element.key, element]));
   }
 
-  uint64(elements: ReadonlyMap<ByteString, Element>, name: string, absent: number): number {
+  uint64(elements: ReadonlyMap<ByteString, Element>, name: string, fallback: number): number {
     const element = elements.get(name as ByteString);
-    if (element === undefined) return absent;
+    if (element === undefined) return fallback;
     const value = decodeUint64(element.value);
     if (value === undefined) throw this.#damaged(element, `${name} is not a valid number`);
     return value;
@@ -153,7 +153,7 @@ class SmallBucketReader {
     const found: Alarm[] = [];
     for (const element of await this.elements(BucketName.Alarm)) {
       const key = Buffer.from(element.key, 'latin1');
-      found.push(decoded(this.#file, element, element.index, key, decodeAlarm));
+      found.push(decodeElement(this.#file, element, element.index, key, decodeAlarm));
     }
     return found;
   }
@@ -189,12 +189,12 @@ class SmallBucketReader {
     if (name !== element.key) throw this.#damaged(element, 'the name of a user or role does not match its key');
   }
 
-  #decode<T>(element: Element, decode: Parameters<typeof decoded<T>>[4]): T {
-    return decoded(this.#file, element, element.index, element.value, decode);
+  #decode<T>(element: Element, decode: Parameters<typeof decodeElement<T>>[4]): T {
+    return decodeElement(this.#file, element, element.index, element.value, decode);
   }
 
   #damaged({ id }: { readonly id: number }, text: string): Error {
-    return damaged(this.#file, id, text);
+    return snapshotDamaged(this.#file, id, text);
   }
 }
 

@@ -4,7 +4,7 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import type { Alarm, AuthState, LeaseRecord, MembershipState } from '../../base/model/changes.ts';
 import { BlockFile } from '../../etcd/bbolt/block-file.ts';
 import { type Bucket, Database, type Direction } from '../../etcd/bbolt/database.ts';
-import { damaged, notBbolt, readFailed } from '../../etcd/bbolt/faults.ts';
+import { snapshotDamaged, notBbolt, readFailed } from '../../etcd/bbolt/faults.ts';
 import { newestTransaction, type ReadAt, readMeta } from '../../etcd/bbolt/meta.ts';
 import type { Page } from '../../etcd/bbolt/page.ts';
 import type { PageSet } from '../../etcd/bbolt/page-set.ts';
@@ -51,7 +51,7 @@ export interface SnapshotMeta {
 }
 
 /** A file with a source's data at one position, from which a state can be loaded. */
-export interface Picture extends AsyncDisposable {
+export interface KeySnapshot extends AsyncDisposable {
   readonly path: string;
   readonly meta: Pick<
     SnapshotMeta,
@@ -78,7 +78,7 @@ export interface SnapshotCounts {
  * save`, or one in a stopped member's data directory. All methods may throw SNAPSHOT_DAMAGED or
  * SNAPSHOT_READ. Once `verify` has passed, the other methods will find no corruption.
  */
-export class SnapshotFile implements Picture {
+export class SnapshotFile implements KeySnapshot {
   readonly path: string;
   readonly meta: SnapshotMeta;
   readonly #handle: FileHandle;
@@ -135,7 +135,7 @@ export class SnapshotFile implements Picture {
     const seen = database.pageSet();
     const buckets = await database.buckets(seen);
     for (const name of Object.values(BucketName)) {
-      if (!buckets.has(name)) throw damaged(path, meta.root, `the bucket ${name} is missing`);
+      if (!buckets.has(name)) throw snapshotDamaged(path, meta.root, `the bucket ${name} is missing`);
     }
     const small = await readSmallBuckets(database, buckets, seen);
     const revisions = revisionsOf(small, await lastRevision(database, buckets, seen));
@@ -214,7 +214,7 @@ export class SnapshotFile implements Picture {
         buckets.set(name, count.leases);
       } else {
         // The pages of the small buckets are already in `seen`, from reading them above.
-        const pages = SMALL.has(name) ? database.pageSet() : seen;
+        const pages = SMALL_BUCKETS.has(name) ? database.pageSet() : seen;
         buckets.set(name, await database.count(bucket, pages));
       }
     }
@@ -254,7 +254,7 @@ export class SnapshotFile implements Picture {
   async #checkUnchanged(): Promise<void> {
     const newest = await newestTransaction(this.path, readerOf(this.#handle));
     if (newest === this.#database.meta.transaction) return;
-    throw damaged(this.path, undefined, 'the file changed while it was being read, so its etcd member is still running');
+    throw snapshotDamaged(this.path, undefined, 'the file changed while it was being read, so its etcd member is still running');
   }
 }
 
@@ -266,7 +266,7 @@ function readerOf(handle: FileHandle): ReadAt {
   };
 }
 
-const SMALL: ReadonlySet<ByteString> = new Set(
+const SMALL_BUCKETS: ReadonlySet<ByteString> = new Set(
   Object.values(BucketName).filter(name => name !== BucketName.Key && name !== BucketName.Lease),
 );
 
@@ -295,7 +295,7 @@ async function lastRevision(
     if (leaf.count === 0) continue;
     const revision = mainRevision(leaf.key(leaf.count - 1));
     if (revision >= 0) return revision;
-    throw damaged(database.file.path, leaf.id, 'the key of the last row is not a revision');
+    throw snapshotDamaged(database.file.path, leaf.id, 'the key of the last row is not a revision');
   }
   return 0;
 }

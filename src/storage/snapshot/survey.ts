@@ -41,20 +41,20 @@ export async function survey(
   file: SnapshotFile,
   counts: SnapshotCounts,
   prefixDepth: number,
-  keysAtOnce = MAX_KEYS,
+  keysPerPass = MAX_KEYS,
 ): Promise<Survey> {
   const counter = new Counter(prefixDepth);
   await counter.leases(file);
-  const rounds = Math.max(1, Math.ceil(counts.rows / keysAtOnce));
-  for (let round = 0; round < rounds; round += 1) await counter.keys(file, round, rounds);
+  const passes = Math.max(1, Math.ceil(counts.rows / keysPerPass));
+  for (let pass = 0; pass < passes; pass += 1) await counter.keys(file, pass, passes);
   return counter.result();
 }
 
 class Counter {
   readonly #depth: number;
-  readonly #ids = new KeySet();
+  readonly #leaseIds = new KeySet();
   readonly #prefixes = new Map<ByteString, { keys: number; valueBytes: number }>();
-  #found = { liveKeys: 0, valueBytes: 0, keysOfOtherPrefixes: 0, boundKeys: 0 };
+  #totals = { liveKeys: 0, valueBytes: 0, keysOfOtherPrefixes: 0, boundKeys: 0 };
   #leases = { leases: 0, minTtl: 0, maxTtl: 0 };
 
   constructor(depth: number) {
@@ -65,7 +65,7 @@ class Counter {
     for await (const batch of file.leases()) {
       for (const [id, { ttl }] of batch) {
         const { leases, minTtl, maxTtl } = this.#leases;
-        this.#ids.add(int64ToByteString(id));
+        this.#leaseIds.add(int64ToByteString(id));
         this.#leases = {
           leases: leases + 1,
           minTtl: leases === 0 ? ttl : Math.min(minTtl, ttl),
@@ -76,14 +76,14 @@ class Counter {
   }
 
   async keys(file: SnapshotFile, part: number, parts: number): Promise<void> {
-    const met = new KeySet(part, parts);
+    const seen = new KeySet(part, parts);
     for await (const batch of file.rows('descending')) {
       for (const { key, record } of batch) {
-        if (met.add(key) !== 'added' || record === undefined) continue;
-        this.#found.liveKeys += 1;
-        this.#found.valueBytes += record.value.length;
-        if (record.lease !== 0n && this.#ids.has(int64ToByteString(record.lease))) {
-          this.#found.boundKeys += 1;
+        if (seen.add(key) !== 'added' || record === undefined) continue;
+        this.#totals.liveKeys += 1;
+        this.#totals.valueBytes += record.value.length;
+        if (record.lease !== 0n && this.#leaseIds.has(int64ToByteString(record.lease))) {
+          this.#totals.boundKeys += 1;
         }
         this.#count(prefixOf(key, this.#depth), record.value.length);
       }
@@ -91,11 +91,11 @@ class Counter {
   }
 
   #count(prefix: ByteString, valueBytes: number): void {
-    const held = this.#prefixes.get(prefix);
-    if (held !== undefined) {
-      held.keys += 1;
-      held.valueBytes += valueBytes;
-    } else if (this.#prefixes.size === MAX_PREFIXES) this.#found.keysOfOtherPrefixes += 1;
+    const existing = this.#prefixes.get(prefix);
+    if (existing !== undefined) {
+      existing.keys += 1;
+      existing.valueBytes += valueBytes;
+    } else if (this.#prefixes.size === MAX_PREFIXES) this.#totals.keysOfOtherPrefixes += 1;
     else this.#prefixes.set(copyOf(prefix), { keys: 1, valueBytes });
   }
 
@@ -103,7 +103,7 @@ class Counter {
     const prefixes = [...this.#prefixes]
       .map(([prefix, count]) => ({ prefix, ...count }))
       .sort((a, b) => b.keys - a.keys || (a.prefix < b.prefix ? -1 : 1));
-    return { ...this.#found, ...this.#leases, prefixes };
+    return { ...this.#totals, ...this.#leases, prefixes };
   }
 }
 

@@ -13,7 +13,7 @@ const ID = /^[0-9a-f]{1,16}$/;
  * children, so the members under "0" come first. These bytes cannot occur inside a value, where
  * quotes are escaped.
  */
-const OLD_KEYS = ',"1":{"Path":"/1",';
+const V2_KEYS_START = ',"1":{"Path":"/1",';
 
 /**
  * Decodes the membership from the v2 store that accompanies a MsgSnap. etcd 3.4 and 3.5 recover
@@ -36,8 +36,8 @@ export function decodeV2Members(data: Uint8Array): MembershipState | undefined {
     members.set(id, {
       id,
       name: typeof attributes.name === 'string' ? attributes.name : '',
-      peerUrls: texts(raft.peerURLs),
-      clientUrls: texts(attributes.clientURLs),
+      peerUrls: stringsOf(raft.peerURLs),
+      clientUrls: stringsOf(attributes.clientURLs),
       isLearner: raft.isLearner === true,
     });
   }
@@ -55,13 +55,13 @@ export function decodeV2Members(data: Uint8Array): MembershipState | undefined {
  */
 export function holdsV2Keys(data: Uint8Array): boolean {
   const bytes = Buffer.from(data.buffer, data.byteOffset, data.byteLength);
-  const start = bytes.indexOf(OLD_KEYS);
+  const start = bytes.indexOf(V2_KEYS_START);
   return start !== -1 && bytes.includes('"Path":"/1/', start);
 }
 
 function withoutKeys(data: Uint8Array): string {
   const bytes = Buffer.from(data.buffer, data.byteOffset, data.byteLength);
-  const end = bytes.indexOf(OLD_KEYS);
+  const end = bytes.indexOf(V2_KEYS_START);
   return end === -1 ? bytes.toString('utf8') : `${bytes.toString('utf8', 0, end)}}}}`;
 }
 
@@ -76,7 +76,7 @@ function attributesOf(node: V2Node | undefined): Readonly<Record<string, unknown
   return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {};
 }
 
-function texts(value: unknown): string[] {
+function stringsOf(value: unknown): string[] {
   return Array.isArray(value) ? value.filter(item => typeof item === 'string') : [];
 }
 

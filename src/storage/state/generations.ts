@@ -68,13 +68,13 @@ export class Generations {
    * Deletes the generations that started at or before `index`, the current state's position. The
    * current generation is kept.
    */
-  async removePassed(index: number): Promise<void> {
-    await this.#remove(began => began <= index);
+  async removeUpTo(index: number): Promise<void> {
+    await this.#remove(start => start <= index);
   }
 
-  async #remove(isUseless: (index: number) => boolean): Promise<void> {
+  async #remove(isObsolete: (index: number) => boolean): Promise<void> {
     for (const name of await readdir(this.#dir)) {
-      if (!NAME.test(name) || name === this.#current || !isUseless(Number(name))) continue;
+      if (!NAME.test(name) || name === this.#current || !isObsolete(Number(name))) continue;
       await rm(join(this.#dir, name), { recursive: true, force: true });
     }
   }

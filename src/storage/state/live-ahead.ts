@@ -5,7 +5,7 @@ import { yieldTurn } from '../../base/util/yield-turn.ts';
 import type { TableReader } from './state-tables.ts';
 
 /** A query for the live keys that an entry deletes, in key order. */
-interface Wanted {
+interface KeyQuery {
   readonly name: string;
   /** @param after the last key read so far; undefined to start at the first key */
   readonly from: (after: ByteString | undefined) => Iterable<ByteString>;
@@ -15,12 +15,12 @@ interface Wanted {
  * Thrown by a read of so many keys that it would block the event loop. Pass it to
  * `LiveKeyReader.prefetch`, then retry the read.
  */
-export class ManyKeys extends Error {
-  readonly wanted: Wanted;
+export class TooManyKeys extends Error {
+  readonly query: KeyQuery;
 
-  constructor(wanted: Wanted) {
+  constructor(query: KeyQuery) {
     super('too many keys to read in one turn of the event loop');
-    this.wanted = wanted;
+    this.query = query;
   }
 }
 
@@ -29,9 +29,9 @@ export class ManyKeys extends Error {
  * can delete a prefix with 100,000 keys. Such key lists are prefetched over several turns of the
  * event loop.
  */
-export class LiveAhead {
+export class LiveKeyReader {
   readonly #reader: TableReader;
-  readonly #held = new Map<string, readonly ByteString[]>();
+  readonly #cache = new Map<string, readonly ByteString[]>();
 
   /**
    * @param reader must not advance between `prefetch` and the call to `clear` after the entry is
@@ -44,7 +44,7 @@ export class LiveAhead {
   /** Implements `StateReader.liveKeys`. Throws TooManyKeys. */
   inRange(start: ByteString, end: ByteString | undefined): readonly ByteString[] {
     const reader = this.#reader;
-    return this.#all({
+    return this.#readAll({
       name: JSON.stringify([start, end]),
       from: after => liveKeysIn(reader, after === undefined ? start : successor(after), end),
     });
@@ -53,7 +53,7 @@ export class LiveAhead {
   /** Implements `StateReader.liveKeysOf`. Throws TooManyKeys. */
   ofLease(id: bigint): readonly ByteString[] {
     const reader = this.#reader;
-    return this.#all({
+    return this.#readAll({
       name: String(id),
       from: after => {
         const from = after === undefined ? undefined : successor(after);
@@ -63,32 +63,32 @@ export class LiveAhead {
   }
 
   /** Reads the keys over several turns of the event loop, and caches them until `clear`. */
-  async read({ wanted }: ManyKeys): Promise<void> {
+  async prefetch({ query }: TooManyKeys): Promise<void> {
     const live: ByteString[] = [];
-    while (take(wanted.from(live.at(-1)), live)) await yieldTurn();
-    this.#held.set(wanted.name, live);
+    while (readBatch(query.from(live.at(-1)), live)) await yieldTurn();
+    this.#cache.set(query.name, live);
   }
 
   /** Drops the cached keys. Call it when the state advances. */
-  forget(): void {
-    if (this.#held.size > 0) this.#held.clear();
+  clear(): void {
+    if (this.#cache.size > 0) this.#cache.clear();
   }
 
-  #all(wanted: Wanted): readonly ByteString[] {
-    const held = this.#held.get(wanted.name);
-    if (held !== undefined) return held;
+  #readAll(query: KeyQuery): readonly ByteString[] {
+    const cached = this.#cache.get(query.name);
+    if (cached !== undefined) return cached;
     const live: ByteString[] = [];
-    if (take(wanted.from(undefined), live)) throw new ManyKeys(wanted);
+    if (readBatch(query.from(undefined), live)) throw new TooManyKeys(query);
     return live;
   }
 }
 
 /** Appends up to MANY_KEYS keys to `live`. Returns true if there may be more. */
-function take(keys: Iterable<ByteString>, live: ByteString[]): boolean {
-  const full = live.length + MANY_KEYS;
+function readBatch(keys: Iterable<ByteString>, live: ByteString[]): boolean {
+  const limit = live.length + MANY_KEYS;
   for (const key of keys) {
     live.push(key);
-    if (live.length === full) return true;
+    if (live.length === limit) return true;
   }
   return false;
 }

@@ -10,7 +10,7 @@ import type { ByteString } from '../../base/model/bytes.ts';
  */
 const PLAIN_KEY_BYTES = 1_900;
 
-type Member = readonly [suffix: ByteString, value: Buffer];
+type GroupEntry = readonly [suffix: ByteString, value: Buffer];
 
 /**
  * An lmdb key encoder that works directly on byte strings, which saves a Buffer for every read and
@@ -41,7 +41,7 @@ export class OrderedTable {
   }
 
   /** Replaces the database handle after the file has been reopened. */
-  reopened(db: Database<Buffer, ByteString>): void {
+  setDatabase(db: Database<Buffer, ByteString>): void {
     this.#db = db;
   }
 
@@ -53,7 +53,7 @@ export class OrderedTable {
   get(key: ByteString): Buffer | undefined {
     if (key.length <= PLAIN_KEY_BYTES) return this.#db.get(toKey(key));
     const suffix = key.slice(PLAIN_KEY_BYTES) as ByteString;
-    return this.#group(key).find(([held]) => held === suffix)?.[1];
+    return this.#group(key).find(([other]) => other === suffix)?.[1];
   }
 
   /**
@@ -77,10 +77,10 @@ export class OrderedTable {
       return;
     }
     const suffix = key.slice(PLAIN_KEY_BYTES) as ByteString;
-    const others = this.#group(key).filter(([held]) => held !== suffix);
-    const members: Member[] = [...others, [suffix, value]];
-    members.sort(([a], [b]) => (a < b ? -1 : 1));
-    this.#db.putSync(groupKey(key), encodeGroup(members));
+    const others = this.#group(key).filter(([other]) => other !== suffix);
+    const entries: GroupEntry[] = [...others, [suffix, value]];
+    entries.sort(([a], [b]) => (a < b ? -1 : 1));
+    this.#db.putSync(groupKey(key), encodeGroup(entries));
   }
 
   /** Must be called inside a transaction. */
@@ -90,9 +90,9 @@ export class OrderedTable {
       return;
     }
     const suffix = key.slice(PLAIN_KEY_BYTES) as ByteString;
-    const members = this.#group(key).filter(([held]) => held !== suffix);
-    if (members.length === 0) this.#db.removeSync(groupKey(key));
-    else this.#db.putSync(groupKey(key), encodeGroup(members));
+    const entries = this.#group(key).filter(([other]) => other !== suffix);
+    if (entries.length === 0) this.#db.removeSync(groupKey(key));
+    else this.#db.putSync(groupKey(key), encodeGroup(entries));
   }
 
   /**
@@ -110,16 +110,16 @@ export class OrderedTable {
       }
       const prefix = key.slice(0, PLAIN_KEY_BYTES);
       if (end !== undefined && prefix >= end) return;
-      for (const [suffix, member] of decodeGroup(value)) {
-        const whole = (prefix + suffix) as ByteString;
-        if (whole < start) continue;
-        if (end !== undefined && whole >= end) return;
-        yield [whole, member];
+      for (const [suffix, entryValue] of decodeGroup(value)) {
+        const fullKey = (prefix + suffix) as ByteString;
+        if (fullKey < start) continue;
+        if (end !== undefined && fullKey >= end) return;
+        yield [fullKey, entryValue];
       }
     }
   }
 
-  #group(key: ByteString): Member[] {
+  #group(key: ByteString): GroupEntry[] {
     const record = this.#db.get(groupKey(key));
     return record === undefined ? [] : decodeGroup(record);
   }
@@ -136,9 +136,9 @@ function groupKey(key: ByteString): ByteString {
   return `${key.slice(0, PLAIN_KEY_BYTES)}\0` as ByteString;
 }
 
-function encodeGroup(members: readonly Member[]): Buffer {
+function encodeGroup(entries: readonly GroupEntry[]): Buffer {
   const parts: Buffer[] = [];
-  for (const [suffix, value] of members) {
+  for (const [suffix, value] of entries) {
     const lengths = Buffer.allocUnsafe(8);
     lengths.writeUInt32BE(suffix.length, 0);
     lengths.writeUInt32BE(value.length, 4);
@@ -147,18 +147,18 @@ function encodeGroup(members: readonly Member[]): Buffer {
   return Buffer.concat(parts);
 }
 
-function decodeGroup(record: Buffer): Member[] {
-  const members: Member[] = [];
+function decodeGroup(record: Buffer): GroupEntry[] {
+  const entries: GroupEntry[] = [];
   for (let at = 0; at < record.length; ) {
     if (at + 8 > record.length) throw damaged();
     const suffixEnd = at + 8 + record.readUInt32BE(at);
     const end = suffixEnd + record.readUInt32BE(at + 4);
     if (end > record.length) throw damaged();
     const suffix = record.toString('latin1', at + 8, suffixEnd) as ByteString;
-    members.push([suffix, record.subarray(suffixEnd, end)]);
+    entries.push([suffix, record.subarray(suffixEnd, end)]);
     at = end;
   }
-  return members;
+  return entries;
 }
 
 function damaged(): SyncerError {

@@ -1,6 +1,6 @@
 import { createRequire } from 'node:module';
 import type { ByteString } from '../../base/model/bytes.ts';
-import { isAmong } from '../../base/model/live-keys.ts';
+import { includesSorted } from '../../base/model/live-keys.ts';
 import { yieldTurn } from '../../base/util/yield-turn.ts';
 import type { OrderedTable } from './ordered-table.ts';
 import type { TableName, TableWrite } from './redo.ts';
@@ -24,7 +24,7 @@ interface Cell<Value> {
 }
 
 /** The maximum number of changes to drop in one turn of the event loop. */
-const MOST_IN_A_TURN = 20_000;
+const MAX_CHANGES_PER_TURN = 20_000;
 
 /** The reads that the overlay needs from its base table. */
 export interface BaseTable<Value, Head = Value> {
@@ -109,9 +109,9 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
   deleteKeys(keys: readonly ByteString[], index: number, bytes: number): void {
     const cell: Cell<Value> = { key: keys, value: undefined, index, bytes, next: undefined };
     for (const [row, before] of this.#cells) {
-      if (!isAmong(keys, this.#keyOf(row))) continue;
+      if (!includesSorted(keys, this.#keyOf(row))) continue;
       before.next = cell;
-      this.#forget(row);
+      this.#removeCell(row);
     }
     this.#deletes.push(keys);
     this.#bytes += bytes;
@@ -131,7 +131,7 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
     const last = this.#pending[count - 1];
     for (let at = 0; at < count; at += 1) {
       const cell = this.#pending[at] as Cell<Value>;
-      if (isReplaced(cell, last)) continue;
+      if (isSuperseded(cell, last)) continue;
       const { key, value } = cell;
       if (value === undefined) table.remove(key as ByteString);
       else table.put(key as ByteString, encode(value));
@@ -152,7 +152,7 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
     const last = this.#pending[count - 1];
     for (let at = 0; at < count; at += 1) {
       const cell = this.#pending[at] as Cell<Value>;
-      if (isReplaced(cell, last)) continue;
+      if (isSuperseded(cell, last)) continue;
       const { key, value } = cell;
       if (typeof key === 'string') {
         yield { table, key, value: value === undefined ? undefined : encode(value) };
@@ -170,9 +170,9 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
       const { key } = cell;
       this.#bytes -= cell.bytes;
       if (typeof key !== 'string') this.#deletes.shift();
-      else if (this.#cells.get(key) === cell) this.#forget(key);
+      else if (this.#cells.get(key) === cell) this.#removeCell(key);
       dropped += 1;
-      if (dropped % MOST_IN_A_TURN === 0) await yieldTurn();
+      if (dropped % MAX_CHANGES_PER_TURN === 0) await yieldTurn();
     }
   }
 
@@ -181,33 +181,33 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
    * iteration.
    */
   *scan(start: ByteString, end: ByteString | undefined): Generator<readonly [ByteString, Value]> {
-    this.#order();
+    this.#sortKeys();
     const keys = this.#ordered.keys(start);
     let key = nextIn(keys, end);
-    for (const below of this.#base.scan(start, end)) {
-      while (key !== undefined && key < below[0]) {
-        yield* this.#held(key);
+    for (const baseRow of this.#base.scan(start, end)) {
+      while (key !== undefined && key < baseRow[0]) {
+        yield* this.#overlayRow(key);
         key = nextIn(keys, end);
       }
-      if (key !== undefined && key === below[0]) {
-        yield* this.#held(key);
+      if (key !== undefined && key === baseRow[0]) {
+        yield* this.#overlayRow(key);
         key = nextIn(keys, end);
-      } else if (!this.#isDeleted(below[0])) yield below;
+      } else if (!this.#isDeleted(baseRow[0])) yield baseRow;
     }
-    for (; key !== undefined; key = nextIn(keys, end)) yield* this.#held(key);
+    for (; key !== undefined; key = nextIn(keys, end)) yield* this.#overlayRow(key);
   }
 
-  *#held(key: ByteString): Generator<readonly [ByteString, Value]> {
+  *#overlayRow(key: ByteString): Generator<readonly [ByteString, Value]> {
     const value = this.#cells.get(key)?.value;
     if (value !== undefined) yield [key, value];
   }
 
   /** Returns true if a row without a cell was removed by `deleteKeys`. */
   #isDeleted(row: ByteString): boolean {
-    return this.#deletes.length > 0 && this.#deletes.some(keys => isAmong(keys, this.#keyOf(row)));
+    return this.#deletes.length > 0 && this.#deletes.some(keys => includesSorted(keys, this.#keyOf(row)));
   }
 
-  #forget(key: ByteString): void {
+  #removeCell(key: ByteString): void {
     this.#cells.delete(key);
     if (this.#ordered.size > 0) this.#ordered.delete(key);
   }
@@ -217,12 +217,12 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
     this.#unordered.push(key);
     // Without scans, nothing else would remove the keys of dropped changes.
     if (this.#unordered.length > 2 * this.#cells.size + MIN_UNORDERED) {
-      const live = new Set(this.#unordered.filter(held => this.#cells.has(held)));
+      const live = new Set(this.#unordered.filter(queued => this.#cells.has(queued)));
       this.#unordered = [...live];
     }
   }
 
-  #order(): void {
+  #sortKeys(): void {
     for (const key of this.#unordered) if (this.#cells.has(key)) this.#ordered.set(key, undefined);
     this.#unordered = [];
   }
@@ -236,7 +236,7 @@ const MIN_UNORDERED = 1_024;
 /**
  * Returns true if a later change to the same key, up to the entry of `last`, supersedes this one.
  */
-function isReplaced({ next }: Cell<unknown>, last: Cell<unknown> | undefined): boolean {
+function isSuperseded({ next }: Cell<unknown>, last: Cell<unknown> | undefined): boolean {
   return next !== undefined && last !== undefined && next.index <= last.index;
 }
 

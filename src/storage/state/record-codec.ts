@@ -7,7 +7,7 @@ import type { KeyHead, KeyRecord, LeaseRecord } from '../../base/model/changes.t
  *   key    u48 create revision, u48 mod revision, u48 version, i64 lease, value
  *   lease  i64 TTL, i64 remaining TTL (seconds)
  */
-const LEASE_AT = 18;
+const LEASE_OFFSET = 18;
 const KEY_FIELDS_BYTES = 26;
 const LEASE_BYTES = 16;
 
@@ -15,18 +15,18 @@ const LEASE_BYTES = 16;
  * @param scratch a buffer to reuse if it is large enough. The result is then valid only until the
  *   next call.
  */
-export function encodeKeyRecord(record: KeyRecord, room?: Buffer): Buffer {
+export function encodeKeyRecord(record: KeyRecord, scratch?: Buffer): Buffer {
   const length = KEY_FIELDS_BYTES + record.value.length;
   const bytes =
-    room !== undefined && length <= room.length
-      ? room.subarray(0, length)
+    scratch !== undefined && length <= scratch.length
+      ? scratch.subarray(0, length)
       : Buffer.allocUnsafe(length);
   putUint48(bytes, 0, record.createRevision);
   putUint48(bytes, 6, record.modRevision);
   putUint48(bytes, 12, record.version);
   // Most keys have no lease, and writing a bigint is expensive.
-  if (record.lease !== 0n) bytes.writeBigInt64BE(record.lease, LEASE_AT);
-  else for (let at = LEASE_AT; at < KEY_FIELDS_BYTES; at += 1) bytes[at] = 0;
+  if (record.lease !== 0n) bytes.writeBigInt64BE(record.lease, LEASE_OFFSET);
+  else for (let at = LEASE_OFFSET; at < KEY_FIELDS_BYTES; at += 1) bytes[at] = 0;
   bytes.set(record.value, KEY_FIELDS_BYTES);
   return bytes;
 }
@@ -61,8 +61,8 @@ export function decodeKeyHead(bytes: Buffer): KeyHead {
 
 /** Most keys have no lease, and creating a bigint is expensive. */
 function leaseAt(bytes: Buffer): bigint {
-  for (let at = LEASE_AT; at < KEY_FIELDS_BYTES; at += 1) {
-    if (bytes[at] !== 0) return bytes.readBigInt64BE(LEASE_AT);
+  for (let at = LEASE_OFFSET; at < KEY_FIELDS_BYTES; at += 1) {
+    if (bytes[at] !== 0) return bytes.readBigInt64BE(LEASE_OFFSET);
   }
   return 0n;
 }

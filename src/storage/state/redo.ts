@@ -23,7 +23,7 @@ export interface Redo {
   readonly writes: readonly TableWrite[];
 }
 
-interface Json {
+interface RedoJson {
   readonly rows: readonly MetaRow[];
   readonly tables: Readonly<Record<TableName, TableJson>>;
 }
@@ -35,17 +35,17 @@ interface TableJson {
 }
 
 /** Writes per chunk, and so per transaction. This many take a few milliseconds. */
-const PIECE = 5_000;
+const CHUNK_WRITES = 5_000;
 
-export function* inPieces(writes: Iterable<TableWrite>): Generator<TableWrite[]> {
-  let piece: TableWrite[] = [];
+export function* inChunks(writes: Iterable<TableWrite>): Generator<TableWrite[]> {
+  let chunk: TableWrite[] = [];
   for (const write of writes) {
-    piece.push(write);
-    if (piece.length < PIECE) continue;
-    yield piece;
-    piece = [];
+    chunk.push(write);
+    if (chunk.length < CHUNK_WRITES) continue;
+    yield chunk;
+    chunk = [];
   }
-  if (piece.length > 0) yield piece;
+  if (chunk.length > 0) yield chunk;
 }
 
 /**
@@ -55,8 +55,8 @@ export function* inPieces(writes: Iterable<TableWrite>): Generator<TableWrite[]>
 export const REDO_COMMIT = 'redo';
 
 /** Returns the name under which a chunk is stored. Chunks are numbered from 1. */
-export function redoName(piece: number): string {
-  return `redo/${piece}`;
+export function redoName(chunk: number): string {
+  return `redo/${chunk}`;
 }
 
 export function encodeRedo({ rows, writes }: Redo): string {
@@ -66,13 +66,13 @@ export function encodeRedo({ rows, writes }: Redo): string {
     if (value === undefined) tables[table].removed.push(key);
     else tables[table].put.push([key, value.toString('base64')]);
   }
-  return JSON.stringify({ rows, tables } satisfies Json);
+  return JSON.stringify({ rows, tables } satisfies RedoJson);
 }
 
 /** Throws STATE_DAMAGED if the record is malformed. */
 export function decodeRedo(text: string): Redo {
   try {
-    const { rows, tables } = JSON.parse(text) as Json;
+    const { rows, tables } = JSON.parse(text) as RedoJson;
     const writes = TABLE_NAMES.flatMap(table => {
       const { removed, put } = tables[table];
       return [

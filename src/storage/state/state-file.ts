@@ -12,9 +12,9 @@ const SIZE_FILE = 'data.size';
  * The offsets of the magic number and the page size in an lmdb meta page, after the page header
  * (mdb.c MDB_meta).
  */
-const MAGIC_AT = 24;
+const MAGIC_OFFSET = 24;
 const MAGIC = 0xbeefc0de;
-const PAGE_SIZE_AT = 48;
+const PAGE_SIZE_OFFSET = 48;
 const META_BYTES = 52;
 
 /**
@@ -25,9 +25,9 @@ export async function checkStateFile(dir: string): Promise<void> {
   const path = join(dir, FILE);
   const size = await sizeOf(path);
   if (size === undefined || size === 0) return;
-  const atLeast = await recordedSize(dir);
-  if (size < atLeast) {
-    throw new SyncerError('STATE_DAMAGED', `${path} is truncated: it has ${size} bytes, but previously had ${atLeast}`, {
+  const minSize = await recordedSize(dir);
+  if (size < minSize) {
+    throw new SyncerError('STATE_DAMAGED', `${path} is truncated: it has ${size} bytes, but previously had ${minSize}`, {
       file: path,
     });
   }
@@ -42,7 +42,7 @@ export async function checkStateFile(dir: string): Promise<void> {
 }
 
 /** Records the size of the store's file for `checkStateFile` at the next start. */
-export async function noteStateSize(dir: string): Promise<void> {
+export async function recordStateSize(dir: string): Promise<void> {
   const size = (await sizeOf(join(dir, FILE))) ?? 0;
   await writeFile(join(dir, SIZE_FILE), String(size), { mode: 0o600 });
 }
@@ -77,7 +77,7 @@ async function metaPageSize(
 ): Promise<number | undefined> {
   const meta = Buffer.alloc(META_BYTES);
   const { bytesRead } = await file.read(meta, 0, META_BYTES, at);
-  if (bytesRead < META_BYTES || meta.readUInt32LE(MAGIC_AT) !== MAGIC) return undefined;
-  const pageSize = meta.readUInt32LE(PAGE_SIZE_AT);
+  if (bytesRead < META_BYTES || meta.readUInt32LE(MAGIC_OFFSET) !== MAGIC) return undefined;
+  const pageSize = meta.readUInt32LE(PAGE_SIZE_OFFSET);
   return pageSize >= 512 && pageSize <= 65_536 ? pageSize : undefined;
 }

@@ -21,9 +21,9 @@ const NO_KEY = '' as ByteString;
  */
 export function storeTables(current: () => Store): Tables {
   return {
-    key: decoded(() => current().key, decodeKeyRecord, decodeKeyHead),
-    lease: decoded(() => current().lease, decodeLeaseRecord, decodeLeaseRecord),
-    attachment: decoded(
+    key: decodingTable(() => current().key, decodeKeyRecord, decodeKeyHead),
+    lease: decodingTable(() => current().lease, decodeLeaseRecord, decodeLeaseRecord),
+    attachment: decodingTable(
       () => current().attachment,
       () => true as const,
       () => true as const,
@@ -39,7 +39,7 @@ export function storeReader(store: Store): TableReader {
   );
 }
 
-function decoded<Value, Head>(
+function decodingTable<Value, Head>(
   table: () => OrderedTable,
   decode: (bytes: Buffer) => Value,
   decodeHead: (bytes: Buffer) => Head,

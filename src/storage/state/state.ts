@@ -6,7 +6,7 @@ import type { Change, KeyHead, KeyRecord, LeaseRecord } from '../../base/model/c
 import type { Position, SourceKind } from '../../base/model/position.ts';
 import { Condition } from '../../base/util/condition.ts';
 import { Generations } from './generations.ts';
-import { LiveAhead, type ManyKeys } from './live-ahead.ts';
+import { LiveKeyReader, type TooManyKeys } from './live-ahead.ts';
 import { countUpTo, OverlayTable } from './overlay-table.ts';
 import { encodeKeyRecord, encodeLeaseRecord } from './record-codec.ts';
 import type { TableWrite } from './redo.ts';
@@ -45,14 +45,14 @@ type TableChange = Exclude<
 >;
 
 /** The maximum number of changes to write to the store in one turn of the event loop. */
-const MOST_IN_A_TURN = 20_000;
+const MAX_CHANGES_PER_TURN = 20_000;
 /** The memory overhead of a key, in addition to its length. */
-const KEY_BYTES = 24;
+const KEY_OVERHEAD_BYTES = 24;
 /**
  * The size of the buffer that records are encoded into. Most fit, and a larger record gets its own
  * buffer.
  */
-const ROOM_BYTES = 16 * 1024;
+const SCRATCH_BYTES = 16 * 1024;
 
 /**
  * Combines a durable store, which holds the data as of the last confirmed entry, with an in-memory
@@ -63,21 +63,21 @@ export class State extends TableReader {
   readonly #generations: Generations;
   readonly #clusterId: bigint;
   readonly #kind: SourceKind | undefined;
-  readonly #held: { store: Store };
+  readonly #storeRef: { store: Store };
   readonly #overlay: OverlayTables;
   /** The metadata after each entry that is not in the store yet. */
   readonly #metas: Meta[] = [];
   /** The highest confirmation requested so far. */
-  #wanted: Confirmation = { index: 0, checkpointIndex: 0 };
+  #requested: Confirmation = { index: 0, checkpointIndex: 0 };
   readonly #current: { meta: Meta };
   /** The bytes of users and roles in `#metas`, counted once per change. */
   #authBytes = 0;
   #confirming: Promise<void> = Promise.resolve();
   #durable: Position;
   #flushing = false;
-  readonly #liveAhead = new LiveAhead(this);
+  readonly #liveKeyReader = new LiveKeyReader(this);
   /** Reused to encode each record. The store copies it immediately. */
-  readonly #room = Buffer.allocUnsafeSlow(ROOM_BYTES);
+  readonly #scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
 
   /** Reads only confirmed data, which is what the destination holds. */
   readonly confirmedReader: TableReader;
@@ -90,8 +90,8 @@ export class State extends TableReader {
     clusterId: bigint,
     kind: SourceKind | undefined,
   ) {
-    const held = { store };
-    const base = storeTables(() => held.store);
+    const storeRef = { store };
+    const base = storeTables(() => storeRef.store);
     const overlay: OverlayTables = {
       key: new OverlayTable(base.key),
       lease: new OverlayTable(base.lease),
@@ -102,11 +102,11 @@ export class State extends TableReader {
     this.#generations = generations;
     this.#clusterId = clusterId;
     this.#kind = kind;
-    this.#held = held;
+    this.#storeRef = storeRef;
     this.#overlay = overlay;
     this.#current = current;
     this.#durable = store.meta.position;
-    this.confirmedReader = new TableReader(base, () => held.store.meta);
+    this.confirmedReader = new TableReader(base, () => storeRef.store.meta);
   }
 
   /**
@@ -120,7 +120,7 @@ export class State extends TableReader {
     const generations = await Generations.open(dir);
     const store = await Store.open(generations.currentDir, clusterId, kind);
     // A crash may have left the previous generation behind, which is as large as this one.
-    await generations.removePassed(store.meta.position.index);
+    await generations.removeUpTo(store.meta.position.index);
     return new State(store, generations, clusterId, kind);
   }
 
@@ -157,25 +157,25 @@ export class State extends TableReader {
 
   /** Throws TooManyKeys if the keys must be read with `readAhead` first. */
   override liveKeys(start: ByteString, end: ByteString | undefined): readonly ByteString[] {
-    return this.#liveAhead.inRange(start, end);
+    return this.#liveKeyReader.inRange(start, end);
   }
 
   /** Throws TooManyKeys if the keys must be read with `readAhead` first. */
   override liveKeysOf(id: bigint): readonly ByteString[] {
-    return this.#liveAhead.ofLease(id);
+    return this.#liveKeyReader.ofLease(id);
   }
 
   /**
    * Reads the keys of a TooManyKeys error over several turns of the event loop, and caches them
    * until the next `advance`.
    */
-  async readAhead(keys: ManyKeys): Promise<void> {
-    await this.#liveAhead.read(keys);
+  async readAhead(keys: TooManyKeys): Promise<void> {
+    await this.#liveKeyReader.prefetch(keys);
   }
 
   /** Applies the changes of the next entry to the overlay, synchronously. */
   advance(position: Position, changes: readonly Change[]): void {
-    this.#liveAhead.forget();
+    this.#liveKeyReader.clear();
     const before = this.#current.meta;
     let { revision, compactRevision, auth, alarms, membership } = before;
     for (const change of changes) {
@@ -197,7 +197,7 @@ export class State extends TableReader {
           ({ membership } = change);
           break;
         default:
-          this.#change(change, position.index);
+          this.#applyChange(change, position.index);
       }
     }
     const { checkpointIndex } = before;
@@ -213,15 +213,15 @@ export class State extends TableReader {
    * when the store has the changes. Throws STATE_WRITE on failure.
    */
   confirm(index: number, checkpointIndex: number): Promise<void> {
-    const wanted = this.#wanted;
-    this.#wanted = {
-      index: Math.max(index, wanted.index),
-      checkpointIndex: Math.max(checkpointIndex, wanted.checkpointIndex),
+    const requested = this.#requested;
+    this.#requested = {
+      index: Math.max(index, requested.index),
+      checkpointIndex: Math.max(checkpointIndex, requested.checkpointIndex),
     };
-    const step = this.#confirming.then(() => this.#writeConfirmed(this.#wanted));
+    const write = this.#confirming.then(() => this.#writeConfirmed(this.#requested));
     // The caller of this write gets its failure. Later writes fail on their own.
-    this.#confirming = step.catch(() => undefined);
-    return step;
+    this.#confirming = write.catch(() => undefined);
+    return write;
   }
 
   /** Confirms every resolved entry, without changing the checkpoint index. */
@@ -254,7 +254,7 @@ export class State extends TableReader {
    * Closes a store from `openGeneration`. An incomplete one is deleted, because the log may need
    * the space.
    */
-  async leaveGeneration(store: Store): Promise<void> {
+  async closeGeneration(store: Store): Promise<void> {
     const isComplete = store.meta.position.index > 0;
     try {
       await store.close();
@@ -276,7 +276,7 @@ export class State extends TableReader {
     await next.flushed();
     await this.#generations.switchTo(next.meta.position.index);
     const before = this.#store;
-    this.#held.store = next;
+    this.#storeRef.store = next;
     this.#current.meta = next.meta;
     this.#durable = next.meta.position;
     this.confirmedAdvanced.notify();
@@ -312,15 +312,15 @@ export class State extends TableReader {
    * unconfirmed entries.
    */
   async adoptCopy(dir: string, index: number): Promise<void> {
-    const place = this.#generations.dirOf(index);
+    const target = this.#generations.dirOf(index);
     try {
       await this.#generations.removeOthers();
-      await rename(dir, place);
+      await rename(dir, target);
     } catch (error) {
-      const text = `${place}: ${errorText(error)}`;
+      const text = `${target}: ${errorText(error)}`;
       throw new SyncerError('STATE_WRITE', text, {}, { cause: error });
     }
-    const store = await Store.open(place, this.#clusterId, this.#kind);
+    const store = await Store.open(target, this.#clusterId, this.#kind);
     await this.switchTo(store, store.meta.checkpointIndex);
   }
 
@@ -330,10 +330,10 @@ export class State extends TableReader {
   }
 
   get #store(): Store {
-    return this.#held.store;
+    return this.#storeRef.store;
   }
 
-  #change(change: TableChange, index: number): void {
+  #applyChange(change: TableChange, index: number): void {
     switch (change.kind) {
       case 'put': {
         const { key, record, previousLease } = change;
@@ -347,7 +347,7 @@ export class State extends TableReader {
         return;
       case 'delete-keys': {
         const { key, attachment } = this.#overlay;
-        const bytes = change.keys.reduce((sum, { length }) => sum + length + KEY_BYTES, 0);
+        const bytes = change.keys.reduce((sum, { length }) => sum + length + KEY_OVERHEAD_BYTES, 0);
         key.deleteKeys(change.keys, index, bytes);
         // Both tables share the list, so its bytes are counted once.
         attachment.deleteKeys(change.keys, index, 0);
@@ -401,11 +401,11 @@ export class State extends TableReader {
     const keys = key.countUpTo(index);
     const leases = lease.countUpTo(index);
     const attachments = attachment.countUpTo(index);
-    if (keys + leases + attachments > MOST_IN_A_TURN || key.hasDeletes) {
+    if (keys + leases + attachments > MAX_CHANGES_PER_TURN || key.hasDeletes) {
       await this.#store.commitInTurns(next, this.#writes(keys, leases, attachments));
     } else {
       await this.#store.commit(next, () => {
-        key.writeTo(this.#store.key, keys, record => encodeKeyRecord(record, this.#room));
+        key.writeTo(this.#store.key, keys, record => encodeKeyRecord(record, this.#scratch));
         lease.writeTo(this.#store.lease, leases, encodeLeaseRecord);
         attachment.writeTo(this.#store.attachment, attachments, () => PRESENT);
       });
@@ -415,7 +415,7 @@ export class State extends TableReader {
     await key.drop(keys);
     await lease.drop(leases);
     await attachment.drop(attachments);
-    this.#flushSoon();
+    this.#trackFlush();
     this.confirmedAdvanced.notify();
   }
 
@@ -425,7 +425,7 @@ export class State extends TableReader {
       'key',
       keys,
       record => encodeKeyRecord(record),
-      gone => this.#deletes(gone),
+      deleted => this.#deletes(deleted),
     );
     yield* lease.toWrites('lease', leases, encodeLeaseRecord);
     yield* attachment.toWrites('attachment', attachments, () => PRESENT);
@@ -446,7 +446,7 @@ export class State extends TableReader {
   }
 
   /** Advances `durable` once the store has finished the flush that follows each commit. */
-  #flushSoon(): void {
+  #trackFlush(): void {
     if (this.#flushing) return;
     this.#flushing = true;
     const reached = this.confirmed;
@@ -460,7 +460,7 @@ export class State extends TableReader {
       .catch(() => undefined)
       .finally(() => {
         this.#flushing = false;
-        if (this.confirmed.index > reached.index) this.#flushSoon();
+        if (this.confirmed.index > reached.index) this.#trackFlush();
       });
   }
 }
@@ -471,4 +471,4 @@ const PRESENT = Buffer.from(EMPTY_BYTES);
  * When replaying entries that the destination already has, confirm them once the overlay exceeds
  * this size.
  */
-export const MAX_SILENT_BYTES = 8 * 1024 * 1024;
+export const MAX_REPLAY_BYTES = 8 * 1024 * 1024;

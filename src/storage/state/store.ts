@@ -19,18 +19,18 @@ import { BYTE_STRING_KEYS, OrderedTable } from './ordered-table.ts';
 import {
   decodeRedo,
   encodeRedo,
-  inPieces,
+  inChunks,
   type MetaRow,
   REDO_COMMIT,
   type Redo,
   redoName,
   type TableWrite,
 } from './redo.ts';
-import { checkStateFile, noteStateSize } from './state-file.ts';
+import { checkStateFile, recordStateSize } from './state-file.ts';
 
 const FORMAT_VERSION = 1;
 /** The format version for sources other than raft, whose positions are not raft indexes. */
-const KINDS_FORMAT_VERSION = 2;
+const NON_RAFT_FORMAT_VERSION = 2;
 /**
  * The address space reserved for the file: twice etcd's recommended maximum database size. Beyond
  * it, lmdb remaps. Starting small would make the library double the size repeatedly and keep every
@@ -126,9 +126,9 @@ export class Store {
       // would lose (`mdb_pick_meta`). They must be on disk before a caller relies on the position.
       // lmdb flushes only after a transaction, so write one.
       await store.#transaction(() => meta.putSync('opened', new Date().toISOString()));
-      if (kind === 'watch') await store.#countByRevisions(clusterId);
+      if (kind === 'watch') await store.#convertToRevisions(clusterId);
       await store.flushed();
-      await noteStateSize(dir);
+      await recordStateSize(dir);
     } catch (error) {
       throw error instanceof SyncerError ? error : writeError(error);
     }
@@ -139,7 +139,7 @@ export class Store {
    * Converts a state written by the raft source for use by the watch source, by replacing its raft
    * index with its revision.
    */
-  async #countByRevisions(clusterId: bigint): Promise<void> {
+  async #convertToRevisions(clusterId: bigint): Promise<void> {
     const { source = 'raft' } = JSON.parse(
       this.#meta.get('format') ?? '{}',
     ) as Partial<StateFormat>;
@@ -188,19 +188,19 @@ export class Store {
    */
   async commitInTurns(meta: Meta, writes: Iterable<TableWrite>): Promise<void> {
     let number = 1;
-    for (const piece of inPieces(writes)) {
-      await this.#note(redoName(number), { rows: [], writes: piece });
+    for (const chunk of inChunks(writes)) {
+      await this.#storeRedo(redoName(number), { rows: [], writes: chunk });
       number += 1;
     }
     // This is the commit point: from here on the writes will be applied, if necessary by the next
     // `open`.
-    await this.#note(REDO_COMMIT, { rows: metaRows(meta, this.#last), writes: [] });
+    await this.#storeRedo(REDO_COMMIT, { rows: metaRows(meta, this.#last), writes: [] });
     await this.#redo();
     this.#last = meta;
     this.#env.resetReadTxn();
   }
 
-  async #note(name: string, redo: Redo): Promise<void> {
+  async #storeRedo(name: string, redo: Redo): Promise<void> {
     const text = encodeRedo(redo);
     await this.#transaction(() => this.#putMeta([[name, text]]));
   }
@@ -214,15 +214,15 @@ export class Store {
     const text = this.#meta.get(REDO_COMMIT);
     const commit = text === undefined ? undefined : decodeRedo(text);
     const names = commit === undefined ? [] : [REDO_COMMIT];
-    for (let piece = 1; ; piece += 1) {
-      const name = redoName(piece);
-      const noted = this.#meta.get(name);
-      if (noted === undefined) break;
+    for (let chunk = 1; ; chunk += 1) {
+      const name = redoName(chunk);
+      const stored = this.#meta.get(name);
+      if (stored === undefined) break;
       names.push(name);
       // Without the commit record the chunks are incomplete, so they are only deleted.
       if (commit === undefined) continue;
       // Decode outside the transaction, which must not throw.
-      const { writes } = decodeRedo(noted);
+      const { writes } = decodeRedo(stored);
       await this.#transaction(() => this.#writeAll(writes));
     }
     if (names.length === 0) return false;
@@ -293,14 +293,14 @@ export class Store {
    * pages may be overwritten during the copy.
    */
   async #copy(dir: string): Promise<void> {
-    const reading = this.#env.useReadTransaction();
+    const readTxn = this.#env.useReadTransaction();
     try {
       await this.flushed();
       // Do not compact the copy: lmdb 3.5.6 aborts the process when a transaction frees many pages
       // in a compacted file (`mdb_page_alloc`, "key.mv_size > 0").
       await this.#env.backup(dir, false);
     } finally {
-      reading.done();
+      readTxn.done();
     }
   }
 
@@ -328,9 +328,9 @@ export class Store {
       const { env, meta } = openFile(this.#dir);
       this.#env = env;
       this.#meta = meta;
-      this.key.reopened(openTable(env, 'key'));
-      this.lease.reopened(openTable(env, 'lease'));
-      this.attachment.reopened(openTable(env, 'attachment'));
+      this.key.setDatabase(openTable(env, 'key'));
+      this.lease.setDatabase(openTable(env, 'lease'));
+      this.attachment.setDatabase(openTable(env, 'attachment'));
     } catch (error) {
       this.#failure = error instanceof SyncerError ? error : writeError(error);
       throw this.#failure;
@@ -347,7 +347,7 @@ export class Store {
     await this.flushed();
     await this.#env.close();
     try {
-      await noteStateSize(this.#dir);
+      await recordStateSize(this.#dir);
     } catch (error) {
       throw writeError(error);
     }
@@ -429,13 +429,13 @@ async function readMeta(
   }
   try {
     const { version, cluster, source = 'raft' } = JSON.parse(format) as StateFormat;
-    const known = source === 'raft' ? FORMAT_VERSION : KINDS_FORMAT_VERSION;
-    if (version !== known) {
-      const text = `${dir} has format version ${version}, but this release requires version ${known}`;
+    const expected = source === 'raft' ? FORMAT_VERSION : NON_RAFT_FORMAT_VERSION;
+    if (version !== expected) {
+      const text = `${dir} has format version ${version}, but this release requires version ${expected}`;
       throw new SyncerError('STATE_FORMAT', text);
     }
-    const isTaken = source === 'raft' && kind === 'watch';
-    if (kind !== undefined && source !== kind && !isTaken) {
+    const isConvertible = source === 'raft' && kind === 'watch';
+    if (kind !== undefined && source !== kind && !isConvertible) {
       const text = `${dir} was written with --source=${source} and cannot be used with --source=${kind}`;
       throw new SyncerError('STATE_FORMAT', text);
     }
@@ -470,7 +470,7 @@ function encodeFormat(cluster: string, source: SourceKind): string {
   const format: StateFormat =
     source === 'raft'
       ? { version: FORMAT_VERSION, cluster }
-      : { version: KINDS_FORMAT_VERSION, cluster, source };
+      : { version: NON_RAFT_FORMAT_VERSION, cluster, source };
   return JSON.stringify(format);
 }
 

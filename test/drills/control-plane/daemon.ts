@@ -1,5 +1,5 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
-import { endWithUs } from '../../kit/at-end.ts';
+import { killOnExit } from '../../kit/at-end.ts';
 import { cleanEnvironment } from '../../kit/cluster.ts';
 
 const LOG_TAIL_CHARACTERS = 4_000;
@@ -14,7 +14,7 @@ export class Daemon implements AsyncDisposable {
 
   constructor(program: string, args: readonly string[]) {
     this.child = spawn(program, args, { env: cleanEnvironment() });
-    endWithUs(this.child);
+    killOnExit(this.child);
     const log = (text: unknown): void => {
       this.logTail = `${this.logTail}${text}`.slice(-LOG_TAIL_CHARACTERS);
     };

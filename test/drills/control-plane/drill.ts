@@ -3,12 +3,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { findProgram } from '../../kit/find-program.ts';
 import type { Drill } from '../findings.ts';
-import { lackingForKubernetes } from '../kubernetes-clients.ts';
+import { missingKubernetesTools } from '../kubernetes-clients.ts';
 import { prefixed, type Results } from './checks.ts';
 import { type ControlPlane, startControlPlane } from './control-plane.ts';
 import { earlyFailover, lateFailover } from './failover.ts';
 import { buildClient } from './informer-client.ts';
-import { plannedMove } from './planned-move.ts';
+import { switchover } from './planned-move.ts';
 import { Resources } from './resources.ts';
 
 interface Scenario {
@@ -20,7 +20,7 @@ interface Scenario {
 
 /** Each scenario gets a new control plane. */
 const SCENARIOS: readonly Scenario[] = [
-  { name: 'planned move', run: plannedMove },
+  { name: 'planned move', run: switchover },
   { name: 'early failover', run: earlyFailover, sourceElectionTimeoutMs: 10_000 },
   { name: 'late failover', run: lateFailover },
 ];
@@ -33,10 +33,10 @@ const controllerManager = findProgram('KUBE_CONTROLLER_MANAGER_BIN', ['kube-cont
 export const controlPlane: Drill = {
   name: 'control-plane',
   about: 'replica mode under kube-apiserver and kube-controller-manager: switchover and failovers',
-  lacking: () => [
+  missingTools: () => [
     ...(apiServer === undefined ? ['kube-apiserver'] : []),
     ...(controllerManager === undefined ? ['kube-controller-manager'] : []),
-    ...lackingForKubernetes(),
+    ...missingKubernetesTools(),
   ],
   async run(options, findings) {
     if (apiServer === undefined || controllerManager === undefined) {

@@ -10,7 +10,7 @@ const PROMOTE_MS = 120_000;
 const RETRY_MS = 5_000;
 
 /** Clients move to the standby's API server and keep writing while the standby is promoted. They must not notice. */
-export async function plannedMove(plane: ControlPlane, results: Results): Promise<void> {
+export async function switchover(plane: ControlPlane, results: Results): Promise<void> {
   const { etcd, sourceApi, standbyApi, client, controllerManager } = plane;
   const leaseBefore = await leaderLease(sourceApi);
   const atSource = await client.report();

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { endWithUs } from '../../kit/at-end.ts';
+import { killOnExit } from '../../kit/at-end.ts';
 import { runCommand } from '../../kit/run-command.ts';
 
 const MODULE = join(dirname(fileURLToPath(import.meta.url)), 'clients');
@@ -51,7 +51,7 @@ interface Commands {
   validate: [{ readonly dataDirs: readonly string[] }, Validation];
 }
 
-export function lackingForClients(): string[] {
+export function missingClientTools(): string[] {
   return spawnSync('go', ['version']).status === 0 ? [] : ['Go'];
 }
 
@@ -66,7 +66,7 @@ export class Clients {
   private constructor(dir: string) {
     this.#dir = dir;
     this.#child = spawn(join(dir, 'clients'));
-    endWithUs(this.#child);
+    killOnExit(this.#child);
     this.#closed = once(this.#child, 'close');
     this.#replies = createInterface({ input: this.#child.stdout })[Symbol.asyncIterator]();
     const log = (text: unknown): void => {

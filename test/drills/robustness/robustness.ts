@@ -1,6 +1,6 @@
 import { until } from '../../kit/until.ts';
 import type { Drill, Findings } from '../findings.ts';
-import { Clients, type Counts, lackingForClients, type Validation } from './clients.ts';
+import { Clients, type Counts, missingClientTools, type Validation } from './clients.ts';
 import { standbyEndpoints, standbyLeader, startPair } from './deployment.ts';
 import { type Scenario, STEPS } from './steps.ts';
 
@@ -21,7 +21,7 @@ export const robustness: Drill = {
   name: 'robustness',
   about:
     "replica mode under etcd's linearizability and watch validators, with kills and a promotion",
-  lacking: lackingForClients,
+  missingTools: missingClientTools,
   async run(options, findings) {
     await using clients = await Clients.start();
     await using pair = await startPair(options);
@@ -37,7 +37,7 @@ export const robustness: Drill = {
       console.error(`the end of etcd-syncer's log:\n${pair.syncer.output.slice(-4_000)}`);
       throw error;
     }
-    if (!findings.hold) console.error(clients.log);
+    if (!findings.passed) console.error(clients.log);
   },
 };
 

@@ -78,27 +78,27 @@ test('does not restart a connection attempt that outlasts the deadline of a call
 
 test('replaces a connection that was accepted but never answered', async () => {
   const member = createServer();
-  const taken: Socket[] = [];
+  const accepted: Socket[] = [];
   const listener = createTcpServer(socket => {
     // The first connection hangs, with no sign that the member is gone.
-    if (taken.push(socket) > 1) member.emit('connection', socket);
+    if (accepted.push(socket) > 1) member.emit('connection', socket);
   });
   await new Promise<void>(resolve => listener.listen(0, '127.0.0.1', resolve));
   const url = `http://127.0.0.1:${(listener.address() as AddressInfo).port}`;
   const endpoints = new Endpoints([url], undefined);
   onTestFinished(() => {
     endpoints.disconnect();
-    for (const socket of taken) socket.destroy();
+    for (const socket of accepted) socket.destroy();
     listener.close();
   });
   const first = endpoints.client;
   first.getChannel().getConnectivityState(true);
-  await vi.waitFor(() => expect(taken.length).toBe(1));
+  await vi.waitFor(() => expect(accepted.length).toBe(1));
   vi.advanceTimersByTime(15_000);
   endpoints.failOver(url);
   expect(endpoints.client).toBe(first);
   vi.advanceTimersByTime(5_000);
   endpoints.failOver(url);
   await connected(endpoints.client);
-  expect(taken.length).toBe(2);
+  expect(accepted.length).toBe(2);
 });

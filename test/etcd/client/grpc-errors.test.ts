@@ -1,9 +1,9 @@
 import { Metadata, type ServiceError, status } from '@grpc/grpc-js';
 import { expect, test } from 'vitest';
-import { fromGrpcError, isConnectionTrouble } from '../../../src/etcd/client/grpc-errors.ts';
+import { fromGrpcError, isEndpointFailure } from '../../../src/etcd/client/grpc-errors.ts';
 import { ETCD_TEXTS } from './etcd-texts.ts';
 
-function refusal(code: status, details: string): ServiceError {
+function grpcError(code: status, details: string): ServiceError {
   return Object.assign(new Error(details), { code, details, metadata: new Metadata() });
 }
 
@@ -16,25 +16,25 @@ test.each([
   [status.RESOURCE_EXHAUSTED, 'Received message larger than max (140000000 vs 134217728)', false],
   [status.UNAVAILABLE, 'etcdserver: leader changed', true],
   [status.FAILED_PRECONDITION, 'etcdserver: rpc not supported for learner', true],
-])('%i %s is retried (on another endpoint: %s)', (code, details, isElsewhere) => {
-  const error = refusal(code, details);
+])('%i %s is retried (on another endpoint: %s)', (code, details, failsOver) => {
+  const error = grpcError(code, details);
   expect(fromGrpcError(error, 'KV/Txn', 'http://one').code).toBe('DEST_UNREACHABLE');
-  expect(isConnectionTrouble(error)).toBe(isElsewhere);
+  expect(isEndpointFailure(error)).toBe(failsOver);
 });
 
 test.each([
   [status.DATA_LOSS, 'etcdserver: corrupt cluster', 'DEST_CORRUPT'],
   [status.FAILED_PRECONDITION, 'etcdserver: role name not found', 'DEST_REFUSED'],
-])('%i %s maps to %s, or to SOURCE_REFUSED at the source', (code, details, ours) => {
-  const error = refusal(code, details);
-  expect(fromGrpcError(error, 'KV/Txn', 'http://one').code).toBe(ours);
+])('%i %s maps to %s, or to SOURCE_REFUSED at the source', (code, details, expectedCode) => {
+  const error = grpcError(code, details);
+  expect(fromGrpcError(error, 'KV/Txn', 'http://one').code).toBe(expectedCode);
   expect(fromGrpcError(error, 'KV/Txn', 'http://one', 'source').code).toBe('SOURCE_REFUSED');
 });
 
-test.each(ETCD_TEXTS)('%s is the code for %j %s, also when a proxy relays it', (ours, statuses, text) => {
+test.each(ETCD_TEXTS)('%s is the code for %j %s, also when a proxy relays it', (expectedCode, statuses, text) => {
   for (const name of [...statuses, 'UNKNOWN'] as const) {
-    const error = refusal(status[name], text);
-    expect(fromGrpcError(error, 'KV/Txn', 'http://proxy').code, name).toBe(ours);
+    const error = grpcError(status[name], text);
+    expect(fromGrpcError(error, 'KV/Txn', 'http://proxy').code, name).toBe(expectedCode);
   }
 });
 
@@ -52,9 +52,9 @@ test.each([
     'DEST_LIMITS',
     '--max-send-bytes',
   ],
-])('%i %s, from a member or a proxy, maps to %s', (code, text, ours, hint = '') => {
-  const error = fromGrpcError(refusal(code, text), 'KV/Txn', 'http://proxy');
-  expect(error.code).toBe(ours);
+])('%i %s, from a member or a proxy, maps to %s', (code, text, expectedCode, hint = '') => {
+  const error = fromGrpcError(grpcError(code, text), 'KV/Txn', 'http://proxy');
+  expect(error.code).toBe(expectedCode);
   expect(error.message).toContain(hint);
 });
 
@@ -64,8 +64,8 @@ test.each([
     'connect ECONNREFUSED 127.0.0.1:1',
   ],
   ['timed out. Resolution note: no such name', 'timed out (no such name)'],
-])('reports the cause of a connection failure without the grpc-js boilerplate: %s', (reason, said) => {
+])('reports the cause of a connection failure without the grpc-js boilerplate: %s', (reason, expectedText) => {
   const details = `No connection established. Last error: ${reason}`;
-  const error = refusal(status.UNAVAILABLE, details);
-  expect(fromGrpcError(error, 'KV/Txn', 'http://one').message).toBe(`http://one KV/Txn: ${said}`);
+  const error = grpcError(status.UNAVAILABLE, details);
+  expect(fromGrpcError(error, 'KV/Txn', 'http://one').message).toBe(`http://one KV/Txn: ${expectedText}`);
 });

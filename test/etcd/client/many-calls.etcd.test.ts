@@ -31,26 +31,26 @@ test('the plain HTTP/2 client handles certificates, auth, errors and a restart l
   const login = { user: 'root', password: 'secret' };
   const material = await TlsSource.open({ ca, cert, key }, pino({ level: 'silent' }));
   const client = new EtcdClient({ endpoints: cluster.endpoints, tls: material, ...login });
-  const { many } = client;
-  const there = utf8ToByteString('there');
+  const { bulk } = client;
+  const existingKey = utf8ToByteString('there');
   const put = new Writer(64);
-  writePutOp(put, there, Buffer.from('v'), 0n);
+  writePutOp(put, existingKey, Buffer.from('v'), 0n);
   const touch = (name: string): Promise<unknown> => {
     const writer = new Writer(64);
     writeTouchOp(writer, utf8ToByteString(name));
-    return many.txn(writer.finish());
+    return bulk.txn(writer.finish());
   };
   try {
-    expect((await many.txn(put.finish())).succeeded).toBe(true);
+    expect((await bulk.txn(put.finish())).succeeded).toBe(true);
     await touch('there');
     const { kvs } = await client.range({ key: Buffer.from('there') });
     expect([toNumber(kvs?.[0]?.version), String(kvs?.[0]?.value)]).toEqual([2, 'v']);
     await expect(touch('missing')).rejects.toMatchObject({
       details: { etcd: 'etcdserver: key not found', method: 'KV/Txn' },
     });
-    await many.leaseGrant(-7n, 60);
-    const again = many.leaseGrant(-7n, 60);
-    await expect(again).rejects.toThrow('lease already exists');
+    await bulk.leaseGrant(-7n, 60);
+    const duplicateGrant = bulk.leaseGrant(-7n, 60);
+    await expect(duplicateGrant).rejects.toThrow('lease already exists');
 
     const [member] = cluster.members;
     await member?.stop('SIGKILL');
@@ -73,11 +73,11 @@ test('replaces a connection to a member without a leader, since its address may 
   const anonymous = { tls: undefined, user: undefined, password: undefined };
   using direct = new EtcdClient({ endpoints: broken.endpoints.slice(0, 1), ...anonymous });
   using client = new EtcdClient({ endpoints: [link.url], ...anonymous });
-  const read = (by: EtcdClient) => by.range({ key: Buffer.from('a') }).then(() => 'read', String);
+  const read = (reader: EtcdClient) => reader.range({ key: Buffer.from('a') }).then(() => 'read', String);
   await broken.members[1]?.stop('SIGKILL');
   await expect.poll(() => read(direct), { timeout: 30_000 }).toContain('no leader');
   link.target = broken.endpoints[0] ?? '';
-  expect(await read(client.many)).toContain('no leader');
+  expect(await read(client.bulk)).toContain('no leader');
   link.target = healthy.endpoints[0] ?? '';
-  expect(await read(client.many)).toBe('read');
+  expect(await read(client.bulk)).toBe('read');
 });

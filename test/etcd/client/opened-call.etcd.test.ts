@@ -22,7 +22,7 @@ function clientOf(endpoint: string, { user, password }: Login = {}): EtcdClient 
   return new EtcdClient({
     endpoints: [endpoint],
     ...login,
-    opensAhead: true,
+    preopensTxnStream: true,
     deadlineMs: DEADLINE_MS,
   });
 }
@@ -45,7 +45,7 @@ async function putForever(client: EtcdClient, key: string): Promise<never> {
 }
 
 /** Retries a put until it succeeds. The first calls may still fail on the old connection. */
-async function worksAgain(client: EtcdClient, key: string): Promise<void> {
+async function putUntilRecovered(client: EtcdClient, key: string): Promise<void> {
   for (;;) {
     try {
       await put(client, key);
@@ -77,8 +77,8 @@ describe.each(await releasesForLongSuites(1))('preopened streams, etcd $version'
     await putAndOpenNext(client, 'a');
     member?.signal('SIGSTOP');
     const stop = new AbortController();
-    const answer = client.txn(new Uint8Array(0), 60, stop.signal);
-    const stopped = expect(answer).rejects.toMatchObject(UNREACHABLE);
+    const response = client.txn(new Uint8Array(0), 60, stop.signal);
+    const stopped = expect(response).rejects.toMatchObject(UNREACHABLE);
     stop.abort();
     await stopped;
     member?.signal('SIGCONT');
@@ -92,17 +92,17 @@ describe.each(await releasesForLongSuites(1))('preopened streams, etcd $version'
     const client = clientOf(link.url);
     await putAndOpenNext(client, 'a');
     link.reset();
-    await worksAgain(client, 'reset');
+    await putUntilRecovered(client, 'reset');
     await putAndOpenNext(client, 'b');
     await member?.stop('SIGKILL');
     await expect(put(client, 'lost')).rejects.toMatchObject(UNREACHABLE);
     member?.start();
-    await worksAgain(client, 'restarted');
+    await putUntilRecovered(client, 'restarted');
     await putAndOpenNext(client, 'c');
     member?.signal('SIGSTOP');
     await expect(putForever(client, 'late')).rejects.toMatchObject(UNREACHABLE);
     member?.signal('SIGCONT');
-    await worksAgain(client, 'thawed');
+    await putUntilRecovered(client, 'thawed');
     client.close();
   });
 

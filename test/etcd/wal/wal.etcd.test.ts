@@ -8,7 +8,7 @@ import { EntryType } from '../../../src/etcd/wire/types.ts';
 import { availableReleases } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { MAIN } from '../../kit/main-file.ts';
-import { RUNS_ALL_LINES } from '../../kit/releases.ts';
+import { RUNS_ALL_VERSIONS } from '../../kit/releases.ts';
 import { CommandError, runCommand } from '../../kit/run-command.ts';
 import { MemberClient } from '../../oracle/client.ts';
 
@@ -19,7 +19,7 @@ if (releases.length === 0) throw new Error('no etcd release is available: see `n
  * test/oracle also reads the WAL of every minor version, so in CI two are enough for the two-file
  * case.
  */
-const chosen = RUNS_ALL_LINES
+const chosen = RUNS_ALL_VERSIONS
   ? releases
   : releases.filter((_, i) => i === 0 || i === releases.length - 1);
 
@@ -75,7 +75,7 @@ describe.each(chosen)('etcd $version', programs => {
  * Dumps the WAL after truncating it within the last large entry, as a crash would, and again after
  * flipping a bit much earlier.
  */
-async function dumpDamaged(dataDir: string, whole: readonly Printed[]): Promise<void> {
+async function dumpDamaged(dataDir: string, intact: readonly DumpedEntry[]): Promise<void> {
   const wal = join(dataDir, 'member', 'wal');
   const [first = '', second = ''] = readdirSync(wal)
     .filter(name => name.endsWith('.wal'))
@@ -86,7 +86,7 @@ async function dumpDamaged(dataDir: string, whole: readonly Printed[]): Promise<
   truncateSync(second, lastPut - VALUE_BYTES / 2);
   const rest = linesOf(await dump(dataDir));
   expect(rest.length).toBeGreaterThan(VALUES / 2);
-  expect(rest.map(({ text }) => text)).toEqual(whole.slice(0, rest.length).map(({ text }) => text));
+  expect(rest.map(({ text }) => text)).toEqual(intact.slice(0, rest.length).map(({ text }) => text));
   expect(rest.at(-1)?.text).toContain(`put "key ${VALUES - 2}"`);
 
   const damaged = readFileSync(first);
@@ -98,7 +98,7 @@ async function dumpDamaged(dataDir: string, whole: readonly Printed[]): Promise<
   expect(outcome).toMatchObject({ exitCode: 3, stderr: expect.stringContaining('WAL_DAMAGED') });
 }
 
-interface Printed {
+interface DumpedEntry {
   readonly index: number;
   readonly text: string;
 }
@@ -108,7 +108,7 @@ function dump(dataDir: string): Promise<string> {
   return runCommand(process.execPath, [MAIN, ...args]);
 }
 
-function linesOf(printed: string): Printed[] {
+function linesOf(printed: string): DumpedEntry[] {
   const lines = printed.trim().split('\n');
-  return lines.map(line => JSON.parse(line) as Printed);
+  return lines.map(line => JSON.parse(line) as DumpedEntry);
 }

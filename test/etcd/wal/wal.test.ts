@@ -21,13 +21,13 @@ async function entriesOf(folder: Folder): Promise<string[] | string> {
   }
 }
 
-const three = (): WalImage =>
+const shortLog = (): WalImage =>
   new WalImage().begin().snapshot(0, 0).entry(1, 1, 'a').entry(2, 1, 'bb').state(1, 2);
 
 describe('a WAL of one file', () => {
   test('yields its member ID, cluster ID, commit index and entries', async () => {
     using folder = new Folder();
-    folder.write(three().entry(3, 2, 'c').bytes(), fileName(0, 0));
+    folder.write(shortLog().entry(3, 2, 'c').bytes(), fileName(0, 0));
     const wal = await WalDirectory.open(folder.dir);
     expect(wal.memberId).toBe(0xabcdn);
     expect(wal.clusterId).toBe(0xef01n);
@@ -37,19 +37,19 @@ describe('a WAL of one file', () => {
 
   test('lets an entry replace the one at its index and all later ones', async () => {
     using folder = new Folder();
-    folder.write(three().entry(3, 1, 'old').entry(2, 2, 'new').bytes(), fileName(0, 0));
+    folder.write(shortLog().entry(3, 1, 'old').entry(2, 2, 'new').bytes(), fileName(0, 0));
     expect(await entriesOf(folder)).toEqual(['1/1 a', '2/2 new']);
   });
 
   test('lets a snapshot replace the entries before it', async () => {
     using folder = new Folder();
-    folder.write(three().snapshot(90, 3).entry(91, 3, 'z').bytes(), fileName(0, 0));
+    folder.write(shortLog().snapshot(90, 3).entry(91, 3, 'z').bytes(), fileName(0, 0));
     expect(await entriesOf(folder)).toEqual(['3/91 z']);
   });
 
   test('is damaged if it has a gap without a snapshot', async () => {
     using folder = new Folder();
-    const image = three();
+    const image = shortLog();
     const at = image.length;
     folder.write(image.entry(4, 1, 'd').bytes(), fileName(0, 0));
     expect(await entriesOf(folder)).toBe(
@@ -59,20 +59,20 @@ describe('a WAL of one file', () => {
 
   test('ends before its last record if that is truncated at any point', async () => {
     using folder = new Folder();
-    const image = three();
+    const image = shortLog();
     const before = image.length;
-    const whole = image.entry(3, 1, 'the last one').bytes(0);
-    for (let length = before; length < whole.length; length += 1) {
-      folder.write(whole.subarray(0, length), fileName(0, 0));
+    const intact = image.entry(3, 1, 'the last one').bytes(0);
+    for (let length = before; length < intact.length; length += 1) {
+      folder.write(intact.subarray(0, length), fileName(0, 0));
       expect(await entriesOf(folder), `${length} bytes`).toEqual(['1/1 a', '1/2 bb']);
     }
-    folder.write(whole, fileName(0, 0));
+    folder.write(intact, fileName(0, 0));
     expect(await entriesOf(folder)).toHaveLength(3);
   });
 
   test('treats a sector of zeros in its last record as a torn write', async () => {
     using folder = new Folder();
-    const bytes = three().entry(3, 1, 'x'.repeat(2_000)).bytes();
+    const bytes = shortLog().entry(3, 1, 'x'.repeat(2_000)).bytes();
     bytes.fill(0, 1_024, 1_536);
     folder.write(bytes, fileName(0, 0));
     expect(await entriesOf(folder)).toEqual(['1/1 a', '1/2 bb']);
@@ -80,9 +80,9 @@ describe('a WAL of one file', () => {
 
   test('never yields a wrong entry after a bit flip, and silently loses at most the last record', async () => {
     using folder = new Folder();
-    const image = three().entry(3, 1, 'cc').entry(4, 1, 'dd');
+    const image = shortLog().entry(3, 1, 'cc').entry(4, 1, 'dd');
     const bytes = image.bytes();
-    const whole = ['1/1 a', '1/2 bb', '1/3 cc', '1/4 dd'];
+    const intact = ['1/1 a', '1/2 bb', '1/3 cc', '1/4 dd'];
     const silent: number[] = [];
     for (let at = 0; at < image.length; at += 1) {
       const changed = Buffer.from(bytes);
@@ -92,8 +92,8 @@ describe('a WAL of one file', () => {
       if (typeof outcome === 'string') expect(outcome).toMatch(/^WAL_DAMAGED: .*: offset \d+: /);
       else {
         // At most the tail is missing. A flip in the padding has no effect.
-        expect(outcome).toEqual(whole.slice(0, outcome.length));
-        if (outcome.length < whole.length) silent.push(at);
+        expect(outcome).toEqual(intact.slice(0, outcome.length));
+        if (outcome.length < intact.length) silent.push(at);
       }
     }
     // Undetectable: damage that makes the last record look like an unfinished write.

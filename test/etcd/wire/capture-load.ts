@@ -8,11 +8,11 @@ const SHORT_LEASE = '7587850000000000002';
 export class CaptureLoad {
   readonly #cluster: EtcdCluster;
   readonly #client: Etcd3;
-  readonly #line: string;
+  readonly #minorVersion: string;
 
-  constructor(cluster: EtcdCluster, line: string) {
+  constructor(cluster: EtcdCluster, minorVersion: string) {
     this.#cluster = cluster;
-    this.#line = line;
+    this.#minorVersion = minorVersion;
     this.#client = new Etcd3({
       hosts: cluster.endpoints,
       defaultCallOptions: () => ({ deadline: Date.now() + 10_000 }),
@@ -31,7 +31,7 @@ export class CaptureLoad {
     await this.#client.kv.compact({ revision: 4, physical: false });
     await this.#client.kv.compact({ revision: 6, physical: true });
     await this.#alarms();
-    if (this.#line !== '3.4' && this.#line !== '3.5') await this.#downgrade();
+    if (this.#minorVersion !== '3.4' && this.#minorVersion !== '3.5') await this.#downgrade();
     await this.#auth();
   }
 
@@ -118,7 +118,7 @@ export class CaptureLoad {
   }
 
   async #downgrade(): Promise<void> {
-    const [major = '', minor = ''] = this.#line.split('.');
+    const [major = '', minor = ''] = this.#minorVersion.split('.');
     await this.#cluster.etcdctl(['downgrade', 'enable', `${major}.${Number(minor) - 1}.0`]);
     await this.#cluster.etcdctl(['downgrade', 'cancel']);
   }

@@ -6,7 +6,7 @@ import type { EtcdCluster, EtcdMember } from '../../kit/cluster.ts';
 import { FaultLink } from '../../kit/fault-link.ts';
 import { freePort } from '../../kit/ports.ts';
 import { until } from '../../kit/until.ts';
-import { addSeat, Follower, peersOf } from '../../transport/follower.ts';
+import { addLearnerWithRetry, Follower, peersOf } from '../../transport/follower.ts';
 
 /** Dials members through their proxies, and delays streams until `streamsMayStart` returns true. */
 class ProxiedHttp extends PeerHttp {
@@ -14,21 +14,21 @@ class ProxiedHttp extends PeerHttp {
   streamsMayStart: () => boolean = () => true;
 
   override get(...[url, headers]: Parameters<PeerHttp['get']>): ReturnType<PeerHttp['get']> {
-    return super.get(this.#through(url), headers);
+    return super.get(this.#proxyUrl(url), headers);
   }
 
   override post(...args: Parameters<PeerHttp['post']>): ReturnType<PeerHttp['post']> {
-    return super.post(this.#through(args[0]), args[1], args[2]);
+    return super.post(this.#proxyUrl(args[0]), args[1], args[2]);
   }
 
   override async stream(
     ...[url, headers, signal]: Parameters<PeerHttp['stream']>
   ): ReturnType<PeerHttp['stream']> {
     while (!this.streamsMayStart() && !signal.aborted) await sleep(20);
-    return await super.stream(this.#through(url), headers, signal);
+    return await super.stream(this.#proxyUrl(url), headers, signal);
   }
 
-  #through(url: string): string {
+  #proxyUrl(url: string): string {
     const { origin, pathname, search } = new URL(url);
     const proxy = this.proxies.get(origin);
     if (proxy === undefined) throw new Error(`no proxy in front of ${origin}`);
@@ -37,7 +37,7 @@ class ProxiedHttp extends PeerHttp {
 }
 
 /** A learner whose connections to and from the members all go through recording proxies. */
-export class CaptureSeat {
+export class CaptureLearner {
   readonly cluster: EtcdCluster;
   readonly follower: Follower;
   readonly inbound: FaultLink;
@@ -57,7 +57,7 @@ export class CaptureSeat {
     this.id = follower.memberId;
   }
 
-  static async take(cluster: EtcdCluster): Promise<CaptureSeat> {
+  static async join(cluster: EtcdCluster): Promise<CaptureLearner> {
     const outbound = new Map<EtcdMember, FaultLink>();
     const proxies = new Map<string, string>();
     for (const member of cluster.members) {
@@ -67,7 +67,7 @@ export class CaptureSeat {
     }
     const listenUrl = `http://127.0.0.1:${await freePort()}`;
     const inbound = await FaultLink.start(listenUrl, { records: true });
-    await addSeat(cluster, inbound.url);
+    await addLearnerWithRetry(cluster, inbound.url);
     const follower = await Follower.start({
       peers: peersOf(cluster),
       listenUrl,
@@ -81,7 +81,7 @@ export class CaptureSeat {
         return http;
       },
     });
-    return new CaptureSeat(cluster, follower, inbound, outbound);
+    return new CaptureLearner(cluster, follower, inbound, outbound);
   }
 
   /** Asks the leader for its commit index. */
@@ -100,7 +100,7 @@ export class CaptureSeat {
   }
 
   /** Waits for a message of this type, ignoring the first `after` messages. */
-  async receives(type: number, after: number, what: string): Promise<void> {
+  async waitForMessage(type: number, after: number, what: string): Promise<void> {
     await until(() => this.follower.messages.slice(after).some(m => m.type === type), what);
   }
 

@@ -11,11 +11,11 @@ import { type Capture, isStream, loadCaptures, parseStream } from './captures.ts
  * Reconstructs the log from a capture, taking the entry with the highest term at each index.
  * Asserts that it starts at 1 and has no gaps.
  */
-function logOf({ files, seat }: Capture): Entry[] {
+function logOf({ files, learnerId }: Capture): Entry[] {
   const byIndex = new Map<number, Entry>();
   for (const item of files
     .filter(isStream)
-    .flatMap(file => parseStream(file, seat, [file.bytes]))) {
+    .flatMap(file => parseStream(file, learnerId, [file.bytes]))) {
     if (item === 'link-heartbeat' || item.type !== MessageType.App) continue;
     for (const entry of item.entries) {
       if (entry.term >= (byIndex.get(entry.index)?.term ?? 0)) byIndex.set(entry.index, entry);
@@ -43,7 +43,7 @@ const KEYS = [
  * Applies the captured log, and returns the final state and the entries that were refused or
  * ambiguous.
  */
-function applied(capture: Capture): { state: MemoryState; refused: string[] } {
+function applyCapture(capture: Capture): { state: MemoryState; refused: string[] } {
   const state = new MemoryState();
   // The minimum lease TTL is 8 s: 1.5 times the election timeout of the captured members
   // (lease.MinLeaseTTL).
@@ -61,7 +61,7 @@ function applied(capture: Capture): { state: MemoryState; refused: string[] } {
 const runs = loadCaptures().map(capture => ({
   line: capture.line,
   capture,
-  ...applied(capture),
+  ...applyCapture(capture),
 }));
 
 describe.each(runs)('applying the captured log of $line', ({ capture, state, refused }) => {

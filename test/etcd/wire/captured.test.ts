@@ -17,9 +17,9 @@ import {
   canonicalEntry,
   canonicalMessage,
   type Item,
-  secondMessageStream,
-  secondMsgAppStream,
-  secondPayload,
+  referenceMessageStream,
+  referenceMsgAppStream,
+  referencePayload,
 } from './second-decoder.ts';
 
 // Property tests can take seconds on a busy machine.
@@ -45,32 +45,32 @@ function isMessage(item: Item): item is Message {
 }
 
 /** Returns every entry in the appends of a capture. */
-function entriesOf({ files, seat }: Capture): Entry[] {
+function entriesOf({ files, learnerId }: Capture): Entry[] {
   return files
     .filter(isStream)
-    .flatMap(file => parseStream(file, seat, [file.bytes]))
+    .flatMap(file => parseStream(file, learnerId, [file.bytes]))
     .filter(isMessage)
     .filter(({ type }) => type === MessageType.App)
     .flatMap(({ entries }) => entries);
 }
 
-describe.each(streams)('$name', ({ capture: { line, seat }, file }) => {
+describe.each(streams)('$name', ({ capture: { line, learnerId }, file }) => {
   const { bytes, kind, from } = file;
-  const whole = plain(parseStream(file, seat, [bytes]));
-  const second =
+  const unsplit = plain(parseStream(file, learnerId, [bytes]));
+  const reference =
     kind === 'msgapp'
-      ? secondMsgAppStream(bytes, from, seat)
-      : { ...secondMessageStream(bytes), entries: [] };
-  const bodies = 'messages' in second ? second.messages : second.bodies;
+      ? referenceMsgAppStream(bytes, from, learnerId)
+      : { ...referenceMessageStream(bytes), entries: [] };
+  const bodies = 'messages' in reference ? reference.messages : reference.bodies;
 
   test('parses to the same messages as the reference decoder', () => {
-    expect(whole.length).toBeGreaterThan(0);
-    expect(whole).toEqual(second.items);
+    expect(unsplit.length).toBeGreaterThan(0);
+    expect(unsplit).toEqual(reference.items);
   });
 
   test('parses the same when fed one byte at a time', () => {
     const single = Array.from(bytes, byte => Uint8Array.of(byte));
-    expect(plain(parseStream(file, seat, single))).toEqual(whole);
+    expect(plain(parseStream(file, learnerId, single))).toEqual(unsplit);
   });
 
   test('parses the same however it is split into chunks', () => {
@@ -78,7 +78,7 @@ describe.each(streams)('$name', ({ capture: { line, seat }, file }) => {
       fc.property(fc.array(fc.nat(bytes.length), { maxLength: 30 }), cuts => {
         const at = [0, ...cuts.sort((a, b) => a - b), bytes.length];
         const chunks = at.slice(1).map((end, i) => Uint8Array.from(bytes.subarray(at[i], end)));
-        expect(plain(parseStream(file, seat, chunks))).toEqual(whole);
+        expect(plain(parseStream(file, learnerId, chunks))).toEqual(unsplit);
       }),
       { numRuns: 20 },
     );
@@ -86,37 +86,37 @@ describe.each(streams)('$name', ({ capture: { line, seat }, file }) => {
 
   test('re-encodes messages with the same fields', () => {
     for (const body of bodies) {
-      const again = encodeMessage(decodeMessage(new Reader(body)));
+      const reencoded = encodeMessage(decodeMessage(new Reader(body)));
       const withoutSnapshot = { ...decodeMessage(new Reader(body)) };
       delete withoutSnapshot.snapshot;
-      expect(plain(decodeMessage(new Reader(again)))).toEqual(plain(withoutSnapshot));
-      expect(canonicalMessage(again)).toEqual(canonicalMessage(body));
+      expect(plain(decodeMessage(new Reader(reencoded)))).toEqual(plain(withoutSnapshot));
+      expect(canonicalMessage(reencoded)).toEqual(canonicalMessage(body));
     }
   });
 
   test('re-encodes entries byte for byte', () => {
     const writer = new Writer();
-    for (const body of second.entries) {
+    for (const body of reference.entries) {
       const entry = decodeEntry(new Reader(body));
       writer.reset();
       encodeEntry(writer, entry);
-      const again = writer.finish();
-      expect(again.length).toBe(entrySize(entry));
-      expect(canonicalEntry(again)).toEqual(canonicalEntry(body));
+      const reencoded = writer.finish();
+      expect(reencoded.length).toBe(entrySize(entry));
+      expect(canonicalEntry(reencoded)).toEqual(canonicalEntry(body));
       // Up to 3.6, members write zero fields, as this encoder does. Later versions omit them.
-      if (line !== '3.7') expect(Buffer.from(again)).toEqual(Buffer.from(body));
+      if (line !== '3.7') expect(Buffer.from(reencoded)).toEqual(Buffer.from(body));
     }
   });
 });
 
 describe.each(captures)('$line', capture => {
-  const { line, version, files, v2Requests, seat, names } = capture;
+  const { line, version, files, v2Requests, learnerId, names } = capture;
   const entries = entriesOf(capture);
   const normal = entries.filter(({ type }) => type === EntryType.Normal);
 
   test('every entry decodes to the same request as with the reference decoder', () => {
     for (const { data } of normal) {
-      expect(plain(decodePayload(data, { v2Requests }))).toEqual(secondPayload(data, v2Requests));
+      expect(plain(decodePayload(data, { v2Requests }))).toEqual(referencePayload(data, v2Requests));
     }
   });
 
@@ -124,9 +124,9 @@ describe.each(captures)('$line', capture => {
     const changes = entries.filter(({ type }) => type === EntryType.ConfChange);
     expect(changes.length).toBeGreaterThanOrEqual(8);
     for (const { data } of changes) {
-      const again = encodeConfChange(decodeConfChange(data));
-      if (line === '3.7') expect(canonicalConfChange(again)).toEqual(canonicalConfChange(data));
-      else expect(Buffer.from(again)).toEqual(Buffer.from(data));
+      const reencoded = encodeConfChange(decodeConfChange(data));
+      if (line === '3.7') expect(canonicalConfChange(reencoded)).toEqual(canonicalConfChange(data));
+      else expect(Buffer.from(reencoded)).toEqual(Buffer.from(data));
     }
   });
 
@@ -137,7 +137,7 @@ describe.each(captures)('$line', capture => {
         return payload.kind === 'v3' ? payload.request.kind : payload.kind;
       }),
     );
-    const wanted = [
+    const expectedKinds = [
       'empty',
       'put',
       'delete-range',
@@ -159,11 +159,11 @@ describe.each(captures)('$line', capture => {
       'role-grant-permission',
       'role-revoke-permission',
     ];
-    expect(wanted.filter(kind => !kinds.has(kind))).toEqual([]);
+    expect(expectedKinds.filter(kind => !kinds.has(kind))).toEqual([]);
     const types = new Set(
       files
         .filter(isStream)
-        .flatMap(file => parseStream(file, seat, [file.bytes]))
+        .flatMap(file => parseStream(file, learnerId, [file.bytes]))
         .filter(isMessage)
         .map(({ type }) => type),
     );
@@ -173,13 +173,13 @@ describe.each(captures)('$line', capture => {
   });
 
   test("the link heartbeat on a message stream equals etcd's, except for zero fields", () => {
-    const beats = files
+    const heartbeats = files
       .filter(({ kind }) => kind === 'message')
-      .flatMap(({ bytes }) => secondMessageStream(bytes))
+      .flatMap(({ bytes }) => referenceMessageStream(bytes))
       .flatMap(({ items, bodies }) => bodies.filter((_, i) => items[i] === 'link-heartbeat'));
-    expect(beats.length).toBeGreaterThan(0);
-    const ours = canonicalMessage(MESSAGE_LINK_HEARTBEAT.subarray(8));
-    for (const beat of beats) expect(canonicalMessage(beat)).toEqual(ours);
+    expect(heartbeats.length).toBeGreaterThan(0);
+    const encodedHeartbeat = canonicalMessage(MESSAGE_LINK_HEARTBEAT.subarray(8));
+    for (const heartbeat of heartbeats) expect(canonicalMessage(heartbeat)).toEqual(encodedHeartbeat);
   });
 
   test('the responses of /version and /members parse', () => {
@@ -191,7 +191,7 @@ describe.each(captures)('$line', capture => {
     expect(JSON.parse(text('version'))).toMatchObject({ etcdserver: version });
     const members = parseMembers(text('members'), 'captured');
     expect(new Set(members.map(member => names.get(member.id)))).toEqual(new Set(names.values()));
-    expect(members.find(({ id }) => id === seat)?.isLearner).toBe(true);
+    expect(members.find(({ id }) => id === learnerId)?.isLearner).toBe(true);
   });
 
   test("streams carry the sender's version in a header", () => {
@@ -204,7 +204,7 @@ describe.each(captures)('$line', capture => {
     const described = files
       .filter(isStream)
       .map(
-        file => `# ${file.file}\n${describeItems(parseStream(file, seat, [file.bytes]), names)}`,
+        file => `# ${file.file}\n${describeItems(parseStream(file, learnerId, [file.bytes]), names)}`,
       );
     const text = `${described.join('\n\n')}\n`;
     const path = join(CAPTURES, line, 'described.txt');
@@ -220,7 +220,7 @@ describe.each(snapshots)('the snapshot from $line', ({ bytes }) => {
     const length = Number(bytes.readBigUInt64BE(0));
     const body = bytes.subarray(8, 8 + length);
     const snap = decodeMessage(new Reader(body));
-    expect(plain([snap])).toEqual(secondMessageStream(bytes.subarray(0, 8 + length)).items);
+    expect(plain([snap])).toEqual(referenceMessageStream(bytes.subarray(0, 8 + length)).items);
     expect(snap.type).toBe(MessageType.Snap);
     expect(snap.snapshot?.confState.learners).toEqual([snap.to]);
     expect(snap.snapshot?.confState.voters).toEqual([snap.from]);

@@ -20,7 +20,7 @@ export interface CapturedFile {
 export interface Capture {
   readonly line: string;
   readonly version: string;
-  readonly seat: bigint;
+  readonly learnerId: bigint;
   /** Member names by ID. */
   readonly names: ReadonlyMap<bigint, string>;
   readonly files: readonly CapturedFile[];
@@ -28,7 +28,7 @@ export interface Capture {
   readonly v2Requests: boolean;
 }
 
-interface Index {
+interface CaptureIndex {
   readonly version: string;
   readonly seat: string;
   readonly members: Readonly<Record<string, string>>;
@@ -44,19 +44,19 @@ const id = (hex: string): bigint => BigInt(`0x${hex}`);
 
 /** Loads the capture of every minor version in testdata/wire. Throws if there is none. */
 export function loadCaptures(): Capture[] {
-  const lines = readdirSync(CAPTURES)
+  const minorVersions = readdirSync(CAPTURES)
     .filter(name => existsSync(join(CAPTURES, name, 'index.json')))
     .sort();
-  if (lines.length === 0) throw new Error('no captures found: see testdata/wire/README.md');
-  return lines.map(line => {
+  if (minorVersions.length === 0) throw new Error('no captures found: see testdata/wire/README.md');
+  return minorVersions.map(line => {
     const dir = join(CAPTURES, line);
-    const index = JSON.parse(readFileSync(join(dir, 'index.json'), 'utf8')) as Index;
+    const index = JSON.parse(readFileSync(join(dir, 'index.json'), 'utf8')) as CaptureIndex;
     const names = new Map(Object.entries(index.members).map(([name, hex]) => [id(hex), name]));
     names.set(id(index.seat), 'seat');
     return {
       line,
       version: index.version,
-      seat: id(index.seat),
+      learnerId: id(index.seat),
       names,
       v2Requests: line !== '3.7',
       files: index.files.map(({ file, kind, from, headers }) => ({
@@ -81,7 +81,7 @@ export function isStream({ kind }: CapturedFile): boolean {
  */
 export function parseStream(
   { kind, from }: CapturedFile,
-  seat: bigint,
+  learnerId: bigint,
   chunks: Iterable<Uint8Array>,
   limit?: number,
   items: Item[] = [],
@@ -91,7 +91,7 @@ export function parseStream(
     linkHeartbeat: () => items.push('link-heartbeat'),
   };
   const parser =
-    kind === 'msgapp' ? new MsgAppParser(from, seat, sink, limit) : new MessageParser(sink, limit);
+    kind === 'msgapp' ? new MsgAppParser(from, learnerId, sink, limit) : new MessageParser(sink, limit);
   for (const chunk of chunks) parser.feed(chunk);
   return items;
 }

@@ -8,7 +8,7 @@ import {
 } from '../../../src/etcd/wire/member-attributes.ts';
 import { EntryType, type Message, MessageType } from '../../../src/etcd/wire/types.ts';
 import { isStream, loadCaptures, parseStream } from './captures.ts';
-import { secondPayload } from './second-decoder.ts';
+import { referencePayload } from './second-decoder.ts';
 
 /**
  * The attributes entries that the captured members of each minor version published for themselves.
@@ -16,7 +16,7 @@ import { secondPayload } from './second-decoder.ts';
 const published = loadCaptures().flatMap(capture => {
   const seen = new Map<number, Uint8Array>();
   for (const file of capture.files.filter(isStream)) {
-    const messages = parseStream(file, capture.seat, [file.bytes]);
+    const messages = parseStream(file, capture.learnerId, [file.bytes]);
     for (const item of messages) {
       if (item === 'link-heartbeat' || (item as Message).type !== MessageType.App) continue;
       for (const { type, index, data } of (item as Message).entries) {
@@ -39,7 +39,7 @@ const published = loadCaptures().flatMap(capture => {
 });
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
-const SEAT: MemberAttributes = {
+const LEARNER: MemberAttributes = {
   requestId: 0x27d6_a0c1_aea6_0c02n,
   memberId: 0x0e32_8210_1ff3_a166n,
   name: 'etcd-syncer',
@@ -65,8 +65,8 @@ describe.each(published)('the entry that a $line member wrote at index $index', 
       reader.tag();
       const requestId = reader.uint64();
       const memberId = BigInt(`0x${payload.path.split('/')[3]}`);
-      const ours = encodeV2Attributes({ requestId, memberId, name, clientUrls: clientURLs });
-      expect(hex(ours)).toBe(hex(data));
+      const encoded = encodeV2Attributes({ requestId, memberId, name, clientUrls: clientURLs });
+      expect(hex(encoded)).toBe(hex(data));
       return;
     }
     expect(['3.6', '3.7']).toContain(line);
@@ -83,7 +83,7 @@ describe("the learner's attributes entry", () => {
   test('is encoded as 3.4 and 3.5 members do, without client URLs', () => {
     const path = Buffer.from('/0/members/e3282101ff3a166/attributes').toString('hex');
     const value = Buffer.from('{"name":"etcd-syncer"}').toString('hex');
-    expect(hex(encodeV2Attributes(SEAT))).toBe(
+    expect(hex(encodeV2Attributes(LEARNER))).toBe(
       `08829898f59a98a8eb27 1203505554 1a25${path} 2216${value} 2800 3200 3800 4800 5000 5800 6000 6800 7000 7800 800100`.replaceAll(
         ' ',
         '',
@@ -92,23 +92,23 @@ describe("the learner's attributes entry", () => {
   });
 
   test('is encoded as 3.6 and 3.7 members do, without client URLs', () => {
-    const data = encodeMemberAttrSet(SEAT);
+    const data = encodeMemberAttrSet(LEARNER);
     expect(decodePayload(data, { v2Requests: false })).toMatchObject({
-      header: { id: SEAT.requestId, username: '', authRevision: 0 },
-      request: { memberId: SEAT.memberId, name: 'etcd-syncer', clientUrls: [] },
+      header: { id: LEARNER.requestId, username: '', authRevision: 0 },
+      request: { memberId: LEARNER.memberId, name: 'etcd-syncer', clientUrls: [] },
     });
   });
 
   test('is read correctly by the reference decoder', () => {
-    const { requestId, memberId, name, clientUrls } = SEAT;
+    const { requestId, memberId, name, clientUrls } = LEARNER;
     for (const v2Requests of [true, false]) {
-      expect(secondPayload(encodeMemberAttrSet(SEAT), v2Requests)).toEqual({
+      expect(referencePayload(encodeMemberAttrSet(LEARNER), v2Requests)).toEqual({
         kind: 'v3',
         header: { id: requestId, username: '', authRevision: 0 },
         request: { kind: 'cluster-member-attr-set', memberId, name, clientUrls },
       });
     }
-    expect(secondPayload(encodeV2Attributes(SEAT), true)).toEqual({
+    expect(referencePayload(encodeV2Attributes(LEARNER), true)).toEqual({
       kind: 'v2',
       method: 'PUT',
       path: '/0/members/e3282101ff3a166/attributes',
@@ -127,8 +127,8 @@ describe("the learner's attributes entry", () => {
     ['a name of 65 characters', { name: 'x'.repeat(65) }],
     ['a line break', { name: 'x\n' }],
     ['a URL with a quote', { clientUrls: ['http://h"'] }],
-  ])('is rejected with %s', (_, flaw) => {
-    expect(() => encodeV2Attributes({ ...SEAT, ...flaw })).toThrow(RangeError);
-    expect(() => encodeMemberAttrSet({ ...SEAT, ...flaw })).toThrow(RangeError);
+  ])('is rejected with %s', (_, override) => {
+    expect(() => encodeV2Attributes({ ...LEARNER, ...override })).toThrow(RangeError);
+    expect(() => encodeMemberAttrSet({ ...LEARNER, ...override })).toThrow(RangeError);
   });
 });

@@ -20,12 +20,12 @@ const FRAME_LIMIT = 64 * 1024;
 
 const captures = loadCaptures();
 const streams = captures.flatMap(capture =>
-  capture.files.filter(isStream).map(file => ({ file, seat: capture.seat })),
+  capture.files.filter(isStream).map(file => ({ file, learnerId: capture.learnerId })),
 );
-const appended = captures.flatMap(({ files, seat, v2Requests }) =>
+const appended = captures.flatMap(({ files, learnerId, v2Requests }) =>
   files
     .filter(isStream)
-    .flatMap(file => parseStream(file, seat, [file.bytes]))
+    .flatMap(file => parseStream(file, learnerId, [file.bytes]))
     .flatMap(item => (item !== 'link-heartbeat' && item.type === MessageType.App ? [item] : []))
     .flatMap(({ entries }) => entries)
     .filter(({ data }) => data.length > 0)
@@ -35,7 +35,7 @@ const appended = captures.flatMap(({ files, seat, v2Requests }) =>
 /**
  * Returns the result, or undefined if `attempt` throws `WireError`. Any other error fails the test.
  */
-function orRefused<T>(attempt: () => T): T | undefined {
+function unlessWireError<T>(attempt: () => T): T | undefined {
   try {
     return attempt();
   } catch (error) {
@@ -67,11 +67,11 @@ function sizeOf(items: readonly Item[]): { bytes: number; objects: number } {
 }
 
 /** Returns the items parsed before the first `WireError`. */
-function parsed(stream: (typeof streams)[number], bytes: Uint8Array, cuts: readonly number[]) {
+function parseUntilError(stream: (typeof streams)[number], bytes: Uint8Array, cuts: readonly number[]) {
   const at = [0, ...cuts.map(cut => Math.floor(cut * bytes.length)).sort((a, b) => a - b)];
   const items: Item[] = [];
   const chunks = [...at, bytes.length].slice(1).map((end, i) => bytes.slice(at[i], end));
-  orRefused(() => parseStream(stream.file, stream.seat, chunks, FRAME_LIMIT, items));
+  unlessWireError(() => parseStream(stream.file, stream.learnerId, chunks, FRAME_LIMIT, items));
   return structuredClone(items);
 }
 
@@ -82,22 +82,22 @@ const cuts = fc.array(fc.double({ min: 0, max: 1, noNaN: true }), { maxLength: 6
  * The fraction of a recording to keep. Most are truncated, because a mutation near the start would
  * hide everything after it.
  */
-const share = fc.oneof(fc.constant(1), fc.double({ min: 0, max: 0.2, noNaN: true }));
+const keptFraction = fc.oneof(fc.constant(1), fc.double({ min: 0, max: 0.2, noNaN: true }));
 
 describe('mutated captures', () => {
   test(
     'yield messages or a WireError, retain no more than the input size, and parse the same in any chunks',
     () => {
       check(
-        fc.property(anyStream, share, mutations, cuts, (stream, part, changes, cutAt) => {
+        fc.property(anyStream, keptFraction, mutations, cuts, (stream, part, changes, cutAt) => {
           const { bytes } = stream.file;
-          const given = mutate(bytes.subarray(0, Math.ceil(part * bytes.length)), changes);
-          const items = parsed(stream, given, cutAt);
-          expect(items).toEqual(parsed(stream, given, []));
+          const mutated = mutate(bytes.subarray(0, Math.ceil(part * bytes.length)), changes);
+          const items = parseUntilError(stream, mutated, cutAt);
+          expect(items).toEqual(parseUntilError(stream, mutated, []));
           const size = sizeOf(items);
-          expect(size.bytes).toBeLessThanOrEqual(given.length);
+          expect(size.bytes).toBeLessThanOrEqual(mutated.length);
           // A link heartbeat takes one byte, and an entry in a message takes at least two.
-          expect(size.objects).toBeLessThanOrEqual(given.length);
+          expect(size.objects).toBeLessThanOrEqual(mutated.length);
         }),
         300,
       );
@@ -108,15 +108,15 @@ describe('mutated captures', () => {
   test(
     'yield only messages that survive re-encoding',
     () => {
-      const bodies = captures.flatMap(({ files, seat }) =>
-        files.filter(isStream).flatMap(file => parseStream(file, seat, [file.bytes])),
+      const bodies = captures.flatMap(({ files, learnerId }) =>
+        files.filter(isStream).flatMap(file => parseStream(file, learnerId, [file.bytes])),
       );
       const messages = bodies.filter(
         (item): item is Message => item !== 'link-heartbeat' && item.entries.length < 5,
       );
       check(
         fc.property(fc.constantFrom(...messages), mutations, (original, changes) => {
-          const read = orRefused(() =>
+          const read = unlessWireError(() =>
             decodeMessage(new Reader(mutate(encodeMessage(original), changes))),
           );
           if (read === undefined) return;
@@ -135,11 +135,11 @@ describe('mutated captures', () => {
       check(
         fc.property(fc.constantFrom(...appended), mutations, ({ entry, v2Requests }, changes) => {
           const data = mutate(entry.data, changes);
-          orRefused(() => describeEntry({ ...entry, data }));
+          unlessWireError(() => describeEntry({ ...entry, data }));
           if (entry.type === EntryType.Normal) {
-            orRefused(() => decodePayload(data, { v2Requests }));
+            unlessWireError(() => decodePayload(data, { v2Requests }));
           } else {
-            orRefused(() => decodeConfChangeContext(decodeConfChange(data).context));
+            unlessWireError(() => decodeConfChangeContext(decodeConfChange(data).context));
           }
         }),
         3_000,

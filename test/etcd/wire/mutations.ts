@@ -8,7 +8,7 @@ export type Mutation =
   | { readonly kind: 'splice'; readonly at: number; readonly over: number; readonly put: number[] }
   | { readonly kind: 'cut'; readonly at: number };
 
-const place = fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true });
+const position = fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true });
 
 /** A byte that is significant in varints, tags and lengths, or a random one. */
 const byte = fc.oneof(fc.constantFrom(0, 1, 2, 0x7f, 0x80, 0xff, 0x08, 0x0a, 0x3a), fc.nat(255));
@@ -27,15 +27,15 @@ const runs = fc.constantFrom(
 );
 
 export const mutation: fc.Arbitrary<Mutation> = fc.oneof(
-  fc.record({ kind: fc.constantFrom('set' as const, 'insert' as const), at: place, byte }),
-  fc.record({ kind: fc.constant('flip' as const), at: place, bit: fc.nat(7) }),
+  fc.record({ kind: fc.constantFrom('set' as const, 'insert' as const), at: position, byte }),
+  fc.record({ kind: fc.constant('flip' as const), at: position, bit: fc.nat(7) }),
   fc.record({
     kind: fc.constantFrom('remove' as const, 'repeat' as const),
-    at: place,
+    at: position,
     length: fc.integer({ min: 1, max: 60 }),
   }),
-  fc.record({ kind: fc.constant('splice' as const), at: place, over: fc.nat(10), put: runs }),
-  fc.record({ kind: fc.constant('cut' as const), at: place }),
+  fc.record({ kind: fc.constant('splice' as const), at: position, over: fc.nat(10), put: runs }),
+  fc.record({ kind: fc.constant('cut' as const), at: position }),
 );
 
 /** Applies the mutations in order to a copy of `bytes`. */
@@ -70,9 +70,9 @@ function splice(
   put: Iterable<number> & { readonly length: number },
 ): Uint8Array {
   const rest = bytes.subarray(Math.min(to, bytes.length));
-  const made = new Uint8Array(from + put.length + rest.length);
-  made.set(bytes.subarray(0, from));
-  made.set(Uint8Array.from(put), from);
-  made.set(rest, from + put.length);
-  return made;
+  const result = new Uint8Array(from + put.length + rest.length);
+  result.set(bytes.subarray(0, from));
+  result.set(Uint8Array.from(put), from);
+  result.set(rest, from + put.length);
+  return result;
 }

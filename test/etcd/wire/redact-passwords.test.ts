@@ -135,17 +135,17 @@ describe('redactPasswords', () => {
   });
 
   test('wipes the password of a no-password user without passing it on for hashing', () => {
-    const given: string[] = [];
+    const reported: string[] = [];
     const added = (noPassword: number): Uint8Array =>
       redactPasswords(
         request(1100, [
           [2, `${SECRET}${noPassword}`],
           [3, message([[1, noPassword]])],
         ]),
-        password => given.push(Buffer.from(password).toString()),
+        password => reported.push(Buffer.from(password).toString()),
       );
     expect([added(0), added(1)].some(data => has(data, SECRET))).toBe(false);
-    expect(given).toEqual([`${SECRET}0`]);
+    expect(reported).toEqual([`${SECRET}0`]);
   });
 
   test('replaces every password in an entry, in any position', () => {
@@ -214,10 +214,10 @@ describe('a redacted entry has the same effect as the original', () => {
     );
   });
 
-  test.each(loadCaptures())('in the captured log of $line', ({ files, seat, version }) => {
+  test.each(loadCaptures())('in the captured log of $line', ({ files, learnerId, version }) => {
     const profile = sourceProfile([version], 3, 8);
     const entries = new Map<number, Entry>();
-    for (const item of files.filter(isStream).flatMap(f => parseStream(f, seat, [f.bytes]))) {
+    for (const item of files.filter(isStream).flatMap(f => parseStream(f, learnerId, [f.bytes]))) {
       if (item === 'link-heartbeat' || item.type !== MessageType.App) continue;
       for (const entry of item.entries) {
         if (entry.term >= (entries.get(entry.index)?.term ?? 0)) entries.set(entry.index, entry);
@@ -232,8 +232,8 @@ describe('a redacted entry has the same effect as the original', () => {
       state.advance(applied.changes);
     });
     // At least the entries with login tokens were redacted.
-    const isOther = ({ data }: Entry, i: number) =>
+    const isChanged = ({ data }: Entry, i: number) =>
       Buffer.compare(data, log[i]?.data ?? data) !== 0;
-    expect(redacted.filter(isOther).length).toBeGreaterThan(5);
+    expect(redacted.filter(isChanged).length).toBeGreaterThan(5);
   });
 });

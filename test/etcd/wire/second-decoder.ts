@@ -44,7 +44,7 @@ const raw = (value: unknown): Uint8Array =>
   value instanceof Uint8Array ? Uint8Array.from(value) : new Uint8Array(0);
 const text = (value: unknown): ByteString => toByteString(raw(value));
 const list = (value: unknown): Fields[] => (Array.isArray(value) ? value : []);
-const of = (value: unknown): Fields => (value ?? {}) as Fields;
+const asFields = (value: unknown): Fields => (value ?? {}) as Fields;
 
 function entryOf(fields: Fields): Entry {
   return {
@@ -55,14 +55,14 @@ function entryOf(fields: Fields): Entry {
   };
 }
 
-export function secondEntry(bytes: Uint8Array): Entry {
+export function referenceEntry(bytes: Uint8Array): Entry {
   return entryOf(decode(PbEntry, bytes));
 }
 
-export function secondMessage(bytes: Uint8Array): Message {
+export function referenceMessage(bytes: Uint8Array): Message {
   const fields = decode(PbMessage, bytes);
-  const metadata = of(of(fields.snapshot).metadata);
-  const conf = of(metadata.conf_state);
+  const metadata = asFields(asFields(fields.snapshot).metadata);
+  const conf = asFields(metadata.conf_state);
   const ids = (value: unknown) => (Array.isArray(value) ? value.map(unsigned) : []);
   const base = message({
     type: count(fields.type),
@@ -91,7 +91,7 @@ export function secondMessage(bytes: Uint8Array): Message {
       index: count(metadata.index),
       term: count(metadata.term),
       confState,
-      data: raw(of(fields.snapshot).data),
+      data: raw(asFields(fields.snapshot).data),
     },
   };
 }
@@ -127,7 +127,7 @@ function withoutZeros(fields: Fields): Fields {
 export type Item = Message | 'link-heartbeat';
 
 /** Decodes a message stream, which consists of length-prefixed messages. */
-export function secondMessageStream(bytes: Buffer): { items: Item[]; bodies: Buffer[] } {
+export function referenceMessageStream(bytes: Buffer): { items: Item[]; bodies: Buffer[] } {
   const bodies: Buffer[] = [];
   for (let at = 0; at + 8 <= bytes.length; ) {
     const end = at + 8 + Number(bytes.readBigUInt64BE(at));
@@ -136,9 +136,9 @@ export function secondMessageStream(bytes: Buffer): { items: Item[]; bodies: Buf
     at = end;
   }
   const items = bodies.map(body => {
-    const read = secondMessage(body);
-    const isBeat = read.type === MessageType.Heartbeat && read.from === 0n && read.to === 0n;
-    return isBeat ? 'link-heartbeat' : read;
+    const read = referenceMessage(body);
+    const isLinkHeartbeat = read.type === MessageType.Heartbeat && read.from === 0n && read.to === 0n;
+    return isLinkHeartbeat ? 'link-heartbeat' : read;
   });
   return { items, bodies };
 }
@@ -147,7 +147,7 @@ export function secondMessageStream(bytes: Buffer): { items: Item[]; bodies: Buf
  * Decodes a msgapp stream from a member to a learner. `messages` and `entries` are the encoded
  * messages and entries in it.
  */
-export function secondMsgAppStream(
+export function referenceMsgAppStream(
   bytes: Buffer,
   from: bigint,
   to: bigint,
@@ -176,7 +176,7 @@ export function secondMsgAppStream(
         items.push('link-heartbeat');
       } else if (type === 2) {
         const body = part();
-        const read = secondMessage(body);
+        const read = referenceMessage(body);
         messages.push(body);
         items.push(read);
         term = read.term;
@@ -185,7 +185,7 @@ export function secondMsgAppStream(
         const parts = Array.from({ length: number() }, part);
         const commit = number();
         entries.push(...parts);
-        const read = parts.map(secondEntry);
+        const read = parts.map(referenceEntry);
         const fields = { from, to, term, logTerm: term, index, commit, entries: read };
         items.push(message({ type: MessageType.App, ...fields }));
         index += read.length;
@@ -201,7 +201,7 @@ export function secondMsgAppStream(
 /**
  * Decodes the payload of a normal entry. `v2Requests` has the same meaning as in `decodePayload`.
  */
-export function secondPayload(data: Uint8Array, v2Requests: boolean): Payload {
+export function referencePayload(data: Uint8Array, v2Requests: boolean): Payload {
   if (data.length === 0) return { kind: 'empty' };
   const bare = v2Requests ? v2Of(data) : undefined;
   if (bare !== undefined) return bare;
@@ -210,7 +210,7 @@ export function secondPayload(data: Uint8Array, v2Requests: boolean): Payload {
     const inner = v2Of(raw(fields.v2));
     if (inner !== undefined) return inner;
   }
-  const header = of(fields.header);
+  const header = asFields(fields.header);
   const id = unsigned(fields.ID);
   return {
     kind: 'v3',
@@ -242,7 +242,7 @@ function requestOf(fields: Fields): Request {
   const set = Object.keys(fields).filter(name => name !== 'ID' && name !== 'header');
   const [name = ''] = set;
   if (set.length !== 1) throw new Error(`${set.length} requests in one entry: ${set.join(', ')}`);
-  const request = of(fields[name]);
+  const request = asFields(fields[name]);
   const read = READERS[name];
   if (read === undefined) throw new Error(`no reader for ${name}`);
   return read(request);
@@ -282,7 +282,7 @@ const READERS: Readonly<Record<string, (fields: Fields) => Request>> = {
     name: text(f.name),
     password: raw(f.password),
     hashedPassword: text(f.hashedPassword),
-    noPassword: f.options === undefined ? undefined : of(f.options).no_password === true,
+    noPassword: f.options === undefined ? undefined : asFields(f.options).no_password === true,
   }),
   auth_user_delete: f => ({ kind: 'user-delete', name: text(f.name) }),
   auth_user_get: f => ({ kind: 'user-get', name: text(f.name) }),
@@ -308,7 +308,7 @@ const READERS: Readonly<Record<string, (fields: Fields) => Request>> = {
   auth_role_delete: f => ({ kind: 'role-delete', role: text(f.name) }),
   auth_role_get: f => ({ kind: 'role-get', role: text(f.name) }),
   auth_role_grant_permission: f => {
-    const perm = of(f.perm);
+    const perm = asFields(f.perm);
     const permission = {
       permType: count(perm.permType),
       key: text(perm.key),
@@ -328,7 +328,7 @@ const READERS: Readonly<Record<string, (fields: Fields) => Request>> = {
   }),
   cluster_version_set: f => ({ kind: 'cluster-version-set', version: String(f.ver ?? '') }),
   cluster_member_attr_set: f => {
-    const attributes = of(f.attributes);
+    const attributes = asFields(f.attributes);
     return {
       kind: 'cluster-member-attr-set',
       memberId: unsigned(f.member_ID),
@@ -383,10 +383,10 @@ function txnOf(f: Fields): Extract<Request, { kind: 'txn' }> {
 }
 
 function opOf(f: Fields): RequestOp {
-  if (f.range !== undefined) return rangeOf(of(f.range));
-  if (f.put !== undefined) return putOf(of(f.put));
-  if (f.delete_range !== undefined) return deleteOf(of(f.delete_range));
-  if (f.txn !== undefined) return txnOf(of(f.txn));
+  if (f.range !== undefined) return rangeOf(asFields(f.range));
+  if (f.put !== undefined) return putOf(asFields(f.put));
+  if (f.delete_range !== undefined) return deleteOf(asFields(f.delete_range));
+  if (f.txn !== undefined) return txnOf(asFields(f.txn));
   return { kind: 'none' };
 }
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { Reader, WireError, Writer } from '../../../src/etcd/wire/cursor.ts';
 import { decodeMessage } from '../../../src/etcd/wire/raft-message.ts';
-import { SnapshotFront } from '../../../src/etcd/wire/snapshot-front.ts';
+import { SnapshotMessageParser } from '../../../src/etcd/wire/snapshot-front.ts';
 import type { Message } from '../../../src/etcd/wire/types.ts';
 
 const KIB = 1024;
@@ -18,16 +18,16 @@ function snapshotOf(dataBytes: number): Uint8Array {
 }
 
 /** Feeds the parser a message followed by four bytes of a bbolt file, in chunks of `chunkBytes`. */
-function take(body: Uint8Array, pieceBytes: number): { message?: Message; rest: number[] } {
-  const front = new SnapshotFront(LIMITS);
+function feedInChunks(body: Uint8Array, chunkBytes: number): { message?: Message; rest: number[] } {
+  const parser = new SnapshotMessageParser(LIMITS);
   const length = Buffer.alloc(8);
   length.writeBigUInt64BE(BigInt(body.length));
   const bytes = Buffer.concat([length, body, Buffer.from([1, 2, 3, 4])]);
-  for (let at = 0; at < bytes.length; at += pieceBytes) {
-    const message = front.take(Uint8Array.from(bytes.subarray(at, at + pieceBytes)));
+  for (let at = 0; at < bytes.length; at += chunkBytes) {
+    const message = parser.feed(Uint8Array.from(bytes.subarray(at, at + chunkBytes)));
     if (message !== undefined) {
-      const behind = bytes.subarray(at + pieceBytes);
-      return { message, rest: [...(front.rest() ?? []), ...behind] };
+      const remaining = bytes.subarray(at + chunkBytes);
+      return { message, rest: [...(parser.rest() ?? []), ...remaining] };
     }
   }
   return { rest: [] };
@@ -39,17 +39,17 @@ describe('the message that precedes a snapshot file', () => {
     'is parsed with a v2 store of %d bytes, keeping at least the start of the store',
     dataBytes => {
       const body = snapshotOf(dataBytes);
-      const whole = decodeMessage(new Reader(body));
-      for (const pieceBytes of [999, 64 * KIB, 10_000 * KIB]) {
-        const { message, rest } = take(body, pieceBytes);
+      const expected = decodeMessage(new Reader(body));
+      for (const chunkBytes of [999, 64 * KIB, 10_000 * KIB]) {
+        const { message, rest } = feedInChunks(body, chunkBytes);
         expect(rest).toEqual([1, 2, 3, 4]);
         const data = message?.snapshot?.data ?? new Uint8Array(0);
         expect(data.length).toBeLessThanOrEqual(LIMITS.maxKeptBytes);
         expect(data.length).toBeGreaterThanOrEqual(Math.min(dataBytes, 35 * KIB));
-        expect(Buffer.compare(data, whole.snapshot?.data.subarray(0, data.length) ?? data)).toBe(0);
+        expect(Buffer.compare(data, expected.snapshot?.data.subarray(0, data.length) ?? data)).toBe(0);
         expect({ ...message, snapshot: { ...message?.snapshot, data: 0 } }).toEqual({
-          ...whole,
-          snapshot: { ...whole.snapshot, data: 0 },
+          ...expected,
+          snapshot: { ...expected.snapshot, data: 0 },
         });
       }
     },
@@ -77,6 +77,6 @@ describe('the message that precedes a snapshot file', () => {
     ],
     ['random bytes', new Writer().raw(Buffer.alloc(200 * KIB, 0xff))],
   ])('is rejected if it is large and has %s', (_, writer) => {
-    expect(() => take(writer.finish(), 64 * KIB)).toThrow(WireError);
+    expect(() => feedInChunks(writer.finish(), 64 * KIB)).toThrow(WireError);
   });
 });

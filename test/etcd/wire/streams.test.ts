@@ -40,7 +40,7 @@ function entryFrames(first: number, count: number, commit: number): Buffer {
 }
 
 function sample(): Buffer {
-  const whole = Buffer.from(
+  const fullMessage = Buffer.from(
     PbMessage.encode({
       type: 3,
       to: 2,
@@ -54,8 +54,8 @@ function sample(): Buffer {
   );
   return Buffer.concat([
     Buffer.from([0, 2]),
-    u64(whole.length),
-    whole,
+    u64(fullMessage.length),
+    fullMessage,
     entryFrames(9, 3, 10),
     Buffer.from([0]),
     entryFrames(12, 0, 11),
@@ -235,12 +235,12 @@ describe('raft message', () => {
   });
 
   test('a message frame survives a round trip through the parser', () => {
-    const seen: Message[] = [];
+    const received: Message[] = [];
     const sent = message({ type: 9, to: 1n, from: 2n, term: 4, context: Uint8Array.of(1, 2) });
-    new MessageParser({ message: m => seen.push(m), linkHeartbeat: () => undefined }).feed(
+    new MessageParser({ message: m => received.push(m), linkHeartbeat: () => undefined }).feed(
       encodeMessageFrame(sent),
     );
-    expect(seen).toEqual([sent]);
+    expect(received).toEqual([sent]);
   });
 });
 

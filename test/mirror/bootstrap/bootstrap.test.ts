@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import { loadConfig } from '../../../src/config/load.ts';
 import { Bootstrap } from '../../../src/mirror/bootstrap/bootstrap.ts';
-import { meetSource } from '../../../src/sources/raft/source-access.ts';
+import { identifyRaftSource } from '../../../src/sources/raft/source-access.ts';
 import { freePort } from '../../kit/ports.ts';
 import { within } from '../../kit/within.ts';
 import { Folder, SAVED_BY_ETCD } from '../../storage/snapshot/file.ts';
@@ -28,7 +28,7 @@ test.each([false, true])(
       logger: createLogger({ level: 'fatal', format: 'json' }),
       snapshot: folder.write(gunzipSync(readFileSync(SAVED_BY_ETCD))),
       clusterId: 0xf00dn,
-      meet: meetSource,
+      identify: identifyRaftSource,
       dryRun,
     });
     const running = bootstrap.run();

@@ -5,7 +5,7 @@ import type { ByteString } from '../../../src/base/model/bytes.ts';
 import { loadConfig } from '../../../src/config/load.ts';
 import { NewStandby } from '../../../src/mirror/bootstrap/new-standby.ts';
 import { decodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
-import { meetSource } from '../../../src/sources/raft/source-access.ts';
+import { identifyRaftSource } from '../../../src/sources/raft/source-access.ts';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
 import { closeStorage, openStorage } from '../../../src/storage/data-dir/storage.ts';
 import { Folder, readAll } from '../../storage/snapshot/file.ts';
@@ -57,14 +57,14 @@ function standbyOf(
     logger: pino({ level: 'silent' }),
     snapshot: folder.write(data, 'source.db'),
     clusterId: CLUSTER,
-    meet: meetSource,
+    identify: identifyRaftSource,
     out: folder.path('standby.db'),
     revision: undefined,
   });
 }
 
 /** Reads the standby's file back. The checkpoint is returned separately from the other keys. */
-async function made(folder: Folder) {
+async function readStandby(folder: Folder) {
   const { meta, rows, leases } = await readAll(folder.path('standby.db'));
   const keys = rows.map(({ key, revision, record }) => {
     const { createRevision, version, value, lease: id } = record ?? {};
@@ -79,7 +79,7 @@ describe('the snapshot file of a new standby', () => {
   test("keeps the source revisions of each key and compacts at the standby's first revision", async () => {
     using folder = new Folder();
     const report = await standbyOf(folder).run();
-    const { meta, keys, last, checkpoint, leases } = await made(folder);
+    const { meta, keys, last, checkpoint, leases } = await readStandby(folder);
     const gone = [undefined, undefined, 'undefined', undefined];
     expect(keys).toEqual([
       ['/a/often', 2, 2, 1, 'v', 0n],
@@ -107,7 +107,7 @@ describe('the snapshot file of a new standby', () => {
   test('applies the filter and the destination prefix to keys and to role permissions', async () => {
     using folder = new Folder();
     await standbyOf(folder, { prefix: '/a/', excludePrefix: '/a/b', destPrefix: '/z/' }).run();
-    const { keys, meta } = await made(folder);
+    const { keys, meta } = await readStandby(folder);
     const names = ['/z/often', '/z/once', '/z/often', '/z/gone', '/z/gone'];
     expect(keys.map(([key]) => key)).toEqual(names);
     const role = meta.auth.roles.get('reader' as ByteString);
@@ -117,7 +117,7 @@ describe('the snapshot file of a new standby', () => {
   test('contains the users, enables auth if etcd-syncer can log in, and records held changes', async () => {
     using folder = new Folder();
     const report = await standbyOf(folder, { destUser: 'root' }).run();
-    const { auth } = (await made(folder)).meta;
+    const { auth } = (await readStandby(folder)).meta;
     expect([auth.enabled, [...auth.users.keys()]]).toEqual([true, ['ann', 'root']]);
     expect(report).toMatchObject({
       isAuthOn: true,
@@ -129,7 +129,7 @@ describe('the snapshot file of a new standby', () => {
   test('contains no users with --auth=skip, which the checkpoint records', async () => {
     using folder = new Folder();
     await standbyOf(folder, { auth: 'skip' }).run();
-    const { meta, checkpoint } = await made(folder);
+    const { meta, checkpoint } = await readStandby(folder);
     expect([meta.auth.enabled, meta.auth.users.size]).toEqual([false, 0]);
     expect(checkpoint.skipsAuth).toBe(true);
   });
@@ -137,7 +137,7 @@ describe('the snapshot file of a new standby', () => {
   test('contains only the checkpoint if the source has no keys', async () => {
     using folder = new Folder();
     await standbyOf(folder, {}, etcdImage({}).build()).run();
-    const { keys, last } = await made(folder);
+    const { keys, last } = await readStandby(folder);
     expect([keys, last?.key]).toEqual([[], CHECKPOINT]);
   });
 });
@@ -151,13 +151,13 @@ describe('a repeated run', () => {
     await expect(running).rejects.toMatchObject({ code: 'INTERRUPTED' });
     expect(readdirSync(folder.dir).filter(name => name.includes('standby'))).toEqual([]);
     await standbyOf(folder).run();
-    const first = await made(folder);
+    const first = await readStandby(folder);
 
     // Simulates a crash just before the last step.
     expect(readdirSync(folder.path('data/snapshot')).sort()).toEqual(['99-3.db', '99-3.json']);
     rmSync(folder.path('standby.db'));
     await standbyOf(folder).run();
-    const second = await made(folder);
+    const second = await readStandby(folder);
     expect(second.keys).toEqual(first.keys);
     expect(second.leases).toEqual(first.leases);
   });

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { availableReleases } from '../../kit/binaries.ts';
 import { Pair } from '../../kit/pair.ts';
-import { RUNS_ALL_LINES } from '../../kit/releases.ts';
+import { RUNS_ALL_VERSIONS } from '../../kit/releases.ts';
 import { checkPair } from './run-check.ts';
 
 const all = await availableReleases();
@@ -9,13 +9,13 @@ const newest = all.at(-1);
 if (newest === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
 const current = all.find(({ version }) => version === '3.5.30') ?? newest;
 /** Uses each release once as the source and once as the destination. */
-const round = all.map((source, i) => ({
+const rotation = all.map((source, i) => ({
   source,
   destination: all[(i + 1) % all.length] ?? source,
 }));
 const pairs = [
   { source: current, destination: newest },
-  ...(RUNS_ALL_LINES ? [{ source: newest, destination: newest }, ...round] : []),
+  ...(RUNS_ALL_VERSIONS ? [{ source: newest, destination: newest }, ...rotation] : []),
 ];
 
 test.each(pairs)(

@@ -30,7 +30,7 @@ async function startPair(...syncerArgs: readonly string[]): Promise<Pair> {
 }
 
 /** Waits until the destination has everything written to the source so far. */
-async function arrived(pair: Pair, markKey = 'arrived'): Promise<void> {
+async function waitForReplication(pair: Pair, markKey = 'arrived'): Promise<void> {
   const mark = String(Date.now());
   await pair.source.etcdctl(['put', markKey, mark]);
   const revision = await revisionOf(pair.source);
@@ -49,7 +49,7 @@ describe('with an idle source', () => {
     async () => {
       await using pair = await startPair();
       await fill({ endpoints: pair.source.endpoints, from: 0, to: 300 }, String);
-      await arrived(pair);
+      await waitForReplication(pair);
       expect(await checkPair(pair)).toMatchObject({ code: 0, report: { differences: 0 } });
 
       await pair.destination.etcdctl(['del', bulkKey(5)]);
@@ -86,7 +86,7 @@ describe('with an idle source', () => {
     async () => {
       await using pair = await startPair();
       await pair.source.etcdctl(['user', 'add', 'ann:secret']);
-      await arrived(pair);
+      await waitForReplication(pair);
       await pair.destination.etcdctl(['user', 'delete', 'ann']);
       expect(await checkPair(pair)).toMatchObject({
         code: 1,
@@ -115,7 +115,7 @@ describe('with an idle source', () => {
     async () => {
       await using pair = await startPair();
       await fill({ endpoints: pair.source.endpoints, from: 0, to: 400 }, String);
-      await arrived(pair);
+      await waitForReplication(pair);
       await fill({ endpoints: pair.destination.endpoints, from: 0, to: 400 }, () => 'wrong');
       const found = async (...args: readonly string[]) => {
         const { report } = await checkPair(pair, ['--limit=1000', ...args]);
@@ -149,7 +149,7 @@ test(
     await source.etcdctl(['role', 'add', 'app']);
     await source.etcdctl(['role', 'grant-permission', 'app', 'readwrite', '--prefix', '/a/']);
     await source.etcdctl(['role', 'grant-permission', 'app', 'read', '/other']);
-    await arrived(pair, '/a/9');
+    await waitForReplication(pair, '/a/9');
     const equal = await checkPair(pair, filter);
     expect(equal).toMatchObject({
       code: 0,
@@ -189,7 +189,7 @@ test(
   async () => {
     await using pair = await startPair();
     await fill({ endpoints: pair.source.endpoints, from: 0, to: 6_000 }, String);
-    await arrived(pair);
+    await waitForReplication(pair);
     await using load = new Load({
       endpoints: pair.source.endpoints,
       seed: 5,
@@ -231,17 +231,17 @@ test(
   async () => {
     await using pair = await startPair();
     await fill({ endpoints: pair.source.endpoints, from: 0, to: 600 }, String);
-    await arrived(pair);
+    await waitForReplication(pair);
     for (const number of [0, 599]) await pair.destination.etcdctl(['del', bulkKey(number)]);
     const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-resume-'));
     try {
       const file = join(dir, 'mark');
       const args = [...endpointsOf(pair), `--resume=${file}`];
-      const ended = await runCheck([...args, '--max-rate=100'], [], async child => {
+      const interrupted = await runCheck([...args, '--max-rate=100'], [], async child => {
         while (!existsSync(file)) await sleep(50);
         child.kill('SIGTERM');
       });
-      expect([ended.code, ended.stderr]).toEqual([3, expect.stringContaining('INTERRUPTED')]);
+      expect([interrupted.code, interrupted.stderr]).toEqual([3, expect.stringContaining('INTERRUPTED')]);
       const other = await runCheck([...args, '--keys-only']);
       expect([other.code, other.stderr]).toEqual([2, expect.stringContaining('CONFIG_FILE')]);
       const { code, report } = await checkPair(pair, [`--resume=${file}`]);
@@ -264,7 +264,7 @@ test(
   async () => {
     await using pair = await startPair();
     await fill({ endpoints: pair.source.endpoints, from: 0, to: 200 }, String);
-    await arrived(pair);
+    await waitForReplication(pair);
     const elsewhere = await runCheck([...endpointsOf(pair), '--checkpoint-prefix=none/']);
     expect([elsewhere.code, elsewhere.stdout]).toEqual([3, '']);
     expect(elsewhere.stderr).toContain('CHECK_NO_CHECKPOINT');
@@ -373,7 +373,7 @@ test(
       '--check-max-load=100',
     );
     await fill({ endpoints: pair.source.endpoints, from: 0, to: 300 }, String);
-    await arrived(pair);
+    await waitForReplication(pair);
     await using load = new Load({
       endpoints: pair.source.endpoints,
       seed: 9,
@@ -416,7 +416,7 @@ test(
     const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-snapshot-'));
     try {
       await fill({ endpoints: source.endpoints, from: 0, to: 300 }, String);
-      await arrived(pair);
+      await waitForReplication(pair);
       await destination.etcdctl(['put', bulkKey(3), 'wrong']);
       await destination.etcdctl(['del', bulkKey(4)]);
       await using load = new Load({
@@ -430,7 +430,7 @@ test(
       await source.etcdctl(['snapshot', 'save', file]);
       await sleep(1_000);
       await load.stop();
-      await arrived(pair, bulkKey(5));
+      await waitForReplication(pair, bulkKey(5));
       const clusterId = (await pair.syncer.status()).source.cluster_id;
       const args = [`--snapshot=${file}`, `--cluster-id=${clusterId}`];
       const { code, report, stderr } = await checkPair(pair, args);

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { utf8ToByteString as bytes } from '../../../src/base/model/bytes.ts';
-import { join, type Row } from '../../../src/mirror/check/join.ts';
+import { join, type JoinedRow } from '../../../src/mirror/check/join.ts';
 import type { KeyPage } from '../../../src/mirror/writer/planner/page-cursor.ts';
 
 type Side = ReadonlyMap<string, string>;
@@ -25,7 +25,7 @@ test('yields each key once, in order, with the values of both sides, for any pag
   await fc.assert(
     fc.asyncProperty(side, side, lengths, lengths, async (a, b, cutA, cutB) => {
       const [left, right] = [new Map(Object.entries(a)), new Map(Object.entries(b))];
-      const rows: Row[] = [];
+      const rows: JoinedRow[] = [];
       for await (const piece of join(pages(left, cutA), pages(right, cutB))) {
         rows.push(...piece.rows);
         expect(piece.reached).toBe(piece.rows.at(-1)?.key);

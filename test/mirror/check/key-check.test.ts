@@ -7,7 +7,7 @@ import type { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js
 import { KeyCheck, type KeyCheckOptions } from '../../../src/mirror/check/key-check.ts';
 import { paceOf } from '../../../src/mirror/check/pace.ts';
 import { Findings } from '../../../src/mirror/check/report.ts';
-import { Patience } from '../../../src/mirror/check/retry-budget.ts';
+import { RetryBudget } from '../../../src/mirror/check/retry-budget.ts';
 
 const signal = new AbortController().signal;
 const key = bytes('only at the source');
@@ -44,7 +44,7 @@ async function compare(count: KeyCheckOptions['count']): Promise<KeyCheck> {
     seed: 0,
     keepsForeign: false,
     pace: paceOf({ maxRate: 0, maxLoad: 1, isBehind: async () => false, signal }),
-    patience: new Patience(createLogger({ level: 'fatal', format: 'json' }), signal, 0),
+    retryBudget: new RetryBudget(createLogger({ level: 'fatal', format: 'json' }), signal, 0),
     findings: new Findings(1),
   });
   await check.run();

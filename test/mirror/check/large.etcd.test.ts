@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { availableReleases } from '../../kit/binaries.ts';
 import { bulkKey, fill } from '../../kit/bulk.ts';
 import { Pair } from '../../kit/pair.ts';
-import { RUNS_ALL_LINES } from '../../kit/releases.ts';
+import { RUNS_ALL_VERSIONS } from '../../kit/releases.ts';
 import { checkPair } from './run-check.ts';
 
 const all = await availableReleases();
@@ -10,8 +10,8 @@ const release = all.find(({ version }) => version === '3.5.30') ?? all.at(-1);
 if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
 const programs = release;
 
-const KEYS = RUNS_ALL_LINES ? 200_000 : 60_000;
-const VALUE_BYTES = RUNS_ALL_LINES ? 200 : 800;
+const KEYS = RUNS_ALL_VERSIONS ? 200_000 : 60_000;
+const VALUE_BYTES = RUNS_ALL_VERSIONS ? 200 : 800;
 /**
  * About 50 MiB of keys and values are read from each side. The heap is too small to hold even one
  * side's keys.

@@ -4,9 +4,9 @@ import { utf8ToByteString as bytes } from '../../../src/base/model/bytes.ts';
 import type { RangeRequest } from '../../../src/etcd/client/etcd-client.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
-import { lookAtLeases } from '../../../src/mirror/check/leases.ts';
+import { compareLeases } from '../../../src/mirror/check/leases.ts';
 import { paceOf } from '../../../src/mirror/check/pace.ts';
-import { Patience } from '../../../src/mirror/check/retry-budget.ts';
+import { RetryBudget } from '../../../src/mirror/check/retry-budget.ts';
 
 /** A lagging member that knows only lease 1 until a linearizable read makes it catch up. */
 function lagging(readable: string) {
@@ -34,7 +34,7 @@ test('with a filter, checks presence and TTL only for leases attached to a repli
       return new pb.LeaseTimeToLiveResponse({ TTL: toLong(ttl), grantedTTL: toLong(ttl), keys });
     },
   });
-  const { differences } = await lookAtLeases({
+  const { differences } = await compareLeases({
     source: cluster([1n, 2n, 3n, 4n], 60n),
     sourcePrefix: bytes('b/'),
     destination: cluster([3n, 4n], 10n),
@@ -44,7 +44,7 @@ test('with a filter, checks presence and TTL only for leases attached to a repli
     share: 1,
     seed: 0,
     pace: paceOf({ maxRate: 0, maxLoad: 1, isBehind: async () => false, signal }),
-    patience: new Patience(createLogger({ level: 'fatal', format: 'json' }), signal, 0),
+    retryBudget: new RetryBudget(createLogger({ level: 'fatal', format: 'json' }), signal, 0),
   });
   expect(differences.map(({ kind, subject }) => `${kind} ${subject}`)).toEqual([
     'lease-missing 2',
@@ -57,8 +57,8 @@ test.each([
   ['', '\0'],
 ])('does not report leases as missing because a member lags (source prefix %j)', async (prefix, readable) => {
   const signal = new AbortController().signal;
-  const told: number[][] = [];
-  const look = await lookAtLeases({
+  const progress: number[][] = [];
+  const result = await compareLeases({
     source: lagging(readable),
     sourcePrefix: bytes(prefix),
     destination: lagging('cp/'),
@@ -67,11 +67,11 @@ test.each([
     share: 1,
     seed: 0,
     pace: paceOf({ maxRate: 0, maxLoad: 1, isBehind: async () => false, signal }),
-    patience: new Patience(createLogger({ level: 'fatal', format: 'json' }), signal, 0),
-    onProgress: (done, total) => told.push([done, total]),
+    retryBudget: new RetryBudget(createLogger({ level: 'fatal', format: 'json' }), signal, 0),
+    onProgress: (done, total) => progress.push([done, total]),
   });
-  expect(look).toEqual({ differences: [], compared: 2, foreign: 0 });
-  expect(told).toEqual([
+  expect(result).toEqual({ differences: [], compared: 2, foreign: 0 });
+  expect(progress).toEqual([
     [0, 2],
     [1, 2],
     [2, 2],

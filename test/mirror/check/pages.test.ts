@@ -8,7 +8,7 @@ import { toLong } from '../../../src/etcd/client/int64.ts';
 import type { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 import { Pace } from '../../../src/mirror/check/pace.ts';
 import { type PagesOptions, pagesAt } from '../../../src/mirror/check/pages.ts';
-import { Patience } from '../../../src/mirror/check/retry-budget.ts';
+import { RetryBudget } from '../../../src/mirror/check/retry-budget.ts';
 
 const logger = createLogger({ level: 'error', format: 'json' });
 const END = 'behind all';
@@ -35,8 +35,8 @@ class CountingServer {
   async range({ key, range_end, limit }: RangeRequest): Promise<pb.RangeResponse> {
     const start = text(key);
     const end = text(range_end) === '\0' ? undefined : text(range_end);
-    const from = this.#place(start);
-    const to = end === undefined ? this.#keys.length : this.#place(end);
+    const from = this.#lowerBound(start);
+    const to = end === undefined ? this.#keys.length : this.#lowerBound(end);
     const found = this.#keys.slice(from, Math.min(to, from + Number(limit)));
     this.requests += 1;
     this.visited += Math.max(0, to - from);
@@ -49,7 +49,7 @@ class CountingServer {
   }
 
   /** Returns the index of the first key that is not less than `key`. */
-  #place(key: string): number {
+  #lowerBound(key: string): number {
     let [low, high] = [0, this.#keys.length];
     while (low < high) {
       const middle = (low + high) >> 1;
@@ -69,7 +69,7 @@ async function read(
   prefixes: readonly string[],
   keysOnly = true,
 ): Promise<string[]> {
-  const patience = new Patience(logger, new AbortController().signal, 1_000);
+  const retryBudget = new RetryBudget(logger, new AbortController().signal, 1_000);
   const pace = new Pace({
     perSecond: 0,
     share: 1,
@@ -85,7 +85,7 @@ async function read(
     keysOnly,
     map: key => key,
     pace,
-    patience,
+    retryBudget,
   });
   const keys: string[] = [];
   for await (const page of pages) keys.push(...page.map(([key]) => key));
@@ -144,7 +144,7 @@ test.each([
     () => Promise.reject(new SyncerError('SOURCE_PERMISSION', 'permission denied')),
     [true, false, false, false],
   ],
-])('uses keys_only only where the response still includes leases: the member %s', async (_, tell, asked) => {
+])('uses keys_only only where the response still includes leases: the member %s', async (_, reportVersion, expected) => {
   const keys = Array.from({ length: 300 }, (__, number) => `key-${1_000 + number}`);
   const server = new CountingServer(keys);
   const keysOnly: (boolean | null | undefined)[] = [];
@@ -155,18 +155,18 @@ test.each([
     },
     memberList: () => server.memberList(),
     status: async () => {
-      const { version, by } = await tell();
+      const { version, by } = await reportVersion();
       return { header: { member_id: toLong(by) }, version } as unknown as pb.StatusResponse;
     },
   };
   expect(await read(client, [''])).toEqual(keys);
-  expect(keysOnly).toEqual(asked);
+  expect(keysOnly).toEqual(expected);
 });
 
 test.each([
   ['a member', 1n, 1_000_000],
   ['grpc-proxy, which caches them in memory', 0n, 64 * 1024],
-])('limits the size of pages from %s', async (_, id, most) => {
+])('limits the size of pages from %s', async (_, id, maxBytes) => {
   const server = new CountingServer(Array.from({ length: 900 }, (__, i) => `key-${1_000 + i}`));
   const value = Buffer.alloc(10_000);
   const sizes: number[] = [];
@@ -182,6 +182,6 @@ test.each([
   expect(await read(client, [''], false)).toHaveLength(900);
   // The first page is requested before the size of the values is known.
   const largest = Math.max(...sizes.slice(1));
-  expect(largest).toBeLessThanOrEqual(most * 1.05);
-  expect(largest).toBeGreaterThan(most / 2);
+  expect(largest).toBeLessThanOrEqual(maxBytes * 1.05);
+  expect(largest).toBeGreaterThan(maxBytes / 2);
 });

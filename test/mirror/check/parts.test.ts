@@ -8,9 +8,9 @@ import {
 import type { AuthState, Role, User } from '../../../src/base/model/changes.ts';
 import { KeyFilter } from '../../../src/base/model/key-filter.ts';
 import { checkJson, checkText, exitCodeOf } from '../../../src/cli/check-report.ts';
-import { confirmedBy } from '../../../src/cli/check-run.ts';
+import { confirmedIndexProbe } from '../../../src/cli/check-run.ts';
 import { authDifferences, removableAuth } from '../../../src/mirror/check/auth.ts';
-import { type Authenticate, lookAtLogins } from '../../../src/mirror/check/logins.ts';
+import { type Authenticate, compareLogins } from '../../../src/mirror/check/logins.ts';
 import { Pace } from '../../../src/mirror/check/pace.ts';
 import type { CheckReport } from '../../../src/mirror/check/report.ts';
 import { Findings } from '../../../src/mirror/check/report.ts';
@@ -93,14 +93,14 @@ test('reports only logins that one side accepts and the other refuses', async ()
     (name: string): Authenticate =>
     async ({ user }) =>
       user === 'both' || user === name ? 'logs in' : 'refused';
-  const look = await lookAtLogins(logins, side('source'), side('destination'));
+  const look = await compareLogins(logins, side('source'), side('destination'));
   expect(look.tried).toBe(2);
   expect(look.differences.map(({ subject, source }) => `${subject} ${source}`)).toEqual([
     'source logs in',
     'destination refused',
   ]);
   const off = async (): Promise<'off'> => 'off';
-  expect((await lookAtLogins(logins, side('source'), off)).differences).toEqual([]);
+  expect((await compareLogins(logins, side('source'), off)).differences).toEqual([]);
 });
 
 describe('scope', () => {
@@ -185,8 +185,8 @@ describe('users and roles', () => {
 
   test("compares only the root role for etcd-syncer's own user", () => {
     const wanted = auth([user('ann', 'reader', 'root')], [...source.roles]);
-    const there = auth([user('ann')], [...source.roles]);
-    const found = authDifferences(wanted, there, { ...rules, ownUser: 'ann' });
+    const actual = auth([user('ann')], [...source.roles]);
+    const found = authDifferences(wanted, actual, { ...rules, ownUser: 'ann' });
     expect(found).toMatchObject([{ kind: 'user-role', source: 'role root' }]);
   });
 
@@ -222,13 +222,13 @@ describe('settling', () => {
     source: bytes('there'),
     destination: bytes('missing'),
   });
-  const settle = (looks: string[][], arrives: boolean) =>
+  const settle = (rounds: string[][], arrives: boolean) =>
     settledDifferences({
-      look: async () =>
-        (looks.length > 1 ? (looks.shift() ?? []) : (looks[0] ?? [])).map(difference),
+      compare: async () =>
+        (rounds.length > 1 ? (rounds.shift() ?? []) : (rounds[0] ?? [])).map(difference),
       committedIndex: async () => 12,
       pairs: { reaches: async index => index === 12 && arrives },
-      patience: { signal: new AbortController().signal },
+      retryBudget: { signal: new AbortController().signal },
     });
 
   test('is certain when nothing differs', async () => {
@@ -339,7 +339,7 @@ test('ignores the progress of an instance that replicates another pair of cluste
     positions: { confirmed: 9 },
   };
   const running = { call: async () => status };
-  const confirmedIndex = confirmedBy(running, createLogger({ level: 'fatal', format: 'json' }));
+  const confirmedIndex = confirmedIndexProbe(running, createLogger({ level: 'fatal', format: 'json' }));
   expect(await confirmedIndex(0xan, 0xbn)).toBe(9);
   expect(await confirmedIndex(0xan, 0xcn)).toBeUndefined();
   expect(await confirmedIndex(0xcn, 0xbn)).toBeUndefined();

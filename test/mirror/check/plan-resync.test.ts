@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { planResync, type ResyncFacts } from '../../../src/mirror/check/plan-resync.ts';
 import type { Checkpoint } from '../../../src/mirror/writer/types.ts';
 
-const OURS = { clusterId: 1n, index: 90, term: 2, revision: 50, writer: 'w', partsDone: 0 };
+const OWN_CHECKPOINT = { clusterId: 1n, index: 90, term: 2, revision: 50, writer: 'w', partsDone: 0 };
 const PROMOTED = {
   atMs: 1,
   isComplete: true,
@@ -15,7 +15,7 @@ const PROMOTED = {
 
 function facts(checkpoints: readonly Checkpoint[], more: Partial<ResyncFacts> = {}): ResyncFacts {
   const found = checkpoints.map(checkpoint => ({ checkpoint, version: 7 }));
-  const known = { sourceRevision: 60, filter: 'all', noted: undefined, isForced: false };
+  const known = { sourceRevision: 60, filter: 'all', recordedDivergence: undefined, isForced: false };
   return { clusterId: 1n, ...known, found, nowMs: 1_000, ...more };
 }
 
@@ -24,11 +24,11 @@ const code = (name: string) => expect.objectContaining({ code: name });
 describe('resync of a source with the same cluster ID', () => {
   test.each<[string, Partial<Checkpoint>, Partial<ResyncFacts>]>([
     ['an instance recorded the divergence at the destination', { diverged: 'entry 5 differs' }, {}],
-    ['an instance could record the divergence only on its disk', {}, { noted: 'entry 5 differs' }],
+    ['an instance could record the divergence only on its disk', {}, { recordedDivergence: 'entry 5 differs' }],
     ['the source is behind the standby', {}, { sourceRevision: 49 }],
     ['the operator forces it', {}, { isForced: true }],
   ])('starts from scratch and compares all keys when %s', (_, change, more) => {
-    const { next } = planResync(facts([{ ...OURS, ...change }], more));
+    const { next } = planResync(facts([{ ...OWN_CHECKPOINT, ...change }], more));
     const seeding = { index: 0, term: 0, reached: '', base: 'destination' };
     const from = { clusterId: 1n, index: 0, term: 0, revision: 1, partsDone: 0 };
     expect(next).toEqual({ ...from, history: 1_000, seeding });
@@ -36,23 +36,23 @@ describe('resync of a source with the same cluster ID', () => {
 
   test('keeps the replication settings and advances the history even if the clock is behind', () => {
     const scope = { filter: 'some', skipsAuth: true, keepsForeign: true };
-    const before = { ...OURS, ...scope, history: 5_000, diverged: 'again' };
+    const before = { ...OWN_CHECKPOINT, ...scope, history: 5_000, diverged: 'again' };
     expect(planResync(facts([before])).next).toMatchObject({ ...scope, history: 5_001 });
   });
 
   test('is refused without evidence of divergence', () => {
-    expect(() => planResync(facts([OURS]))).toThrow(code('RESYNC_NOT_NEEDED'));
-    const unknown = facts([OURS], { sourceRevision: undefined });
+    expect(() => planResync(facts([OWN_CHECKPOINT]))).toThrow(code('RESYNC_NOT_NEEDED'));
+    const unknown = facts([OWN_CHECKPOINT], { sourceRevision: undefined });
     expect(() => planResync(unknown)).toThrow(code('RESYNC_NOT_NEEDED'));
   });
 
   test('is refused after a promotion, even if forced', () => {
-    const promoted = facts([{ ...OURS, promoted: PROMOTED }], { isForced: true });
+    const promoted = facts([{ ...OWN_CHECKPOINT, promoted: PROMOTED }], { isForced: true });
     expect(() => planResync(promoted)).toThrow(code('DEST_PROMOTED'));
   });
 
   test('changes nothing when repeated, unless the source has diverged again', () => {
-    const { next } = planResync(facts([{ ...OURS, diverged: 'entry 5 differs' }]));
+    const { next } = planResync(facts([{ ...OWN_CHECKPOINT, diverged: 'entry 5 differs' }]));
     if (next === undefined) throw new Error('nothing was planned');
     const begun = { ...next, writer: 'w' };
     expect(planResync(facts([begun], { isForced: true })).next).toBeUndefined();
@@ -62,7 +62,7 @@ describe('resync of a source with the same cluster ID', () => {
 });
 
 describe('resync of a source with a new cluster ID', () => {
-  const former = { ...OURS, clusterId: 2n, filter: 'all', keepsForeign: true };
+  const former = { ...OWN_CHECKPOINT, clusterId: 2n, filter: 'all', keepsForeign: true };
 
   test("continues from the former cluster's checkpoint", () => {
     const { before, next } = planResync(facts([former]));
@@ -71,8 +71,8 @@ describe('resync of a source with a new cluster ID', () => {
   });
 
   test('can switch back to the former cluster', () => {
-    const left = { ...OURS, filter: 'all', history: 3_000, successor: 2n };
-    expect(planResync(facts([left, former])).next).toMatchObject({ history: 3_001 });
+    const superseded = { ...OWN_CHECKPOINT, filter: 'all', history: 3_000, successor: 2n };
+    expect(planResync(facts([superseded, former])).next).toMatchObject({ history: 3_001 });
   });
 
   test.each<[string, string, readonly Checkpoint[]]>([

@@ -3,7 +3,7 @@ import { availableReleases } from '../../kit/binaries.ts';
 import { Load, PAUSE_MS } from '../../kit/load.ts';
 import { longTest } from '../../kit/long.ts';
 import { Pair } from '../../kit/pair.ts';
-import { RUNS_ALL_LINES, releasesForLongSuites } from '../../kit/releases.ts';
+import { RUNS_ALL_VERSIONS, releasesForLongSuites } from '../../kit/releases.ts';
 import { OperatorToken } from './operator-token.ts';
 import { plantDifferences, prepareSource } from './planted.ts';
 import { checkPair } from './run-check.ts';
@@ -11,7 +11,7 @@ import { checkPair } from './run-check.ts';
 const all = await availableReleases();
 const current = all.find(({ version }) => version === '3.5.30') ?? all.at(-1);
 if (current === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
-const old = RUNS_ALL_LINES ? all.filter(({ version }) => version.startsWith('3.4.')) : [];
+const old = RUNS_ALL_VERSIONS ? all.filter(({ version }) => version.startsWith('3.4.')) : [];
 const few = await releasesForLongSuites(1);
 const pairs = [
   ...few.map(source => ({ source, destination: current })),

@@ -19,7 +19,7 @@ afterAll(async () => {
   await pair[Symbol.asyncDispose]();
 });
 
-interface Ended {
+interface ProbeResult {
   readonly code: number | null;
   readonly report: Readonly<Record<string, unknown>>;
   readonly stderr: string;
@@ -38,19 +38,19 @@ function start(...args: string[]): Program {
   ]);
 }
 
-async function ended(program: Program): Promise<Ended> {
+async function resultOf(program: Program): Promise<ProbeResult> {
   const code = await program.exited();
   const report = program.stdout === '' ? {} : JSON.parse(program.stdout);
   return { code, report, stderr: program.stderr };
 }
 
-async function probe(...args: string[]): Promise<Ended> {
+async function probe(...args: string[]): Promise<ProbeResult> {
   await using program = start(...args);
-  return await ended(program);
+  return await resultOf(program);
 }
 
 /** Lists the probe's keys and all leases. */
-async function leftAt(cluster: EtcdCluster): Promise<string[]> {
+async function leftoversAt(cluster: EtcdCluster): Promise<string[]> {
   const keys = await cluster.etcdctl(['get', '', '--from-key', '--keys-only']);
   const leases = await cluster.etcdctl(['lease', 'list']);
   return [
@@ -60,8 +60,8 @@ async function leftAt(cluster: EtcdCluster): Promise<string[]> {
 }
 
 async function expectNothingLeft(): Promise<void> {
-  expect(await leftAt(pair.source)).toEqual([]);
-  await expect.poll(() => leftAt(pair.destination), { timeout: 30_000 }).toEqual([]);
+  expect(await leftoversAt(pair.source)).toEqual([]);
+  await expect.poll(() => leftoversAt(pair.destination), { timeout: 30_000 }).toEqual([]);
 }
 
 describe('probe', () => {
@@ -93,16 +93,16 @@ describe('probe', () => {
       const { code, stderr } = await probe(`--probe-prefix=${prefix}`);
       expect(code).toBe(2);
       expect(stderr).toContain('CONFIG_INVALID');
-      expect(await leftAt(pair.source)).toEqual([]);
+      expect(await leftoversAt(pair.source)).toEqual([]);
     },
   );
 
   test('reports partial results and cleans up after a signal', async () => {
     await using program = start('--duration=1h', '--interval=5ms');
-    const watch = async () => (await leftAt(pair.source)).length;
+    const watch = async () => (await leftoversAt(pair.source)).length;
     await expect.poll(watch, { timeout: 30_000 }).toBeGreaterThan(5);
     await program.kill('SIGINT');
-    const { report } = await ended(program);
+    const { report } = await resultOf(program);
     expect(report.sent).toBeGreaterThan(4);
     expect(report.clean).toBe(true);
     await expectNothingLeft();
@@ -110,10 +110,10 @@ describe('probe', () => {
 
   test('attaches its keys to a lease, so they expire if it is killed', async () => {
     await using program = start('--duration=1h', '--interval=20ms');
-    const keys = async () => (await leftAt(pair.source)).length;
+    const keys = async () => (await leftoversAt(pair.source)).length;
     await expect.poll(keys, { timeout: 30_000 }).toBeGreaterThan(2);
     await program.kill('SIGKILL');
-    const leases = (await leftAt(pair.source)).filter(line => /^[0-9a-f]+$/.test(line));
+    const leases = (await leftoversAt(pair.source)).filter(line => /^[0-9a-f]+$/.test(line));
     expect(leases).toHaveLength(1);
     const shown = await pair.source.etcdctl(['lease', 'timetolive', leases[0] ?? '', '--keys']);
     expect(shown).toMatch(/remaining\([1-9]\d*s\).*probe/);
@@ -125,10 +125,10 @@ describe('probe', () => {
     await pair.syncer.kill('SIGTERM');
     await using program = start('--count=5', '--interval=1ms', '--wait=300ms');
     // The probe also waits for its keys to leave the destination, which never had them.
-    const { code, report } = await ended(program);
+    const { code, report } = await resultOf(program);
     expect(code).toBe(1);
     expect(report).toMatchObject({ sent: 5, visible: 0, not_visible: 5 });
-    expect(await leftAt(pair.source)).toEqual([]);
+    expect(await leftoversAt(pair.source)).toEqual([]);
     pair.syncer.start();
     await pair.syncer.caughtUp();
     await expectNothingLeft();
@@ -140,7 +140,7 @@ describe('probe', () => {
       '--source-endpoints=127.0.0.1:1',
       `--dest-endpoints=${pair.destination.endpoints.join(',')}`,
     ]);
-    const { code, stderr } = await ended(program);
+    const { code, stderr } = await resultOf(program);
     expect(code).toBe(3);
     expect(stderr).toContain('SOURCE_UNREACHABLE');
   });

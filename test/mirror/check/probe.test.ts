@@ -25,7 +25,7 @@ const deliver: OnPut = (key, respond) => respond({ events: [{ kv: { key } }] });
  */
 async function cluster(onPut = deliver): Promise<string> {
   const watchers: ServerDuplexStream<Buffer, Uint8Array>[] = [];
-  const tell = (response: pb.WatchResponse.$Properties): void => {
+  const broadcast = (response: pb.WatchResponse.$Properties): void => {
     for (const stream of watchers) stream.write(pb.WatchResponse.encode(response).finish());
   };
   const granted = pb.LeaseGrantResponse.encode({ ID: toLong(7n) }).finish();
@@ -35,14 +35,14 @@ async function cluster(onPut = deliver): Promise<string> {
       'Lease/LeaseRevoke': () => new Uint8Array(0),
       'KV/Range': () => new Uint8Array(0),
       'KV/Put': request => {
-        onPut(pb.PutRequest.decode(request).key, tell);
+        onPut(pb.PutRequest.decode(request).key, broadcast);
         return new Uint8Array(0);
       },
     },
     {
       'Watch/Watch': stream => {
         watchers.push(stream);
-        stream.once('data', () => tell({ created: true }));
+        stream.once('data', () => broadcast({ created: true }));
         stream.on('error', () => undefined);
       },
     },

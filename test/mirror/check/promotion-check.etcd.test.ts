@@ -15,11 +15,11 @@ test('promote --check treats a missing user as a definite blocker and ignores ex
   await source.etcdctl(['user', 'add', 'ann:secret']);
   await syncer.caughtUp();
   await destination.etcdctl(['user', 'add', 'operator:secret']);
-  const look = ['--check', '--dry-run'];
-  expect((await promotion.promote(look)).status).toMatchObject({ ready: true, hindrances: [] });
+  const checkArgs = ['--check', '--dry-run'];
+  expect((await promotion.promote(checkArgs)).status).toMatchObject({ ready: true, hindrances: [] });
 
   await destination.etcdctl(['user', 'delete', 'ann']);
-  const { status } = await promotion.promote(look);
+  const { status } = await promotion.promote(checkArgs);
   expect(status.hindrances).toMatchObject([{ code: 'PROMOTE_DIFFERENT' }]);
   const compared = syncer.output.split('\n').findLast(line => line.includes('compared for the'));
   expect(JSON.parse(compared ?? '')).toMatchObject({ differences: 1, unsettled: 0 });

@@ -7,7 +7,7 @@ import type { Pair } from '../../kit/pair.ts';
 const SAMPLE_MS = 20;
 
 /** The fields of the `check --json` output that tests use. */
-export interface Printed {
+export interface JsonReport {
   readonly result: string;
   readonly pairs: readonly { readonly source_revision: string; destination_revision: string }[];
   readonly compared: Readonly<Record<string, number>>;
@@ -21,7 +21,7 @@ export interface Printed {
   >[];
   readonly unknown_keys: number;
   readonly unsettled: number;
-  readonly first_unsettled: Printed['first'];
+  readonly first_unsettled: JsonReport['first'];
   readonly seconds: number;
   readonly repair?: {
     readonly found: number;
@@ -77,10 +77,10 @@ export async function checkPair(
   pair: Sides,
   args: readonly string[] = [],
   nodeFlags: readonly string[] = [],
-): Promise<CheckRun & { readonly report: Printed }> {
+): Promise<CheckRun & { readonly report: JsonReport }> {
   const run = await runCheck([...endpointsOf(pair), '--json', ...args], nodeFlags);
   try {
-    return { ...run, report: JSON.parse(run.stdout) as Printed };
+    return { ...run, report: JSON.parse(run.stdout) as JsonReport };
   } catch (cause) {
     throw new Error(`no report, exit code ${run.code}:\n${run.stderr}`, { cause });
   }

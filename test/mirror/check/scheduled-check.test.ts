@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { ErrorLog } from '../../../src/base/errors/error-log.ts';
 import { createLogger } from '../../../src/base/logger.ts';
 import { Metrics } from '../../../src/base/metrics.ts';
-import { type CheckReport, Findings, reportOf } from '../../../src/mirror/check/report.ts';
+import { type CheckReport, Findings, buildCheckReport } from '../../../src/mirror/check/report.ts';
 import {
   ScheduledCheck,
   type ScheduledCheckOptions,
@@ -10,18 +10,18 @@ import {
 import { until } from '../../kit/until.ts';
 
 const keys = { compared: 4, values: 4, foreign: 0, unknown: 0, total: 4, pairs: [] };
-const equal = reportOf(keys, new Findings(1), { clusterId: 1n, sourceRevision: 7, seconds: 1 });
+const equal = buildCheckReport(keys, new Findings(1), { clusterId: 1n, sourceRevision: 7, seconds: 1 });
 
 function started(options: Pick<ScheduledCheckOptions, 'intervalSeconds' | 'compare'>) {
   const logger = createLogger({ level: 'fatal', format: 'json' });
   const metrics = new Metrics();
   const errors = new ErrorLog(logger, metrics);
-  let asked = 0;
+  let polls = 0;
   const check = new ScheduledCheck({
     ...options,
     isReplicating: () => {
-      asked += 1;
-      return asked > 2;
+      polls += 1;
+      return polls > 2;
     },
     close: () => undefined,
     metrics,

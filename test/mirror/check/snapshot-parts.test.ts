@@ -11,7 +11,7 @@ import type { RangeRequest } from '../../../src/etcd/client/etcd-client.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 import { AlignedPairs } from '../../../src/mirror/check/pair.ts';
-import { Patience } from '../../../src/mirror/check/retry-budget.ts';
+import { RetryBudget } from '../../../src/mirror/check/retry-budget.ts';
 import { SnapshotPairs, SnapshotSource } from '../../../src/mirror/check/snapshot-check.ts';
 import { encodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
 import type { Checkpoint } from '../../../src/mirror/writer/types.ts';
@@ -19,7 +19,7 @@ import { MemoryState } from '../../apply/memory-state.ts';
 
 const KEY = bytes('__etcd_syncer__/a');
 const logger = createLogger({ level: 'error', format: 'json' });
-const patience = new Patience(logger, new AbortController().signal, 0);
+const retryBudget = new RetryBudget(logger, new AbortController().signal, 0);
 
 const promoted = {
   atMs: 1,
@@ -48,8 +48,8 @@ class Destination {
 
   async range(request: RangeRequest): Promise<pb.RangeResponse> {
     this.reads += 1;
-    const asked = request.revision ?? 0;
-    const at = asked === 0 ? this.now : asked;
+    const requested = request.revision ?? 0;
+    const at = requested === 0 ? this.now : requested;
     if (at < this.#compacted) {
       const etcd = 'etcdserver: mvcc: required revision has been compacted';
       throw new SyncerError('DEST_REFUSED', etcd, { etcd });
@@ -81,7 +81,7 @@ function pairsOf(destination: Destination, waitMs = 0): AlignedPairs {
     destination,
     checkpointKey: KEY,
     waitMs,
-    patience,
+    retryBudget,
     confirmedIndex: async () => 50,
   });
 }
@@ -137,8 +137,8 @@ describe('replication', () => {
     ['is live if it lags but makes progress', 39, { index: 900, revision: 800 }, true],
     ['is live if later entries changed no key', 40, { index: 60, revision: 4 }, true],
     ['is live if it has confirmed entries that the filter skips', 40, { index: 50, revision: 9 }, true],
-  ])('%s', async (_, from, stand, goesOn) => {
-    expect(await pairs.goesOn(from, stand)).toBe(goesOn);
+  ])('%s', async (_, from, progress, goesOn) => {
+    expect(await pairs.isAdvancing(from, progress)).toBe(goesOn);
   });
 });
 
@@ -150,7 +150,7 @@ describe('pairs for a snapshot', () => {
     { revision: 6 * (i + 1) },
   ]);
   const take = (destination: Destination, sourceRevision: number) =>
-    new SnapshotPairs({ destination, checkpointKey: KEY, sourceRevision, patience }).take();
+    new SnapshotPairs({ destination, checkpointKey: KEY, sourceRevision, retryBudget }).take();
 
   test.each([
     [6_000, 6_000, 3_005],
@@ -170,16 +170,16 @@ describe('pairs for a snapshot', () => {
 
   test('falls back to the last consistent position before a partly written entry or snapshot', async () => {
     const seeding = { index: 900, term: 1, reached: '' as ByteString, base: 'state' } as const;
-    const crossed = (flaw: Partial<Checkpoint>): Writes => [
+    const crossed = (incomplete: Partial<Checkpoint>): Writes => [
       ...writes.slice(0, 100),
       ...Array.from(
         { length: 50 },
-        (_, i) => [301 + i, { revision: 600, index: 400, ...flaw }] as const,
+        (_, i) => [301 + i, { revision: 600, index: 400, ...incomplete }] as const,
       ),
       [400, { revision: 5_000 }],
     ];
-    for (const flaw of [{ seeding }, { partsDone: 1 }]) {
-      const taken = await take(new Destination(crossed(flaw), 405), 700);
+    for (const incomplete of [{ seeding }, { partsDone: 1 }]) {
+      const taken = await take(new Destination(crossed(incomplete), 405), 700);
       expect(taken).toEqual({ index: 400, sourceRevision: 600, destinationRevision: 300 });
     }
     const first = new Destination([[7, { revision: 1, index: 0, seeding }]], 9);

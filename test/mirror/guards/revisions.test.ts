@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { judgeRevisions } from '../../../src/mirror/guards/revisions.ts';
+import { compareRevisions } from '../../../src/mirror/guards/revisions.ts';
 
 describe('comparing source and destination revisions', () => {
   test.each([
@@ -9,13 +9,13 @@ describe('comparing source and destination revisions', () => {
     ['a standby that was created with a high revision is high', 50_000_000, 1_000_000_000_000, 'high'],
     ['a new standby of a source that has failed back is low', 1_000_050_000_000, 3, 'low'],
   ])('%s', (_, source, destination, state) => {
-    expect(judgeRevisions(source, destination).state).toBe(state);
+    expect(compareRevisions(source, destination).state).toBe(state);
   });
 
   test('names the affected clients only if the revision is too low', () => {
-    expect(judgeRevisions(1_000, 3).text).toMatch(
+    expect(compareRevisions(1_000, 3).text).toMatch(
       /^the destination's revision, 3, is not above the source's, 1,000: .*Kubernetes.*Dubbo/,
     );
-    expect(judgeRevisions(1_000, 2e12).text).toMatch(/far above the source's, 1,000$/);
+    expect(compareRevisions(1_000, 2e12).text).toMatch(/far above the source's, 1,000$/);
   });
 });

@@ -39,7 +39,7 @@ function watched(keys: Map<string, Uint8Array>) {
     onUpstream: ids => upstream.push(ids),
   });
   const changes = [...keys.keys()].map(key => ({ kind: 'put', key: bytes(key) }));
-  watch.applied(changes as unknown as Change[]);
+  watch.onApplied(changes as unknown as Change[]);
   return { watch, upstream };
 }
 
@@ -49,7 +49,7 @@ test.each([
   ['a cluster downstream of the destination', 'sync/c', checkpointOf(0xcn, { upstream: [DESTINATION] }), '"sync/c"'],
 ])('detects a loop when the source receives changes from %s', (_, key, value, named) => {
   const { watch, upstream } = watched(new Map([[key, value]]));
-  expect(watch.look()).toMatchObject({
+  expect(watch.check()).toMatchObject({
     code: 'PAIR_REVERSED',
     message: expect.stringContaining(named),
   });
@@ -67,6 +67,6 @@ test('ignores promoted, overwritten and lookalike checkpoints, and reports the u
       ['old/b', checkpointOf(DESTINATION, { promoted })],
     ]),
   );
-  expect(watch.look()).toBeUndefined();
+  expect(watch.check()).toBeUndefined();
   expect(upstream).toEqual([[0xcn, 0xdn]]);
 });

@@ -5,7 +5,7 @@ import { setImmediate } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import { loadConfig } from '../../../src/config/load.ts';
-import { Challenge, standBackRoute } from '../../../src/mirror/ha/challenge.ts';
+import { StepDownRequester, stepDownRoute } from '../../../src/mirror/ha/challenge.ts';
 import { HttpServer } from '../../../src/server/http/server.ts';
 import { until } from '../../kit/until.ts';
 
@@ -26,37 +26,37 @@ test('backs off from challenging an active instance that still reaches the sourc
   });
   const tls = { ca: undefined, cert: undefined, key: undefined };
   const http = new HttpServer({ listen: '127.0.0.1:0', tls, tokenFile: httpTokenFile }, logger);
-  http.add(standBackRoute(() => false));
+  http.add(stepDownRoute(() => false));
   await http.listen();
   onTestFinished(() => http.close());
 
   let second = 0;
   vi.spyOn(performance, 'now').mockImplementation(() => second * 1_000);
   onTestFinished(() => void vi.restoreAllMocks());
-  let met: number[] = [];
-  const challenge = new Challenge({
+  let contacts: number[] = [];
+  const challenge = new StepDownRequester({
     config: loadConfig({ dataDir, httpTokenFile }, {}),
     logger,
     signal: new AbortController().signal,
-    meetSource: async () => met.push(second),
+    probeSource: async () => contacts.push(second),
   });
   const url = `http://127.0.0.1:${http.port}`;
   /**
    * Suspects the active instance for `seconds`. Returns when the source was contacted, in seconds
    * from the start.
    */
-  const doubted = async (seconds: number): Promise<number[]> => {
+  const suspectFor = async (seconds: number): Promise<number[]> => {
     const [start, before] = [second, answers];
-    met = [];
+    contacts = [];
     for (; second < start + seconds; second += 1) {
       challenge.consider(url);
-      await until(async () => answers - before === met.length, 'the active instance to respond');
+      await until(async () => answers - before === contacts.length, 'the active instance to respond');
       await setImmediate();
     }
-    return met.map(at => at - start);
+    return contacts.map(at => at - start);
   };
 
-  expect(await doubted(200)).toEqual([0, 1, 3, 7, 15, 31, 63, 123, 183]);
+  expect(await suspectFor(200)).toEqual([0, 1, 3, 7, 15, 31, 63, 123, 183]);
   challenge.consider(undefined);
-  expect(await doubted(10)).toEqual([1, 2, 4, 8]);
+  expect(await suspectFor(10)).toEqual([1, 2, 4, 8]);
 });

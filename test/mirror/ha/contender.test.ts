@@ -13,7 +13,7 @@ import { encodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
 import { HttpServer } from '../../../src/server/http/server.ts';
 import { positionsFrame } from '../../../src/sources/raft/ha/feed-frames.ts';
 import { LOG_PATH } from '../../../src/sources/raft/ha/log-feed.ts';
-import { Standby } from '../../../src/sources/raft/ha/passive-follower.ts';
+import { PassiveFollower } from '../../../src/sources/raft/ha/passive-follower.ts';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
 import { closeStorage, openStorage } from '../../../src/storage/data-dir/storage.ts';
 import { until } from '../../kit/until.ts';
@@ -31,13 +31,13 @@ afterEach(() => {
 /** A destination at which another instance is active until `leader` is set to undefined. */
 class Destination {
   leader: string | undefined;
-  looks = 0;
+  polls = 0;
   checkpoint: Uint8Array | undefined;
 
   readonly client = {
     range: async ({ key }: { key: Uint8Array }) => {
       const isLeaderKey = Buffer.from(key).toString().endsWith('/leader');
-      if (isLeaderKey && this.leader === undefined) this.looks += 1;
+      if (isLeaderKey && this.leader === undefined) this.polls += 1;
       if (!isLeaderKey && this.checkpoint !== undefined)
         return { kvs: [{ value: this.checkpoint }] };
       if (!isLeaderKey || this.leader === undefined) return { kvs: [] };
@@ -59,12 +59,12 @@ test.each([
   const httpTokenFile = join(dataDir, 'token');
   writeFileSync(httpTokenFile, 'correct-horse-battery-staple\n');
   const http = new HttpServer({ listen: '127.0.0.1:0', tls, tokenFile: httpTokenFile }, logger);
-  const told = { commit: 0, confirmed: 0, checkpoint: 0, term: 1, versions: ['3.5.30'], voters: 3 };
+  const positions = { commit: 0, confirmed: 0, checkpoint: 0, term: 1, versions: ['3.5.30'], voters: 3 };
   http.add({
     method: 'GET',
     path: LOG_PATH,
     access: 'operator',
-    handle: (_, response) => void response.write(positionsFrame(told)),
+    handle: (_, response) => void response.write(positionsFrame(positions)),
   });
   await http.listen();
   const config = loadConfig({ dataDir, httpTokenFile, haLeaseTtl: `${LEASE_SECONDS}s` }, {});
@@ -72,32 +72,32 @@ test.each([
   const errors = new ErrorLog(logger, metrics);
   const destination = new Destination();
   destination.leader = `http://127.0.0.1:${http.port}`;
-  const replica = new Contender({
+  const contender = new Contender({
     config,
     clusterId: CLUSTER,
-    replicaId: 'r',
+    instanceId: 'r',
     client: destination.client,
     logger,
     errors,
     signal: new AbortController().signal,
-    standBy: async () => {
+    openFollower: async () => {
       const storage = await openStorage(new DataDir(dataDir), CLUSTER, 2 ** 20, () => undefined);
-      return new Standby({ config, environment: {}, logger, errors, metrics }, storage);
+      return new PassiveFollower({ config, environment: {}, logger, errors, metrics }, storage);
     },
     close: closeStorage,
-    heardEachMs: 1_000,
-    meetSource: async () => undefined,
+    heartbeatIntervalMs: 1_000,
+    probeSource: async () => undefined,
     finishesPromotion: () => false,
     isPromoting: () => false,
   });
-  const leading = replica.run(async ({ has }) => await closeStorage(has));
-  await until(() => replica.isWarm, 'the passive instance to follow the active one');
+  const leading = contender.run(async ({ data }) => await closeStorage(data));
+  await until(() => contender.isWarm, 'the passive instance to follow the active one');
   await http.close();
   const now = performance.now.bind(performance);
   vi.spyOn(performance, 'now').mockImplementation(() => now() + seconds * 1_000);
   destination.leader = undefined;
   await leading;
-  expect(destination.looks === 1).toBe(isFirst);
+  expect(destination.polls === 1).toBe(isFirst);
   rmSync(dataDir, { recursive: true });
 });
 
@@ -106,34 +106,34 @@ test('no instance becomes active while the source has diverged, unless it is ask
   const metrics = new Metrics();
   const errors = new ErrorLog(logger, metrics);
   const destination = new Destination();
-  const ours = { clusterId: CLUSTER, index: 0, term: 0, revision: 1, writer: 'w', partsDone: 0 };
-  destination.checkpoint = encodeCheckpoint({ ...ours, diverged: 'entry 5 differs from ours' });
+  const own = { clusterId: CLUSTER, index: 0, term: 0, revision: 1, writer: 'w', partsDone: 0 };
+  destination.checkpoint = encodeCheckpoint({ ...own, diverged: 'entry 5 differs from ours' });
   let isPromoting = false;
-  const replica = new Contender({
+  const contender = new Contender({
     config: loadConfig({ dataDir }, {}),
     clusterId: CLUSTER,
-    replicaId: 'r',
+    instanceId: 'r',
     client: destination.client,
     logger,
     errors,
     signal: new AbortController().signal,
-    standBy: async () => {
+    openFollower: async () => {
       const storage = await openStorage(new DataDir(dataDir), CLUSTER, 2 ** 20, () => undefined);
       const config = loadConfig({ dataDir }, {});
-      return new Standby({ config, environment: {}, logger, errors, metrics }, storage);
+      return new PassiveFollower({ config, environment: {}, logger, errors, metrics }, storage);
     },
     close: closeStorage,
-    heardEachMs: 1_000,
-    meetSource: async () => undefined,
+    heartbeatIntervalMs: 1_000,
+    probeSource: async () => undefined,
     finishesPromotion: () => false,
     isPromoting: () => isPromoting,
   });
-  const leading = replica.run(async ({ has }) => await closeStorage(has));
-  await until(() => replica.status.halted !== undefined, 'the instance to halt');
-  expect(replica.status).toMatchObject({ role: 'candidate', halted: 'entry 5 differs from ours' });
+  const leading = contender.run(async ({ data }) => await closeStorage(data));
+  await until(() => contender.status.halted !== undefined, 'the instance to halt');
+  expect(contender.status).toMatchObject({ role: 'candidate', halted: 'entry 5 differs from ours' });
   expect(errors.recent.map(({ code }) => code)).toEqual(['SOURCE_HISTORY_DIVERGED']);
   isPromoting = true;
   await leading;
-  expect([replica.status.takeovers, replica.status.halted]).toEqual([1, undefined]);
+  expect([contender.status.takeovers, contender.status.halted]).toEqual([1, undefined]);
   rmSync(dataDir, { recursive: true });
 });

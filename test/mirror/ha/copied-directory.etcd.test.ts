@@ -1,25 +1,25 @@
 import { cpSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { availableReleases } from '../../kit/binaries.ts';
-import { isWarm, isWriting, Replicas } from '../../kit/replicas.ts';
+import { isWarm, isActive, HaPair } from '../../kit/replicas.ts';
 
 const [release] = await availableReleases();
 if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
 
 test("an instance started from a copy of another's data directory stays passive and can take over", async () => {
-  await using replicas = await Replicas.start({ source: release, destination: release });
-  const writer = await replicas.startWriter(0);
-  const copy = replicas.at(1);
-  await writer.kill('SIGTERM');
-  cpSync(writer.dataDir, copy.dataDir, { recursive: true });
-  await replicas.startWriter(0);
+  await using instances = await HaPair.start({ source: release, destination: release });
+  const active = await instances.startActive(0);
+  const copy = instances.at(1);
+  await active.kill('SIGTERM');
+  cpSync(active.dataDir, copy.dataDir, { recursive: true });
+  await instances.startActive(0);
   copy.start();
   await copy.until(isWarm);
-  expect(isWriting(await writer.status())).toBe(true);
-  expect((await writer.status()).ha?.takeovers).toBe(1);
-  await replicas.source.etcdctl(['put', 'key', 'v']);
-  await writer.kill('SIGKILL');
-  await copy.until(isWriting);
-  expect(await replicas.settledDifferences()).toEqual([]);
-  expect((await replicas.seats()).map(({ url }) => url)).toEqual([copy.peerUrl]);
+  expect(isActive(await active.status())).toBe(true);
+  expect((await active.status()).ha?.takeovers).toBe(1);
+  await instances.source.etcdctl(['put', 'key', 'v']);
+  await active.kill('SIGKILL');
+  await copy.until(isActive);
+  expect(await instances.settledDifferences()).toEqual([]);
+  expect((await instances.learners()).map(({ url }) => url)).toEqual([copy.peerUrl]);
 });

@@ -4,7 +4,7 @@ import { availableReleases } from '../../kit/binaries.ts';
 import { fill } from '../../kit/bulk.ts';
 import type { EtcdCluster } from '../../kit/cluster.ts';
 import { Load, PAUSE_MS } from '../../kit/load.ts';
-import { isWarm, isWriting, Replicas } from '../../kit/replicas.ts';
+import { isWarm, isActive, HaPair } from '../../kit/replicas.ts';
 
 const release = (await availableReleases()).at(-1);
 if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
@@ -34,92 +34,92 @@ process.once('SIGTERM', () => {
 
 describe('an active instance', () => {
   test('allows a takeover before it has closed its state', async () => {
-    await using replicas = await Replicas.start({ source: release, destination: release });
+    await using instances = await HaPair.start({ source: release, destination: release });
     const preload = `data:text/javascript,${encodeURIComponent(SLOW_TO_CLOSE)}`;
     vi.stubEnv('NODE_OPTIONS', `--import=${preload}`);
     // The preload patches the compiled module, so the joined program cannot be used.
     vi.stubEnv('JOINED_PROGRAM', undefined);
-    const starting = replicas.startWriter(0);
+    const starting = instances.startActive(0);
     vi.unstubAllEnvs();
     const writer = await starting;
-    const standby = replicas.at(1);
-    standby.start();
-    await standby.until(isWarm);
-    const ended = writer.kill('SIGTERM');
-    await standby.until(status => status.ha?.role === 'writer');
+    const passive = instances.at(1);
+    passive.start();
+    await passive.until(isWarm);
+    const exitCode = writer.kill('SIGTERM');
+    await passive.until(status => status.ha?.role === 'writer');
     expect(writer.isRunning).toBe(true);
-    expect(await ended).toBe(0);
+    expect(await exitCode).toBe(0);
   });
 
   test('hands over its learner on a graceful stop if the instances share a peer URL', async () => {
-    await using replicas = await Replicas.start({
+    await using instances = await HaPair.start({
       source: release,
       destination: release,
       sharesUrl: true,
     });
-    const { endpoints } = replicas.source;
-    const writer = await replicas.startWriter(0);
-    const standby = replicas.at(1);
-    standby.start();
-    await standby.until(isWarm);
+    const { endpoints } = instances.source;
+    const writer = await instances.startActive(0);
+    const passive = instances.at(1);
+    passive.start();
+    await passive.until(isWarm);
     await fill({ endpoints, from: 0, to: 300 }, number => `value ${number}`);
-    const before = await replicas.seats();
+    const before = await instances.learners();
     expect(await writer.kill('SIGTERM')).toBe(0);
-    await standby.until(isWriting, 60_000);
-    expect(await replicas.seats()).toEqual(before);
-    expect(await replicas.settledDifferences()).toEqual([]);
-    expect(standby.output).not.toContain('LOG_LOST');
+    await passive.until(isActive, 60_000);
+    expect(await instances.learners()).toEqual(before);
+    expect(await instances.settledDifferences()).toEqual([]);
+    expect(passive.output).not.toContain('LOG_LOST');
     // Hand it back.
     writer.start();
     await writer.until(isWarm);
-    expect(await standby.kill('SIGTERM')).toBe(0);
-    await writer.until(isWriting, 60_000);
-    expect(await replicas.seats()).toEqual(before);
-    expect(await replicas.settledDifferences()).toEqual([]);
+    expect(await passive.kill('SIGTERM')).toBe(0);
+    await writer.until(isActive, 60_000);
+    expect(await instances.learners()).toEqual(before);
+    expect(await instances.settledDifferences()).toEqual([]);
   });
 
   test('has its learner replaced after SIGKILL, even if the peer URL is shared', async () => {
-    await using replicas = await Replicas.start({
+    await using instances = await HaPair.start({
       source: release,
       destination: release,
       sharesUrl: true,
     });
-    const writer = await replicas.startWriter(0);
-    const standby = replicas.at(1);
-    standby.start();
-    await standby.until(isWarm);
-    const before = await replicas.seats();
+    const writer = await instances.startActive(0);
+    const passive = instances.at(1);
+    passive.start();
+    await passive.until(isWarm);
+    const before = await instances.learners();
     await writer.kill('SIGKILL');
-    await standby.until(isWriting, 60_000);
-    const after = await replicas.seats();
+    await passive.until(isActive, 60_000);
+    const after = await instances.learners();
     expect(after.map(({ url }) => url)).toEqual(before.map(({ url }) => url));
     expect(after.map(({ id }) => id)).not.toEqual(before.map(({ id }) => id));
-    expect(await replicas.settledDifferences()).toEqual([]);
+    expect(await instances.settledDifferences()).toEqual([]);
   });
 
   test('that was frozen during a takeover writes nothing when it wakes, and becomes passive', async () => {
-    await using replicas = await Replicas.start({ source: release, destination: release });
-    await using watch = await CheckpointWatch.start(replicas.destination.endpoints);
-    const { endpoints } = replicas.source;
-    const writer = await replicas.startWriter(0);
-    const standby = replicas.at(1);
-    standby.start();
-    await standby.until(isWarm);
+    await using instances = await HaPair.start({ source: release, destination: release });
+    await using watch = await CheckpointWatch.start(instances.destination.endpoints);
+    const { endpoints } = instances.source;
+    const writer = await instances.startActive(0);
+    const passive = instances.at(1);
+    passive.start();
+    await passive.until(isWarm);
     await using load = new Load({ endpoints, seed: 1, pauseMs: PAUSE_MS });
-    await standby.until(({ ha }) => (ha?.standby?.durable ?? 0) > 100);
+    await passive.until(({ ha }) => (ha?.standby?.durable ?? 0) > 100);
     writer.signal('SIGSTOP');
-    await standby.until(isWriting, 60_000);
+    await passive.until(isActive, 60_000);
     writer.signal('SIGCONT');
     await writer.until(status => isWarm(status) && status.ha?.writer?.name === 'r1', 60_000);
     await load.stop();
     // Requests buffered in its sockets are sent when it wakes. A lease grant cannot be fenced, so
     // it may leave an empty lease, which expires.
-    const left = (await replicas.settledDifferences(20_000)).flatMap(
+    const leftovers = (await instances.settledDifferences(20_000)).flatMap(
       text => /^lease (-?\d+) is left over$/.exec(text)?.[1] ?? text,
     );
-    for (const id of left) {
+    for (const id of leftovers) {
       expect(id).toMatch(/^-?\d+$/);
-      expect(await keysOfLease(replicas.destination, id)).toBe('0');
+      expect(await keysOfLease(instances.destination, id)).toBe('0');
     }
     await watch.complete();
     // A write by the frozen instance after its successor's first write would count as a fault.
@@ -128,29 +128,29 @@ describe('an active instance', () => {
     // It may first notice either that another instance is active or that its learner was removed.
     expect(writer.output).toMatch(/DEST_FENCED|SEAT_REMOVED/);
     expect(writer.output).toContain('standing by again');
-    expect((await replicas.seats()).map(({ url }) => url)).toEqual([standby.peerUrl]);
+    expect((await instances.learners()).map(({ url }) => url)).toEqual([passive.peerUrl]);
   });
 
   test('keeps its learner and keeps receiving entries while the destination is down', async () => {
-    await using replicas = await Replicas.start({ source: release, destination: release });
-    const { endpoints } = replicas.source;
-    const writer = await replicas.startWriter(0);
-    const standby = replicas.at(1);
-    standby.start();
-    await standby.until(isWarm);
-    const before = await replicas.seats();
-    const [member] = replicas.destination.members;
+    await using instances = await HaPair.start({ source: release, destination: release });
+    const { endpoints } = instances.source;
+    const writer = await instances.startActive(0);
+    const passive = instances.at(1);
+    passive.start();
+    await passive.until(isWarm);
+    const before = await instances.learners();
+    const [member] = instances.destination.members;
     await member?.stop('SIGKILL');
     await writer.until(() => writer.output.includes('our leadership has lapsed'));
     const { positions } = await writer.status();
     await fill({ endpoints, from: 0, to: 300 }, number => `value ${number}`);
     await writer.until(status => status.positions.durable > positions.durable);
     const { durable } = (await writer.status()).positions;
-    await standby.until(status => (status.ha?.standby?.durable ?? 0) >= durable);
-    expect(await replicas.seats()).toEqual(before);
+    await passive.until(status => (status.ha?.standby?.durable ?? 0) >= durable);
+    expect(await instances.learners()).toEqual(before);
     member?.start();
-    await replicas.destination.ready();
-    expect(await replicas.settledDifferences()).toEqual([]);
-    expect(await replicas.seats()).toHaveLength(1);
+    await instances.destination.ready();
+    expect(await instances.settledDifferences()).toEqual([]);
+    expect(await instances.learners()).toHaveLength(1);
   });
 });

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { loadConfig } from '../../../src/config/load.ts';
-import { isReplicaReached, replicaUrl } from '../../../src/config/own-urls.ts';
+import { isInstanceReachable, replicaUrl } from '../../../src/config/own-urls.ts';
 
 const ELSEWHERE = 'http://10.0.0.9:2390';
 
@@ -10,7 +10,7 @@ test.each([
   { what: 'the wildcard address', flags: { httpListen: '0.0.0.0:9380' } },
 ])('passive instances on other hosts cannot reach $what', ({ flags }) => {
   const config = loadConfig({ initialAdvertisePeerUrls: ELSEWHERE, ...flags }, {});
-  expect(isReplicaReached(config)).toBe(false);
+  expect(isInstanceReachable(config)).toBe(false);
 });
 
 test.each([
@@ -32,5 +32,5 @@ test.each([
 ])('passive instances can reach $what', ({ flags, url }) => {
   const config = loadConfig(flags, {});
   expect(replicaUrl(config)).toBe(url);
-  expect(isReplicaReached(config)).toBe(true);
+  expect(isInstanceReachable(config)).toBe(true);
 });

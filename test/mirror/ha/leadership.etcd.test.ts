@@ -58,7 +58,7 @@ function replica(name: string) {
 async function lead(key: ReturnType<typeof newKey>, name: string, ttlSeconds: number) {
   const mandate = await campaign(client, key, replica(name), ttlSeconds);
   if (mandate === undefined) throw new Error(`${name} lost the campaign`);
-  const options = { client, key, replica: replica(name), ttlSeconds, logger };
+  const options = { client, key, instance: replica(name), ttlSeconds, logger };
   return { leadership: new Leadership(options, mandate), mandate };
 }
 
@@ -117,10 +117,10 @@ describe('leadership', () => {
     const key = newKey();
     const { leadership, mandate } = await lead(key, 'a', LONG_TTL);
     await client.leaseRevoke(mandate.leaseId);
-    const unheard = await campaign(client, key, replica('a'), LONG_TTL);
+    const unacknowledged = await campaign(client, key, replica('a'), LONG_TTL);
     const lost: unknown[] = [];
     leadership.start(successor => lost.push(successor));
-    const since = unheard?.createRevision ?? 0;
+    const since = unacknowledged?.createRevision ?? 0;
     await until(() => lost.length > 0 || leadership.fence.createRevision > since, 'a new fence');
     expect([lost, leadership.isHeld]).toEqual([[], true]);
     await leadership.resign();
@@ -149,19 +149,19 @@ describe('leadership', () => {
     const linked = new EtcdClient({ endpoints: [link.url], ...access });
     const mandate = await campaign(linked, key, replica('a'), LOST_TTL);
     if (mandate === undefined) throw new Error('a lost the campaign');
-    const options = { client: linked, key, replica: replica('a'), ttlSeconds: LOST_TTL, logger };
+    const options = { client: linked, key, instance: replica('a'), ttlSeconds: LOST_TTL, logger };
     const leadership = new Leadership(options, mandate);
     leadership.start(() => undefined);
     link.set({ holds: 'answers' });
     await until(() => !leadership.isHeld, 'the leadership to lapse');
-    const left: number[] = [];
+    const remaining: number[] = [];
     await until(async () => {
       const { TTL } = await client.leaseTimeToLive(mandate.leaseId, false);
-      left.push(toNumber(TTL));
+      remaining.push(toNumber(TTL));
       return (await readLeader(client, key)) === undefined;
     }, 'the lease to expire');
     // One keepalive may have been in flight when leadership lapsed.
-    const later = left.slice(2);
+    const later = remaining.slice(2);
     expect(later).toEqual(later.toSorted((a, b) => b - a));
     link.set({});
     await until(() => leadership.isHeld, 'leadership to be reacquired');

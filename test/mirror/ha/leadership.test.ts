@@ -10,7 +10,7 @@ test('revokes the lease only once, however often an instance resigns', async () 
     {
       client: { leaseRevoke } as unknown as EtcdClient,
       key: utf8ToByteString('leader'),
-      replica: { id: 'a', name: 'a', url: 'http://a' },
+      instance: { id: 'a', name: 'a', url: 'http://a' },
       ttlSeconds: 5,
       logger: createLogger({ level: 'silent', format: 'json' }),
     },

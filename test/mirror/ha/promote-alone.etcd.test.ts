@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { availableReleases } from '../../kit/binaries.ts';
 import { Program } from '../../kit/program.ts';
 import { reportOf } from '../../kit/promote-pair.ts';
-import { Replicas } from '../../kit/replicas.ts';
+import { HaPair } from '../../kit/replicas.ts';
 import type { Syncer } from '../../kit/syncer.ts';
 
 const [release] = await availableReleases();
@@ -11,16 +11,16 @@ if (release === undefined) throw new Error('no etcd release is available: see `n
 const both = { source: release, destination: release };
 
 /** Runs `promote` on the data directory of an instance that has exited. */
-function promote(replicas: Replicas, syncer: Syncer, args: readonly string[]): Program {
+function promote(instances: HaPair, syncer: Syncer, args: readonly string[]): Program {
   return new Program([
     'promote',
     '--json',
-    `--source-endpoints=${replicas.source.endpoints.join(',')}`,
-    `--dest-endpoints=${replicas.destination.endpoints.join(',')}`,
+    `--source-endpoints=${instances.source.endpoints.join(',')}`,
+    `--dest-endpoints=${instances.destination.endpoints.join(',')}`,
     `--data-dir=${syncer.dataDir}`,
     `--listen-peer-urls=${syncer.peerUrl}`,
     `--http-listen=${syncer.httpAddress}`,
-    `--http-token-file=${replicas.tokenFile}`,
+    `--http-token-file=${instances.tokenFile}`,
     '--join',
     '--ha',
     ...args,
@@ -28,22 +28,22 @@ function promote(replicas: Replicas, syncer: Syncer, args: readonly string[]): P
 }
 
 test("promotes from a killed active instance's data directory without being redirected to it", async () => {
-  await using replicas = await Replicas.start({ ...both, syncerArgs: ['--ha-lease-ttl=60s'] });
-  const writer = await replicas.startWriter();
-  await writer.kill('SIGKILL');
-  const program = promote(replicas, writer, []);
+  await using instances = await HaPair.start({ ...both, syncerArgs: ['--ha-lease-ttl=60s'] });
+  const active = await instances.startActive();
+  await active.kill('SIGKILL');
+  const program = promote(instances, active, []);
   const status = reportOf(program, await program.exited());
   expect(status).toMatchObject({ step: 'done', complete: true });
 });
 
 test('still catches up with the source when the destination is down at first', async () => {
-  await using replicas = await Replicas.start(both);
-  const { source, destination } = replicas;
-  const writer = await replicas.startWriter();
-  expect(await writer.kill('SIGTERM')).toBe(0);
+  await using instances = await HaPair.start(both);
+  const { source, destination } = instances;
+  const active = await instances.startActive();
+  expect(await active.kill('SIGTERM')).toBe(0);
   await source.etcdctl(['put', 'late', 'v']);
   await destination.members[0]?.stop();
-  const program = promote(replicas, writer, ['--accept-loss']);
+  const program = promote(instances, active, ['--accept-loss']);
   // Longer than a promotion waits to connect to the source.
   await sleep(8_000);
   destination.members[0]?.start();

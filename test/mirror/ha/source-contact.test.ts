@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { isDeaf } from '../../../src/mirror/ha/source-contact.ts';
+import { hasLostSource } from '../../../src/mirror/ha/source-contact.ts';
 
 const ELECTION_MS = 1_000;
 
@@ -13,6 +13,6 @@ test.each([
   ['a learner that has not connected yet gets a grace period', 29_000, undefined, ELECTION_MS, false],
   ['the grace period does not run while a new learner has to wait', -20_000, undefined, ELECTION_MS, false],
   ['the source is lost if the learner has not connected after 30 s', 30_000, undefined, ELECTION_MS, true],
-])('%s', (_, ledMs, silentMs, electionMs, expected) => {
-  expect(isDeaf({ ledMs, silentMs }, electionMs)).toBe(expected);
+])('%s', (_, activeMs, silentMs, electionMs, expected) => {
+  expect(hasLostSource({ activeMs, silentMs }, electionMs)).toBe(expected);
 });

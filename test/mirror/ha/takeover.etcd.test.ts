@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { availableReleases } from '../../kit/binaries.ts';
 import { fill } from '../../kit/bulk.ts';
-import { RUNS_ALL_LINES } from '../../kit/releases.ts';
-import { isWarm, isWriting, Replicas } from '../../kit/replicas.ts';
+import { RUNS_ALL_VERSIONS } from '../../kit/releases.ts';
+import { isWarm, isActive, HaPair } from '../../kit/replicas.ts';
 
 const releases = await availableReleases();
 
@@ -10,72 +10,72 @@ const releases = await availableReleases();
  * One minor version whose leaders back up to the end of the learner's log, and one whose leaders
  * never do.
  */
-const lines = (RUNS_ALL_LINES ? ['3.5.30', '3.7.1'] : ['3.7.1']).flatMap(version => {
+const versions = (RUNS_ALL_VERSIONS ? ['3.5.30', '3.7.1'] : ['3.7.1']).flatMap(version => {
   const release = releases.find(found => found.version === version);
   return release === undefined ? [] : [[version, release] as const];
 });
-if (lines.length === 0) throw new Error('no etcd release is available: see `npm run etcd`');
+if (versions.length === 0) throw new Error('no etcd release is available: see `npm run etcd`');
 
-describe.each(lines)('takeover on etcd %s', (_, release) => {
+describe.each(versions)('takeover on etcd %s', (_, release) => {
   test('a warm passive instance replaces a killed one, with its own learner and without a snapshot', async () => {
-    await using replicas = await Replicas.start({ source: release, destination: release });
-    const { endpoints } = replicas.source;
-    const writer = await replicas.startWriter(0);
-    const standby = replicas.at(1);
+    await using instances = await HaPair.start({ source: release, destination: release });
+    const { endpoints } = instances.source;
+    const writer = await instances.startActive(0);
+    const passive = instances.at(1);
     await fill({ endpoints, from: 0, to: 500 }, number => `value ${number}`);
-    standby.start();
-    await standby.until(isWarm);
-    expect(await standby.code('/readyz')).toBe(200);
+    passive.start();
+    await passive.until(isWarm);
+    expect(await passive.code('/readyz')).toBe(200);
     await fill({ endpoints, from: 500, to: 1_000 }, number => `value ${number}`);
-    expect(await replicas.settledDifferences()).toEqual([]);
-    expect((await replicas.seats()).map(({ url }) => url)).toEqual([writer.peerUrl]);
+    expect(await instances.settledDifferences()).toEqual([]);
+    expect((await instances.learners()).map(({ url }) => url)).toEqual([writer.peerUrl]);
     await writer.kill('SIGKILL');
     await fill({ endpoints, from: 950, to: 1_050 }, number => `changed ${number}`);
-    await standby.until(isWriting, 60_000);
-    expect(await replicas.settledDifferences()).toEqual([]);
-    expect((await replicas.seats()).map(({ url }) => url)).toEqual([standby.peerUrl]);
-    expect(standby.output).toContain('"warm":true');
-    expect(standby.output).not.toContain('loading a snapshot');
+    await passive.until(isActive, 60_000);
+    expect(await instances.settledDifferences()).toEqual([]);
+    expect((await instances.learners()).map(({ url }) => url)).toEqual([passive.peerUrl]);
+    expect(passive.output).toContain('"warm":true');
+    expect(passive.output).not.toContain('loading a snapshot');
     // The 100 changed keys and a few marker keys. Nothing that was already there is written again.
-    expect((await standby.status()).destination.operations).toBeLessThan(110);
+    expect((await passive.status()).destination.operations).toBeLessThan(110);
     // The killed instance restarts as a passive one.
     writer.start();
     await writer.until(status => isWarm(status) && status.ha?.writer?.name === 'r1');
-    expect((await replicas.seats()).map(({ url }) => url)).toEqual([standby.peerUrl]);
+    expect((await instances.learners()).map(({ url }) => url)).toEqual([passive.peerUrl]);
   });
 
   test('a passive instance copies the state if the log it needs has been discarded', async () => {
     // A small log has small segments, so confirmed entries are soon discarded.
-    await using replicas = await Replicas.start({
+    await using instances = await HaPair.start({
       source: release,
       destination: release,
       syncerArgs: ['--log-max-size=2MiB'],
     });
-    const { endpoints } = replicas.source;
-    const writer = await replicas.startWriter(0);
+    const { endpoints } = instances.source;
+    const writer = await instances.startActive(0);
     await fill({ endpoints, from: 0, to: 1_000 }, number => `${number}`.padEnd(4_096, '.'));
-    expect(await replicas.settledDifferences()).toEqual([]);
-    const standby = replicas.at(1);
-    standby.start();
-    await standby.until(isWarm, 60_000);
-    expect(standby.output).toContain('took a copy of the state of the writer');
+    expect(await instances.settledDifferences()).toEqual([]);
+    const passive = instances.at(1);
+    passive.start();
+    await passive.until(isWarm, 60_000);
+    expect(passive.output).toContain('took a copy of the state of the writer');
     await writer.kill('SIGKILL');
     await fill({ endpoints, from: 950, to: 1_050 }, number => `changed ${number}`);
-    await standby.until(isWriting, 60_000);
-    expect(await replicas.settledDifferences()).toEqual([]);
-    expect(standby.output).not.toContain('loading a snapshot');
+    await passive.until(isActive, 60_000);
+    expect(await instances.settledDifferences()).toEqual([]);
+    expect(passive.output).not.toContain('loading a snapshot');
   });
 
   test('an instance that was never active takes over after a restart although the source is down', async () => {
-    await using replicas = await Replicas.start({ source: release, destination: release });
-    const writer = await replicas.startWriter(0);
-    const standby = replicas.at(1);
-    standby.start();
-    await standby.until(isWarm);
-    await replicas.source.members[0]?.stop('SIGKILL');
+    await using instances = await HaPair.start({ source: release, destination: release });
+    const writer = await instances.startActive(0);
+    const passive = instances.at(1);
+    passive.start();
+    await passive.until(isWarm);
+    await instances.source.members[0]?.stop('SIGKILL');
     await writer.kill('SIGKILL');
-    await standby.kill('SIGTERM');
-    standby.start();
-    await standby.until(({ ha }) => ha?.role === 'writer');
+    await passive.kill('SIGTERM');
+    passive.start();
+    await passive.until(({ ha }) => ha?.role === 'writer');
   });
 });

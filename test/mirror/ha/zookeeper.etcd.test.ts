@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { CheckpointWatch } from '../../drills/checkpoint-watch.ts';
-import { isWarm, isWriting } from '../../kit/replicas.ts';
+import { isWarm, isActive } from '../../kit/replicas.ts';
 import { Syncer } from '../../kit/syncer.ts';
 import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../../sources/zookeeper/kit/jars.ts';
 import { Churn } from '../../sources/zookeeper/kit/java-client.ts';
@@ -25,23 +25,23 @@ test.skipIf(isMissing)(
     const { ensemble } = pair;
     await using other = await Syncer.create([...pair.args, '--replica-name=other']);
     await using churn = new Churn(ensemble, { seed: 22 });
-    let [writer, standby] = [pair.syncer, other];
-    writer.start();
-    await writer.caughtUp();
-    standby.start();
+    let [active, passive] = [pair.syncer, other];
+    active.start();
+    await active.caughtUp();
+    passive.start();
     for (const signal of ['SIGKILL', 'SIGTERM', 'SIGKILL'] as const) {
-      await standby.until(isWarm);
-      await churn.wrote(100);
-      await writer.kill(signal);
-      await churn.wrote(50);
-      await standby.until(isWriting);
-      expect((await standby.status()).zookeeper?.snapshots).toBe(1);
-      writer.start();
-      [writer, standby] = [standby, writer];
+      await passive.until(isWarm);
+      await churn.waitForWrites(100);
+      await active.kill(signal);
+      await churn.waitForWrites(50);
+      await passive.until(isActive);
+      expect((await passive.status()).zookeeper?.snapshots).toBe(1);
+      active.start();
+      [active, passive] = [passive, active];
     }
     await churn.end();
-    await writer.caughtUp();
-    await pair.equal();
+    await active.caughtUp();
+    await pair.waitUntilEqual();
     await watch.complete();
     expect(watch.faults()).toEqual([]);
     expect(watch.writers).toBe(4);
@@ -53,21 +53,21 @@ test.skipIf(isMissing)(
   'the instance that takes over keeps all sessions alive while the ensemble is down',
   async () => {
     await using pair = await RegistryPair.start({ tickTime: 500, args });
-    await using standby = await Syncer.create([...pair.args, '--replica-name=other']);
+    await using passive = await Syncer.create([...pair.args, '--replica-name=other']);
     await using churn = new Churn(pair.ensemble, { seed: 23 });
-    await churn.wrote(100);
+    await churn.waitForWrites(100);
     pair.syncer.start();
     await pair.syncer.caughtUp();
-    standby.start();
-    await standby.until(isWarm);
+    passive.start();
+    await passive.until(isWarm);
     await Promise.all(pair.ensemble.servers.map(server => server.stop()));
     await pair.syncer.until(({ lag }) => lag.entries === 0);
     const { leases } = (await pair.syncer.status()).destination;
     expect(leases).toBeGreaterThan(0);
     const keys = await pair.keys();
     await pair.syncer.kill('SIGKILL');
-    await standby.until(({ ha, destination }) => ha?.role === 'writer' && destination.leases > 0);
-    expect((await standby.status()).destination.leases).toBe(leases);
+    await passive.until(({ ha, destination }) => ha?.role === 'writer' && destination.leases > 0);
+    expect((await passive.status()).destination.leases).toBe(leases);
     expect(await pair.keys()).toEqual(keys);
   },
   120_000,

@@ -10,13 +10,13 @@ import { toLong } from '../../../src/etcd/client/int64.ts';
 import type { Entry } from '../../../src/etcd/wire/types.ts';
 import { ApplyLoop, type ApplyLoopOptions } from '../../../src/mirror/pipeline/apply-loop.ts';
 import type { Checkpoint, EntryEffects } from '../../../src/mirror/writer/types.ts';
-import { toCompare } from '../../../src/mirror/writer/validate-checkpoint.ts';
+import { fullComparisonMark } from '../../../src/mirror/writer/validate-checkpoint.ts';
 import {
-  RaftSteps,
-  type RaftStepsOptions,
+  RaftEntries,
+  type RaftEntriesOptions,
 } from '../../../src/sources/raft/entries/raft-entries.ts';
 import { ReferenceMember } from '../../../src/sources/raft/entries/reference-member.ts';
-import { Settler } from '../../../src/sources/raft/entries/settler.ts';
+import { AmbiguityResolver } from '../../../src/sources/raft/entries/settler.ts';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
 import { SettledReadings } from '../../../src/storage/data-dir/resolved-entries.ts';
 import type { SegmentedLog } from '../../../src/storage/log/segmented-log.ts';
@@ -50,17 +50,17 @@ function loop(
   state: State,
   writer: Partial<ApplyLoopOptions['writer']>,
   entries = ENTRIES,
-  more: Partial<ApplyLoopOptions & RaftStepsOptions> = {},
+  more: Partial<ApplyLoopOptions & RaftEntriesOptions> = {},
 ): ApplyLoop {
   const log: Pick<SegmentedLog, 'base' | 'read'> = {
     base: { index: 0, term: 0 },
     read: async (from, to) => entries.slice(from - 1, to),
   };
-  const steps = new RaftSteps({
+  const entries = new RaftEntries({
     log: log as SegmentedLog,
     state,
     profile: () => sourceProfile(['3.5.30'], 1, 2),
-    settler: new Settler({
+    resolver: new AmbiguityResolver({
       reference: undefined,
       settled: new SettledReadings(new DataDir('/never-written').settledReadings),
       logger,
@@ -68,7 +68,7 @@ function loop(
     ...more,
   });
   const options = {
-    steps,
+    entries,
     state,
     writer: { keepLeases: async () => undefined, ...writer } as ApplyLoopOptions['writer'],
     filter: new KeyFilter({
@@ -83,32 +83,32 @@ function loop(
     sleep: async () => undefined,
     ...more,
   };
-  const made = new ApplyLoop(options);
-  if (more.sourceIndex === undefined) made.committed(ENTRIES.length);
-  return made;
+  const applyLoop = new ApplyLoop(options);
+  if (more.sourceIndex === undefined) applyLoop.committed(ENTRIES.length);
+  return applyLoop;
 }
 
 test('repeats lease revocations up to the checkpoint before the state moves past them', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
   dirs.push(dir);
   const state = await State.open(dir, CLUSTER);
-  const revokedThere: bigint[][] = [];
+  const revokedAtDestination: bigint[][] = [];
   // The destination becomes unreachable at this point, and the process is killed while it waits.
   const dying = loop(state, {
-    revokeLeftOver: async ids => {
-      revokedThere.push([...ids]);
+    revokeOrphaned: async ids => {
+      revokedAtDestination.push([...ids]);
       throw new Error('killed');
     },
   });
   await expect(dying.run(CHECKPOINT)).rejects.toThrow('killed');
-  expect(revokedThere).toEqual([[5n]]);
+  expect(revokedAtDestination).toEqual([[5n]]);
   await state.close();
 
   const again = await State.open(dir, CLUSTER);
   const reconciled: bigint[][] = [];
   const next = loop(again, {
-    revokeLeftOver: async ids => {
-      revokedThere.push([...ids]);
+    revokeOrphaned: async ids => {
+      revokedAtDestination.push([...ids]);
     },
     reconcileLeases: async confirmed => {
       reconciled.push([...confirmed.leases()].map(([id]) => id));
@@ -116,7 +116,7 @@ test('repeats lease revocations up to the checkpoint before the state moves past
     },
   });
   await next.run(CHECKPOINT);
-  expect(revokedThere).toEqual([[5n], [5n]]);
+  expect(revokedAtDestination).toEqual([[5n], [5n]]);
   expect(reconciled).toEqual([[6n, 7n]]);
   expect(again.confirmed.index).toBe(4);
   await again.close();
@@ -127,7 +127,7 @@ test('advances the state to the end of the log without writing when the destinat
   dirs.push(dir);
   const state = await State.open(dir, CLUSTER);
   // The writer has no methods, so any call would fail.
-  await loop(state, {}).moveState(3, CHECKPOINT);
+  await loop(state, {}).replayTo(3, CHECKPOINT);
   expect([...state.confirmedReader.leases()].map(([id]) => id)).toEqual([6n]);
   expect(state.confirmed.index).toBe(3);
   await state.close();
@@ -144,8 +144,8 @@ test('asks the reference member again about an ambiguous entry that another inst
     range: async () => ({ kvs: [] }) as never,
   });
   const settled = await SettledReadings.open(new DataDir(dir).settledReadings);
-  const settler = new Settler({ reference, settled, logger });
-  await loop(state, {}, [ambiguousPut(key, 1)], { profile, settler }).moveState(1, CHECKPOINT);
+  const resolver = new AmbiguityResolver({ reference, settled, logger });
+  await loop(state, {}, [ambiguousPut(key, 1)], { profile, resolver }).replayTo(1, CHECKPOINT);
   // The reference member rejected the put.
   expect(state.getKey(key)).toBeUndefined();
   await state.close();
@@ -177,9 +177,9 @@ test('skips entries up to the checkpoint and sends all later ones', async () => 
   const resumed = loop(
     state,
     {
-      revokeLeftOver: async () => undefined,
+      revokeOrphaned: async () => undefined,
       reconcileLeases: async () => undefined,
-      room: async () => undefined,
+      waitForRoom: async () => undefined,
       submit: entry => {
         sent.push(entry);
         if (entry.position.index === 4) resumed.stop();
@@ -208,19 +208,19 @@ test('pauses to batch entries that arrive in quick succession, but not for a sin
     data: Buffer.from([0x22, 3, 0x0a, 1, 0x20 + i]),
   }));
   const waits: [number, number][] = [];
-  const gathering = loop(
+  const batching = loop(
     state,
     {
-      revokeLeftOver: async () => undefined,
+      revokeOrphaned: async () => undefined,
       reconcileLeases: async () => undefined,
-      room: async () => undefined,
+      waitForRoom: async () => undefined,
       submit: ({ position: { index } }) => {
         // The first four arrive as a backlog, read two at a time. Then come one, three, and all the
         // rest.
-        if (index === 4) setImmediate(() => gathering.committed(5));
-        if (index === 5) setImmediate(() => gathering.committed(8));
-        if (index === 8) setImmediate(() => gathering.committed(60));
-        if (index === 60) setImmediate(() => gathering.stop());
+        if (index === 4) setImmediate(() => batching.committed(5));
+        if (index === 5) setImmediate(() => batching.committed(8));
+        if (index === 8) setImmediate(() => batching.committed(60));
+        if (index === 60) setImmediate(() => batching.stop());
       },
     },
     entries,
@@ -233,13 +233,13 @@ test('pauses to batch entries that arrive in quick succession, but not for a sin
       sleep: async waitMs => waits.push([state.resolved.index, waitMs]),
     },
   );
-  await gathering.run({ ...CHECKPOINT, index: 0, term: 0 });
+  await batching.run({ ...CHECKPOINT, index: 0, term: 0 });
   expect(waits).toEqual([
     [8, 1],
     [60, 20],
   ]);
-  expect(gathering.writes).toBe(60);
-  expect(gathering.writtenKeys(60)).toEqual(['[', 'Z', 'Y']);
+  expect(batching.writes).toBe(60);
+  expect(batching.writtenKeys(60)).toEqual(['[', 'Z', 'Y']);
   await state.close();
 });
 
@@ -248,17 +248,17 @@ test('checks for backpressure within a batch when entries are expensive', async 
   dirs.push(dir);
   const state = await State.open(dir, CLUSTER);
   const done: (string | number)[] = [];
-  const asking = loop(
+  const applyLoop = loop(
     state,
     {
-      revokeLeftOver: async () => undefined,
+      revokeOrphaned: async () => undefined,
       reconcileLeases: async () => undefined,
-      room: async () => {
+      waitForRoom: async () => {
         if (done.at(-1) !== 'room') done.push('room');
       },
       submit: ({ position }) => {
         done.push(position.index);
-        if (position.index === 4) asking.stop();
+        if (position.index === 4) applyLoop.stop();
       },
     },
     ENTRIES,
@@ -271,7 +271,7 @@ test('checks for backpressure within a batch when entries are expensive', async 
       },
     },
   );
-  await asking.run({ ...CHECKPOINT, index: 0, term: 0 });
+  await applyLoop.run({ ...CHECKPOINT, index: 0, term: 0 });
   expect(done.slice(0, 8)).toEqual(['room', 1, 'room', 2, 'room', 3, 'room', 4]);
   await state.close();
 });
@@ -280,8 +280,8 @@ test('fails on a gap in the log before applying anything after it', async () => 
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
   dirs.push(dir);
   const state = await State.open(dir, CLUSTER);
-  const holed = loop(state, {}, ENTRIES.toSpliced(1, 1));
-  await expect(holed.run(CHECKPOINT)).rejects.toThrow('entry 3 in place of 2');
+  const withGap = loop(state, {}, ENTRIES.toSpliced(1, 1));
+  await expect(withGap.run(CHECKPOINT)).rejects.toThrow('entry 3 in place of 2');
   expect(state.resolved.index).toBe(0);
   await state.close();
 });
@@ -290,8 +290,8 @@ test('compares a destination that may have lost keys at its checkpoint, then sen
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
   dirs.push(dir);
   const state = await State.open(dir, CLUSTER);
-  const there = { ...CHECKPOINT, index: 2 };
-  let checkpoint: Checkpoint = { ...there, seeding: toCompare(there) };
+  const atDestination = { ...CHECKPOINT, index: 2 };
+  let checkpoint: Checkpoint = { ...atDestination, seeding: fullComparisonMark(atDestination) };
   const done: string[] = [];
   const comparing = loop(
     state,
@@ -299,9 +299,9 @@ test('compares a destination that may have lost keys at its checkpoint, then sen
       get checkpoint() {
         return checkpoint;
       },
-      revokeLeftOver: async () => undefined,
+      revokeOrphaned: async () => undefined,
       reconcileLeases: async () => undefined,
-      room: async () => undefined,
+      waitForRoom: async () => undefined,
       submit: ({ position }: EntryEffects) => {
         done.push(`sent ${position.index}`);
         if (position.index === 4) comparing.stop();
@@ -315,7 +315,7 @@ test('compares a destination that may have lost keys at its checkpoint, then sen
         run: async () => undefined,
         compareWithState: async () => {
           done.push(`compared at ${state.confirmed.index}`);
-          checkpoint = there;
+          checkpoint = atDestination;
         },
       },
     },
@@ -346,7 +346,7 @@ test('defers the comparison until the state has caught up with the source, and k
       get checkpoint() {
         return checkpoint;
       },
-      revokeLeftOver: async ids => void revokedLate.push(...ids),
+      revokeOrphaned: async ids => void revokedLate.push(...ids),
       reconcileLeases: async () => comparing.stop(),
     },
     ENTRIES,
@@ -386,13 +386,13 @@ test('keeps leases alive before it waits for a snapshot, which may outlast them'
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
   dirs.push(dir);
   const state = await State.open(dir, CLUSTER);
-  await loop(state, {}).moveState(2, CHECKPOINT);
+  await loop(state, {}).replayTo(2, CHECKPOINT);
   const kept: bigint[] = [];
   const installing = loop(
     state,
     {
       keepLeases: async confirmed => void kept.push(...[...confirmed.leases()].map(([id]) => id)),
-      revokeLeftOver: async () => undefined,
+      revokeOrphaned: async () => undefined,
     },
     ENTRIES,
     {
@@ -428,9 +428,9 @@ test.each<[string, Partial<Checkpoint>]>([
     }));
     const sent: number[] = [];
     const writer: Partial<ApplyLoopOptions['writer']> = {
-      revokeLeftOver: async () => undefined,
+      revokeOrphaned: async () => undefined,
       reconcileLeases: async () => undefined,
-      room: async () => undefined,
+      waitForRoom: async () => undefined,
       submit: ({ position }) => {
         sent.push(position.index);
         if (position.index === 4) same.stop();
@@ -441,9 +441,9 @@ test.each<[string, Partial<Checkpoint>]>([
     await expect(refused).rejects.toMatchObject({ code: 'SOURCE_HISTORY_DIVERGED' });
     expect(sent).toEqual([]);
     await state.close();
-    const anew = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
-    dirs.push(anew);
-    const empty = await State.open(anew, CLUSTER);
+    const freshDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
+    dirs.push(freshDir);
+    const empty = await State.open(freshDir, CLUSTER);
     const same = loop(empty, writer, entries);
     await same.run(checkpoint);
     expect(sent).toEqual([4]);

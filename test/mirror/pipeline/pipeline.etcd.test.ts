@@ -9,7 +9,7 @@ import { Metrics } from '../../../src/base/metrics.ts';
 import { openDestinationClient } from '../../../src/config/destination-client.ts';
 import { loadConfig } from '../../../src/config/load.ts';
 import { Pipeline } from '../../../src/mirror/pipeline/pipeline.ts';
-import { closeKeptState, openKeptState } from '../../../src/storage/data-dir/storage.ts';
+import { closeLocalState, openLocalState } from '../../../src/storage/data-dir/storage.ts';
 import { binariesFor } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { until } from '../../kit/until.ts';
@@ -25,7 +25,7 @@ async function replicate(
 ): Promise<void> {
   const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-pipeline-'));
   const config = loadConfig({ dataDir, destEndpoints: endpoints }, {});
-  const storage = await openKeptState(config.dataDir, NOOP_CLUSTER, 'watch');
+  const storage = await openLocalState(config.dataDir, NOOP_CLUSTER, 'watch');
   const client = await openDestinationClient({ config, environment: {}, logger });
   const metrics = new Metrics();
   const errors = new ErrorLog(logger, metrics);
@@ -44,7 +44,7 @@ async function replicate(
   } finally {
     client.close();
     metrics.close();
-    await closeKeptState(storage);
+    await closeLocalState(storage);
     rmSync(dataDir, { recursive: true, force: true });
   }
   expect(source.isStopped).toBe(true);

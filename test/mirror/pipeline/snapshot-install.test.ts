@@ -33,7 +33,7 @@ async function installed(checkpoint: Partial<Checkpoint>) {
   state.advance({ index: 1, term: 1 }, []);
   state.advance({ index: 2, term: 1 }, [{ kind: 'auth', auth, mutation: { kind: 'disable' } }]);
   await state.confirm(2, 2);
-  const asked: { before: boolean; users: readonly ByteString[] }[] = [];
+  const seedCalls: { before: boolean; users: readonly ByteString[] }[] = [];
   const writer: Partial<DestinationWriter> = {
     isBlank: false,
     checkpoint: {
@@ -45,9 +45,9 @@ async function installed(checkpoint: Partial<Checkpoint>) {
       index: 0,
       ...checkpoint,
     },
-    seed: async ({ before, ours }: SeedingTarget) => {
-      const users = [...(ours?.()?.auth.users.keys() ?? [])];
-      asked.push({ before: before() !== undefined, users });
+    seed: async ({ before, owned }: SeedingTarget) => {
+      const users = [...(owned?.()?.auth.users.keys() ?? [])];
+      seedCalls.push({ before: before() !== undefined, users });
       return { base: 'state', compared: 0, puts: 0, deletes: 0 };
     },
   };
@@ -59,10 +59,10 @@ async function installed(checkpoint: Partial<Checkpoint>) {
     signal: new AbortController().signal,
     onInstalled: () => undefined,
   });
-  await install.bring({ file, position: { index, term }, membership: undefined, rows: 0 });
+  await install.apply({ file, position: { index, term }, membership: undefined, rows: 0 });
   expect(state.confirmed.index).toBe(index);
   await state.close();
-  return asked;
+  return seedCalls;
 }
 
 test('uses a state at the checkpoint as the base of the comparison', async () => {
@@ -105,7 +105,7 @@ test('frees the disk space of an interrupted load', async () => {
   });
   const pending = { file, position: { index, term }, membership: undefined, rows: 0 };
   const compare = async () => expect.unreachable('the snapshot must not finish loading');
-  for (const work of [() => install.bring(pending), () => install.preview(pending, compare)]) {
+  for (const work of [() => install.apply(pending), () => install.preview(pending, compare)]) {
     await expect(work()).rejects.toThrow('the disk is full');
     expect(readdirSync(folder.path('state'))).toEqual(['0']);
   }

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { StateCommits } from '../../../src/mirror/pipeline/state-commits.ts';
+import { StateCommitter } from '../../../src/mirror/pipeline/state-commits.ts';
 
 type Confirmed = readonly [index: number, checkpointIndex: number];
 
@@ -24,12 +24,12 @@ afterEach(() => {
 });
 
 it('commits the first confirmation immediately', async () => {
-  await new StateCommits(state).confirm(7, 5);
+  await new StateCommitter(state).confirm(7, 5);
   expect(commits).toEqual([[7, 5]]);
 });
 
 it('merges later confirmations into one commit 50 ms after the last, with the highest indexes', async () => {
-  const stateCommits = new StateCommits(state);
+  const stateCommits = new StateCommitter(state);
   await stateCommits.confirm(7, 5);
   const both = Promise.all([stateCommits.confirm(8, 9), stateCommits.confirm(12, 0)]);
   await vi.advanceTimersByTimeAsync(49);
@@ -46,7 +46,7 @@ it('merges later confirmations into one commit 50 ms after the last, with the hi
 });
 
 it('idle() waits for pending commits', async () => {
-  const stateCommits = new StateCommits(state);
+  const stateCommits = new StateCommitter(state);
   await stateCommits.idle();
   await stateCommits.confirm(1, 1);
   void stateCommits.confirm(2, 2);
@@ -57,12 +57,12 @@ it('idle() waits for pending commits', async () => {
 });
 
 it('a failure rejects every waiting confirmation, and idle() still resolves', async () => {
-  const stateCommits = new StateCommits(state);
+  const stateCommits = new StateCommitter(state);
   await stateCommits.confirm(1, 1);
   failure = new Error('the disk is full');
   const waiting = [stateCommits.confirm(2, 2), stateCommits.confirm(3, 3)];
-  const told = Promise.allSettled(waiting);
+  const results = Promise.allSettled(waiting);
   await vi.advanceTimersByTimeAsync(50);
-  expect(await told).toMatchObject([{ reason: failure }, { reason: failure }]);
+  expect(await results).toMatchObject([{ reason: failure }, { reason: failure }]);
   await stateCommits.idle();
 });

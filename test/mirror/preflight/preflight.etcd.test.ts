@@ -3,12 +3,12 @@ import type { Finding } from '../../../src/base/errors/finding.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
 import { checkVariables } from '../../../src/config/warnings.ts';
 import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
-import { patchFirst } from '../../../src/etcd/client/supported-releases.ts';
-import { lookAtContents } from '../../../src/mirror/preflight/destination.ts';
+import { checkPatchLevel } from '../../../src/etcd/client/supported-releases.ts';
+import { checkDestinationContents } from '../../../src/mirror/preflight/destination.ts';
 import { maxRequestBytes, maxTxnOps } from '../../../src/mirror/preflight/limits.ts';
-import { lookAtOperators } from '../../../src/mirror/preflight/local.ts';
+import { checkRemoteAdmin } from '../../../src/mirror/preflight/local.ts';
 import { encodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
-import { lookAtPeerPort } from '../../../src/sources/raft/preflight/certificate.ts';
+import { checkPeerPort } from '../../../src/sources/raft/preflight/certificate.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { GrpcProxy } from '../../kit/grpc-proxy.ts';
 import { Pair } from '../../kit/pair.ts';
@@ -45,7 +45,7 @@ async function preflight({ source, destination, syncer }: Pair, ...args: string[
 }
 
 /** Runs another command with the same clusters and ports, and expects it to succeed. */
-async function done({ source, destination, syncer }: Pair, ...args: string[]): Promise<void> {
+async function runCommand({ source, destination, syncer }: Pair, ...args: string[]): Promise<void> {
   await using program = new Program([
     ...args,
     `--source-endpoints=${source.endpoints.join(',')}`,
@@ -69,7 +69,7 @@ async function revisionOf(cluster: EtcdCluster): Promise<unknown> {
 
 test('warns about peer certificates when the peer port does not use TLS', () => {
   const states = (flags: GivenFlags) =>
-    lookAtPeerPort(loadConfig(flags, {})).map(({ code }) => code);
+    checkPeerPort(loadConfig(flags, {})).map(({ code }) => code);
   const files = { peerTrustedCaFile: '/tls/ca.pem' };
   expect(states({ ...files, listenPeerUrls: 'http://a:1' })).toEqual(['PEER_PORT_PLAIN']);
   expect(states({ ...files, listenPeerUrls: 'http://a:1,https://a:2' })).toEqual([]);
@@ -78,7 +78,7 @@ test('warns about peer certificates when the peer port does not use TLS', () => 
 
 test('warns in advance if admin requests are disabled, since a promotion needs them', () => {
   const codes = (flags: GivenFlags) =>
-    lookAtOperators(loadConfig(flags, {})).map(({ code }) => code);
+    checkRemoteAdmin(loadConfig(flags, {})).map(({ code }) => code);
   expect(codes({})).toEqual(['HTTP_FORBIDDEN']);
   expect(codes({ httpTokenFile: '/token' })).toEqual([]);
   expect(codes({ httpClientCaFile: '/ca.pem' })).toEqual([]);
@@ -107,8 +107,8 @@ test('names a mistyped variable without its value, and ignores Kubernetes Servic
 });
 
 test('asks for a later 3.5 patch first if 3.6 would not start with the learner present', () => {
-  expect(patchFirst(['3.5.30', '3.5.25'])?.code).toBe('SOURCE_PATCH_FIRST');
-  expect(patchFirst(['3.4.23', '3.5.26', '3.6.14', '3.7.1'])).toBeUndefined();
+  expect(checkPatchLevel(['3.5.30', '3.5.25'])?.code).toBe('SOURCE_PATCH_FIRST');
+  expect(checkPatchLevel(['3.4.23', '3.5.26', '3.6.14', '3.7.1'])).toBeUndefined();
 });
 
 test('warns that pruning after a merge deletes foreign keys', async () => {
@@ -116,10 +116,10 @@ test('warns that pruning after a merge deletes foreign keys', async () => {
   const destination = new FakeDestination();
   destination.version = 1;
   destination.checkpoint = encodeCheckpoint({ ...merged, keepsForeign: true });
-  const look = (onNonempty: string): Promise<Finding> =>
-    lookAtContents(loadConfig({ onNonempty }, {}), destination as unknown as EtcdClient, 1n);
-  expect(await look('prune')).toMatchObject({ state: 'warning', code: 'DEST_NOT_EMPTY' });
-  for (const mode of ['refuse', 'merge']) expect((await look(mode)).state).toBe('ok');
+  const checkWith = (onNonempty: string): Promise<Finding> =>
+    checkDestinationContents(loadConfig({ onNonempty }, {}), destination as unknown as EtcdClient, 1n);
+  expect(await checkWith('prune')).toMatchObject({ state: 'warning', code: 'DEST_NOT_EMPTY' });
+  for (const mode of ['refuse', 'merge']) expect((await checkWith(mode)).state).toBe('ok');
 });
 
 describe('preflight', () => {
@@ -170,11 +170,11 @@ describe('preflight', () => {
     expect(contents?.text).toMatch(/checkpoint of this source at index \d/);
 
     expect(await pair.syncer.kill('SIGTERM')).toBe(0);
-    await done(pair, 'leave');
-    const left = await preflight(pair, '--join');
-    expect(left.states['data directory']).toBe('SEAT_LEFT');
+    await runCommand(pair, 'leave');
+    const afterLeave = await preflight(pair, '--join');
+    expect(afterLeave.states['data directory']).toBe('SEAT_LEFT');
     const http = `127.0.0.1:${await freePort()}`;
-    await done(pair, 'promote', '--accept-loss', `--http-listen=${http}`);
+    await runCommand(pair, 'promote', '--accept-loss', `--http-listen=${http}`);
     const promoted = await preflight(pair);
     expect(promoted.states['destination contents']).toBe('DEST_PROMOTED');
     const waiting = await preflight(pair, '--after-promote');
@@ -223,13 +223,13 @@ describe('preflight', () => {
     });
     const self = await preflight(pair, `--dest-endpoints=${pair.source.endpoints[0]}`);
     expect(self.states['destination health']).toBe('SAME_CLUSTER');
-    const away = await preflight(
+    const unreachable = await preflight(
       pair,
       '--dest-endpoints=127.0.0.1:1',
       '--source-endpoints=127.0.0.1:1',
     );
-    expect(away.code).toBe(3);
-    expect(away.states).toMatchObject({
+    expect(unreachable.code).toBe(3);
+    expect(unreachable.states).toMatchObject({
       source: 'SOURCE_UNREACHABLE',
       'destination members': 'PEER_UNREACHABLE',
       destination: 'unknown',
@@ -272,8 +272,8 @@ describe('preflight', () => {
       const { programs, endpoints } = destination;
       await using proxy = await GrpcProxy.start({ programs, endpoints });
       const login = '--dest-user=root:root-password';
-      const behind = await preflight(pair, login, `--dest-endpoints=${proxy.url}`);
-      expect(behind.states['destination rights']).toBe('DEST_LEASES_END');
+      const viaProxy = await preflight(pair, login, `--dest-endpoints=${proxy.url}`);
+      expect(viaProxy.states['destination rights']).toBe('DEST_LEASES_END');
     }
     expect(await as('some:some-password')).toBe('DEST_PERMISSION');
     expect(await as('none:none-password')).toBe('DEST_PERMISSION');
@@ -315,14 +315,14 @@ describe('probing request limits', () => {
       { value: 517, isExact: true },
     ]);
 
-    const behind = async ({ endpoints }: EtcdCluster, ...flags: string[]) => {
+    const viaProxy = async ({ endpoints }: EtcdCluster, ...flags: string[]) => {
       await using proxy = await GrpcProxy.start({ programs, endpoints, flags });
       return await found({ endpoints: [proxy.url] });
     };
-    const [bytes, ops] = await behind(other);
+    const [bytes, ops] = await viaProxy(other);
     expect(bytes).toEqual({ value: 1_572_864, isExact: true });
     expect(ops).toEqual({ value: 517, isExact: true });
-    const [raised] = await behind(other, '--max-send-bytes=4000000');
+    const [raised] = await viaProxy(other, '--max-send-bytes=4000000');
     expect(raised).toEqual({ value: 3_000_000, isExact: true });
   });
 });

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
-import { Arrivals } from '../../../src/mirror/promote/readiness.ts';
+import { ArrivalMonitor } from '../../../src/mirror/promote/readiness.ts';
 
 const replication = { committed: 5, isSnapshotComing: false, isDrained: true };
 
 test('gives up on missing entries after ten seconds without progress', () => {
-  const arrivals = new Arrivals(replication, 0);
-  expect(arrivals.haveStopped(replication, 9, 9_999)).toBe(false);
-  expect(arrivals.haveStopped(replication, 9, 10_000)).toBe(true);
+  const arrivals = new ArrivalMonitor(replication, 0);
+  expect(arrivals.hasStalled(replication, 9, 9_999)).toBe(false);
+  expect(arrivals.hasStalled(replication, 9, 10_000)).toBe(true);
 });
 
 test.each([
@@ -15,7 +15,7 @@ test.each([
   { what: 'other entries arrive', change: { committed: 6 } },
   { what: 'all entries have arrived', change: { committed: 9 } },
 ])('restarts the timeout when $what', ({ change }) => {
-  const arrivals = new Arrivals(replication, 0);
-  expect(arrivals.haveStopped({ ...replication, ...change }, 9, 10_000)).toBe(false);
-  expect(arrivals.haveStopped(replication, 9, 19_999)).toBe(false);
+  const arrivals = new ArrivalMonitor(replication, 0);
+  expect(arrivals.hasStalled({ ...replication, ...change }, 9, 10_000)).toBe(false);
+  expect(arrivals.hasStalled(replication, 9, 19_999)).toBe(false);
 });

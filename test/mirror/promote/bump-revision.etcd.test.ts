@@ -24,7 +24,7 @@ test('a large revision bump does not exhaust the quota of the destination', asyn
   await client.put({ key: Buffer.from(checkpointKey), value: Buffer.from('v') });
   let progress: readonly number[] = [];
   const bump = new RevisionBump({
-    client: client.many,
+    client: client.bulk,
     checkpointKey,
     mayCompact: true,
     onProgress: (...seen) => {

@@ -4,7 +4,7 @@ import { binariesFor } from '../../kit/binaries.ts';
 import { PromotePair } from '../../kit/promote-pair.ts';
 import { until } from '../../kit/until.ts';
 import { BUMP, backUp, restoredWith } from '../../replication/accidents.ts';
-import { hasKey, keysOf, putAll } from '../../sources/watch/servers.ts';
+import { waitForKey, keysOf, putAll } from '../../sources/watch/servers.ts';
 
 const release = await binariesFor('3.5');
 const LOGIN = ['--source-user=root:secret', '--auth=skip'];
@@ -21,7 +21,7 @@ async function startPair(kind: 'raft' | 'watch', more: readonly string[] = []) {
   const backup = await backUp(source);
   syncer.start([...LOGIN, ...more]);
   await putAll(source, 'key');
-  await hasKey(destination, 'key');
+  await waitForKey(destination, 'key');
   await syncer.caughtUp();
   const promote = async (): Promise<void> => {
     const flags = [`--source=${kind}`, '--accept-loss', ...LOGIN, ...more];
@@ -69,8 +69,8 @@ test.concurrent('promotes with a watch source although the reverse direction has
   const { source: from, destination: to } = await syncer.status();
   await syncer.kill('SIGTERM');
   const key = (id = '') => `__etcd_syncer__/${id}`;
-  const ours = await destination.etcdctl(['get', key(from.cluster_id), '--print-value-only']);
-  const reversed = ours.replace(from.cluster_id, to.cluster_id ?? '');
+  const checkpoint = await destination.etcdctl(['get', key(from.cluster_id), '--print-value-only']);
+  const reversed = checkpoint.replace(from.cluster_id, to.cluster_id ?? '');
   await source.etcdctl(['put', key(to.cluster_id), reversed]);
   syncer.start(LOGIN);
   expect(await syncer.exited()).toBe(3);
@@ -81,10 +81,10 @@ test.concurrent('promotes with a watch source although the reverse direction has
 test.concurrent('a watch source records its write rate, from which a later promotion estimates the loss', async () => {
   await using setup = await startPair('watch');
   const { source, syncer } = setup.pair;
-  const { sourceLevel, sourceHeard } = new DataDir(syncer.dataDir);
+  const { lastCaughtUp, lastContact } = new DataDir(syncer.dataDir);
   await until(async () => {
     await putAll(source, 'key');
-    return ((await sourceLevel.rate()) ?? 0) > 0;
+    return ((await lastCaughtUp.rate()) ?? 0) > 0;
   }, 'the write rate to be recorded');
-  expect(await sourceHeard.sinceMs()).toBeDefined();
+  expect(await lastContact.sinceMs()).toBeDefined();
 });

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { judgeLease, QUIET_MS } from '../../../src/mirror/promote/settle-leases.ts';
+import { classifyLease, QUIET_MS } from '../../../src/mirror/promote/settle-leases.ts';
 
 const OPEN_MS = 1_000_000;
 const GRANTED = 600;
@@ -9,9 +9,9 @@ const GRANTED = 600;
  * Models etcd's answer for a lease last refreshed at `refreshedMs`: the remaining TTL at some point
  * during the call, truncated to whole seconds.
  */
-function seen(refreshedMs: number, askedMs: number, tookMs: number, at: number) {
-  const lookedMs = askedMs + tookMs * at;
-  const remaining = Math.trunc((refreshedMs + GRANTED * 1_000 - lookedMs) / 1_000);
+function timeToLive(refreshedMs: number, askedMs: number, tookMs: number, at: number) {
+  const sampledMs = askedMs + tookMs * at;
+  const remaining = Math.trunc((refreshedMs + GRANTED * 1_000 - sampledMs) / 1_000);
   return { atMs: askedMs + tookMs, tookMs, remaining, granted: GRANTED };
 }
 
@@ -25,7 +25,7 @@ describe('a lease whose source TTL has elapsed', () => {
       fc.property(ttl, share, tookMs, share, (sourceTtl, when, took, at) => {
         const askedMs = OPEN_MS + sourceTtl * 1_000;
         const refreshedMs = OPEN_MS + when * sourceTtl * 1_000;
-        const found = judgeLease(seen(refreshedMs, askedMs, took, at), sourceTtl, OPEN_MS);
+        const found = classifyLease(timeToLive(refreshedMs, askedMs, took, at), sourceTtl, OPEN_MS);
         expect(['alive', 'unsure', 'gone']).toContain(found);
         if (took < 1_000) expect(found).not.toBe('unsure');
       }),
@@ -42,7 +42,7 @@ describe('a lease whose source TTL has elapsed', () => {
         (sourceTtl, age, took, at) => {
           const askedMs = OPEN_MS + sourceTtl * 1_000;
           const refreshedMs = OPEN_MS - QUIET_MS - age;
-          const found = judgeLease(seen(refreshedMs, askedMs, took, at), sourceTtl, OPEN_MS);
+          const found = classifyLease(timeToLive(refreshedMs, askedMs, took, at), sourceTtl, OPEN_MS);
           expect(found).not.toBe('alive');
           if (took < 1_000) expect(found).not.toBe('unsure');
         },
@@ -55,6 +55,6 @@ describe('a lease whose source TTL has elapsed', () => {
     ['it is about to be revoked', { remaining: 0, granted: GRANTED }],
     ['a client granted it again with its own TTL', { remaining: 5, granted: 10 }],
   ])('is left alone if %s', (_, lease) => {
-    expect(judgeLease({ atMs: OPEN_MS + 11_000, tookMs: 1, ...lease }, 10, OPEN_MS)).toBe('gone');
+    expect(classifyLease({ atMs: OPEN_MS + 11_000, tookMs: 1, ...lease }, 10, OPEN_MS)).toBe('gone');
   });
 });

@@ -5,7 +5,7 @@ import type { Change } from '../../../src/base/model/changes.ts';
 import { KeyFilter } from '../../../src/base/model/key-filter.ts';
 import { txnLimits } from '../../../src/config/txn-limits.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
-import { bringBackLeases } from '../../../src/mirror/promote/promotion-leases.ts';
+import { recreateExpiredLeases } from '../../../src/mirror/promote/promotion-leases.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
 
 const LEASE = 7n;
@@ -30,16 +30,16 @@ test('restores expired leases with their keys, but keeps newer keys at the desti
     put('newer', LEASE),
     put('of another', 8n),
   ]);
-  const there = new Map([['newer', 'new 0']]);
+  const atDestination = new Map([['newer', 'new 0']]);
   const granted = new Map<bigint, number>();
   const logged: Record<string, unknown>[] = [];
-  await bringBackLeases([LEASE], {
+  await recreateExpiredLeases([LEASE], {
     client: {
       txn: async request => {
         const { compare, success } = pb.TxnRequest.decode(Buffer.from(request));
-        const [asked, written] = [compare?.[0], success?.[0]?.request_put];
-        const succeeded = !there.has(String(asked?.key));
-        if (succeeded) there.set(String(written?.key), `${written?.value} ${written?.lease}`);
+        const [guard, written] = [compare?.[0], success?.[0]?.request_put];
+        const succeeded = !atDestination.has(String(guard?.key));
+        if (succeeded) atDestination.set(String(written?.key), `${written?.value} ${written?.lease}`);
         return new pb.TxnResponse({ succeeded });
       },
     },
@@ -64,6 +64,6 @@ test('restores expired leases with their keys, but keeps newer keys at the desti
     retry: (_, attempt) => attempt(),
   });
   expect([...granted]).toEqual([[LEASE, 60]]);
-  expect(Object.fromEntries(there)).toEqual({ newer: 'new 0', gone: 'old 7' });
+  expect(Object.fromEntries(atDestination)).toEqual({ newer: 'new 0', gone: 'old 7' });
   expect(logged).toMatchObject([{ code: 'DEST_LEASE_LOST', leases: 1, keys: 1 }]);
 });

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { promoteCommand } from '../../../src/cli/promote.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
-import { statusOf } from '../../../src/server/status/status-of.ts';
+import { buildStatus } from '../../../src/server/status/status-of.ts';
 import { DEAD, fakeMember } from '../check/fake-member.ts';
 
 /**
@@ -14,7 +14,7 @@ import { DEAD, fakeMember } from '../check/fake-member.ts';
  */
 async function runningSyncer(): Promise<{ readonly url: string; readonly posts: string[] }> {
   const posts: string[] = [];
-  const status = statusOf('replicating', 7, [], undefined);
+  const status = buildStatus('replicating', 7, [], undefined);
   const server = createServer((request, response) => {
     if (request.method === 'POST') posts.push(request.url ?? '');
     const promotion = posts.length === 0 ? undefined : { step: 'done', ready: true };

@@ -5,8 +5,8 @@ import { KeyFilter } from '../../../src/base/model/key-filter.ts';
 import { txnLimits } from '../../../src/config/txn-limits.ts';
 import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { toNumber } from '../../../src/etcd/client/int64.ts';
-import { refreshRevisions } from '../../../src/mirror/promote/fresh-revisions.ts';
-import { OwnLifetimes } from '../../../src/mirror/promote/own-lifetimes.ts';
+import { rewriteStaleKeys } from '../../../src/mirror/promote/fresh-revisions.ts';
+import { LeaseTtlRestorer } from '../../../src/mirror/promote/own-lifetimes.ts';
 import { LeaseKeeper } from '../../../src/mirror/writer/lease-keeper.ts';
 import { availableReleases } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
@@ -36,15 +36,15 @@ afterAll(async () => {
 
 /** @param overrides client methods to replace */
 function lifetimes(
-  changed: Partial<EtcdClient> = {},
+  overrides: Partial<EtcdClient> = {},
   ownsKeys?: (keys: readonly string[]) => boolean,
-): OwnLifetimes {
+): LeaseTtlRestorer {
   const options = { leases: keeper, limits: txnLimits(128, 1024 * 1024), retry, signal };
   const checkpointKey = utf8ToByteString(CHECKPOINT);
   const kept = ['txn', 'range', 'deleteRange', 'leaseGrant', 'leaseRevoke', 'leaseTimeToLive'];
   const methods = kept.map(name => [name, client[name as 'txn'].bind(client)]);
-  const made = { ...Object.fromEntries(methods), ...changed } as EtcdClient;
-  return new OwnLifetimes({ client: made, checkpointKey, ownsKeys, ...options });
+  const patched = { ...Object.fromEntries(methods), ...overrides } as EtcdClient;
+  return new LeaseTtlRestorer({ client: patched, checkpointKey, ownsKeys, ...options });
 }
 
 async function leaseWith(id: bigint, count: number): Promise<void> {
@@ -55,7 +55,7 @@ async function leaseWith(id: bigint, count: number): Promise<void> {
   }
 }
 
-async function seen(id: bigint): Promise<{ ttl: number; keys: number }> {
+async function leaseInfo(id: bigint): Promise<{ ttl: number; keys: number }> {
   const { grantedTTL, keys } = await client.leaseTimeToLive(id, true);
   return { ttl: toNumber(grantedTTL), keys: keys?.length ?? 0 };
 }
@@ -68,11 +68,11 @@ test("restores a lease's source TTL, keeping its ID and all its keys", async () 
   const own = lifetimes();
   // The lease without keys goes first.
   const raised = [12n, 11n, -13n].map(id => [id, 30] as const);
-  await own.give(raised, Number.POSITIVE_INFINITY);
-  expect(await seen(11n)).toEqual({ ttl: 30, keys: 3 });
-  expect(await seen(12n)).toEqual({ ttl: 30, keys: 0 });
-  expect(await seen(-13n)).toEqual({ ttl: 30, keys: 300 });
-  expect([...own.own.keys()].toSorted()).toEqual([-13n, 11n, 12n].toSorted());
+  await own.restore(raised, Number.POSITIVE_INFINITY);
+  expect(await leaseInfo(11n)).toEqual({ ttl: 30, keys: 3 });
+  expect(await leaseInfo(12n)).toEqual({ ttl: 30, keys: 0 });
+  expect(await leaseInfo(-13n)).toEqual({ ttl: 30, keys: 300 });
+  expect([...own.restored.keys()].toSorted()).toEqual([-13n, 11n, 12n].toSorted());
   expect(await cluster.etcdctl(['get', 'key/11/2', '--print-value-only'])).toBe('value 2\n');
   await own.clear();
   expect(await cluster.etcdctl(['get', 'of-ours/', '--prefix', '--keys-only'])).toBe(
@@ -87,15 +87,15 @@ test.each(['leaseRevoke', 'leaseGrant'])(
     await leaseWith(id, 2);
     const crash = () => Promise.reject(new Error('crash'));
     const broken = lifetimes({ [step]: crash });
-    await expect(broken.give([[id, 30]], Number.POSITIVE_INFINITY)).rejects.toThrow('crash');
-    expect((await seen(id)).keys).toBe(0);
+    await expect(broken.restore([[id, 30]], Number.POSITIVE_INFINITY)).rejects.toThrow('crash');
+    expect((await leaseInfo(id)).keys).toBe(0);
     const next = lifetimes();
-    await next.finish();
-    expect((await seen(id)).keys).toBe(2);
+    await next.recover();
+    expect((await leaseInfo(id)).keys).toBe(2);
     // A lease that was not revoked before the crash still has its raised TTL, so it is recreated
     // now.
-    if (!next.own.has(id)) await next.give([[id, 30]], Number.POSITIVE_INFINITY);
-    expect(await seen(id)).toEqual({ ttl: 30, keys: 2 });
+    if (!next.restored.has(id)) await next.restore([[id, 30]], Number.POSITIVE_INFINITY);
+    expect(await leaseInfo(id)).toEqual({ ttl: 30, keys: 2 });
   },
 );
 
@@ -109,11 +109,11 @@ test('leaves a lease alone if it has a foreign key, even one attached after its 
     return await client.txn(request);
   };
   const own = lifetimes({ txn }, keys => keys.every(key => key.startsWith('key/')));
-  await own.give(
+  await own.restore(
     [51n, 52n, 53n].map(id => [id, 30]),
     Number.POSITIVE_INFINITY,
   );
-  expect(await Promise.all([51n, 52n, 53n].map(seen))).toEqual([
+  expect(await Promise.all([51n, 52n, 53n].map(leaseInfo))).toEqual([
     { ttl: 600, keys: 2 },
     { ttl: 600, keys: 2 },
     { ttl: 30, keys: 1 },
@@ -131,15 +131,15 @@ test('a delayed request has no effect', async () => {
       return client.txn(request);
     },
   });
-  await own.give([[31n, 30]], Number.POSITIVE_INFINITY);
+  await own.restore([[31n, 30]], Number.POSITIVE_INFINITY);
   for (const request of requests) await client.txn(request);
-  expect(await seen(31n)).toEqual({ ttl: 30, keys: 2 });
+  expect(await leaseInfo(31n)).toEqual({ ttl: 30, keys: 2 });
   // Opening the destination to clients changes the checkpoint, and the recovery records are then
   // deleted.
   await client.put({ key: Buffer.from(CHECKPOINT), value: Buffer.from('{"open":1}') });
   await own.clear();
   for (const request of requests) await client.txn(request);
-  expect(await seen(31n)).toEqual({ ttl: 30, keys: 2 });
+  expect(await leaseInfo(31n)).toEqual({ ttl: 30, keys: 2 });
 });
 
 test('rewrites keys whose revision is not above the limit, keeping their values and leases', async () => {
@@ -174,19 +174,19 @@ test('rewrites keys whose revision is not above the limit, keeping their values 
   const compact = async () => {
     compactions += 1;
   };
-  await refreshRevisions(limit, options, done => written.push(done), compact);
+  await rewriteStaleKeys(limit, options, done => written.push(done), compact);
   const all = await client.range({ key: Buffer.from('key/'), range_end: Buffer.from('key0') });
   const old = (all.kvs ?? []).filter(kv => toNumber(kv.mod_revision) <= limit);
   expect(old.map(({ key }) => String(key))).toEqual(['key/41/3']);
   expect([written.at(-1), compactions]).toEqual([(all.kvs?.length ?? 0) - 2, 1]);
   const fresh = all.kvs?.find(({ key }) => Buffer.from(key ?? []).toString() === 'key/41/new');
   expect(toNumber(fresh?.version)).toBe(1);
-  expect(await seen(41n)).toEqual({ ttl: 600, keys: 200 });
+  expect(await leaseInfo(41n)).toEqual({ ttl: 600, keys: 200 });
   expect(await cluster.etcdctl(['get', 'key/41/7', '--print-value-only'])).toBe('value 7\n');
   // Compacts after at most 64 MiB, so that large values are not all stored twice.
   const large = { ...options, sourceRevisionOf: () => undefined, bytesOf: () => 1024 * 1024 };
   compactions = 0;
-  await refreshRevisions(Number.MAX_SAFE_INTEGER, large, done => written.push(done), compact);
+  await rewriteStaleKeys(Number.MAX_SAFE_INTEGER, large, done => written.push(done), compact);
   expect(written.at(-1)).toBe(all.kvs?.length);
   expect(compactions).toBe(1 + Math.floor((all.kvs?.length ?? 0) / 64));
 });

@@ -12,7 +12,7 @@ import type { Pipeline } from '../../../src/mirror/pipeline/pipeline.ts';
 import { Promoter } from '../../../src/mirror/promote/promoter.ts';
 import { encodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
 import { PromotionQueue } from '../../../src/server/promotion/queue.ts';
-import { RaftLeftOver } from '../../../src/sources/raft/offline-source.ts';
+import { RaftOfflineSource } from '../../../src/sources/raft/offline-source.ts';
 import { FakeDestination } from '../writer/fake-destination.ts';
 
 const request = {
@@ -37,7 +37,7 @@ function promotionsOf(
   const config = loadConfig({ dataDir: '/srv/empty', ...flags }, {});
   const context = { config, environment: {}, logger: log, errors, promotions: queue };
   const promoter: Promoter = new Promoter(context, {
-    source: { openOffline: RaftLeftOver.open, isAnswering: async () => false },
+    source: { openOffline: RaftOfflineSource.open, isAnswering: async () => false },
     pipeline: () => replication as Pipeline | undefined,
     ha: () => undefined,
   });
@@ -48,7 +48,7 @@ test('names the data directory when a promotion has neither a learner nor data',
   const promotions = promotionsOf();
   promotions.beginAtStart(request);
   const { signal } = new AbortController();
-  const reason = await promotions.limitSeatSearch(signal, async search => search.reason);
+  const reason = await promotions.withConnectTimeout(signal, async search => search.reason);
   expect(promotions.explainEmptyDataDir(reason)).toMatchObject({
     code: 'DATA_DIR',
     message: expect.stringMatching(/\/srv\/empty .*--data-dir/),
@@ -83,25 +83,25 @@ test('refuses a waiting promotion on a takeover, and does not run it when active
     error: { code: 'PROMOTE_STANDBY' },
   });
   const { signal } = new AbortController();
-  expect(await promotions.limitSeatSearch(signal, async search => search.aborted)).toBe(false);
-  const away = new SyncerError('SOURCE_UNREACHABLE', 'away');
-  expect(promotions.beginWithoutSeat(away, 1n)).toBeUndefined();
+  expect(await promotions.withConnectTimeout(signal, async search => search.aborted)).toBe(false);
+  const unreachable = new SyncerError('SOURCE_UNREACHABLE', 'away');
+  expect(promotions.beginOffline(unreachable, 1n)).toBeUndefined();
 });
 
 test('resumes connecting to the source if the promotion that interrupted it is cancelled', async () => {
   const promotions = promotionsOf();
   const asked = { ...request, dryRun: false };
   const { signal } = new AbortController();
-  const look = (search: AbortSignal): Promise<never> =>
+  const connect = (search: AbortSignal): Promise<never> =>
     new Promise((_, reject) => search.addEventListener('abort', () => reject(search.reason)));
-  const ended = promotions.limitSeatSearch(signal, look).catch((error: unknown) => error);
+  const ended = promotions.withConnectTimeout(signal, connect).catch((error: unknown) => error);
   promotions.queue.begin(asked);
   expect(() => promotions.queue.begin({ ...asked, check: true })).toThrow(
     expect.objectContaining({ code: 'PROMOTE_UNDER_WAY' }),
   );
-  const status = await promotions.queue.callOff(asked);
+  const status = await promotions.queue.cancel(asked);
   expect(status).toMatchObject({ step: 'refused', error: { code: 'PROMOTE_CALLED_OFF' } });
-  expect(promotions.shouldSeekSeatAgain(await ended)).toBe(true);
+  expect(promotions.shouldReconnect(await ended)).toBe(true);
 });
 
 test('can connect to the source again after a promotion requested before the first connection is refused', async () => {
@@ -109,24 +109,24 @@ test('can connect to the source again after a promotion requested before the fir
   promotions.queue.begin({ ...request, dryRun: false });
   const { signal } = new AbortController();
   const readIndex = () => Promise.reject(new SyncerError('DEST_PERMISSION', 'refused'));
-  const replication = { source: { identity: { clusterId: 1n } }, ending: signal, readIndex };
+  const replication = { source: { identity: { clusterId: 1n } }, endSignal: signal, readIndex };
   promotions.onWriting(replication as unknown as Pipeline);
   await promotions.idle();
   expect(promotions.queue.current?.status?.step).toBe('refused');
-  expect(await promotions.limitSeatSearch(signal, async search => search.aborted)).toBe(false);
+  expect(await promotions.withConnectTimeout(signal, async search => search.aborted)).toBe(false);
 });
 
 test('cannot cancel the remaining work once the promotion record is written', async () => {
   const promotions = promotionsOf({ afterPromote: true });
   const error = new SyncerError('DEST_PROMOTED', 'marked');
-  expect(promotions.beginWithoutSeat(error, 1n)).toBeDefined();
-  const status = await promotions.queue.callOff({ ...request, dryRun: false, acceptLoss: true });
+  expect(promotions.beginOffline(error, 1n)).toBeDefined();
+  const status = await promotions.queue.cancel({ ...request, dryRun: false, acceptLoss: true });
   expect(status?.step).not.toBe('refused');
 });
 
 test('does not blame the source or suggest accepting loss while the destination accepts no writes', () => {
   const ended = new AbortController();
-  const promotions = promotionsOf({}, { isWriting: false, ending: ended.signal });
+  const promotions = promotionsOf({}, { isWriting: false, endSignal: ended.signal });
   const begin = () => promotions.queue.begin({ ...request, dryRun: false, acceptLoss: false });
   expect(begin).toThrow(expect.objectContaining({ code: 'DEST_UNREACHABLE' }));
   // The pipeline ends, and the instance is connecting to the source again.
@@ -140,7 +140,7 @@ test('a failed dry run does not stop a pipeline that another promotion has froze
     isWriting: true,
     isFrozen: true,
     source: { identity: { clusterId: 1n } },
-    ending: new AbortController().signal,
+    endSignal: new AbortController().signal,
     readIndex: () => Promise.reject(new SyncerError('DATA_DIR', 'full')),
     abandon: (error: unknown) => ended.push(error),
   };
@@ -154,8 +154,8 @@ test('a failed dry run does not stop a pipeline that another promotion has froze
 test('a lost log does not start an offline promotion, which waits for the next learner', () => {
   const promotions = promotionsOf();
   promotions.beginAtStart({ ...request, dryRun: false });
-  expect(promotions.beginWithoutSeat(new SyncerError('LOG_LOST', 'lost'), 1n)).toBeUndefined();
-  expect(promotions.beginWithoutSeat(new SyncerError('SEAT_REMOVED', 'gone'), 1n)).toBeDefined();
+  expect(promotions.beginOffline(new SyncerError('LOG_LOST', 'lost'), 1n)).toBeUndefined();
+  expect(promotions.beginOffline(new SyncerError('SEAT_REMOVED', 'gone'), 1n)).toBeDefined();
 });
 
 test('an offline promotion can be cancelled while the destination accepts no writes', async () => {
@@ -163,19 +163,19 @@ test('an offline promotion can be cancelled while the destination accepts no wri
   const promotions = promotionsOf({ dataDir });
   const asked = { ...request, dryRun: false };
   promotions.queue.begin(asked);
-  const promotion = promotions.beginWithoutSeat(new SyncerError('SOURCE_UNREACHABLE', 'away'), 1n);
+  const promotion = promotions.beginOffline(new SyncerError('SOURCE_UNREACHABLE', 'away'), 1n);
   if (promotion === undefined) throw new Error('the promotion did not start');
   const destination = new FakeDestination();
   let attempts = 0;
   destination.txn = async () => {
     attempts += 1;
-    if (attempts === 2) void promotions.queue.callOff(asked);
+    if (attempts === 2) void promotions.queue.cancel(asked);
     throw new SyncerError('DEST_NOSPACE', 'full');
   };
   const client = destination as unknown as EtcdClient;
   const { signal } = new AbortController();
   const without = { clusterId: 1n, client, fence: undefined, signal };
-  expect(await promotions.withoutSource(promotion, without)).toBe(false);
+  expect(await promotions.runOffline(promotion, without)).toBe(false);
   expect(promotion.status.error).toMatchObject({ code: 'PROMOTE_CALLED_OFF' });
   rmSync(dataDir, { recursive: true });
 });
@@ -185,7 +185,7 @@ test('reports an earlier promotion at startup and to a repeated request', async 
   onTestFinished(() => rmSync(dataDir, { recursive: true }));
   const errors = new ErrorLog(logger, new Metrics());
   const promotions = promotionsOf({ dataDir, afterPromote: true }, undefined, errors);
-  const promotion = promotions.beginWithoutSeat(new SyncerError('DEST_PROMOTED', 'marked'), 1n);
+  const promotion = promotions.beginOffline(new SyncerError('DEST_PROMOTED', 'marked'), 1n);
   if (promotion === undefined) throw new Error('the promotion did not start');
   const promoted = {
     atMs: 0,
@@ -203,7 +203,7 @@ test('reports an earlier promotion at startup and to a repeated request', async 
   });
   const client = destination as unknown as EtcdClient;
   const { signal } = new AbortController();
-  await promotions.withoutSource(promotion, { clusterId: 1n, client, fence: undefined, signal });
+  await promotions.runOffline(promotion, { clusterId: 1n, client, fence: undefined, signal });
   expect(errors.recent).toMatchObject([
     { code: 'DEST_PROMOTED', message: expect.stringContaining('1970-01-01') },
   ]);
@@ -215,7 +215,7 @@ test('an offline promotion tries the next destination member if the first is dow
   const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-promotions-'));
   const promotions = promotionsOf({ dataDir, destEndpoints: ['a:2379', 'b:2379'] });
   promotions.beginAtStart(request);
-  const promotion = promotions.beginWithoutSeat(new SyncerError('SOURCE_UNREACHABLE', 'away'), 1n);
+  const promotion = promotions.beginOffline(new SyncerError('SOURCE_UNREACHABLE', 'away'), 1n);
   if (promotion === undefined) throw new Error('the promotion did not start');
   const asked: string[] = [];
   const range = async (): Promise<never> => {
@@ -227,7 +227,7 @@ test('an offline promotion tries the next destination member if the first is dow
   const client = { range } as unknown as EtcdClient;
   const { signal } = new AbortController();
   const without = { clusterId: 1n, client, fence: undefined, signal };
-  await expect(promotions.withoutSource(promotion, without)).rejects.toMatchObject({
+  await expect(promotions.runOffline(promotion, without)).rejects.toMatchObject({
     code: 'DEST_PERMISSION',
   });
   rmSync(dataDir, { recursive: true });

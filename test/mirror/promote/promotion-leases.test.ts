@@ -3,8 +3,8 @@ import { createLogger } from '../../../src/base/logger.ts';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
 import { keyFilterOf } from '../../../src/config/key-filter.ts';
 import { loadConfig } from '../../../src/config/load.ts';
-import { CutOverLeases } from '../../../src/mirror/promote/promotion-leases.ts';
-import type { CutOverPipeline } from '../../../src/mirror/promote/promotion-pipeline.ts';
+import { PromotionLeases } from '../../../src/mirror/promote/promotion-leases.ts';
+import type { PromotionPipeline } from '../../../src/mirror/promote/promotion-pipeline.ts';
 
 test('recognizes leases whose source TTL an interrupted promotion already restored', async () => {
   const config = loadConfig({}, {});
@@ -21,16 +21,16 @@ test('recognizes leases whose source TTL an interrupted promotion already restor
   const replication = {
     storage: { state: { confirmedReader: { leases: () => atSource } } },
     destination: {
-      client: { many: { range: async () => ({ kvs: [] }) } },
+      client: { bulk: { range: async () => ({ kvs: [] }) } },
       filter: keyFilterOf(config),
       leases: {
         has: () => true,
-        isUnseen: () => false,
+        isUnverified: () => false,
         ttlOf: (id: bigint) => atDestination.get(id),
       },
     },
-  } as unknown as CutOverPipeline;
-  const leases = new CutOverLeases({
+  } as unknown as PromotionPipeline;
+  const leases = new PromotionLeases({
     replication,
     config,
     checkpointKey: 'checkpoint' as ByteString,
@@ -40,5 +40,5 @@ test('recognizes leases whose source TTL an interrupted promotion already restor
     signal: new AbortController().signal,
   });
   await leases.renewUnseen();
-  expect([...leases.own]).toEqual([[1n, 60]]);
+  expect([...leases.restored]).toEqual([[1n, 60]]);
 });

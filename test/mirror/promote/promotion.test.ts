@@ -7,10 +7,10 @@ import { Metrics } from '../../../src/base/metrics.ts';
 import { promotionText } from '../../../src/cli/promote-report.ts';
 import { keyFilterOf } from '../../../src/config/key-filter.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
-import { CutOver } from '../../../src/mirror/promote/promotion.ts';
-import type { CutOverPipeline } from '../../../src/mirror/promote/promotion-pipeline.ts';
+import { MirrorPromotion } from '../../../src/mirror/promote/promotion.ts';
+import type { PromotionPipeline } from '../../../src/mirror/promote/promotion-pipeline.ts';
 import { encodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
-import { LateAuth, type LateAuthOptions } from '../../../src/mirror/writer/late-auth.ts';
+import { AuthRecheck, type AuthRecheckOptions } from '../../../src/mirror/writer/late-auth.ts';
 import type { DestinationParts } from '../../../src/mirror/writer/parts.ts';
 import type { Checkpoint } from '../../../src/mirror/writer/types.ts';
 import type { PromotionRequest } from '../../../src/server/promotion/types.ts';
@@ -20,10 +20,10 @@ const logger = createLogger({ level: 'fatal', format: 'json' });
 
 const filter = keyFilterOf(loadConfig({}, {}));
 
-function promotionOf(request: Partial<PromotionRequest>, flags: GivenFlags = {}): CutOver {
+function promotionOf(request: Partial<PromotionRequest>, flags: GivenFlags = {}): MirrorPromotion {
   const errors = new ErrorLog(logger, new Metrics());
   const context = { config: loadConfig(flags, {}), logger, errors };
-  return new CutOver(context, {
+  return new MirrorPromotion(context, {
     request: {
       dryRun: false,
       acceptLoss: false,
@@ -40,7 +40,7 @@ function promotionOf(request: Partial<PromotionRequest>, flags: GivenFlags = {})
 }
 
 /** A client of an empty destination. */
-const nothing = { range: async () => ({ kvs: [] }) };
+const emptyClient = { range: async () => ({ kvs: [] }) };
 
 /** A client of a destination whose revisions are all above the source's. */
 function highClient(checkpoint: Checkpoint): object {
@@ -52,7 +52,7 @@ function highClient(checkpoint: Checkpoint): object {
       return { kvs, header: { revision: 5_000 } };
     },
     compact: async () => ({}),
-    many: { txn: async () => ({}) },
+    bulk: { txn: async () => ({}) },
   };
 }
 
@@ -78,10 +78,10 @@ test('only warns about a low revision if --bump-revision is given after clients 
   };
   const found = { clusterId: 1n, index: 5, term: 1, revision: 100, writer: '', partsDone: 0 };
   const { signal } = new AbortController();
-  await promotion.resume(replication as unknown as CutOverPipeline, { ...found, promoted }, signal);
-  const notes = promotion.status.warnings.map(({ text }) => text).join();
-  expect(notes).toContain("the destination's revision, 70, is not above the source's, 100");
-  expect(notes).not.toContain('--bump-revision');
+  await promotion.resume(replication as unknown as PromotionPipeline, { ...found, promoted }, signal);
+  const warningText = promotion.status.warnings.map(({ text }) => text).join();
+  expect(warningText).toContain("the destination's revision, 70, is not above the source's, 100");
+  expect(warningText).not.toContain('--bump-revision');
 });
 
 test('never promotes an empty destination if the source died before sending anything', async () => {
@@ -108,19 +108,19 @@ test('never promotes an empty destination if the source died before sending anyt
   };
   const { signal } = new AbortController();
   const promotion = promotionOf({ acceptLoss: true, dryRun: true });
-  await promotion.run(replication as unknown as CutOverPipeline, signal);
+  await promotion.run(replication as unknown as PromotionPipeline, signal);
   const { ready, hindrances, warnings } = promotion.status;
   expect([ready, hindrances.map(({ code }) => code)]).toEqual([false, ['PROMOTE_INCONSISTENT']]);
-  const notes = warnings.map(({ text }) => text).join();
-  expect(notes).toContain('900 entries that the source has committed never came');
-  expect(notes).toContain('nothing tells when all that it had was here');
+  const warningText = warnings.map(({ text }) => text).join();
+  expect(warningText).toContain('900 entries that the source has committed never came');
+  expect(warningText).toContain('nothing tells when all that it had was here');
 });
 
 /** A pipeline that has fully caught up. */
-function replicationOf(ways: {
+function replicationOf(hooks: {
   readonly freeze: () => Promise<void>;
   readonly promote: () => Promise<void>;
-}): CutOverPipeline {
+}): PromotionPipeline {
   const checkpoint = { clusterId: 1n, index: 5, term: 1, revision: 9, writer: '', partsDone: 0 };
   const auth = { users: new Map(), roles: new Map(), enabled: false };
   const replication = {
@@ -131,7 +131,7 @@ function replicationOf(ways: {
     silentMs: 0,
     writes: 0,
     readIndex: async () => 5,
-    freeze: ways.freeze,
+    freeze: hooks.freeze,
     storage: {
       state: {
         confirmed: { index: 5, term: 1 },
@@ -139,11 +139,11 @@ function replicationOf(ways: {
       },
     },
     destination: {
-      writer: { checkpoint, consistent: true, promote: ways.promote },
+      writer: { checkpoint, consistent: true, promote: hooks.promote },
       client: highClient(checkpoint),
     },
   };
-  return replication as unknown as CutOverPipeline;
+  return replication as unknown as PromotionPipeline;
 }
 
 test('rechecks users that a delayed request may have changed before writing the promotion record', async () => {
@@ -157,23 +157,23 @@ test('rechecks users that a delayed request may have changed before writing the 
   });
   const { writer, client } = replication.destination;
   const ended = new AbortController();
-  const late = new LateAuth(
+  const late = new AuthRecheck(
     {} as DestinationParts,
     {
       signal: ended.signal,
       onDue: () => undefined,
-    } as unknown as LateAuthOptions,
+    } as unknown as AuthRecheckOptions,
   );
-  late.note('alice');
+  late.schedule('alice');
   const none = async () => [];
   const destination = {
     client: { ...client, userNames: none, roleNames: none },
     writer: { ...writer, unansweredAuth: late.subjects },
-    auth: { held: [], tryAgain: async (subject: string) => done.push(subject) },
+    auth: { held: [], reapply: async (subject: string) => done.push(subject) },
     filter: { renames: false },
   };
   const running = promotionOf({}).run(
-    { ...replication, destination } as unknown as CutOverPipeline,
+    { ...replication, destination } as unknown as PromotionPipeline,
     new AbortController().signal,
   );
   await expect(running).rejects.toThrow('stopped');
@@ -197,11 +197,11 @@ test('does not claim that replication continues if stopped while writing the pro
 test('can be cancelled while it waits for the last entries', async () => {
   const promotion = promotionOf({});
   const freeze = (): Promise<void> => {
-    promotion.callOff();
+    promotion.cancel();
     return new Promise(() => undefined);
   };
   const replication = replicationOf({ freeze, promote: async () => undefined });
-  await expect(promotion.run(replication, promotion.calledOff)).rejects.toMatchObject({
+  await expect(promotion.run(replication, promotion.cancelled)).rejects.toMatchObject({
     code: 'PROMOTE_CALLED_OFF',
   });
   expect(promotion.status.step).toBe('refused');
@@ -209,7 +209,7 @@ test('can be cancelled while it waits for the last entries', async () => {
 
 test('reports both the cancellation and the blockers if cancelled before the source responds', () => {
   const promotion = promotionOf({});
-  promotion.callOff();
+  promotion.cancel();
   expect(promotionText(promotion.status)).toMatch(/PROMOTE_SOURCE_SILENT.*PROMOTE_CALLED_OFF/s);
 });
 
@@ -217,11 +217,11 @@ test('cannot be cancelled once the promotion record is being written', async () 
   const promotion = promotionOf({});
   let isCalledOff: boolean | undefined;
   const promote = async (): Promise<void> => {
-    isCalledOff = promotion.callOff();
+    isCalledOff = promotion.cancel();
     throw new Error('stopped');
   };
   const replication = replicationOf({ freeze: async () => undefined, promote });
-  await expect(promotion.run(replication, promotion.calledOff)).rejects.toThrow('stopped');
+  await expect(promotion.run(replication, promotion.cancelled)).rejects.toThrow('stopped');
   expect(isCalledOff).toBe(false);
 });
 
@@ -246,7 +246,7 @@ test('requires --accept-loss if the source dies before sending entries that it r
   };
   const { signal } = new AbortController();
   await expect(
-    promotionOf({}).run(replication as unknown as CutOverPipeline, signal),
+    promotionOf({}).run(replication as unknown as PromotionPipeline, signal),
   ).rejects.toMatchObject({
     code: 'PROMOTE_SOURCE_SILENT',
   });
@@ -257,7 +257,7 @@ test('after a crash, renews leases before it raises the revision', async () => {
   const held = new Set<bigint>();
   const leases = {
     has: (id: bigint) => held.has(id),
-    isUnseen: () => true,
+    isUnverified: () => true,
     ttlOf: () => 600,
     adopt: (id: bigint) => held.add(id),
     renew: async (ids: readonly bigint[]) => void events.push(`renew ${ids}`),
@@ -274,14 +274,14 @@ test('after a crash, renews leases before it raises the revision', async () => {
   const replication = {
     received: 5,
     committed: 5,
-    giveUp: async () => ({ text: '', missed: 0 }),
+    retire: async () => ({ text: '', missed: 0 }),
     storage: {
       state: {
         confirmed: { index: 5, term: 1 },
         confirmedReader: { leases: () => new Map([[7n, { ttl: 60 }]]) },
       },
     },
-    destination: { client: { ...client, many: client }, leases, filter },
+    destination: { client: { ...client, bulk: client }, leases, filter },
   };
   const promoted = {
     atMs: 1,
@@ -295,7 +295,7 @@ test('after a crash, renews leases before it raises the revision', async () => {
   const found = { clusterId: 1n, index: 5, term: 1, revision: 100, writer: '', partsDone: 0 };
   const { signal } = new AbortController();
   const resumed = promotionOf({}).resume(
-    replication as unknown as CutOverPipeline,
+    replication as unknown as PromotionPipeline,
     { ...found, promoted },
     signal,
   );
@@ -308,7 +308,7 @@ test('restores leases that expired during the downtime before it admits clients'
   const held = new Set<bigint>();
   const leases = {
     has: (id: bigint) => held.has(id),
-    isUnseen: () => true,
+    isUnverified: () => true,
     adopt: (id: bigint) => held.add(id),
     // Only one of the two leases still exists.
     renew: async () => void held.delete(8n),
@@ -322,10 +322,10 @@ test('restores leases that expired during the downtime before it admits clients'
   const replication = {
     received: 5,
     committed: 5,
-    giveUp: async () => ({ text: '', missed: 0 }),
+    retire: async () => ({ text: '', missed: 0 }),
     storage: { state: { confirmed: { index: 5, term: 1 }, confirmedReader: state } },
     destination: {
-      client: { ...nothing, many: nothing },
+      client: { ...emptyClient, bulk: emptyClient },
       leases,
       filter,
     },
@@ -341,7 +341,7 @@ test('restores leases that expired during the downtime before it admits clients'
   };
   const found = { clusterId: 1n, index: 9, term: 1, revision: 100, writer: '', partsDone: 0 };
   const resumed = promotionOf({}).resume(
-    replication as unknown as CutOverPipeline,
+    replication as unknown as PromotionPipeline,
     { ...found, promoted },
     new AbortController().signal,
   );
@@ -354,7 +354,7 @@ test('keeps leases alive while it waits for the source to remove the learner', a
   const replication = {
     received: 5,
     committed: 5,
-    giveUp: async () => {
+    retire: async () => {
       await sleep(50);
       events.push('seat');
       return { text: '', missed: 0 };
@@ -366,12 +366,12 @@ test('keeps leases alive while it waits for the source to remove the learner', a
       },
     },
     destination: {
-      client: { ...nothing, many: nothing },
+      client: { ...emptyClient, bulk: emptyClient },
       filter,
       leases: {
         has: () => true,
         forget: () => undefined,
-        isUnseen: () => false,
+        isUnverified: () => false,
         ttlOf: () => 5,
         renew: async () => void events.push('renewed'),
         pause: () => {
@@ -394,7 +394,7 @@ test('keeps leases alive while it waits for the source to remove the learner', a
   const { signal } = new AbortController();
   const promotion = promotionOf({});
   const resumed = promotion.resume(
-    replication as unknown as CutOverPipeline,
+    replication as unknown as PromotionPipeline,
     { ...found, promoted },
     signal,
   );
@@ -407,7 +407,7 @@ test('warns about leases that expire within --lease-grace, whatever the current 
     freeze: async () => undefined,
     promote: async () => undefined,
   });
-  const there = new Map([
+  const atDestination = new Map([
     [1n, 60],
     [2n, 60],
     [3n, 3_600],
@@ -418,14 +418,14 @@ test('warns about leases that expire within --lease-grace, whatever the current 
     [3n, { ttl: 3_600 }],
   ]);
   Object.assign(replication.storage.state.confirmedReader, { leases: () => leases });
-  Object.assign(replication.destination, { leases: { ttlOf: (id: bigint) => there.get(id) } });
-  const notesOf = async (leaseLimit: number): Promise<string> => {
+  Object.assign(replication.destination, { leases: { ttlOf: (id: bigint) => atDestination.get(id) } });
+  const warningsOf = async (leaseLimit: number): Promise<string> => {
     const request = { dryRun: true, leaseGrace: 30, leaseLimit };
     const promotion = promotionOf(request, { leaseTtlFloor: '10m' });
     await promotion.run(replication, new AbortController().signal);
     return promotion.status.warnings.map(({ text }) => text).join();
   };
-  expect(await notesOf(0)).toContain('2 leases end before --lease-grace is over');
+  expect(await warningsOf(0)).toContain('2 leases end before --lease-grace is over');
   // Recreated leases are kept alive for the grace period.
-  expect(await notesOf(30)).toContain('1 leases end before --lease-grace is over');
+  expect(await warningsOf(30)).toContain('1 leases end before --lease-grace is over');
 });

@@ -1,7 +1,7 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
-import type { CutOverPipeline } from '../../../src/mirror/promote/promotion-pipeline.ts';
-import { Outlook } from '../../../src/mirror/promote/readiness.ts';
+import type { PromotionPipeline } from '../../../src/mirror/promote/promotion-pipeline.ts';
+import { PromotionReadiness } from '../../../src/mirror/promote/readiness.ts';
 
 afterEach(() => {
   vi.useRealTimers();
@@ -10,20 +10,20 @@ afterEach(() => {
 test('counts entries that a returning source commits as late writes, even if they were received earlier', async () => {
   vi.useFakeTimers({ toFake: ['performance'] });
   const { signal } = new AbortController();
-  let isSourceThere = false;
+  let isSourceUp = false;
   const replication = {
     received: 1_000,
     get committed() {
-      return isSourceThere ? 1_000 : 950;
+      return isSourceUp ? 1_000 : 950;
     },
-    readIndex: async () => (isSourceThere ? 1_000 : undefined),
+    readIndex: async () => (isSourceUp ? 1_000 : undefined),
     writesAfter: async (index: number) => 1_000 - index,
     storage: { state: { confirmed: { index: 950, term: 1 }, confirmedReader: { revision: 9 } } },
     destination: { writer: { checkpoint: undefined, consistent: true } },
-  } as unknown as CutOverPipeline;
+  } as unknown as PromotionPipeline;
   const logger = createLogger({ level: 'silent', format: 'json' });
   const context = { config: { checkpointPrefix: '' }, logger };
-  const outlook = new Outlook(context, {
+  const readiness = new PromotionReadiness(context, {
     request: {
       dryRun: false,
       acceptLoss: true,
@@ -36,12 +36,12 @@ test('counts entries that a returning source commits as late writes, even if the
     clusterId: 1n,
     retry: async (_, attempt) => await attempt(),
   });
-  await outlook.ask(replication, signal);
-  isSourceThere = true;
+  await readiness.query(replication, signal);
+  isSourceUp = true;
   vi.advanceTimersByTime(60_000);
-  await outlook.lookAgain(replication, signal);
-  expect(outlook.standing.lateWrites).toBe(50);
-  expect(() => outlook.requireReady()).toThrow(
+  await readiness.recheckSource(replication, signal);
+  expect(readiness.facts.lateWrites).toBe(50);
+  expect(() => readiness.requireReady()).toThrow(
     expect.objectContaining({ code: 'PROMOTE_SOURCE_WRITTEN' }),
   );
 });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { answerOf, promotionText } from '../../../src/cli/promote-report.ts';
+import { statusToReport, promotionText } from '../../../src/cli/promote-report.ts';
 import type { PromotionStatus } from '../../../src/server/promotion/types.ts';
 
 const DONE: PromotionStatus = {
@@ -27,11 +27,11 @@ const BEFORE =
   /^The destination was promoted before, at 2026-01-02T.*: nothing has been replicated since then/;
 
 test('does not claim that nothing is lost if the destination was already promoted', () => {
-  expect(promotionText(answerOf(DONE, {}, false))).toContain('nothing is lost');
+  expect(promotionText(statusToReport(DONE, {}, false))).toContain('nothing is lost');
   const found = [
     // Promoted by another process, or by this one, possibly months ago.
-    answerOf({ ...DONE, promoted_before: true }, {}, false),
-    answerOf(DONE, DONE, false),
+    statusToReport({ ...DONE, promoted_before: true }, {}, false),
+    statusToReport(DONE, DONE, false),
   ];
   for (const status of found) {
     expect(promotionText(status)).toMatch(BEFORE);
@@ -39,12 +39,12 @@ test('does not claim that nothing is lost if the destination was already promote
     // The command may be repeated after its own success.
     expect(status.ready).toBe(true);
   }
-  const lossy = answerOf({ ...DONE, complete: false }, DONE, false);
+  const lossy = statusToReport({ ...DONE, complete: false }, DONE, false);
   expect(promotionText(lossy)).toMatch(/since then\. Writes .* may be missing/);
 });
 
 test('a dry run is not ready if the destination was already promoted', () => {
-  const status = answerOf(DONE, DONE, true);
+  const status = statusToReport(DONE, DONE, true);
   expect(status).toMatchObject({ ready: false, hindrances: [{ code: 'DEST_PROMOTED' }] });
   expect(promotionText(status)).toMatch(BEFORE);
 });
@@ -52,11 +52,11 @@ test('a dry run is not ready if the destination was already promoted', () => {
 test('after a refusal, says that replication continues only if a running instance was asked', () => {
   const { promoted_at, complete, promoted_before, ...rest } = DONE;
   const refused: PromotionStatus = { ...rest, step: 'refused', ready: false };
-  const asked = promotionText(refused, 'http://c:9380');
-  expect(asked).toContain('Not promoted; replication goes on.');
+  const viaInstance = promotionText(refused, 'http://c:9380');
+  expect(viaInstance).toContain('Not promoted; replication goes on.');
   // The report identifies the pair, so that it is not mistaken for another's.
-  expect(asked).toMatch(/asked +http:\/\/c:9380\n +source +cluster a, .*\n +destination +b:2379\n/);
-  const alone = promotionText(refused);
-  expect(alone).toContain('Nothing replicates now');
-  expect(alone).not.toContain('goes on');
+  expect(viaInstance).toMatch(/asked +http:\/\/c:9380\n +source +cluster a, .*\n +destination +b:2379\n/);
+  const standalone = promotionText(refused);
+  expect(standalone).toContain('Nothing replicates now');
+  expect(standalone).not.toContain('goes on');
 });

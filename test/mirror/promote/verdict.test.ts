@@ -5,11 +5,11 @@ import {
   revisionTarget,
   unapplied,
 } from '../../../src/mirror/promote/revisions.ts';
-import { judge } from '../../../src/mirror/promote/verdict.ts';
+import { evaluatePromotion } from '../../../src/mirror/promote/verdict.ts';
 import type {
   PromotionRequest,
   RevisionWork,
-  Standing,
+  PromotionFacts,
 } from '../../../src/server/promotion/types.ts';
 
 const request: PromotionRequest = {
@@ -21,12 +21,12 @@ const request: PromotionRequest = {
   leaseGrace: 0,
   leaseLimit: 30,
 };
-const fine: Standing = {
+const HEALTHY: PromotionFacts = {
   isSourceAnswering: true,
   isWriting: true,
   lateWrites: 0,
   silentMs: 10,
-  sinceLevelMs: 10,
+  msSinceCaughtUp: 10,
   sourceCommitted: 100,
   received: 100,
   committed: 100,
@@ -35,7 +35,7 @@ const fine: Standing = {
   confirmed: 100,
   revision: 50,
   destinationRevision: 51,
-  isWhole: true,
+  isConsistent: true,
   differences: undefined,
   held: [],
   leasesRaised: 0,
@@ -48,24 +48,24 @@ function work(revisionSeconds: number, keySeconds: number): RevisionWork {
   return {
     revisions: revisionSeconds * rates.revisions,
     keys: keySeconds * rates.keys,
-    isPastKept: false,
+    hasOldRevisions: false,
     rates,
   };
 }
 
-function codes(standing: Partial<Standing>, asked: Partial<PromotionRequest> = {}) {
-  const { ready, hindrances } = judge({ ...fine, ...standing }, { ...request, ...asked });
+function codes(facts: Partial<PromotionFacts>, overrides: Partial<PromotionRequest> = {}) {
+  const { ready, hindrances } = evaluatePromotion({ ...HEALTHY, ...facts }, { ...request, ...overrides });
   expect(ready).toBe(hindrances.length === 0);
   return hindrances.map(({ code }) => code);
 }
 
-function notes(standing: Partial<Standing>, asked: Partial<PromotionRequest> = {}): string {
-  const { warnings } = judge({ ...fine, ...standing }, { ...request, ...asked });
+function warningsOf(facts: Partial<PromotionFacts>, overrides: Partial<PromotionRequest> = {}): string {
+  const { warnings } = evaluatePromotion({ ...HEALTHY, ...facts }, { ...request, ...overrides });
   return warnings.map(({ code = '', text }) => `${code} ${text}`).join('\n');
 }
 
 describe('the verdict', () => {
-  test.each<[string, Partial<Standing>, Partial<PromotionRequest>, string[]]>([
+  test.each<[string, Partial<PromotionFacts>, Partial<PromotionRequest>, string[]]>([
     ['is ready when everything is in order', {}, {}, []],
     ['blocks on a dead source', { isSourceAnswering: false }, {}, ['PROMOTE_SOURCE_SILENT']],
     ['allows a dead source with --accept-loss', { isSourceAnswering: false }, { acceptLoss: true }, []],
@@ -88,7 +88,7 @@ describe('the verdict', () => {
     ['allows writes to the source with --accept-loss', { lateWrites: 1 }, { acceptLoss: true }, []],
     [
       'blocks on a partly loaded snapshot even with --accept-loss',
-      { isWhole: false },
+      { isConsistent: false },
       { acceptLoss: true },
       ['PROMOTE_INCONSISTENT'],
     ],
@@ -99,12 +99,12 @@ describe('the verdict', () => {
     ['ignores the limit if no bump was requested', { work: work(3_600, 0) }, {}, []],
     [
       'lists all blockers together',
-      { isSourceAnswering: false, lateWrites: 1, isWhole: false },
+      { isSourceAnswering: false, lateWrites: 1, isConsistent: false },
       {},
       ['PROMOTE_INCONSISTENT', 'PROMOTE_SOURCE_SILENT', 'PROMOTE_SOURCE_WRITTEN'],
     ],
-  ])('%s', (_, standing, asked, expected) => {
-    expect(codes(standing, asked)).toEqual(expected);
+  ])('%s', (_, facts, overrides, expected) => {
+    expect(codes(facts, overrides)).toEqual(expected);
   });
 
   test.each([
@@ -112,24 +112,24 @@ describe('the verdict', () => {
     [4_000, ['a\n', 'b'.repeat(300)], `(4,000 writes, the last to "a\\x0a", "${'b'.repeat(80)}")`],
     [2, [], '(2 writes)'],
   ])('reports %i late writes and names the keys %j, to help find the client', (lateWrites, lateKeys, words) => {
-    const [found] = judge(
-      { ...fine, lateWrites, lateKeys: lateKeys.map(utf8ToByteString) },
+    const [found] = evaluatePromotion(
+      { ...HEALTHY, lateWrites, lateKeys: lateKeys.map(utf8ToByteString) },
       request,
     ).hindrances;
     expect(found?.text).toContain(words);
   });
 
   test('assumes one revision for each committed entry that never arrived', () => {
-    const dead = { ...fine, isSourceAnswering: false, received: 107, sourceCommitted: 500_100 };
+    const dead = { ...HEALTHY, isSourceAnswering: false, received: 107, sourceCommitted: 500_100 };
     expect(highestRevision(dead)).toBe(500_050);
     // The third transaction of ZooKeeper's next leader.
     expect(highestRevision({ ...dead, sourceCommitted: 2 ** 32 + 3 })).toBe(60);
   });
 
   test('assumes one revision for each entry not known to be committed, and names them', () => {
-    const dead = { ...fine, isSourceAnswering: false, sinceLevelMs: 4_000, received: 107 };
+    const dead = { ...HEALTHY, isSourceAnswering: false, msSinceCaughtUp: 4_000, received: 107 };
     expect([unapplied(dead), highestRevision(dead)]).toEqual([7, 57]);
-    const text = notes(dead, { acceptLoss: true });
+    const text = warningsOf(dead, { acceptLoss: true });
     expect(text).toContain('entries 101 to 107');
     expect(text).toContain('4 s ago');
   });
@@ -138,80 +138,80 @@ describe('the verdict', () => {
     const other = { isSourceAnswering: false, diverged: 'entry 5 differs from ours' };
     expect(codes(other)).toEqual(['SOURCE_HISTORY_DIVERGED']);
     expect(codes(other, { acceptLoss: true })).toEqual([]);
-    const text = notes(other, { acceptLoss: true });
+    const text = warningsOf(other, { acceptLoss: true });
     expect(text).toContain('entry 5 differs from ours');
     expect(text).toContain('at its revision 50');
   });
 
   test('counts entries received after replication ended as unapplied', () => {
-    const live = { ...fine, received: 110, committed: 110, endedAt: 104 };
+    const live = { ...HEALTHY, received: 110, committed: 110, endedAt: 104 };
     expect([unapplied(live), highestRevision(live)]).toEqual([6, 56]);
-    expect(notes(live, { acceptLoss: true })).toContain('entries 105 to 110');
+    expect(warningsOf(live, { acceptLoss: true })).toContain('entries 105 to 110');
   });
 
   test('reports writes that arrived before the learner was removed', () => {
-    expect(notes({ missed: 0 })).toBe('');
-    expect(notes({ missed: 3 })).toContain('3 more writes');
+    expect(warningsOf({ missed: 0 })).toBe('');
+    expect(warningsOf({ missed: 3 })).toContain('3 more writes');
   });
 
   test('raises a low revision if that is quick, and otherwise says who is affected and what to do', () => {
     const low = { destinationRevision: 50, work: work(3, 1) };
-    expect(notes({ destinationRevision: 51 })).toBe('');
-    expect(notes(low, { bumpLimit: 4 })).toMatch(
+    expect(warningsOf({ destinationRevision: 51 })).toBe('');
+    expect(warningsOf(low, { bumpLimit: 4 })).toMatch(
       / 30,000 revisions .* 1,000 keys once more, in some 4 s/,
     );
-    const left = notes(low, { bumpLimit: 3 });
-    expect(left).toMatch(/^DEST_REVISION_LOW .* 50, is not above the source's, 50: .*Kubernetes/);
-    expect(left).toContain('--bump-limit=8');
-    expect(left).toContain('restart all clients that keep revisions');
+    const overLimit = warningsOf(low, { bumpLimit: 3 });
+    expect(overLimit).toMatch(/^DEST_REVISION_LOW .* 50, is not above the source's, 50: .*Kubernetes/);
+    expect(overLimit).toContain('--bump-limit=8');
+    expect(overLimit).toContain('restart all clients that keep revisions');
     // So little work is always done, whatever rates were measured.
     const few = { ...work(0.1, 1), rates: { revisions: 1, keys: 1 } };
-    expect(notes({ ...low, work: few })).toContain('are written before clients come');
+    expect(warningsOf({ ...low, work: few })).toContain('are written before clients come');
     // The bump is disabled, so nothing was measured.
-    expect(notes({ destinationRevision: 50 }, { bumpLimit: 0 })).toContain('--bump-limit=0');
+    expect(warningsOf({ destinationRevision: 50 }, { bumpLimit: 0 })).toContain('--bump-limit=0');
     const ended = { ...low, endedAt: 100 };
-    expect(notes({ ...ended, isRaised: false })).toContain('What to do: restart all clients');
-    expect(notes({ ...ended, isRaised: true, destinationRevision: 900 })).toBe('');
+    expect(warningsOf({ ...ended, isRaised: false })).toContain('What to do: restart all clients');
+    expect(warningsOf({ ...ended, isRaised: true, destinationRevision: 900 })).toBe('');
   });
 
   test('rewrites or reports old keys at a destination whose revision is already high', () => {
     const lifted = { destinationRevision: 1e12, work: work(0, 6) };
-    expect(notes(lifted, { bumpLimit: 7 })).toMatch(/ 0 revisions .* 6,000 keys once more/);
-    expect(notes(lifted, { bumpLimit: 2 })).toMatch(/^DEST_REVISION_LOW up to 6,000 keys/);
-    expect(notes({ ...lifted, work: work(0, 0) })).toBe('');
+    expect(warningsOf(lifted, { bumpLimit: 7 })).toMatch(/ 0 revisions .* 6,000 keys once more/);
+    expect(warningsOf(lifted, { bumpLimit: 2 })).toMatch(/^DEST_REVISION_LOW up to 6,000 keys/);
+    expect(warningsOf({ ...lifted, work: work(0, 0) })).toBe('');
   });
 
   test('estimates the time for leases once rates are measured, and how many fit in the limit', () => {
     const raised = { leasesRaised: 30_000 };
-    expect(notes(raised)).toMatch(/30,000 leases .* as many as can be done in 30 s/);
+    expect(warningsOf(raised)).toMatch(/30,000 leases .* as many as can be done in 30 s/);
     const rates = { revisions: 9_000, keys: 90_000 };
-    expect(notes({ ...raised, rates })).toMatch(/come, in some 10 s$/);
-    expect(notes({ ...raised, rates }, { leaseLimit: 5 })).toMatch(/some 15,000 of them within/);
+    expect(warningsOf({ ...raised, rates })).toMatch(/come, in some 10 s$/);
+    expect(warningsOf({ ...raised, rates }, { leaseLimit: 5 })).toMatch(/some 15,000 of them within/);
   });
 
   test('without permission to compact, still makes a small bump and says what root must do', () => {
     const low = { destinationRevision: 50, mayCompact: false };
     const few = work(0.1, 1);
-    expect(notes({ ...low, work: few })).toMatch(
+    expect(warningsOf({ ...low, work: few })).toMatch(
       /are written .*\nDEST_PERMISSION .*etcdctl compact/,
     );
     const many = { ...few, keys: 60_000, rates: undefined };
-    expect(notes({ ...low, work: many })).toMatch(
+    expect(warningsOf({ ...low, work: many })).toMatch(
       /^DEST_REVISION_LOW .*grant our user the role root/,
     );
   });
 
   test('skips the revisions that a dead source may have issued but never sent', () => {
-    expect(revisionTarget(fine, request)).toBe(50);
-    const dead = { ...fine, isSourceAnswering: false };
+    expect(revisionTarget(HEALTHY, request)).toBe(50);
+    const dead = { ...HEALTHY, isSourceAnswering: false };
     expect(revisionTarget(dead, request)).toBe(1_050);
-    const written = { ...dead, sourceRate: 200, sinceLevelMs: 10_000 };
+    const written = { ...dead, sourceRate: 200, msSinceCaughtUp: 10_000 };
     expect(revisionTarget(written, request)).toBe(3_050);
-    const long = { ...written, sinceLevelMs: 3_600_000 };
+    const long = { ...written, msSinceCaughtUp: 3_600_000 };
     expect(revisionTarget(long, request)).toBe(20_050);
     const raised = { ...long, endedAt: 100, isRaised: true, destinationRevision: 20_060 };
-    expect(notes(raised, { acceptLoss: true })).toContain('revisions up to some 721,050');
-    expect(notes({ ...raised, destinationRevision: 1e12 }, { acceptLoss: true })).not.toContain(
+    expect(warningsOf(raised, { acceptLoss: true })).toContain('revisions up to some 721,050');
+    expect(warningsOf({ ...raised, destinationRevision: 1e12 }, { acceptLoss: true })).not.toContain(
       '721',
     );
     expect(revisionTarget(dead, { ...request, bumpMargin: 1_000_000 })).toBe(1_000_050);
@@ -219,6 +219,6 @@ describe('the verdict', () => {
 
   test('lists held auth changes with their codes', () => {
     const held = [{ code: 'AUTH_HELD' as const, what: 'auth enable: no user' }];
-    expect(notes({ held })).toBe('AUTH_HELD auth enable: no user');
+    expect(warningsOf({ held })).toBe('AUTH_HELD auth enable: no user');
   });
 });

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { toLong } from '../../../src/etcd/client/int64.ts';
-import { grantedMs } from '../../../src/mirror/promote/witness.ts';
+import { witnessGrantedAtMs } from '../../../src/mirror/promote/witness.ts';
 
 /**
  * Estimates the grant time of a lease granted at time 0, using a clock that advances with each
@@ -10,11 +10,11 @@ function witnessAt(nowMs: number, ttl: number) {
   let atMs = nowMs;
   const leaseTimeToLive = async () => {
     atMs += 70;
-    const left = toLong(BigInt(Math.max(-1, Math.floor(ttl - atMs / 1_000))));
-    return { TTL: left, grantedTTL: toLong(BigInt(ttl)), keys: [] } as never;
+    const remaining = toLong(BigInt(Math.max(-1, Math.floor(ttl - atMs / 1_000))));
+    return { TTL: remaining, grantedTTL: toLong(BigInt(ttl)), keys: [] } as never;
   };
   const client = { leaseTimeToLive, leaseGrant: () => Promise.reject(new Error('unexpected lease grant')) };
-  return grantedMs(client, 7n, () => atMs, new AbortController().signal);
+  return witnessGrantedAtMs(client, 7n, () => atMs, new AbortController().signal);
 }
 
 test('derives the grant time from an unrefreshed lease and never overestimates it', async () => {

@@ -30,7 +30,7 @@ const KINDS: Readonly<
 };
 
 /** A source, an etcd-syncer process that follows it, and the destination. */
-class Followed implements AsyncDisposable {
+class Fixture implements AsyncDisposable {
   readonly registry: Registry;
   readonly syncer: Syncer;
   readonly #destination: EtcdCluster;
@@ -43,19 +43,19 @@ class Followed implements AsyncDisposable {
     this.client = new Etcd3({ hosts: destination.endpoints });
   }
 
-  static async start(open: () => Promise<Registry>): Promise<Followed> {
+  static async start(open: () => Promise<Registry>): Promise<Fixture> {
     const [registry, destination] = await Promise.all([
       open(),
       EtcdCluster.start({ programs: release }),
     ]);
     const endpoints = `--dest-endpoints=${destination.endpoints.join(',')}`;
     const syncer = await Syncer.create([...registry.flags, endpoints]);
-    const followed = new Followed(registry, syncer, destination);
+    const fixture = new Fixture(registry, syncer, destination);
     await until(async () => {
       await registry.prepare(syncer);
       return true;
     }, 'the source to be prepared for replication');
-    return followed;
+    return fixture;
   }
 
   /** Returns the destination's keys, without etcd-syncer's own. */
@@ -84,7 +84,7 @@ class Followed implements AsyncDisposable {
     this.#destination.members[0]?.signal(signal);
   }
 
-  async holds(keys: Readonly<Record<string, string>>): Promise<void> {
+  async expectKeys(keys: Readonly<Record<string, string>>): Promise<void> {
     await until(async () => {
       expect(await this.keys()).toEqual(keys);
       return true;
@@ -110,12 +110,12 @@ for (const [kind, [open, missing]] of Object.entries(KINDS)) {
   test
     .skipIf(missing !== undefined)
     .concurrent(`a ${kind} source never stalls silently`, async () => {
-      await using followed = await Followed.start(open);
-      const { registry, syncer } = followed;
+      await using fixture = await Fixture.start(open);
+      const { registry, syncer } = fixture;
       await registry.set('/key', '1');
       syncer.start();
       await syncer.caughtUp();
-      followed.signalDestination('SIGSTOP');
+      fixture.signalDestination('SIGSTOP');
       await registry.set('/key', '2');
       await syncer.until(({ phase }) => phase === 'stalled');
       expect(await syncer.status()).toMatchObject({
@@ -128,8 +128,8 @@ for (const [kind, [open, missing]] of Object.entries(KINDS)) {
         () => /REPLICATION_STALLED.*DEST_UNREACHABLE/.test(syncer.output),
         'the log line',
       );
-      followed.signalDestination('SIGCONT');
-      await followed.holds({ '/key': '2' });
+      fixture.signalDestination('SIGCONT');
+      await fixture.expectKeys({ '/key': '2' });
       await syncer.caughtUp();
       expect(await syncer.code('/readyz')).toBe(200);
     });
@@ -137,24 +137,24 @@ for (const [kind, [open, missing]] of Object.entries(KINDS)) {
 
 function contract(open: () => Promise<Registry>, kind: string): void {
   test('is replicated completely, including earlier writes and changes during downtime', async () => {
-    await using followed = await Followed.start(open);
-    const { registry, syncer } = followed;
+    await using fixture = await Fixture.start(open);
+    const { registry, syncer } = fixture;
     await registry.set('/before', '1');
     await registry.set('/goes', '1');
     syncer.start();
     await syncer.caughtUp();
     await registry.set('/after', '2');
-    await followed.holds({ '/before': '1', '/goes': '1', '/after': '2' });
+    await fixture.expectKeys({ '/before': '1', '/goes': '1', '/after': '2' });
     await syncer.kill('SIGKILL');
     await registry.remove('/goes');
     await registry.set('/before', '3');
     syncer.start();
-    await followed.holds({ '/before': '3', '/after': '2' });
+    await fixture.expectKeys({ '/before': '3', '/after': '2' });
   });
 
   test('never appears at the destination in a state that it was not in', async () => {
-    await using followed = await Followed.start(open);
-    const { registry, syncer, client } = followed;
+    await using fixture = await Fixture.start(open);
+    const { registry, syncer, client } = fixture;
     await registry.set('/first', '0');
     await registry.set('/second', '0');
     syncer.start();
@@ -185,24 +185,24 @@ function contract(open: () => Promise<Registry>, kind: string): void {
   });
 
   test('replicates keys that live as long as their owners', async () => {
-    await using followed = await Followed.start(open);
-    const { registry, syncer } = followed;
+    await using fixture = await Fixture.start(open);
+    const { registry, syncer } = fixture;
     const [stays, leaves] = [
       await registry.own('/stays', 'here'),
       await registry.own('/leaves', 'here'),
     ];
     syncer.start();
-    await followed.holds({ '/stays': 'here', '/leaves': 'here' });
+    await fixture.expectKeys({ '/stays': 'here', '/leaves': 'here' });
     await syncer.caughtUp();
     await leaves.leave();
-    await followed.holds({ '/stays': 'here' });
+    await fixture.expectKeys({ '/stays': 'here' });
     await stays.leave();
-    await followed.holds({});
+    await fixture.expectKeys({});
   });
 
   test('loses no keys while it is down, and is followed again when it returns', async () => {
-    await using followed = await Followed.start(open);
-    const { registry, syncer } = followed;
+    await using fixture = await Fixture.start(open);
+    const { registry, syncer } = fixture;
     await registry.set('/kept', '1');
     syncer.start();
     await syncer.caughtUp();
@@ -212,32 +212,32 @@ function contract(open: () => Promise<Registry>, kind: string): void {
     // A process that starts while the source is down has seen no keys, and must not delete any.
     syncer.start();
     await syncer.until(({ last_errors }) => last_errors.length > 0);
-    expect(await followed.keys()).toEqual({ '/kept': '1' });
+    expect(await fixture.keys()).toEqual({ '/kept': '1' });
     await registry.start();
     await registry.set('/new', '2');
-    await followed.holds({ '/kept': '1', '/new': '2' });
+    await fixture.expectKeys({ '/kept': '1', '/new': '2' });
   });
 
   test('stops replication if its history diverges', async () => {
-    await using followed = await Followed.start(open);
-    const { registry, syncer } = followed;
+    await using fixture = await Fixture.start(open);
+    const { registry, syncer } = fixture;
     await registry.set('/before', '1');
     await registry.stop();
     registry.backUp();
     await registry.start();
     syncer.start();
     for (let i = 0; i < 20; i += 1) await registry.set('/lost', String(i));
-    await followed.holds({ '/before': '1', '/lost': '19' });
+    await fixture.expectKeys({ '/before': '1', '/lost': '19' });
     await registry.stop();
     registry.restore();
     await registry.start();
     for (let i = 0; i < 30; i += 1) await registry.set('/other', String(i));
     expect(await syncer.exited()).toBe(3);
     expect(syncer.output).toContain('SOURCE_HISTORY_DIVERGED');
-    expect(await followed.keys()).toEqual({ '/before': '1', '/lost': '19' });
+    expect(await fixture.keys()).toEqual({ '/before': '1', '/lost': '19' });
     // The standby may hold the better copy, so it can still be promoted.
-    const { code, output } = await followed.promote();
+    const { code, output } = await fixture.promote();
     expect(code, output).toBe(0);
-    expect(await followed.keys()).toEqual({ '/before': '1', '/lost': '19' });
+    expect(await fixture.keys()).toEqual({ '/before': '1', '/lost': '19' });
   });
 }

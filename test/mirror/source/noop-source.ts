@@ -1,13 +1,13 @@
 import type { SyncerError } from '../../../src/base/errors/errors.ts';
 import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
 import type { StateReader } from '../../../src/base/model/changes.ts';
-import type { Position, Step } from '../../../src/base/model/position.ts';
+import type { Position, SourceEntry } from '../../../src/base/model/position.ts';
 import { WriteTxn } from '../../../src/base/model/write-txn.ts';
 import type {
   SourceConsumer,
   SourceStats,
   SourceStream,
-  Steps,
+  SourceEntries,
 } from '../../../src/mirror/source/stream.ts';
 import { EMPTY_STATUS } from '../../../src/server/status/status-of.ts';
 
@@ -21,15 +21,15 @@ export class NoopSource implements SourceStream {
   readonly identity = { kind: 'watch', clusterId: NOOP_CLUSTER } as const;
   readonly contact = { silentMs: 0 };
   readonly incomingSnapshot = undefined;
-  readonly steps: Steps;
-  readonly #log: Step[] = [];
+  readonly entries: SourceEntries;
+  readonly #log: SourceEntry[] = [];
   readonly #context: SourceConsumer;
   isStopped = false;
   nextIndex = 1;
 
   constructor(state: StateReader, context: SourceConsumer) {
     this.#context = context;
-    this.steps = {
+    this.entries = {
       read: async (from, to) => this.#log.filter(({ index }) => index >= from && index <= to),
       decide: ({ data }) => {
         const [key = '', value = ''] = Buffer.from(data).toString().split('=');
@@ -46,7 +46,7 @@ export class NoopSource implements SourceStream {
       this.nextIndex += 1;
     }
     this.#context.onCommitted(this.committed);
-    this.#context.onStand();
+    this.#context.onSourceProgress();
   }
 
   fail(error: SyncerError): void {
@@ -70,7 +70,7 @@ export class NoopSource implements SourceStream {
   }
 
   get progress(): SourceStream['progress'] {
-    return { index: this.committed, isMissing: false, sinceLevelMs: 0, rate: 0 };
+    return { index: this.committed, isMissing: false, msSinceCaughtUp: 0, rate: 0 };
   }
 
   holds({ index }: Position): boolean {

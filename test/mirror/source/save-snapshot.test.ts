@@ -30,8 +30,8 @@ function memberWith(parts: readonly Buffer[], last: 'end' | 'silence' | 'failure
   return { client, wasCancelled: () => isCancelled };
 }
 
-const part = (text: string, left: number): Buffer =>
-  Buffer.concat([field(2, left), field(3, text)]);
+const part = (text: string, remaining: number): Buffer =>
+  Buffer.concat([field(2, remaining), field(3, text)]);
 
 /** Reports the bytes in use of a database with a 100 MiB quota, one value for each poll. */
 function sizesOf(...used: number[]) {
@@ -47,16 +47,16 @@ describe('a snapshot requested from the source', () => {
   test('is saved as it arrives, with progress reports', async () => {
     using folder = new Folder();
     const { client } = memberWith([part('data', 6), part('base', 2), part('!!', 0)], 'end');
-    const told: number[][] = [];
+    const reports: number[][] = [];
     const file = await saveSnapshot({
       client,
       sizes: sizesOf(MIB),
       dir: folder.path('snapshot'),
-      onProgress: (...progress) => told.push(progress),
+      onProgress: (...progress) => reports.push(progress),
       signal: new AbortController().signal,
     });
     expect(readFileSync(file, 'utf8')).toBe('database!!');
-    expect(told).toEqual([
+    expect(reports).toEqual([
       [4, 10],
       [8, 10],
       [10, 10],

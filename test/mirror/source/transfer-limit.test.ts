@@ -2,9 +2,9 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   BYTES_PER_WRITE,
-  judgeTransfer,
+  transferAbortReason,
   type TransferSample,
-  unseenSample,
+  estimatedSample,
 } from '../../../src/mirror/source/transfer-limit.ts';
 
 const MB = 1_000_000;
@@ -38,7 +38,7 @@ function transfer({ quota, used, file = used, growth, link }: Source) {
         quotaBytes: quota === undefined ? undefined : quota * MB,
       },
     });
-    const reason = judgeTransfer(samples, second * 1_000);
+    const reason = transferAbortReason(samples, second * 1_000);
     if (reason !== undefined) return { second, usedBytes, reason };
   }
   return undefined;
@@ -65,8 +65,8 @@ test('counts the free pages of a previously grown file as room', () => {
 test('uses the file size if the file grows despite free pages', () => {
   const size = (bytes: number) => ({ usedBytes: bytes / 2, bytes, quotaBytes: 200 * MB });
   const sample = (atMs: number, bytes: number) => ({ atMs, receivedBytes: 1, size: size(bytes) });
-  expect(judgeTransfer([sample(0, 180 * MB), sample(1_000, 186 * MB)], 1_000)).toBeDefined();
-  expect(judgeTransfer([sample(0, 180 * MB), sample(1_000, 180 * MB)], 1_000)).toBeUndefined();
+  expect(transferAbortReason([sample(0, 180 * MB), sample(1_000, 186 * MB)], 1_000)).toBeDefined();
+  expect(transferAbortReason([sample(0, 180 * MB), sample(1_000, 180 * MB)], 1_000)).toBeUndefined();
 });
 
 test("assumes etcd's default quota if none is known, or more if the database exceeds it", () => {
@@ -86,13 +86,13 @@ test('extrapolates the growth of a member that stops responding', () => {
     receivedBytes: 900 * second * MB,
     size: size(500 + 10 * second),
   }));
-  expect(judgeTransfer(samples, 10_000)).toBeUndefined();
-  expect(judgeTransfer(samples, 45_000)).toBeDefined();
+  expect(transferAbortReason(samples, 10_000)).toBeUndefined();
+  expect(transferAbortReason(samples, 45_000)).toBeDefined();
 });
 
 test('estimates growth from the number of writes if the size cannot be read', () => {
   const after = (writes: number) =>
-    judgeTransfer([unseenSample(0, 0, 0), unseenSample(600_000, 1, writes)], 600_000);
+    transferAbortReason([estimatedSample(0, 0, 0), estimatedSample(600_000, 1, writes)], 600_000);
   expect(after(10_000)).toBeUndefined();
   expect(after((512 * 1024 * 1024) / BYTES_PER_WRITE)).toBeDefined();
 });

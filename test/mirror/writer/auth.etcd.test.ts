@@ -9,7 +9,7 @@ import { utf8ToByteString as bytes, toByteString } from '../../../src/base/model
 import type { AuthMutation, AuthState, Change, User } from '../../../src/base/model/changes.ts';
 import { TlsSource } from '../../../src/base/tls/tls.ts';
 import { readAuth, toPermissions } from '../../../src/etcd/client/read-auth.ts';
-import { grantTheSame } from '../../../src/mirror/writer/auth/role-permissions.ts';
+import { grantSameAccess } from '../../../src/mirror/writer/auth/role-permissions.ts';
 import { settleHeld } from '../../../src/mirror/writer/auth/settle-held.ts';
 import { Authority, CertificateFolder } from '../../kit/certs.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
@@ -250,12 +250,12 @@ describe('credentials', () => {
     await using cluster = await EtcdCluster.start({ programs: release });
     await using rig = new Rig({ endpoints: cluster.endpoints, user: 'root', password: 'ours' });
     await rig.start();
-    const noText = toByteString(Uint8Array.of(0x75, 0xff, 0xfe));
+    const invalidUtf8 = toByteString(Uint8Array.of(0x75, 0xff, 0xfe));
     await writeAll(rig, [
       ...SETUP,
-      { kind: 'user-add', user: { ...user('x'), name: noText } },
-      { kind: 'role-add', name: noText },
-      { kind: 'user-grant-role', user: bytes('alice'), role: noText },
+      { kind: 'user-add', user: { ...user('x'), name: invalidUtf8 } },
+      { kind: 'role-add', name: invalidUtf8 },
+      { kind: 'user-grant-role', user: bytes('alice'), role: invalidUtf8 },
       { kind: 'user-add', user: user('bob') },
     ]);
     expect(await rig.client.userRoles(bytes('alice'))).toEqual(['reader']);
@@ -277,8 +277,8 @@ describe('credentials', () => {
     client.roleNames = async () => roles;
     await cluster.etcdctl(['user', 'delete', 'alice']);
     await cluster.etcdctl(['role', 'delete', 'reader']);
-    const there = await readAuth(client);
-    expect([[...there.users.keys()], [...there.roles.keys()]]).toEqual([['root'], ['root']]);
+    const actual = await readAuth(client);
+    expect([[...actual.users.keys()], [...actual.roles.keys()]]).toEqual([['root'], ['root']]);
   });
 
   test('leaves kept users unchanged', async () => {
@@ -443,7 +443,7 @@ describe('credentials', () => {
     // A change by another client is detected and undone.
     await cluster.etcdctl(['role', 'revoke-permission', 'r', 'a', 'd']);
     await rig.write(changes.at(-1) ?? []);
-    expect(grantTheSame(await readBack(), wanted ?? [])).toBe(true);
+    expect(grantSameAccess(await readBack(), wanted ?? [])).toBe(true);
     expect(rig.auth.held).toMatchObject([
       { subject: 'role:r', what: expect.stringContaining('another order') },
     ]);

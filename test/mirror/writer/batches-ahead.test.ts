@@ -4,7 +4,7 @@ import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { createLogger } from '../../../src/base/logger.ts';
 import { type ByteString, utf8ToByteString as bytes } from '../../../src/base/model/bytes.ts';
 import { txnLimits } from '../../../src/config/txn-limits.ts';
-import { BatchesAhead } from '../../../src/mirror/writer/batches-ahead.ts';
+import { PipelinedBatches } from '../../../src/mirror/writer/batches-ahead.ts';
 import { GuardedCommits } from '../../../src/mirror/writer/guarded-commits.ts';
 import type { KeyOp } from '../../../src/mirror/writer/planner/key-op.ts';
 import { CHECKPOINT_KEY, FakeDestination, type Fate } from './fake-destination.ts';
@@ -52,18 +52,18 @@ describe('pipelined batches', () => {
         const destination = new FakeDestination();
         const commits = await claimed(destination);
         destination.fates = fates;
-        const ahead = new BatchesAhead(commits, signal);
+        const ahead = new PipelinedBatches(commits, signal);
         const values = Array.from({ length: 12 }, (_, i) => String(i));
         for (const [i, value] of values.entries()) {
           await ahead.send({ checkpoint: CHECKPOINT, ops: put(value) });
           if (settleAfter[i] === true) {
-            await ahead.settle();
+            await ahead.drain();
             expect(destination.done).toEqual(values.slice(0, i + 1));
           }
         }
-        await ahead.settle();
+        await ahead.drain();
         expect(destination.done).toEqual(values);
-        expect(commits.underWay).toBe(0);
+        expect(commits.inFlight).toBe(0);
       }),
       { numRuns: 40 },
     );
@@ -72,28 +72,28 @@ describe('pipelined batches', () => {
   test('are in flight concurrently', async () => {
     const destination = new FakeDestination();
     const commits = await claimed(destination);
-    const ahead = new BatchesAhead(commits, signal);
-    let most = 0;
+    const ahead = new PipelinedBatches(commits, signal);
+    let maxInFlight = 0;
     for (let i = 0; i < 20; i += 1) {
       await ahead.send({ checkpoint: CHECKPOINT, ops: put(String(i)) });
-      most = Math.max(most, commits.underWay);
+      maxInFlight = Math.max(maxInFlight, commits.inFlight);
       // The first is sent alone to measure the response time. The later ones are answered slowly.
       destination.fates = i === 0 ? [] : ['overtaken'];
-      if (i === 0) await ahead.settle();
+      if (i === 0) await ahead.drain();
     }
-    await ahead.settle();
-    expect(most).toBeGreaterThan(1);
+    await ahead.drain();
+    expect(maxInFlight).toBeGreaterThan(1);
   });
 
   test('fail all later send and settle calls after a permanent error', async () => {
     const destination = new FakeDestination();
     const commits = await claimed(destination);
-    const ahead = new BatchesAhead(commits, signal);
+    const ahead = new PipelinedBatches(commits, signal);
     destination.txn = () => Promise.reject(new SyncerError('DEST_UNAUTHORISED', 'no right'));
     await ahead.send({ checkpoint: CHECKPOINT, ops: put('1') });
     const refused = { code: 'DEST_UNAUTHORISED' };
-    await expect(ahead.settle()).rejects.toMatchObject(refused);
-    const behind = ahead.send({ checkpoint: CHECKPOINT, ops: put('2') });
-    await expect(behind).rejects.toMatchObject(refused);
+    await expect(ahead.drain()).rejects.toMatchObject(refused);
+    const next = ahead.send({ checkpoint: CHECKPOINT, ops: put('2') });
+    await expect(next).rejects.toMatchObject(refused);
   });
 });

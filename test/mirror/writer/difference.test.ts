@@ -7,11 +7,11 @@ import type { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js
 import { targetPages } from '../../../src/mirror/writer/key-pages.ts';
 import { difference } from '../../../src/mirror/writer/planner/difference.ts';
 import type { KeyOp } from '../../../src/mirror/writer/planner/key-op.ts';
-import type { HeldKey, KeyPage } from '../../../src/mirror/writer/planner/page-cursor.ts';
+import type { KeyContent, KeyPage } from '../../../src/mirror/writer/planner/page-cursor.ts';
 import { statePages } from '../../../src/mirror/writer/state-pages.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
 
-type Keys = Map<ByteString, HeldKey>;
+type Keys = Map<ByteString, KeyContent>;
 
 const KEYS = ['\0', 'a', 'a\0', 'a\xff', 'aa', 'b', 'b\x80', 'c', 'd', '\xff', '\xff\xff'];
 const NONE = '' as ByteString;
@@ -233,11 +233,11 @@ test.each(FILTERS)('pages through the state and the destination: %s', async (_, 
       for (const [, { value, lease }] of wanted)
         expect(lease).toBe(value.length % 2 === 0 ? 7n : 0n);
 
-      const there = [...new Set([...expected, ...(names as ByteString[])])];
-      const targets = there.filter(key => filter.isTarget(key) && key > after).sort();
+      const atDestination = [...new Set([...expected, ...(names as ByteString[])])];
+      const targets = atDestination.filter(key => filter.isTarget(key) && key > after).sort();
       const found: ByteString[] = [];
       const pages = targetPages({
-        client: serverOf(there),
+        client: serverOf(atDestination),
         filter,
         after,
         keysOnly: false,
@@ -264,7 +264,7 @@ test('limits the page size and loses no keys between pages', async () => {
   }
   expect(found).toEqual(wanted);
   expect(Math.max(...lengths)).toBeLessThanOrEqual(2_000);
-  const there: string[] = [];
+  const atDestination: string[] = [];
   const pages = targetPages({
     client: serverOf(wanted as ByteString[]),
     filter,
@@ -272,8 +272,8 @@ test('limits the page size and loses no keys between pages', async () => {
     keysOnly: false,
     retry: (_, attempt) => attempt(),
   });
-  for await (const page of pages) there.push(...page.map(([key]) => key));
-  expect(there).toEqual(wanted);
+  for await (const page of pages) atDestination.push(...page.map(([key]) => key));
+  expect(atDestination).toEqual(wanted);
 });
 
 test('shrinks the pages when large values follow small ones and a request times out', async () => {

@@ -29,7 +29,7 @@ test('weighs an auth change by all the users in the state that it carries', asyn
     count += 1;
     queue.push(changeAt(count));
     isWaiting = true;
-    const room = queue.room(signal).then(() => {
+    const room = queue.waitForRoom(signal).then(() => {
       isWaiting = false;
     });
     await Promise.race([room, new Promise(resolve => setImmediate(resolve))]);
@@ -37,7 +37,7 @@ test('weighs an auth change by all the users in the state that it carries', asyn
   expect(count).toBeGreaterThan(20);
   expect(count).toBeLessThan(100);
   queue.confirm(1, { index: 1, term: 1 });
-  await queue.room(signal);
+  await queue.waitForRoom(signal);
 });
 
 test('room() rejects instead of waiting once the queue has stopped', async () => {
@@ -47,6 +47,6 @@ test('room() rejects instead of waiting once the queue has stopped', async () =>
   }
   const stopped = new AbortController();
   stopped.abort();
-  queue.stopped();
-  await expect(queue.room(stopped.signal)).rejects.toThrow('aborted');
+  queue.onStopped();
+  await expect(queue.waitForRoom(stopped.signal)).rejects.toThrow('aborted');
 });

@@ -58,7 +58,7 @@ export class FakeDestination {
     if (fate === 'refused' || fate === 'late' || fate === 'held') {
       throw new SyncerError('DEST_UNREACHABLE', fate);
     }
-    if (fate === 'overtaken') await this.#nextIsDone();
+    if (fate === 'overtaken') await this.#nextApplied();
     if (fate === 'repeated') this.#apply(request);
     const succeeded = this.#apply(request);
     for (const resolve of this.#waiting.splice(0)) resolve();
@@ -67,7 +67,7 @@ export class FakeDestination {
   }
 
   /** Resolves when another transaction has been applied, or after a short wait if none comes. */
-  #nextIsDone(): Promise<void> {
+  #nextApplied(): Promise<void> {
     return new Promise(resolve => {
       this.#waiting.push(resolve);
       setTimeout(resolve, 20);

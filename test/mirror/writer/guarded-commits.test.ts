@@ -17,7 +17,7 @@ import { CHECKPOINT_KEY, FakeDestination, type Fate } from './fake-destination.t
 const LOCAL = { clusterId: 1n, confirmed: { index: 0, term: 0 }, checkpointIndex: 0 };
 
 function commitsOf(client: FakeDestination, writerName: string): GuardedCommits {
-  return new GuardedCommits(partsOf(client, writerName), usualOptions());
+  return new GuardedCommits(partsOf(client, writerName), defaultOptions());
 }
 
 function partsOf(client: FakeDestination, writerName: string): CommitParts {
@@ -31,7 +31,7 @@ function partsOf(client: FakeDestination, writerName: string): CommitParts {
   };
 }
 
-function usualOptions(): CommitOptions {
+function defaultOptions(): CommitOptions {
   return {
     signal: new AbortController().signal,
     onLeaseMissing: async () => {
@@ -99,9 +99,9 @@ describe('guarded commits', () => {
           const next = confirmed.length + 1;
           const indexes = Array.from({ length: size }, (_, i) => next + i);
           const results = await Promise.all(
-            indexes.map(index => commits.commitAhead(at(index, 'w'), put(String(index)))),
+            indexes.map(index => commits.commitPipelined(at(index, 'w'), put(String(index)))),
           );
-          expect(commits.isRepeating).toBe(false);
+          expect(commits.isRetrying).toBe(false);
           // Once one is refused, so are all later ones.
           const refused = results.indexOf('refused');
           expect(results.slice(refused < 0 ? size : refused)).not.toContain('there');
@@ -151,7 +151,7 @@ describe('guarded commits', () => {
     };
     let unknown = 0;
     const commits = new GuardedCommits(partsOf(destination, 'w'), {
-      ...usualOptions(),
+      ...defaultOptions(),
       fence: () => {
         if (unknown > 0) {
           unknown -= 1;
@@ -163,7 +163,7 @@ describe('guarded commits', () => {
     await commits.claim(LOCAL, async () => ({}));
     await commits.commit(at(1, 'w'), put('1'));
     unknown = 2;
-    const sent = [2, 3, 4].map(i => commits.commitAhead(at(i, 'w'), put(String(i))));
+    const sent = [2, 3, 4].map(i => commits.commitPipelined(at(i, 'w'), put(String(i))));
     // The last one was sent, but its predecessors had not been applied yet.
     expect(await Promise.all(sent)).toEqual(['there', 'there', 'refused']);
     expect(destination.done).toEqual(['1', '2', '3']);
@@ -176,7 +176,7 @@ describe('guarded commits', () => {
     const first = commitsOf(destination, 'first');
     await first.claim(LOCAL, async () => ({}));
     destination.fates = ['held', 'held', 'held'];
-    const sent = [1, 2, 3].map(index => first.commitAhead(at(index, 'first'), put(String(index))));
+    const sent = [1, 2, 3].map(index => first.commitPipelined(at(index, 'first'), put(String(index))));
     const ended = Promise.allSettled(sent);
     const second = commitsOf(destination, 'second');
     await second.claim(LOCAL, async () => ({}));
@@ -215,15 +215,15 @@ describe('guarded commits', () => {
     ['it does not list the learner, so it is a clone', { seat: 8n }, true],
     ['it is a proxy that lists itself without an ID', { seat: 8n, members: [0n] }, false],
     ['the source is gone', { isGone: true }, true],
-  ])("decide before the first write whether a destination with the source's cluster ID is usable: %s", async (_, given, isTaken) => {
+  ])("decide before the first write whether a destination with the source's cluster ID is usable: %s", async (_, given, isAccepted) => {
     const { members = [6n, 7n], ...known } = given as { members?: readonly bigint[] };
     const destination = new FakeDestination();
     destination.clusterId = LOCAL.clusterId;
     destination.members = members;
     const claimed = commitsOf(destination, 'w').claim({ ...LOCAL, ...known }, async () => ({}));
-    if (isTaken) await claimed;
+    if (isAccepted) await claimed;
     else await expect(claimed).rejects.toMatchObject({ code: 'SAME_CLUSTER' });
-    expect(destination.version).toBe(isTaken ? 1 : 0);
+    expect(destination.version).toBe(isAccepted ? 1 : 0);
   });
 
   test.each([
@@ -232,18 +232,18 @@ describe('guarded commits', () => {
     ['later', 3, 1],
   ])(
     'leave a checkpoint only if this direction came first: the reverse direction started %s',
-    async (_, seenAt, left) => {
+    async (_, seenAt, expectedVersion) => {
       const destination = new FakeDestination();
-      let looks = 0;
+      let checks = 0;
       const refuseReversed = async (): Promise<void> => {
-        looks += 1;
-        if (looks >= seenAt) throw new SyncerError('PAIR_REVERSED', 'it comes back');
+        checks += 1;
+        if (checks >= seenAt) throw new SyncerError('PAIR_REVERSED', 'it comes back');
       };
       const claim = (): Promise<unknown> =>
         commitsOf(destination, 'w').claim({ ...LOCAL, refuseReversed }, async () => ({}));
-      if (left === 0) await expect(claim()).rejects.toMatchObject({ code: 'PAIR_REVERSED' });
+      if (expectedVersion === 0) await expect(claim()).rejects.toMatchObject({ code: 'PAIR_REVERSED' });
       else await claim();
-      expect(destination.version).toBe(left);
+      expect(destination.version).toBe(expectedVersion);
     },
   );
 
@@ -252,15 +252,15 @@ describe('guarded commits', () => {
     const first = commitsOf(destination, 'first');
     await first.claim(LOCAL, async () => ({}));
     expect(first.ageMs).toBeLessThan(60_000);
-    first.nameUpstream([5n, 2n ** 64n - 1n]);
+    first.setUpstream([5n, 2n ** 64n - 1n]);
     expect(first.ageMs).toBe(Number.POSITIVE_INFINITY);
-    await first.commitAhead(at(1, 'first'), put('1'));
+    await first.commitPipelined(at(1, 'first'), put('1'));
     const second = commitsOf(destination, 'second');
     await second.claim(LOCAL, async () => ({}));
     await second.commit(at(2, 'second'), put('2'));
     const upstream = (): unknown => decodeCheckpoint(destination.checkpoint).upstream;
     expect(upstream()).toEqual([5n, 2n ** 64n - 1n]);
-    second.nameUpstream([]);
+    second.setUpstream([]);
     await second.commit(at(3, 'second'), put('3'));
     expect(upstream()).toBeUndefined();
   });
@@ -269,17 +269,17 @@ describe('guarded commits', () => {
     const destination = new FakeDestination();
     const first = commitsOf(destination, 'first');
     await first.claim(LOCAL, async () => ({}));
-    first.nameSeat(5n);
+    first.setLearnerId(5n);
     expect(first.ageMs).toBe(Number.POSITIVE_INFINITY);
-    await first.commitAhead(at(1, 'first'), put('1'));
+    await first.commitPipelined(at(1, 'first'), put('1'));
     const second = commitsOf(destination, 'second');
     await second.claim(LOCAL, async () => ({}));
     await second.commit(at(2, 'second'), put('2'));
     const seat = (): unknown => decodeCheckpoint(destination.checkpoint).seat;
     expect(seat()).toBe(5n);
-    second.nameSeat(5n);
+    second.setLearnerId(5n);
     expect(second.ageMs).toBeLessThan(60_000);
-    second.nameSeat(undefined);
+    second.setLearnerId(undefined);
     await second.commit(at(3, 'second'), put('3'));
     expect(seat()).toBeUndefined();
   });

@@ -9,19 +9,19 @@ import { LeaseKeeper } from '../../../src/mirror/writer/lease-keeper.ts';
 
 const LEASES = 5_000;
 const STREAMS = 8;
-const MOST_UNANSWERED = 2_000;
+const MAX_IN_FLIGHT = 2_000;
 const TTL = 600;
 
 /** A keepalive stream that responds only when the test calls `answer`. */
 class SlowStream extends EventEmitter {
   readonly unanswered: bigint[] = [];
-  readonly asked = new Set<bigint>();
-  most = 0;
+  readonly requested = new Set<bigint>();
+  maxInFlight = 0;
 
   write(id: bigint): void {
     this.unanswered.push(id);
-    this.asked.add(id);
-    this.most = Math.max(this.most, this.unanswered.length);
+    this.requested.add(id);
+    this.maxInFlight = Math.max(this.maxInFlight, this.unanswered.length);
   }
 
   answer(count: number): void {
@@ -66,15 +66,15 @@ function slowDestination(floor = TTL) {
 test('limits the keepalives in flight and still renews every lease', async () => {
   const { streams, lost, adopt, unanswered } = slowDestination();
   adopt(LEASES);
-  while (unanswered().length < MOST_UNANSWERED) await sleep(20);
+  while (unanswered().length < MAX_IN_FLIGHT) await sleep(20);
   // Lets several ticks pass, so that every lease is due.
   await sleep(1_500);
-  const asked = () => new Set(streams.flatMap(stream => [...stream.asked]));
-  while (asked().size < LEASES) {
+  const requested = () => new Set(streams.flatMap(stream => [...stream.requested]));
+  while (requested().size < LEASES) {
     for (const stream of streams) stream.answer(20);
     await sleep(5);
   }
-  expect(streams.map(({ most }) => most)).toEqual(Array(STREAMS).fill(MOST_UNANSWERED / STREAMS));
+  expect(streams.map(({ maxInFlight }) => maxInFlight)).toEqual(Array(STREAMS).fill(MAX_IN_FLIGHT / STREAMS));
   for (const stream of streams) stream.answer(LEASES);
   expect(lost).toEqual([]);
 });

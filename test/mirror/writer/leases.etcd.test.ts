@@ -58,7 +58,7 @@ describe.each(releases)('leases on etcd $version', programs => {
       logger: rig.logger,
       signal: stopped.signal,
       isDue: () => isDue,
-      everyMs: 20,
+      intervalMs: 20,
     });
     const swept = sweep.run();
     try {
@@ -147,7 +147,7 @@ describe.each(releases)('leases on etcd $version', programs => {
     await using rig = new Rig({ endpoints });
     rig.preload(everything(rig));
     await rig.writer.open(at(1));
-    await rig.writer.revokeLeftOver([12345n, 54321n]);
+    await rig.writer.revokeOrphaned([12345n, 54321n]);
     rig.run();
     await rig.writer.reconcileLeases(rig.confirmed);
     expect(await leaseIds()).toEqual(
@@ -268,7 +268,7 @@ describe('leases that the destination loses', () => {
       await rig.client.put({ key: Buffer.alloc(1024 * 1024, String(i)), value, lease });
     }
     // Simulates a keepalive response that arrives after a batch has restored the lease.
-    rig.writer.leaseLost(5n);
+    rig.writer.onLeaseLost(5n);
     await rig.write([rig.put('after', '1', 5n)]);
     const named = { keys: [], leases: [5n], users: [], roles: [] };
     expect(await rig.writer.repair(named)).toMatchObject({ right: 1 });

@@ -91,9 +91,9 @@ describe('key mapping', () => {
             excludePrefixes,
             checkpointPrefix: CHECKPOINT_PREFIX,
           });
-          const landed = keys.flatMap(key => filter.map(key) ?? []);
-          expect(new Set(landed).size).toBe(landed.length);
-          for (const key of landed) {
+          const mapped = keys.flatMap(key => filter.map(key) ?? []);
+          expect(new Set(mapped).size).toBe(mapped.length);
+          for (const key of mapped) {
             expect(filter.isTarget(key)).toBe(true);
             expect(filter.destinationPrefixes.some(start => key.startsWith(start))).toBe(true);
           }

@@ -10,22 +10,22 @@ const LEASE = 0x77n;
 let cluster: EtcdCluster;
 let reader: Etcd3;
 /** The size of the largest value that a plain put accepts. */
-let most = 0;
+let maxValueBytes = 0;
 
 beforeAll(async () => {
   cluster = await EtcdCluster.start({ programs: release });
   reader = new Etcd3({ hosts: cluster.endpoints });
   let refused = 1_572_864;
-  while (refused - most > 1) {
-    const middle = Math.floor((most + refused) / 2);
-    const isTaken = await reader
+  while (refused - maxValueBytes > 1) {
+    const middle = Math.floor((maxValueBytes + refused) / 2);
+    const isAccepted = await reader
       .put(KEY)
       .value(Buffer.alloc(middle))
       .then(
         () => true,
         () => false,
       );
-    if (isTaken) most = middle;
+    if (isAccepted) maxValueBytes = middle;
     else refused = middle;
   }
 }, 60_000);
@@ -52,7 +52,7 @@ test('writes a value that fits in a request only without the checkpoint, with it
   await rig.start();
   await rig.write([grant(LEASE)]);
   // The last value leaves no room for the fence either.
-  for (const [i, bytes] of [most - 300, most - 60, most - 2, most].entries()) {
+  for (const [i, bytes] of [maxValueBytes - 300, maxValueBytes - 60, maxValueBytes - 2, maxValueBytes].entries()) {
     const value = filled(bytes, String(i));
     const lease = i === 1 ? LEASE : 0n;
     await rig.write([rig.put(KEY, value, lease)]);
@@ -65,13 +65,13 @@ test('writes a value that fits in a request only without the checkpoint, with it
   expect(leases?.map(({ ID }) => String(ID))).toEqual([String(LEASE)]);
   expect(await reader.getAll().prefix('').keys()).toEqual([String(CHECKPOINT_KEY), KEY]);
 
-  rig.submit([rig.put(KEY, filled(most + 1, 'x'))]);
+  rig.submit([rig.put(KEY, filled(maxValueBytes + 1, 'x'))]);
   expect(await rig.failure()).toMatchObject({ code: 'DEST_TOO_LARGE' });
   expect(rig.writer.consistent).toBe(true);
 });
 
 test("a crashed process's in-flight put has no effect once its successor has started", async () => {
-  const value = filled(most - 2, 'a');
+  const value = filled(maxValueBytes - 2, 'a');
   const first = new Rig({ endpoints: cluster.endpoints, writerName: 'first' });
   await first.start();
   await first.write([first.put('before', '1')]);

@@ -6,7 +6,7 @@ import { toLong } from '../../../src/etcd/client/int64.ts';
 import {
   checkpointKey,
   encodeCheckpoint,
-  filterMark,
+  filterHash,
 } from '../../../src/mirror/writer/checkpoint.ts';
 import { neededSeeding } from '../../../src/mirror/writer/on-nonempty.ts';
 import type { Checkpoint } from '../../../src/mirror/writer/types.ts';
@@ -18,7 +18,7 @@ const filter = new KeyFilter({
   destPrefix: undefined,
   checkpointPrefix: PREFIX,
 });
-const THERE = { clusterId: 2n, index: 9, term: 2, revision: 5, writer: 'w', partsDone: 0 };
+const EXISTING = { clusterId: 2n, index: 9, term: 2, revision: 5, writer: 'w', partsDone: 0 };
 
 function destinationWith(checkpoint: Checkpoint): EtcdClient {
   const key = Buffer.from(checkpointKey(PREFIX, checkpoint.clusterId));
@@ -28,8 +28,8 @@ function destinationWith(checkpoint: Checkpoint): EtcdClient {
 
 test('does not merge keys replicated under a former source cluster ID as if they were foreign', async () => {
   const merge = async (change: Partial<Checkpoint>) =>
-    await neededSeeding(undefined, destinationWith({ ...THERE, ...change }), filter, 'merge');
-  const mark = filterMark(filter);
+    await neededSeeding(undefined, destinationWith({ ...EXISTING, ...change }), filter, 'merge');
+  const mark = filterHash(filter);
   await expect(merge({ filter: mark })).rejects.toMatchObject({ code: 'DEST_CHECKPOINT_FOREIGN' });
   expect(await merge({ filter: 'of other prefixes' })).toBeUndefined();
   expect(await merge({ filter: mark, successor: 3n })).toBeUndefined();

@@ -4,30 +4,30 @@ import { Pacing } from '../../../src/mirror/writer/planner/pacing.ts';
 /** Returns a Pacing that has measured one batch, sent alone and answered after `answerMs`. */
 function measured(answerMs: number, nowMs: number): Pacing {
   const pacing = new Pacing();
-  pacing.sent(nowMs - answerMs);
-  pacing.answered(answerMs, true, nowMs);
+  pacing.onSent(nowMs - answerMs);
+  pacing.onCommitted(answerMs, true, nowMs);
   return pacing;
 }
 
 test('sends a batch immediately when nothing is in flight', () => {
   const pacing = measured(30, 1_000);
-  pacing.sent(1_000);
+  pacing.onSent(1_000);
   expect(pacing.waitMs(0, 1_000)).toBe(0);
 });
 
 test('keeps one batch in flight until a response time has been measured', () => {
   const pacing = new Pacing();
-  pacing.sent(0);
+  pacing.onSent(0);
   expect(pacing.waitMs(1, 500)).toBe(Number.POSITIVE_INFINITY);
 });
 
 test('keeps two batches in flight at low latency and more at high latency, a few milliseconds apart', () => {
   const near = measured(5, 1_000);
-  near.sent(1_000);
+  near.onSent(1_000);
   expect([near.waitMs(1, 1_001), near.waitMs(1, 1_004)]).toEqual([3, 0]);
   expect(near.waitMs(2, 1_010)).toBe(Number.POSITIVE_INFINITY);
   const far = measured(32, 1_000);
-  far.sent(1_000);
+  far.onSent(1_000);
   expect([far.waitMs(7, 1_001), far.waitMs(7, 1_004)]).toEqual([3, 0]);
   expect(far.waitMs(8, 1_010)).toBe(Number.POSITIVE_INFINITY);
   const further = measured(1_000, 1_000);
@@ -36,12 +36,12 @@ test('keeps two batches in flight at low latency and more at high latency, a few
 
 test('spaces batches further apart after reordering, until many have kept their order', () => {
   const pacing = measured(100, 0);
-  pacing.overtaken();
-  pacing.sent(0);
+  pacing.onOvertaken();
+  pacing.onSent(0);
   expect(pacing.waitMs(1, 0)).toBe(8);
-  for (let i = 0; i < 10; i += 1) pacing.overtaken();
+  for (let i = 0; i < 10; i += 1) pacing.onOvertaken();
   expect(pacing.waitMs(1, 0)).toBe(32);
-  for (let i = 0; i < 32; i += 1) pacing.answered(100, false, 10);
+  for (let i = 0; i < 32; i += 1) pacing.onCommitted(100, false, 10);
   expect(pacing.waitMs(1, 0)).toBe(16);
 });
 
@@ -53,7 +53,7 @@ test('sends a batch alone to measure again after a second', () => {
 
 test('keeps two batches in flight at low latency, however often they are reordered', () => {
   const pacing = measured(20, 0);
-  for (let i = 0; i < 10; i += 1) pacing.overtaken();
-  pacing.sent(0);
+  for (let i = 0; i < 10; i += 1) pacing.onOvertaken();
+  pacing.onSent(0);
   expect(pacing.waitMs(1, 0)).toBe(12);
 });

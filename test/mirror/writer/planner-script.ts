@@ -12,7 +12,7 @@ import { encodeTxn } from '../../../src/mirror/writer/planner/encode.ts';
 import { type KeyOp, splitOps } from '../../../src/mirror/writer/planner/key-op.ts';
 import type { Effect, EntryEffects } from '../../../src/mirror/writer/types.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
-import { requestOf } from '../../apply/script-requests.ts';
+import { parseRequest } from '../../apply/script-requests.ts';
 import { directive } from '../../kit/datadriven.ts';
 
 const CHECKPOINT_PREFIX = utf8ToByteString('__etcd_syncer__/');
@@ -50,7 +50,7 @@ export class PlannerScript {
   #filter = makeFilter(new Map());
   #queue: EntryEffects[] = [];
   #index = 0;
-  #made = 0;
+  #keyCount = 0;
 
   run(command: readonly string[]): string {
     const { name, words, options } = directive(command[0] ?? '');
@@ -86,7 +86,7 @@ export class PlannerScript {
     this.#state = new MemoryState();
     this.#queue = [];
     this.#index = 0;
-    this.#made = 0;
+    this.#keyCount = 0;
     this.#filter = makeFilter(options);
     this.#limits = txnLimits(
       Number(options.get('ops') ?? 128),
@@ -97,7 +97,7 @@ export class PlannerScript {
   }
 
   #request(command: readonly string[]): string {
-    const request = requestOf(command);
+    const request = parseRequest(command);
     if (request === undefined) throw new Error(`unknown command: ${command[0]}`);
     const { effects, range } = this.#add(request);
     const lines = effects.map(showEffect);
@@ -107,10 +107,10 @@ export class PlannerScript {
   }
 
   #bigPut(size: number): Extract<Request, { kind: 'put' }> {
-    this.#made += 1;
+    this.#keyCount += 1;
     return {
       kind: 'put',
-      key: utf8ToByteString(`key-${String(this.#made).padStart(6, '0')}`),
+      key: utf8ToByteString(`key-${String(this.#keyCount).padStart(6, '0')}`),
       value: new Uint8Array(size),
       lease: 0n,
       prevKv: false,

@@ -9,7 +9,7 @@ import { encodeTxn } from '../../../src/mirror/writer/planner/encode.ts';
 import { KeepaliveWheel } from '../../../src/mirror/writer/planner/keepalive-wheel.ts';
 import { splitOps } from '../../../src/mirror/writer/planner/key-op.ts';
 import type { Effect, EntryEffects } from '../../../src/mirror/writer/types.ts';
-import { judgeCheckpoint } from '../../../src/mirror/writer/validate-checkpoint.ts';
+import { validateCheckpoint } from '../../../src/mirror/writer/validate-checkpoint.ts';
 
 const Txn = protobuf
   .parse(
@@ -68,7 +68,7 @@ describe('batches', () => {
               wanted.set(e.key, `${Buffer.from(e.value).toString('hex')}/${e.lease}`);
             else wanted.delete(e.key);
           }
-          const made = new Map<string, string>();
+          const actual = new Map<string, string>();
           let queue = lists.map((effects, i) => entry(i + 1, effects));
           while (queue.length > 0) {
             const planned = planBatch(queue, limits);
@@ -80,7 +80,7 @@ describe('batches', () => {
             queue = queue.slice('batch' in planned ? planned.batch.entries : 1);
             for (const ops of parts)
               apply(
-                made,
+                actual,
                 encodeTxn(
                   { checkpointKey: key('cp'), guardVersion: 3, checkpoint: Buffer.from('x'), ops },
                   limits,
@@ -88,13 +88,13 @@ describe('batches', () => {
                 maxOps,
               );
           }
-          expect(made).toEqual(wanted);
+          expect(actual).toEqual(wanted);
         },
       ),
     );
   });
 
-  function apply(made: Map<string, string>, request: Uint8Array, maxOps: number): void {
+  function apply(actual: Map<string, string>, request: Uint8Array, maxOps: number): void {
     const txn = Txn.toObject(Txn.decode(request), { longs: String, defaults: true }) as {
       compare: unknown[];
       success: DecodedOp[];
@@ -118,8 +118,8 @@ describe('batches', () => {
         expect(seen.has(name)).toBe(false);
         seen.add(name);
         if (name === 'cp') continue;
-        if (op.put) made.set(name, `${Buffer.from(op.put.value).toString('hex')}/${op.put.lease}`);
-        else made.delete(name);
+        if (op.put) actual.set(name, `${Buffer.from(op.put.value).toString('hex')}/${op.put.lease}`);
+        else actual.delete(name);
       }
     };
     run(txn.success);
@@ -147,13 +147,13 @@ describe('batches', () => {
       entry(1, [{ kind: 'lease-grant', id: 7n, ttl: 5 }]),
       entry(2, [{ kind: 'lease-revoke', id: 7n }]),
     ]);
-    expect([brief.grants.size, brief.revokes.size, [...brief.brief]]).toEqual([0, 0, [7n]]);
+    expect([brief.grants.size, brief.revokes.size, [...brief.transient]]).toEqual([0, 0, [7n]]);
     const again = batchOf([
       entry(1, [{ kind: 'lease-grant', id: 7n, ttl: 5 }]),
       entry(2, [{ kind: 'lease-revoke', id: 7n }]),
       entry(3, [{ kind: 'lease-grant', id: 7n, ttl: 6 }]),
     ]);
-    expect([[...again.grants], [...again.brief]]).toEqual([[[7n, 6]], []]);
+    expect([[...again.grants], [...again.transient]]).toEqual([[[7n, 6]], []]);
   });
 });
 
@@ -214,7 +214,7 @@ describe('checkpoint', () => {
     ['ahead of the state', { ...found, index: 15, term: 3 }, local],
     ['absent at a new destination', undefined, { ...local, checkpointIndex: 0 }],
   ])('is accepted when %s', (_, checkpoint, position) => {
-    expect(() => judgeCheckpoint(checkpoint, position)).not.toThrow();
+    expect(() => validateCheckpoint(checkpoint, position)).not.toThrow();
   });
 
   test.each([
@@ -229,21 +229,21 @@ describe('checkpoint', () => {
     ['HISTORY_SUPERSEDED', { ...found, history: 1_000, diverged: 'once more' }],
     ['HISTORY_SUPERSEDED', { ...found, successor: 2n }],
   ])('%s', (code, checkpoint) => {
-    expect(() => judgeCheckpoint(checkpoint, local)).toThrow(expect.objectContaining({ code }));
+    expect(() => validateCheckpoint(checkpoint, local)).toThrow(expect.objectContaining({ code }));
   });
 
   test('must have the same history as the state, also after a resync', () => {
-    const ours = { ...local, history: 1_000 };
-    expect(() => judgeCheckpoint({ ...found, history: 1_000 }, ours)).not.toThrow();
+    const resynced = { ...local, history: 1_000 };
+    expect(() => validateCheckpoint({ ...found, history: 1_000 }, resynced)).not.toThrow();
     // The destination was restored to a point before the resync.
     const older = expect.objectContaining({ code: 'DEST_CHECKPOINT_OLDER' });
-    expect(() => judgeCheckpoint({ ...found, history: 999, index: 90 }, ours)).toThrow(older);
-    expect(() => judgeCheckpoint({ ...found, index: 90 }, ours)).toThrow(older);
+    expect(() => validateCheckpoint({ ...found, history: 999, index: 90 }, resynced)).toThrow(older);
+    expect(() => validateCheckpoint({ ...found, index: 90 }, resynced)).toThrow(older);
   });
 
   test('is accepted for an offline promotion although the source has diverged', () => {
     const diverged = { ...found, diverged: 'entry 5 differs from ours' };
-    expect(() => judgeCheckpoint(diverged, { ...local, isGone: true })).not.toThrow();
+    expect(() => validateCheckpoint(diverged, { ...local, isGone: true })).not.toThrow();
   });
 });
 
@@ -259,7 +259,7 @@ test('the keepalive wheel returns each lease once, when it is due', () => {
           due.set(BigInt(id), at);
         }
         for (let now = 0; now <= 200_100; now += 100) {
-          for (const id of wheel.due(now, 1_000)) {
+          for (const id of wheel.takeDue(now, 1_000)) {
             expect(due.get(id)).toBeLessThan(now + 100);
             expect(due.delete(id)).toBe(true);
           }
@@ -275,5 +275,5 @@ test('the keepalive wheel finds a lease in the distant future in one turn', () =
   const wheel = new KeepaliveWheel(100, 0);
   const ages = 365 * 24 * 3_600_000 * 100_000;
   wheel.schedule(1n, ages);
-  expect(wheel.due(ages + 100, 1_000)).toEqual([1n]);
+  expect(wheel.takeDue(ages + 100, 1_000)).toEqual([1n]);
 });

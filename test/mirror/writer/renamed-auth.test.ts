@@ -37,7 +37,7 @@ const START: AuthState = {
   ]),
 };
 
-function may(auth: AuthState, key: string, rangeEnd: string, access: 'read' | 'write'): boolean {
+function isAllowed(auth: AuthState, key: string, rangeEnd: string, access: 'read' | 'write'): boolean {
   const caller = { username: USER, authRevision: auth.revision };
   try {
     checkAccess(auth, caller, name(key), name(rangeEnd), access, semantics);
@@ -86,7 +86,7 @@ describe('permissions when keys are renamed', () => {
         fc.constantFrom('', 'x', 'new/'),
         (changes, destPrefix) => {
           const filter = filterOf('p/', destPrefix);
-          let [source, there] = [START, START];
+          let [source, destination] = [START, START];
           for (const { grants, permType, key, rangeEnd } of changes) {
             const permission = { permType, key, rangeEnd };
             const made = applied(
@@ -100,21 +100,21 @@ describe('permissions when keys are renamed', () => {
             const after = renamedAuth(source, filter);
             const mutation = renamedMutation(made.mutation, after, filter);
             if (mutation?.kind === 'role-grant-permission') {
-              there = applied(there, mutation)?.auth ?? there;
+              destination = applied(destination, mutation)?.auth ?? destination;
             } else if (mutation?.kind === 'role-revoke-permission') {
-              there = applied(there, { ...mutation, role: mutation.name })?.auth ?? there;
+              destination = applied(destination, { ...mutation, role: mutation.name })?.auth ?? destination;
             }
-            if (mutation !== undefined) there = arranged(there, after);
+            if (mutation !== undefined) destination = arranged(destination, after);
           }
-          for (const wanted of [renamedAuth(source, filter), there]) {
+          for (const wanted of [renamedAuth(source, filter), destination]) {
             for (const key of ['p/a', 'p/b', 'p/m', 'p/n', 'p/z', 'p/zz']) {
               for (const access of ['read', 'write'] as const) {
                 const renamed = destPrefix + key.slice(2);
-                expect(may(wanted, renamed, '', access)).toBe(may(source, key, '', access));
+                expect(isAllowed(wanted, renamed, '', access)).toBe(isAllowed(source, key, '', access));
               }
             }
             // No access outside the replicated keys.
-            if (destPrefix !== '') expect(may(wanted, 'other', '', 'read')).toBe(false);
+            if (destPrefix !== '') expect(isAllowed(wanted, 'other', '', 'read')).toBe(false);
           }
         },
       ),
@@ -125,11 +125,11 @@ describe('permissions when keys are renamed', () => {
   /**
    * Does what RolePermissions does after a change to a role with several permissions on one key.
    */
-  function arranged(there: AuthState, after: AuthState): AuthState {
-    const [found, wanted] = [there, after].map(auth => auth.roles.get(ROLE)?.permissions ?? []);
-    if (found === undefined || wanted === undefined || !hasRepeatedKeys(wanted)) return there;
+  function arranged(destination: AuthState, after: AuthState): AuthState {
+    const [found, wanted] = [destination, after].map(auth => auth.roles.get(ROLE)?.permissions ?? []);
+    if (found === undefined || wanted === undefined || !hasRepeatedKeys(wanted)) return destination;
     const { revokes, grants } = permissionChanges(found, wanted);
-    let auth = there;
+    let auth = destination;
     for (const { key, rangeEnd } of revokes) {
       const request = { kind: 'role-revoke-permission', role: ROLE, key, rangeEnd };
       auth = applied(auth, request)?.auth ?? auth;

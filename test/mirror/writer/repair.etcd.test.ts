@@ -87,7 +87,7 @@ test('is not starved by continuous replication', async () => {
   let sent = 0;
   for (; !isRepaired && sent < 60_000; sent += 1) {
     writer.submit([writer.put(`k${sent % 100}`, 'v')]);
-    await writer.writer.room();
+    await writer.writer.waitForRoom();
   }
   expect(isRepaired).toBe(true);
   await repair;

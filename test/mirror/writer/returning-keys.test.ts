@@ -4,7 +4,7 @@ import { createLogger } from '../../../src/base/logger.ts';
 import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
 import { KeyFilter } from '../../../src/base/model/key-filter.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
-import { ReturningKeys } from '../../../src/mirror/writer/returning-keys.ts';
+import { KeyRestorer } from '../../../src/mirror/writer/returning-keys.ts';
 import { until } from '../../kit/until.ts';
 
 test('resumes a broken watch after the last event of that watch', async () => {
@@ -24,11 +24,11 @@ test('resumes a broken watch after the last event of that watch', async () => {
     checkpointPrefix: utf8ToByteString('__etcd_syncer__/'),
   });
   const stop = new AbortController();
-  const running = new ReturningKeys(
+  const running = new KeyRestorer(
     {
       client,
       filter,
-      isThere: () => false,
+      existsAtSource: () => false,
       repair: async () => undefined,
       logger: createLogger({ level: 'silent', format: 'json' }),
       signal: stop.signal,

@@ -83,14 +83,14 @@ export class Rig {
       ...(deadlineMs === undefined ? {} : { deadlineMs }),
     });
     this.leases = new LeaseKeeper(this.client, options.leaseTtlFloor ?? 0, logger, id =>
-      this.writer.leaseLost(id),
+      this.writer.onLeaseLost(id),
     );
     this.auth = new AuthWriter({
       client: this.client,
       logger,
       keepUsers: options.keepUsers ?? [],
       held: new HeldAuthFiles(this.#heldDir),
-      onUnanswered: subject => this.writer.authUnanswered(subject),
+      onUnanswered: subject => this.writer.onAuthUnanswered(subject),
     });
     this.#filter = new KeyFilter({
       prefixes: [],
@@ -117,7 +117,7 @@ export class Rig {
         this.#confirmedIndex = position.index;
         this.confirmedIndexes.push(position.index);
       },
-      lateAuthMs: options.lateAuthMs,
+      authRecheckMs: options.lateAuthMs,
       onBatch: batch => this.batchSizes.push(batch.ops.size),
     });
   }
@@ -189,7 +189,7 @@ export class Rig {
       position: { index: this.#confirmedIndex, term: 1 },
       state: this.confirmed,
       before: () => before,
-      ours: () => ours,
+      owned: () => ours,
       ...(rows === undefined ? {} : { rows }),
       onProgress: () => undefined,
       onComparing: () => {
@@ -207,10 +207,10 @@ export class Rig {
   /** Makes the next lease grant succeed but lose its response. */
   loseNextGrant(): void {
     const { client } = this;
-    const grantIt = client.leaseGrant.bind(client);
+    const leaseGrant = client.leaseGrant.bind(client);
     client.leaseGrant = async (id, ttl) => {
-      client.leaseGrant = grantIt;
-      await grantIt(id, ttl);
+      client.leaseGrant = leaseGrant;
+      await leaseGrant(id, ttl);
       throw new SyncerError('DEST_UNREACHABLE', 'no answer');
     };
   }

@@ -22,7 +22,7 @@ beforeEach(async () => {
   }
 });
 
-async function met(writerName: string): Promise<Rig> {
+async function openRig(writerName: string): Promise<Rig> {
   const rig = new Rig({ endpoints: cluster.endpoints, writerName });
   await rig.writer.open({
     clusterId: CLUSTER_ID,
@@ -79,13 +79,13 @@ class History {
    * Yields the rows in batches. Before each, `beforeBatch` is called with the number of rows
    * yielded so far.
    */
-  inPieces(meanwhile: (given: number) => Promise<void> = async () => undefined): Rows {
+  inBatches(beforeBatch: (given: number) => Promise<void> = async () => undefined): Rows {
     const { rows } = this;
     return {
       compactRevision: -1,
       batches: (async function* pieces() {
         for (let at = 0; at < rows.length; at += 100) {
-          await meanwhile(at);
+          await beforeBatch(at);
           yield rows.slice(at, at + 100);
         }
       })(),
@@ -103,7 +103,7 @@ class History {
   }
 }
 
-async function expectThere(history: History): Promise<void> {
+async function expectReplicated(history: History): Promise<void> {
   const { keys, leases } = await readContents(cluster.endpoints);
   expect(keys).toEqual(history.contents);
   expect(leases).toEqual(new Set(LEASES.map(String)));
@@ -111,49 +111,49 @@ async function expectThere(history: History): Promise<void> {
 
 test('streams rows to an empty destination, and the newest row of each key wins', async () => {
   const history = new History(6_000, 4_000, 1);
-  await using rig = await met('first');
+  await using rig = await openRig('first');
   expect(rig.writer.isBlank).toBe(true);
   rig.preload(history.changes);
-  expect(await rig.seed(undefined, history.inPieces())).toMatchObject({ base: 'nothing' });
+  expect(await rig.seed(undefined, history.inBatches())).toMatchObject({ base: 'nothing' });
   expect(rig.hasComparedAfterRows).toBe(false);
-  await expectThere(history);
+  await expectReplicated(history);
   expect(rig.writer.consistent).toBe(true);
   expect(rig.writer.isBlank).toBe(false);
 });
 
 test('falls back to a comparison when most rows are overwritten later', async () => {
   const history = new History(25_000, 400, 2);
-  await using rig = await met('first');
+  await using rig = await openRig('first');
   rig.preload(history.changes);
-  const report = await rig.seed(undefined, history.inPieces());
+  const report = await rig.seed(undefined, history.inBatches());
   expect(report).toMatchObject({ base: 'destination' });
   expect(report.puts + report.deletes).toBeLessThan(20_000);
   expect(rig.hasComparedAfterRows).toBe(true);
-  await expectThere(history);
+  await expectReplicated(history);
 });
 
 test('completes an interrupted fill with a comparison', async () => {
   const history = new History(6_000, 4_000, 3);
   {
-    await using dying = await met('first');
+    await using dying = await openRig('first');
     dying.preload(history.changes);
-    const rows = history.inPieces(async given => {
+    const rows = history.inBatches(async given => {
       if (given === 4_000) dying.writer.stop();
     });
     await expect(dying.seed(undefined, rows)).rejects.toThrow();
   }
-  await using next = await met('second');
+  await using next = await openRig('second');
   expect(next.writer.isBlank).toBe(false);
   next.preload(history.changes);
   expect(await next.seed()).toMatchObject({ base: 'destination' });
-  await expectThere(history);
+  await expectReplicated(history);
 });
 
 test('falls back to a comparison when a lease and its keys are lost during the fill', async () => {
   const history = new History(6_000, 4_000, 4);
-  await using rig = await met('first');
+  await using rig = await openRig('first');
   rig.preload(history.changes);
-  const rows = history.inPieces(async given => {
+  const rows = history.inBatches(async given => {
     if (given !== 4_000) return;
     // Waits until some keys are attached to the lease.
     for (let bound = 0; bound === 0; ) {
@@ -163,7 +163,7 @@ test('falls back to a comparison when a lease and its keys are lost during the f
     await cluster.etcdctl(['lease', 'revoke', '11']);
   });
   expect(await rig.seed(undefined, rows)).toMatchObject({ base: 'destination' });
-  await expectThere(history);
+  await expectReplicated(history);
 });
 
 test('does not treat a destination that may have foreign keys as blank', async () => {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { utf8ToByteString as bytes, EMPTY_BYTES } from '../../../src/base/model/bytes.ts';
 import { chooseBase } from '../../../src/mirror/writer/seeding-base.ts';
-import type { Seeding } from '../../../src/mirror/writer/types.ts';
+import type { SeedingMark } from '../../../src/mirror/writer/types.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
 
 const POSITION = { index: 20, term: 3 };
@@ -26,8 +26,8 @@ test.each([
   ['the state at the checkpoint', known, BOTH, 'state'],
   ['the destination if that state is unknown', undefined, BOTH, 'destination'],
   ['the destination if a lost lease took its keys with it', known, new Set([2n]), 'destination'],
-] as const)('a new seeding compares with %s', (_, before, there, base) => {
-  expect(chooseBase(undefined, target, before, there)).toEqual({
+] as const)('a new seeding compares with %s', (_, before, existingLeases, base) => {
+  expect(chooseBase(undefined, target, before, existingLeases)).toEqual({
     mark: { ...POSITION, reached: '', base },
     before: base === 'state' ? known : undefined,
     // A lost lease does not affect users and roles.
@@ -36,21 +36,21 @@ test.each([
 });
 
 test.each(['state', 'destination'] as const)('resumes a seeding that compared with the %s', base => {
-  const begun: Seeding = { ...POSITION, reached: REACHED, base };
+  const begun: SeedingMark = { ...POSITION, reached: REACHED, base };
   const before = base === 'state' ? known : undefined;
   const authBefore = before?.auth;
   // Leases of the state at the checkpoint may be gone by now. Only the snapshot's leases matter.
-  const there = new Set([2n]);
-  expect(chooseBase(begun, target, known, there)).toEqual({ mark: begun, before, authBefore });
+  const existingLeases = new Set([2n]);
+  expect(chooseBase(begun, target, known, existingLeases)).toEqual({ mark: begun, before, authBefore });
 });
 
 test.each([
   ['a lease of the snapshot was lost', POSITION, new Set([1n]), known.auth],
   ['the interrupted seeding was for another index', { index: 19, term: 3 }, BOTH, undefined],
   ['the interrupted seeding was for another term', { index: 20, term: 2 }, BOTH, undefined],
-])('restarts with a full comparison when %s', (_, position, there, authBefore) => {
-  const begun: Seeding = { ...position, reached: REACHED, base: 'state' };
-  expect(chooseBase(begun, target, known, there)).toEqual({
+])('restarts with a full comparison when %s', (_, position, existingLeases, authBefore) => {
+  const begun: SeedingMark = { ...position, reached: REACHED, base: 'state' };
+  expect(chooseBase(begun, target, known, existingLeases)).toEqual({
     mark: { ...POSITION, reached: '', base: 'destination' },
     before: undefined,
     authBefore,

@@ -25,7 +25,7 @@ beforeEach(async () => {
   }
 });
 
-async function met(writerName: string, options: Partial<RigOptions> = {}): Promise<Rig> {
+async function openRig(writerName: string, options: Partial<RigOptions> = {}): Promise<Rig> {
   const rig = new Rig({ endpoints: cluster.endpoints, writerName, ...options });
   await rig.writer.open({
     clusterId: CLUSTER_ID,
@@ -65,7 +65,7 @@ function stateOf(changes: readonly Change[]): MemoryState {
 test('restores the keys of a lost lease after a crash just after granting it again', async () => {
   let before: MemoryState;
   {
-    await using rig = await met('first');
+    await using rig = await openRig('first');
     const changes = [grant(LEASE, 600), rig.put('leased', 'v', LEASE), rig.put('plain', 'v')];
     before = stateOf(changes);
     rig.preload(changes);
@@ -73,7 +73,7 @@ test('restores the keys of a lost lease after a crash just after granting it aga
   }
   await cluster.etcdctl(['lease', 'revoke', LEASE.toString(16)]);
   {
-    await using dying = await met('second');
+    await using dying = await openRig('second');
     const changes = [
       grant(LEASE, 600),
       dying.put('leased', 'v', LEASE),
@@ -92,7 +92,7 @@ test('restores the keys of a lost lease after a crash just after granting it aga
   }
   expect(await cluster.etcdctl(['get', 'leased'])).toBe('');
   expect(await cluster.etcdctl(['lease', 'list'])).toContain(LEASE.toString(16));
-  await using next = await met('third');
+  await using next = await openRig('third');
   const changes = [
     grant(LEASE, 600),
     next.put('leased', 'v', LEASE),
@@ -116,7 +116,7 @@ test('requires a full comparison after a crash while restoring a lease outside a
     rig.put('plain', 'v'),
   ];
   {
-    await using rig = await met('first');
+    await using rig = await openRig('first');
     rig.preload(changesOf(rig));
     await rig.seed();
     await rig.writer.reconcileLeases(rig.confirmed);
@@ -124,7 +124,7 @@ test('requires a full comparison after a crash while restoring a lease outside a
   }
   await cluster.etcdctl(['lease', 'revoke', LEASE.toString(16)]);
   {
-    await using dying = await met('second');
+    await using dying = await openRig('second');
     dying.preload(changesOf(dying));
     const granting = dying.client.leaseGrant.bind(dying.client);
     dying.client.leaseGrant = async (id, ttl) => {
@@ -135,7 +135,7 @@ test('requires a full comparison after a crash while restoring a lease outside a
     await expect(dying.writer.reconcileLeases(dying.confirmed)).rejects.toThrow();
   }
   expect(await cluster.etcdctl(['get', 'leased'])).toBe('');
-  await using next = await met('third');
+  await using next = await openRig('third');
   expect(next.writer.consistent).toBe(false);
   next.preload(changesOf(next));
   expect(await next.seed(stateOf(changesOf(next)))).toMatchObject({ base: 'destination', puts: 1 });
@@ -153,7 +153,7 @@ test('maps permissions to the destination names of keys', async () => {
     ByteString,
     ByteString,
   ];
-  await using rig = await met('first', { filter: { prefixes: [prefix], destPrefix } });
+  await using rig = await openRig('first', { filter: { prefixes: [prefix], destPrefix } });
   const permissions = [
     { permType: 0, key: prefix, rangeEnd: '/a0' as ByteString },
     { permType: 0, key: '/b' as ByteString, rangeEnd: '' as ByteString },
@@ -169,7 +169,7 @@ test('maps permissions to the destination names of keys', async () => {
 test('uses a state older than the checkpoint to tell replicated users, roles and leases from foreign ones', async () => {
   const [leased, foreign] = [0x711n, 0x712n];
   {
-    await using rig = await met('first');
+    await using rig = await openRig('first');
     rig.preload([rig.put('k', 'v')]);
     await rig.seed();
   }
@@ -177,7 +177,7 @@ test('uses a state older than the checkpoint to tell replicated users, roles and
     await cluster.etcdctl(['user', 'add', user, '--no-password']);
     await cluster.etcdctl(['role', 'add', `role of ${user}`]);
   }
-  await using next = await met('second');
+  await using next = await openRig('second');
   for (const id of [leased, foreign]) await next.client.leaseGrant(id, 5);
   const older = stateOf([
     grant(leased, 5),
@@ -197,11 +197,11 @@ test('uses a state older than the checkpoint to tell replicated users, roles and
 
 test('disables auth only if the earlier state had it enabled', async () => {
   {
-    await using rig = await met('first');
+    await using rig = await openRig('first');
     rig.preload([rig.put('k', 'v')]);
     await rig.seed();
   }
-  await using next = await met('second');
+  await using next = await openRig('second');
   const methods: string[] = [];
   const send = next.client.auth.bind(next.client);
   next.client.auth = async (...request) => {
@@ -225,23 +225,23 @@ test('disables auth only if the earlier state had it enabled', async () => {
 test('replicates users and roles after --auth=skip is dropped, even if the first comparison is interrupted', async () => {
   const auth: Change = { kind: 'auth', auth: authOf('alice'), mutation: { kind: 'disable' } };
   {
-    await using rig = await met('first', { skipsAuth: true });
+    await using rig = await openRig('first', { skipsAuth: true });
     rig.preload([auth, rig.put('k', 'v')]);
     await rig.seed();
   }
-  const seedAnew = async (rig: Rig): Promise<void> => {
+  const seedAgain = async (rig: Rig): Promise<void> => {
     const before = stateOf([auth, rig.put('k', 'v')]);
     rig.preload([]);
     rig.preload([auth, rig.put('k', 'newer')]);
     await rig.seed(before);
   };
   {
-    await using dying = await met('second');
+    await using dying = await openRig('second');
     diesWithItsNextBatch(dying);
-    await expect(seedAnew(dying)).rejects.toThrow();
+    await expect(seedAgain(dying)).rejects.toThrow();
   }
-  await using next = await met('third');
-  await seedAnew(next);
+  await using next = await openRig('third');
+  await seedAgain(next);
   expect((await cluster.etcdctl(['user', 'list'])).trim()).toBe('alice');
   expect((await cluster.etcdctl(['role', 'list'])).trim()).toBe('role of alice');
 });
@@ -256,12 +256,12 @@ test('a resumed comparison with the state keeps passwords, which may have been s
     mutation: { kind: 'disable' },
   };
   {
-    await using rig = await met('first');
+    await using rig = await openRig('first');
     rig.preload([auth, rig.put('k', 'v')]);
     await rig.seed();
   }
   const methods: string[] = [];
-  const goOn = async (rig: Rig): Promise<unknown> => {
+  const resume = async (rig: Rig): Promise<unknown> => {
     const send = rig.client.auth.bind(rig.client);
     rig.client.auth = async (...request) => {
       methods.push(request[0]);
@@ -273,13 +273,13 @@ test('a resumed comparison with the state keeps passwords, which may have been s
     return await rig.seed(before);
   };
   {
-    await using dying = await met('second');
+    await using dying = await openRig('second');
     diesWithItsNextBatch(dying);
-    await expect(goOn(dying)).rejects.toThrow();
+    await expect(resume(dying)).rejects.toThrow();
   }
-  await using next = await met('third');
+  await using next = await openRig('third');
   expect(next.writer.checkpoint?.seeding?.base).toBe('state');
-  expect(await goOn(next)).toMatchObject({ base: 'state' });
+  expect(await resume(next)).toMatchObject({ base: 'state' });
   expect(methods).toEqual([]);
 });
 
@@ -293,7 +293,7 @@ test('a user added by a snapshot keeps no roles of an existing user with the sam
     auth: { ...NEW_AUTH_STATE, users },
     mutation: { kind: 'disable' },
   };
-  await using rig = await met('first');
+  await using rig = await openRig('first');
   rig.preload([rig.put('k', 'v')]);
   await rig.seed();
   await cluster.etcdctl(['role', 'add', 'admin']);
@@ -307,7 +307,7 @@ test('a user added by a snapshot keeps no roles of an existing user with the sam
 });
 
 test('holds users and roles whose names are not valid UTF-8 and seeds the rest', async () => {
-  await using rig = await met('first');
+  await using rig = await openRig('first');
   const { client } = rig;
   const name = toByteString(Uint8Array.of(0x75, 0xff, 0xfe));
   // The name is field 1 of all these requests. For a user, field 3 (options) says that it has no
@@ -339,7 +339,7 @@ test('holds users and roles whose names are not valid UTF-8 and seeds the rest',
 
 test('treats everything at the destination as foreign before the first checkpoint, whatever an old state says', async () => {
   await cluster.etcdctl(['user', 'add', 'operator', '--no-password']);
-  await using rig = await met('first');
+  await using rig = await openRig('first');
   rig.preload([rig.put('k', 'v')]);
   const older = stateOf([
     { kind: 'auth', auth: authOf('operator'), mutation: { kind: 'disable' } },
@@ -349,8 +349,8 @@ test('treats everything at the destination as foreign before the first checkpoin
 });
 
 test('keeps foreign keys across restarts after a merge, until a start with prune', async () => {
-  const leftAfter = async (writerName: string, options: Partial<RigOptions>): Promise<string> => {
-    await using rig = await met(writerName, options);
+  const foreignValueAfter = async (writerName: string, options: Partial<RigOptions>): Promise<string> => {
+    await using rig = await openRig(writerName, options);
     rig.preload([rig.put('k', 'v')]);
     await rig.seed();
     const keys = [utf8ToByteString('foreign')];
@@ -358,22 +358,22 @@ test('keeps foreign keys across restarts after a merge, until a start with prune
     return (await cluster.etcdctl(['get', 'foreign', '--print-value-only'])).trim();
   };
   await cluster.etcdctl(['put', 'foreign', 'theirs']);
-  expect(await leftAfter('first', { onNonempty: 'merge' })).toBe('theirs');
-  expect(await leftAfter('second', {})).toBe('theirs');
-  expect(await leftAfter('third', {})).toBe('theirs');
-  await using pruning = await met('fourth', { onNonempty: 'prune' });
+  expect(await foreignValueAfter('first', { onNonempty: 'merge' })).toBe('theirs');
+  expect(await foreignValueAfter('second', {})).toBe('theirs');
+  expect(await foreignValueAfter('third', {})).toBe('theirs');
+  await using pruning = await openRig('fourth', { onNonempty: 'prune' });
   expect(pruning.writer.consistent).toBe(false);
-  expect(await leftAfter('fifth', {})).toBe('');
+  expect(await foreignValueAfter('fifth', {})).toBe('');
 });
 
 test('after a merge, keeps and warns about keys from an interrupted seeding that a later snapshot lacks', async () => {
   const merging = async (index: number, keys: readonly string[]): Promise<Rig> => {
-    const rig = await met(`of ${index}`, { onNonempty: 'merge' });
+    const rig = await openRig(`of ${index}`, { onNonempty: 'merge' });
     for (let before = 1; before < index; before += 1) rig.preload([]);
     rig.preload(keys.map(key => rig.put(key, 'v')));
     return rig;
   };
-  const breakOff = async (index: number, ours?: MemoryState): Promise<void> => {
+  const interrupt = async (index: number, replicated?: MemoryState): Promise<void> => {
     await using dying = await merging(index, ['k', `gone ${index}`]);
     const send = dying.client.txn.bind(dying.client);
     dying.client.txn = async request => {
@@ -381,23 +381,23 @@ test('after a merge, keeps and warns about keys from an interrupted seeding that
       if (Buffer.from(request).includes('gone')) dying.writer.stop();
       return answer;
     };
-    await expect(dying.seed(ours)).rejects.toThrow();
+    await expect(dying.seed(replicated)).rejects.toThrow();
   };
-  const seeded = async (index: number, ours?: MemoryState) => {
+  const seeded = async (index: number, replicated?: MemoryState) => {
     await using rig = await merging(index, ['k']);
-    await rig.seed(undefined, undefined, ours);
+    await rig.seed(undefined, undefined, replicated);
     const warnings = rig.logged.filter(({ level }) => level === 'warn').map(({ msg }) => msg);
     return { warnings, state: rig.confirmed };
   };
   const warned = [expect.stringContaining('broke off')];
-  await breakOff(1);
+  await interrupt(1);
   const { warnings, state } = await seeded(2);
   expect(warnings).toEqual(warned);
-  await breakOff(3, state);
+  await interrupt(3, state);
   expect((await seeded(4, state)).warnings).toEqual(warned);
   expect((await seeded(5, state)).warnings).toEqual([]);
-  const left = await cluster.etcdctl(['get', 'gone', '--prefix', '--keys-only']);
-  expect(left.split('\n').filter(Boolean)).toEqual(['gone 1', 'gone 3']);
+  const remaining = await cluster.etcdctl(['get', 'gone', '--prefix', '--keys-only']);
+  expect(remaining.split('\n').filter(Boolean)).toEqual(['gone 1', 'gone 3']);
 });
 
 test('revokes a lease granted for an unacknowledged batch, even when comparing with the state', async () => {
@@ -413,8 +413,8 @@ test('revokes a lease granted for an unacknowledged batch, even when comparing w
   first.preload([first.put('other', 'v')]);
   const wanted = await first.seed(before);
   expect(wanted.base).toBe('state');
-  const left = await cluster.etcdctl(['lease', 'list']);
-  expect([known, lost, foreign].map(id => left.includes(id.toString(16)))).toEqual([
+  const remaining = await cluster.etcdctl(['lease', 'list']);
+  expect([known, lost, foreign].map(id => remaining.includes(id.toString(16)))).toEqual([
     false,
     false,
     true,
@@ -422,7 +422,7 @@ test('revokes a lease granted for an unacknowledged batch, even when comparing w
 });
 
 test('keeps a recreated lease alive even if the grant response is lost', async () => {
-  await using rig = await met('w');
+  await using rig = await openRig('w');
   const before = [grant(LEASE, 600), rig.put('k', 'v', LEASE)];
   rig.preload(before);
   await rig.seed();
@@ -477,7 +477,7 @@ test('resumes after the last key written, whichever batch was interrupted', asyn
 test('seeds keys that each take half a request, and resumes between them', async () => {
   const keys = ['a', 'b', 'c'].map(name => name.repeat(750_000));
   {
-    await using dying = await met('first');
+    await using dying = await openRig('first');
     dying.preload(keys.map(key => dying.put(key, 'v')));
     const sending = dying.client.txn.bind(dying.client);
     dying.client.txn = async request => {
@@ -487,7 +487,7 @@ test('seeds keys that each take half a request, and resumes between them', async
     };
     await expect(dying.seed()).rejects.toThrow();
   }
-  await using next = await met('second');
+  await using next = await openRig('second');
   next.preload(keys.map(key => next.put(key, 'v')));
   await next.seed();
   expect(next.writer.consistent).toBe(true);
@@ -496,10 +496,10 @@ test('seeds keys that each take half a request, and resumes between them', async
 });
 
 test('revokes empty leases left by an earlier run and keeps foreign ones', async () => {
-  const [ours, leader, locked] = [0x701n, 0x702n, 0x703n];
+  const [replicated, leader, locked] = [0x701n, 0x702n, 0x703n];
   await using rig = new Rig({ endpoints: cluster.endpoints, leaseTtlFloor: 600, writerName: 'w' });
   for (const [id, ttl] of [
-    [ours, 600],
+    [replicated, 600],
     [leader, 5],
     [locked, 600],
   ] as const) {
@@ -514,8 +514,8 @@ test('revokes empty leases left by an earlier run and keeps foreign ones', async
   rig.run();
   rig.preload([rig.put('k', 'v')]);
   await rig.seed();
-  const left = await cluster.etcdctl(['lease', 'list']);
-  expect([ours, leader, locked].map(id => left.includes(id.toString(16)))).toEqual([
+  const remaining = await cluster.etcdctl(['lease', 'list']);
+  expect([replicated, leader, locked].map(id => remaining.includes(id.toString(16)))).toEqual([
     false,
     true,
     true,

@@ -5,7 +5,7 @@ import { KeyFilter } from '../../../src/base/model/key-filter.ts';
 import { txnLimits } from '../../../src/config/txn-limits.ts';
 import { planBatch } from '../../../src/mirror/writer/planner/batch.ts';
 import { encodeTxn } from '../../../src/mirror/writer/planner/encode.ts';
-import { type KeyOp, leasesOfOurs, opBytes } from '../../../src/mirror/writer/planner/key-op.ts';
+import { type KeyOp, ownedLeases, opBytes } from '../../../src/mirror/writer/planner/key-op.ts';
 import type { Effect } from '../../../src/mirror/writer/types.ts';
 
 const EMPTY = '' as ByteString;
@@ -18,9 +18,9 @@ test('opBytes matches the encoded size of an operation, including its ownership 
       kind: fc.constant('put' as const),
       value: fc.uint8Array({ maxLength: 200 }),
       lease,
-      was: lease,
+      expectedLease: lease,
     }),
-    fc.record({ kind: fc.constant('delete' as const), rangeEnd: fc.constant(EMPTY), was: lease }),
+    fc.record({ kind: fc.constant('delete' as const), rangeEnd: fc.constant(EMPTY), expectedLease: lease }),
   );
   const request = (ops: ReadonlyMap<ByteString, KeyOp>): number =>
     encodeTxn(
@@ -45,10 +45,10 @@ test('decides ownership by the lease that a key had before the batch', () => {
   const key = '/p' as ByteString;
   const value = EMPTY_VALUE;
   const effects: Effect[] = [
-    { kind: 'delete', key, was: 1n },
-    { kind: 'put', key, value, lease: 2n, was: 0n },
-    { kind: 'delete', key, was: 2n },
-    { kind: 'put', key, value, lease: 3n, was: 0n },
+    { kind: 'delete', key, expectedLease: 1n },
+    { kind: 'put', key, value, lease: 2n, expectedLease: 0n },
+    { kind: 'delete', key, expectedLease: 2n },
+    { kind: 'put', key, value, lease: 3n, expectedLease: 0n },
   ];
   const after = (count: number): readonly bigint[] | undefined => {
     const entry = {
@@ -58,7 +58,7 @@ test('decides ownership by the lease that a key had before the batch', () => {
     };
     const planned = planBatch([entry], limits);
     const op = planned !== undefined && 'batch' in planned ? planned.batch.ops.get(key) : undefined;
-    return op && leasesOfOurs(op);
+    return op && ownedLeases(op);
   };
   expect([1, 2, 3, 4].map(after)).toEqual([[1n], [0n, 1n, 2n], [1n], [0n, 1n, 3n]]);
 });

@@ -145,7 +145,7 @@ test.concurrent('after a restart, leases revoked during the downtime keep their 
   for (const id of ids) await bind(`a6/${id}`, id);
   await using b = pairOf('b6');
   await restart(b, [grant(61n), b.put('b6/k', 'x', 61n), grant(62n)]);
-  await b.writer.revokeLeftOver([62n]);
+  await b.writer.revokeOrphaned([62n]);
   // Granted and revoked within one batch.
   b.submit([grant(63n)]);
   b.submit([revoke(63n)]);

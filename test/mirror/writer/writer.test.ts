@@ -170,7 +170,7 @@ test('restores a lease that is lost during startup after the ones already being 
   const granted: bigint[] = [];
   const leaseGrant = async (id: bigint, ttl: number) => {
     granted.push(id);
-    if (granted.length === 1) writer.leaseLost(1n);
+    if (granted.length === 1) writer.onLeaseLost(1n);
     // The lease that is lost in the meantime takes longer to grant than the earlier ones.
     await sleep(granted.length * 20);
     return { id, ttl };
@@ -191,11 +191,11 @@ test('restores a lease that is lost during startup after the ones already being 
 
 test('does not repeat completed revocations when one fails', async () => {
   const destination = new FakeDestination();
-  const asked: bigint[] = [];
+  const revoked: bigint[] = [];
   const leaseRevoke = async (id: bigint) => {
-    asked.push(id);
+    revoked.push(id);
     await sleep(1);
-    if (asked.length === 200) throw new SyncerError('DEST_UNREACHABLE', 'lost');
+    if (revoked.length === 200) throw new SyncerError('DEST_UNREACHABLE', 'lost');
   };
   const leaseTimeToLive = async () => ({ TTL: 60, grantedTTL: 60, keys: [] });
   Object.assign(destination, { leaseRevoke, leaseTimeToLive });
@@ -208,15 +208,15 @@ test('does not repeat completed revocations when one fails', async () => {
   expect(await writer.drain(10_000)).toBe(true);
   writer.stop();
   await running;
-  expect(new Set(asked)).toEqual(new Set(ids));
+  expect(new Set(revoked)).toEqual(new Set(ids));
   // Only those in flight at the time of the failure may be repeated.
-  expect(asked.length - ids.length).toBeLessThanOrEqual(64);
+  expect(revoked.length - ids.length).toBeLessThanOrEqual(64);
 });
 
 test('keeps the leases of an old state alive until the new state replaces them', async () => {
   const destination = new FakeDestination();
-  const there = [1, 2, 3].map(ID => ({ ID }));
-  Object.assign(destination, { leases: async () => ({ leases: there }) });
+  const existing = [1, 2, 3].map(ID => ({ ID }));
+  Object.assign(destination, { leases: async () => ({ leases: existing }) });
   const leases = new LeaseKeeper(
     destination as unknown as EtcdClient,
     60,

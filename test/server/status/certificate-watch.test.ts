@@ -3,7 +3,7 @@ import type { AddressInfo } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Logger } from '../../../src/base/logger.ts';
 import { Metrics } from '../../../src/base/metrics.ts';
-import { endsOfFiles } from '../../../src/base/tls/certificate-expiry.ts';
+import { readFileExpiries } from '../../../src/base/tls/certificate-expiry.ts';
 import { loadConfig } from '../../../src/config/load.ts';
 import { CertificateWatch } from '../../../src/server/status/certificate-watch.ts';
 import { Authority, CertificateFolder } from '../../kit/certs.ts';
@@ -20,8 +20,8 @@ test('uses the earliest expiry in a certificate chain and the latest in a CA bun
   const cert = certs.write('chain.crt', long.cert + short.cert);
   const ca = certs.write('ca.crt', short.cert + long.cert);
   // A file that is used for several connections is reported once.
-  const ends = await endsOfFiles([{ cert, ca }, { cert }, {}]);
-  expect(ends.map(({ at, subject }) => [at, subject]).toSorted()).toEqual([
+  const expiries = await readFileExpiries([{ cert, ca }, { cert }, {}]);
+  expect(expiries.map(({ location, subject }) => [location, subject]).toSorted()).toEqual([
     [ca, 'CN=long'],
     [cert, 'CN=short'],
   ]);
@@ -30,9 +30,9 @@ test('uses the earliest expiry in a certificate chain and the latest in a CA bun
 test('exports the expiry of the certificates in use, and logs those that expire soon once a day', async () => {
   using certs = new CertificateFolder();
   const authority = await Authority.create('the authority');
-  const ours = await certs.issue(authority, 'ours', { name: 'ours', days: 35 });
-  const theirs = await authority.issue({ name: 'theirs', days: 9 });
-  const server = createServer(theirs);
+  const localCert = await certs.issue(authority, 'ours', { name: 'ours', days: 35 });
+  const memberCert = await authority.issue({ name: 'theirs', days: 9 });
+  const server = createServer(memberCert);
   await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve));
   onTestFinished(() => void server.close());
   const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
@@ -43,7 +43,7 @@ test('exports the expiry of the certificates in use, and logs those that expire 
   const metrics = new Metrics();
   onTestFinished(() => metrics.close());
   let members = [url];
-  const flags = { peerCertFile: ours.cert, peerKeyFile: ours.key, destEndpoints: 'http://plain:1' };
+  const flags = { peerCertFile: localCert.cert, peerKeyFile: localCert.key, destEndpoints: 'http://plain:1' };
   const watch = new CertificateWatch({
     config: loadConfig(flags, {}),
     members: () => members,
@@ -60,20 +60,20 @@ test('exports the expiry of the certificates in use, and logs those that expire 
   };
 
   const now = Date.now();
-  await watch.look(now);
+  await watch.check(now);
   expect(await exported()).toEqual([
-    [`file="${ours.cert}"`, 35],
+    [`file="${localCert.cert}"`, 35],
     [`url="${url}"`, 9],
   ]);
   // Nothing is logged yet, because the startup checks already report certificates that expire soon.
   expect(lines).toEqual([]);
 
-  await watch.look(now + 1.1 * DAY_MS);
-  await watch.look(now + 1.2 * DAY_MS);
+  await watch.check(now + 1.1 * DAY_MS);
+  await watch.check(now + 1.2 * DAY_MS);
   expect(lines).toEqual([
     expect.stringMatching(`${url} shows the certificate of CN=theirs, which ends in 7 days, on `),
   ]);
-  await watch.look(now + 6.2 * DAY_MS);
+  await watch.check(now + 6.2 * DAY_MS);
   expect(lines.slice(1)).toEqual([
     expect.stringMatching(/ours\.crt \(CN=ours\) ends in 28 days, on /),
     expect.stringMatching(/ends in 2 days/),
@@ -82,12 +82,12 @@ test('exports the expiry of the certificates in use, and logs those that expire 
   // The local certificate is renewed, and the member leaves the source.
   await certs.issue(authority, 'ours', { name: 'ours', days: 80 });
   members = [];
-  await watch.look(now + 6.3 * DAY_MS);
-  expect(await exported()).toEqual([[`file="${ours.cert}"`, 80]]);
+  await watch.check(now + 6.3 * DAY_MS);
+  expect(await exported()).toEqual([[`file="${localCert.cert}"`, 80]]);
 
   // An unreadable file keeps its last metric, so that an alert does not clear.
   certs.write('ours.crt', 'half');
-  await watch.look(now + 6.4 * DAY_MS);
-  expect(await exported()).toEqual([[`file="${ours.cert}"`, 80]]);
+  await watch.check(now + 6.4 * DAY_MS);
+  expect(await exported()).toEqual([[`file="${localCert.cert}"`, 80]]);
   expect(lines.at(-1)).toContain('holds no certificate');
 });

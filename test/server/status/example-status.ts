@@ -1,7 +1,7 @@
 import type { Status } from '../../../src/server/status/status.ts';
-import { statusOf } from '../../../src/server/status/status-of.ts';
+import { buildStatus } from '../../../src/server/status/status-of.ts';
 
-const EMPTY = statusOf('replicating', 1, [], undefined);
+const EMPTY = buildStatus('replicating', 1, [], undefined);
 
 /** The status of an idle process that follows a single-member source. */
 export const FOLLOWING: Status = {

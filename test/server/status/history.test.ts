@@ -16,7 +16,7 @@ const UNIX = 1_800_000_000;
 function record(readings: readonly Partial<Reading>[]): History {
   const history = new History();
   readings.forEach((reading, i) => {
-    history.note({ ...IDLE, ...reading }, i * 1_000, UNIX + i);
+    history.record({ ...IDLE, ...reading }, i * 1_000, UNIX + i);
   });
   return history;
 }
@@ -65,14 +65,14 @@ describe('history', () => {
   });
 
   test('keeps at most one hour of points, in order, for any readings', () => {
-    const step = fc.record({ ms: fc.integer({ min: 1, max: 60_000 }), entries: fc.nat() });
+    const sample = fc.record({ ms: fc.integer({ min: 1, max: 60_000 }), entries: fc.nat() });
     fc.assert(
-      fc.property(fc.array(step, { minLength: 900, maxLength: 1_500 }), steps => {
+      fc.property(fc.array(sample, { minLength: 900, maxLength: 1_500 }), samples => {
         const history = new History();
         let atMs = 0;
-        for (const { ms, entries } of steps) {
+        for (const { ms, entries } of samples) {
           atMs += ms;
-          history.note({ ...IDLE, entries }, atMs, atMs / 1_000);
+          history.record({ ...IDLE, entries }, atMs, atMs / 1_000);
         }
         const { points } = history.since(0);
         expect(points.length).toBeLessThanOrEqual(720);

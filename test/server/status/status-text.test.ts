@@ -2,11 +2,11 @@ import { describe, expect, test } from 'vitest';
 import { formatBytes, formatCount } from '../../../src/base/util/units.ts';
 import { singlePeer } from '../../../src/server/status/source-status.ts';
 import type { Status } from '../../../src/server/status/status.ts';
-import { statusOf } from '../../../src/server/status/status-of.ts';
+import { buildStatus } from '../../../src/server/status/status-of.ts';
 import { formatStatus, formatStatusLine } from '../../../src/server/status/status-text.ts';
 import { FOLLOWING } from './example-status.ts';
 
-const EMPTY = statusOf('replicating', 7, [], undefined);
+const EMPTY = buildStatus('replicating', 7, [], undefined);
 
 const BUSY: Status = {
   ...EMPTY,
@@ -72,9 +72,9 @@ describe('the human-readable status', () => {
     const [peer] = BUSY.source.peers;
     if (peer === undefined) throw new Error('no peer');
     const peers = [{ ...peer, servedMessageStream: false }];
-    const unreached: Status = { ...BUSY, source: { ...BUSY.source, peers } };
-    expect(formatStatus(unreached)).toContain('NO member reaches our peer URL');
-    expect(formatStatusLine(unreached)).toContain('not reached by the source');
+    const unreachable: Status = { ...BUSY, source: { ...BUSY.source, peers } };
+    expect(formatStatus(unreachable)).toContain('NO member reaches our peer URL');
+    expect(formatStatusLine(unreachable)).toContain('not reached by the source');
     expect(formatStatus(BUSY)).not.toContain('NO member');
   });
 

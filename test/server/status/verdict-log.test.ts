@@ -2,21 +2,21 @@ import { expect, test } from 'vitest';
 import type { Logger } from '../../../src/base/logger.ts';
 import { VerdictLog } from '../../../src/server/status/recorder.ts';
 import type { Status } from '../../../src/server/status/status.ts';
-import { VerdictWatch } from '../../../src/server/status/verdict.ts';
+import { VerdictTracker } from '../../../src/server/status/verdict.ts';
 import { FOLLOWING } from './example-status.ts';
 
-const fine = FOLLOWING;
-const blocked: Status = { ...fine, destination: { ...fine.destination, blocked: true } };
+const healthy = FOLLOWING;
+const blocked: Status = { ...healthy, destination: { ...healthy.destination, blocked: true } };
 
 /** Returns the lines that are logged for one status per second. */
 function linesOf(seconds: readonly Status[]): string[] {
   const lines: string[] = [];
   const note = (_: object, text: string): number => lines.push(text);
   const log = new VerdictLog({ info: note, warn: note } as unknown as Logger);
-  const watch = new VerdictWatch();
+  const watch = new VerdictTracker();
   seconds.forEach((status, second) => {
     const nowMs = second * 1_000;
-    log.note({ ...status, verdict: watch.verdictOf(status, nowMs) }, nowMs);
+    log.record({ ...status, verdict: watch.verdictOf(status, nowMs) }, nowMs);
   });
   return lines;
 }
@@ -25,18 +25,18 @@ const lasting = (status: Status, seconds: number): Status[] =>
   Array.from({ length: seconds }, () => status);
 
 test('logs one line when a problem begins and one when it ends', () => {
-  expect(linesOf([...lasting(fine, 10), ...lasting(blocked, 600), ...lasting(fine, 10)])).toEqual([
+  expect(linesOf([...lasting(healthy, 10), ...lasting(blocked, 600), ...lasting(healthy, 10)])).toEqual([
     'The destination takes no writes',
     'all is well again, after 10.0 min: The destination follows the source',
   ]);
 });
 
 test('does not log a problem that lasts only a few seconds', () => {
-  expect(linesOf([fine, ...lasting(blocked, 4), ...lasting(fine, 10)])).toEqual([]);
+  expect(linesOf([healthy, ...lasting(blocked, 4), ...lasting(healthy, 10)])).toEqual([]);
 });
 
 test('logs a liveness line every hour', () => {
-  expect(linesOf(lasting(fine, 7_300))).toEqual([
+  expect(linesOf(lasting(healthy, 7_300))).toEqual([
     'still here: The destination follows the source',
     'still here: The destination follows the source',
   ]);

@@ -3,39 +3,39 @@ import { ERROR_CODES } from '../../../src/base/errors/error-codes.ts';
 import type { PromotionStatus } from '../../../src/server/promotion/types.ts';
 import { PHASES } from '../../../src/server/status/phase.ts';
 import type { Status } from '../../../src/server/status/status.ts';
-import { statusOf } from '../../../src/server/status/status-of.ts';
-import { VerdictWatch } from '../../../src/server/status/verdict.ts';
+import { buildStatus } from '../../../src/server/status/status-of.ts';
+import { VerdictTracker } from '../../../src/server/status/verdict.ts';
 import { FOLLOWING } from './example-status.ts';
 
 const AT_MS = Date.parse('2026-01-01T03:00:00.000Z');
 
 /** The verdict for a status with no earlier samples. */
-const verdictOf = (status: Status) => new VerdictWatch().verdictOf(status, AT_MS);
+const verdictOf = (status: Status) => new VerdictTracker().verdictOf(status, AT_MS);
 
 describe('the verdict', () => {
-  const fine = FOLLOWING;
-  const base = statusOf('replicating', 1, [], undefined);
+  const healthy = FOLLOWING;
+  const base = buildStatus('replicating', 1, [], undefined);
 
   test('is good when the lag is small', () => {
-    expect(verdictOf(fine)).toEqual({
+    expect(verdictOf(healthy)).toEqual({
       state: 'good',
       text: 'The destination follows the source',
       detail: 'All that the source is known to have committed is at the destination.',
     });
-    const { detail } = verdictOf({ ...fine, lag: { entries: 1, bytes: 9, seconds: 0.003 } });
+    const { detail } = verdictOf({ ...healthy, lag: { entries: 1, bytes: 9, seconds: 0.003 } });
     expect(detail).toBe('1 entry is on the way, the oldest for 3 ms.');
   });
 
   test('allows two heartbeat intervals of silence when the source has a long interval', () => {
     const stateAt = (silent_seconds: number): string =>
-      verdictOf({ ...fine, source: { ...fine.source, silent_seconds, heartbeat_seconds: 15 } })
+      verdictOf({ ...healthy, source: { ...healthy.source, silent_seconds, heartbeat_seconds: 15 } })
         .state;
     expect([stateAt(14), stateAt(31)]).toEqual(['good', 'bad']);
   });
 
   test.each<[string, Partial<Status>, string]>([
     ['no stream, though the lag is 0', { source: base.source }, 'bad'],
-    ['a silent leader', { source: { ...fine.source, silent_seconds: 40 } }, 'bad'],
+    ['a silent leader', { source: { ...healthy.source, silent_seconds: 40 } }, 'bad'],
     ['a lag of 6 s', { lag: { entries: 5, bytes: 5, seconds: 6 } }, 'warning'],
     ['a lag of 31 s', { lag: { entries: 5, bytes: 5, seconds: 31 } }, 'bad'],
     [
@@ -52,43 +52,43 @@ describe('the verdict', () => {
     ],
     ['no active instance', { phase: 'standby' }, 'bad'],
   ])('is not good with %s', (_, change, state) => {
-    expect(verdictOf({ ...fine, ...change }).state).toBe(state);
+    expect(verdictOf({ ...healthy, ...change }).state).toBe(state);
   });
 
   test('reports members that are waiting for a snapshot in replica mode', () => {
     const members = [{ id: 'a', state: 'installing', index: 0 }];
     const replica = { term: 1, leading: true, index: 9, committed: 0, compared: 0, members };
-    const { state, text } = verdictOf({ ...fine, phase: 'catching-up', replica });
+    const { state, text } = verdictOf({ ...healthy, phase: 'catching-up', replica });
     expect([state, text]).toEqual(['warning', expect.stringContaining('A database')]);
   });
 
   test('relies on `connected` when the status has it', () => {
-    const source = { ...fine.source, connected: false };
-    expect(verdictOf({ ...fine, source }).state).toBe('bad');
-    expect(verdictOf({ ...fine, source: { ...base.source, connected: true } }).state).toBe('good');
+    const source = { ...healthy.source, connected: false };
+    expect(verdictOf({ ...healthy, source }).state).toBe('bad');
+    expect(verdictOf({ ...healthy, source: { ...base.source, connected: true } }).state).toBe('good');
   });
 
   test('ranks check differences above held auth changes', () => {
     const check = { at: '', keys: 9, differences: 2, seconds: 1 };
     const auth_held = [{ code: 'AUTH_HELD', what: '', subject: '', since: '' }];
-    const { text, detail } = verdictOf({ ...fine, check, auth_held });
+    const { text, detail } = verdictOf({ ...healthy, check, auth_held });
     expect(text).toContain('2 differences');
     expect(detail).toContain('are held');
   });
 
   test('treats an unreachable cluster as a fault while catching up, except just after startup', () => {
-    const dead: Status = { ...fine, phase: 'catching-up', source: base.source };
-    const starting = new VerdictWatch();
+    const dead: Status = { ...healthy, phase: 'catching-up', source: base.source };
+    const starting = new VerdictTracker();
     const states = [0, 9_000, 11_000].map(ms => starting.verdictOf(dead, AT_MS + ms).state);
     expect(states).toEqual(['warning', 'warning', 'bad']);
-    const running = new VerdictWatch();
-    running.verdictOf(fine, AT_MS);
+    const running = new VerdictTracker();
+    running.verdictOf(healthy, AT_MS);
     expect(running.verdictOf(dead, AT_MS + 1).state).toBe('bad');
   });
 
   test('blames a full queue on the destination, although it disconnects from ZooKeeper', () => {
-    const source = { ...fine.source, kind: 'zookeeper', connected: false } as const;
-    expect(verdictOf({ ...fine, source, log_full: true })).toMatchObject({
+    const source = { ...healthy.source, kind: 'zookeeper', connected: false } as const;
+    expect(verdictOf({ ...healthy, source, log_full: true })).toMatchObject({
       state: 'bad',
       side: 'destination',
       code: 'ZOOKEEPER_LEFT',
@@ -97,14 +97,14 @@ describe('the verdict', () => {
   });
 
   test('mentions v2 keys, which are not replicated by design, and stays good', () => {
-    const { state, detail } = verdictOf({ ...fine, v2_keys: { writes: 1 } });
+    const { state, detail } = verdictOf({ ...healthy, v2_keys: { writes: 1 } });
     expect([state, detail]).toEqual(['good', expect.stringContaining('v2 API')]);
   });
 
   test('mentions a low destination revision and stays good', () => {
     const detailOf = (revision_state?: 'high' | 'overtaken' | 'low'): string => {
-      const destination = { ...fine.destination, revision_state };
-      const { state, detail } = verdictOf({ ...fine, destination });
+      const destination = { ...healthy.destination, revision_state };
+      const { state, detail } = verdictOf({ ...healthy, destination });
       expect(state).toBe('good');
       return detail;
     };
@@ -123,7 +123,7 @@ describe('the verdict', () => {
     const standby = { warm: true, durable: 9, confirmed: 9, lag_entries: 0 };
     const stateOf = (now: Partial<typeof standby> | undefined): string =>
       verdictOf({
-        ...fine,
+        ...healthy,
         phase: 'standby',
         ha: now === undefined ? ha : { ...ha, standby: { ...standby, ...now } },
       }).state;
@@ -140,11 +140,11 @@ describe('the verdict', () => {
     ['that an earlier process completed', 'done', true, 'warning'],
   ] as const)('reflects a promotion %s', (_, step, promoted_before, state) => {
     const promotion = { step, promoted_before } as PromotionStatus;
-    expect(verdictOf({ ...fine, phase: 'promoted', promotion }).state).toBe(state);
+    expect(verdictOf({ ...healthy, phase: 'promoted', promotion }).state).toBe(state);
   });
 
   test.each(PHASES)('describes the phase %s in words', phase => {
-    const { text } = verdictOf({ ...fine, phase });
+    const { text } = verdictOf({ ...healthy, phase });
     expect(text).not.toBe(phase);
     expect(text.length).toBeGreaterThan(6);
   });
@@ -155,11 +155,11 @@ describe('the verdict', () => {
       code,
       message: '',
     });
-    const blocked = { ...fine, destination: { ...base.destination, blocked: true } };
+    const blocked = { ...healthy, destination: { ...base.destination, blocked: true } };
 
     test('reports the start time, the cause and what to do', () => {
-      const watch = new VerdictWatch();
-      watch.verdictOf(fine, AT_MS - 60_000);
+      const watch = new VerdictTracker();
+      watch.verdictOf(healthy, AT_MS - 60_000);
       const last_errors = [error('02:59:58', 'DEST_NOSPACE')];
       watch.verdictOf({ ...blocked, last_errors }, AT_MS);
       expect(watch.verdictOf({ ...blocked, last_errors }, AT_MS + 300_000)).toMatchObject({
@@ -170,16 +170,16 @@ describe('the verdict', () => {
         code: 'DEST_NOSPACE',
         action: ERROR_CODES.DEST_NOSPACE.action,
       });
-      expect(watch.verdictOf(fine, AT_MS + 400_000)).not.toHaveProperty('since');
+      expect(watch.verdictOf(healthy, AT_MS + 400_000)).not.toHaveProperty('since');
     });
 
     test('does not blame an earlier error or an error from the other cluster', () => {
-      const source = { ...fine.source, silent_seconds: 40 };
+      const source = { ...healthy.source, silent_seconds: 40 };
       const last_errors = [
         error('02:50:00', 'SOURCE_UNREACHABLE'),
         error('02:59:59', 'DEST_UNREACHABLE'),
       ];
-      const verdict = verdictOf({ ...fine, source, last_errors });
+      const verdict = verdictOf({ ...healthy, source, last_errors });
       expect(verdict).not.toHaveProperty('code');
       expect(verdict.since).toBe('2026-01-01T02:59:20.000Z');
       expect(verdict.action).toContain('promote --accept-loss --dry-run');
@@ -197,7 +197,7 @@ describe('the verdict', () => {
 
     test('is good after a promotion, despite errors that blocked it earlier', () => {
       const last_errors = [error('02:59:59', 'PROMOTE_SOURCE_WRITTEN')];
-      expect(verdictOf({ ...fine, phase: 'promoted', last_errors })).toEqual({
+      expect(verdictOf({ ...healthy, phase: 'promoted', last_errors })).toEqual({
         state: 'good',
         text: 'The destination has taken over: clients may come',
         detail: 'Replication has ended for good.',

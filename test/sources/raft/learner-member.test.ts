@@ -2,12 +2,12 @@ import { expect, test } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import { TlsSource } from '../../../src/base/tls/tls.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
-import { findSeat } from '../../../src/sources/raft/learner-member.ts';
+import { findLearner } from '../../../src/sources/raft/learner-member.ts';
 import { PeerHttp } from '../../../src/transport/peer-http.ts';
 import { FakePeer } from '../../kit/fake-peer.ts';
 
 const logger = createLogger({ level: 'silent', format: 'json' });
-const SEAT = { id: 7n, url: 'http://127.0.0.1:2390' };
+const LEARNER = { id: 7n, url: 'http://127.0.0.1:2390' };
 
 test('does not conclude that the learner is missing from the stale list of a member that just started', async () => {
   await using starting = await FakePeer.start({ id: 1n, clusterId: 3n });
@@ -16,22 +16,22 @@ test('does not conclude that the learner is missing from the stale list of a mem
   const source = {
     range: async () => {
       // The member has replayed its log by the time it serves this read.
-      starting.seat = SEAT;
+      starting.learner = LEARNER;
       return {};
     },
   };
   try {
-    const found = await findSeat({
+    const found = await findLearner({
       http,
       source: source as unknown as EtcdClient,
       sourcePeers: [starting.url],
-      advertiseUrls: [SEAT.url],
+      advertiseUrls: [LEARNER.url],
       name: 'etcd-syncer',
       join: false,
       signal: new AbortController().signal,
       logger,
     });
-    expect(found.memberId).toBe(SEAT.id);
+    expect(found.memberId).toBe(LEARNER.id);
   } finally {
     http.close();
     tls.close();

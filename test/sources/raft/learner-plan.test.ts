@@ -4,13 +4,13 @@ import type { Member } from '../../../src/base/model/changes.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import {
-  decodeSeatRecord,
-  encodeSeatRecord,
-  readSeatRecord,
-  type SeatRecord,
-  withUrls,
+  decodeLearnerRecord,
+  encodeLearnerRecord,
+  readLearnerRecord,
+  type LearnerRecord,
+  appendPeerUrls,
 } from '../../../src/mirror/ha/learner-record.ts';
-import { planSeat, type SeatFacts } from '../../../src/sources/raft/ha/learner-plan.ts';
+import { planLearner, type LearnerFacts } from '../../../src/sources/raft/ha/learner-plan.ts';
 
 const MINE = 'http://10.0.0.1:2390';
 const OTHER = 'http://10.0.0.2:2390';
@@ -22,10 +22,10 @@ function member(id: bigint, url: string, isLearner = true): Member {
 
 const VOTER = member(1n, 'http://10.1.0.1:2380', false);
 
-function record(fields: Partial<SeatRecord>): SeatRecord {
+function record(fields: Partial<LearnerRecord>): LearnerRecord {
   return {
     destination: 5n,
-    replicaId: 'other',
+    instanceId: 'other',
     memberId: 7n,
     peerUrls: [OTHER],
     handOver: undefined,
@@ -34,14 +34,14 @@ function record(fields: Partial<SeatRecord>): SeatRecord {
   };
 }
 
-function plan(fields: Partial<SeatFacts>) {
-  return planSeat({
+function plan(fields: Partial<LearnerFacts>) {
+  return planLearner({
     record: undefined,
     members: [VOTER],
-    replicaId: 'me',
+    instanceId: 'me',
     peerUrls: [MINE],
-    holds: () => false,
-    lostSeat: undefined,
+    hasEntry: () => false,
+    lostLearnerId: undefined,
     ...fields,
   });
 }
@@ -66,7 +66,7 @@ describe('choosing the learner for a newly active instance', () => {
 
   test("keeps the instance's own learner after a restart", () => {
     const members = [VOTER, member(7n, MINE)];
-    const own = record({ replicaId: 'me', peerUrls: [MINE] });
+    const own = record({ instanceId: 'me', peerUrls: [MINE] });
     expect(plan({ members, record: own })).toMatchObject({ keep: 7n, remove: [] });
   });
 
@@ -85,17 +85,17 @@ describe('choosing the learner for a newly active instance', () => {
     const members = [VOTER, member(7n, MINE)];
     const handOver = { index: 90, term: 3, hardTerm: 3, vote: 0n };
     const facts = { members, record: record({ peerUrls: [MINE], handOver }) };
-    const holds = (index: number, term: number) => index === 90 && term === 3;
-    expect(plan({ ...facts, holds })).toMatchObject({ keep: 7n, remove: [] });
+    const hasEntry = (index: number, term: number) => index === 90 && term === 3;
+    expect(plan({ ...facts, hasEntry })).toMatchObject({ keep: 7n, remove: [] });
     expect(plan(facts)).toMatchObject({ keep: undefined, remove: [7n] });
   });
 
   test('replaces the learner if acknowledged entries were lost', () => {
     const members = [VOTER, member(7n, MINE)];
-    expect(plan({ members, lostSeat: 7n })).toMatchObject({ keep: undefined, remove: [7n] });
+    expect(plan({ members, lostLearnerId: 7n })).toMatchObject({ keep: undefined, remove: [7n] });
     // The new learner was added, but the next step failed.
     const again = [VOTER, member(8n, MINE)];
-    expect(plan({ members: again, lostSeat: 7n })).toMatchObject({ keep: 8n, remove: [] });
+    expect(plan({ members: again, lostLearnerId: 7n })).toMatchObject({ keep: 8n, remove: [] });
   });
 
   test('removes a learner that another instance added but never recorded', () => {
@@ -120,7 +120,7 @@ describe('choosing the learner for a newly active instance', () => {
 
   test("keeps the instance's own learner after it became a voter, so that it can remove itself", () => {
     const members = [VOTER, member(7n, MINE, false)];
-    const own = record({ replicaId: 'me', peerUrls: [MINE] });
+    const own = record({ instanceId: 'me', peerUrls: [MINE] });
     expect(plan({ members, record: own })).toMatchObject({ keep: 7n, remove: [] });
   });
 
@@ -148,14 +148,14 @@ describe('the learner record', () => {
       record({}),
       record({ memberId: 2n ** 64n - 1n, fruitless: 3, handOver, promoted: 9n }),
     ]) {
-      expect(decodeSeatRecord(encodeSeatRecord(kept), 5n)).toEqual(kept);
+      expect(decodeLearnerRecord(encodeLearnerRecord(kept), 5n)).toEqual(kept);
     }
   });
 
   test.each(['', 'null', '{}', '{"format":2}', '{"format":1,"replica_id":"a","peer_urls":[]}'])(
     'is rejected if malformed: %s',
     text => {
-      expect(() => decodeSeatRecord(Buffer.from(text), 5n)).toThrow(/cannot be read/);
+      expect(() => decodeLearnerRecord(Buffer.from(text), 5n)).toThrow(/cannot be read/);
     },
   );
 
@@ -165,17 +165,17 @@ describe('the learner record', () => {
   ])('%s', async (_, cluster_id, memberId) => {
     const range = async () => ({
       header: { cluster_id: toLong(cluster_id) },
-      kvs: [{ value: encodeSeatRecord(record({})) }],
+      kvs: [{ value: encodeLearnerRecord(record({})) }],
     });
     const client = { range } as unknown as Pick<EtcdClient, 'range'>;
-    const found = await readSeatRecord(client, 'seat' as ByteString);
+    const found = await readLearnerRecord(client, 'seat' as ByteString);
     expect([found.record?.memberId, found.destination]).toEqual([memberId, cluster_id]);
   });
 
   test('keeps the most recently used URLs, without duplicates', () => {
-    expect(withUrls([OTHER, MINE], [OTHER])).toEqual([MINE, OTHER]);
+    expect(appendPeerUrls([OTHER, MINE], [OTHER])).toEqual([MINE, OTHER]);
     const many = Array.from({ length: 40 }, (_, i) => `http://h${i}:1`);
-    expect(withUrls(many, [MINE])).toHaveLength(32);
-    expect(withUrls(many, [MINE]).at(-1)).toBe(MINE);
+    expect(appendPeerUrls(many, [MINE])).toHaveLength(32);
+    expect(appendPeerUrls(many, [MINE]).at(-1)).toBe(MINE);
   });
 });

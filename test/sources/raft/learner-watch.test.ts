@@ -3,15 +3,15 @@ import { expect, test } from 'vitest';
 import { semanticsOf } from '../../../src/apply/semantics.ts';
 import { LogTerms } from '../../../src/base/model/log-terms.ts';
 import { Learner } from '../../../src/raft/learner.ts';
-import { SeatWatch } from '../../../src/sources/raft/learner-watch.ts';
-import { Membership } from '../../../src/sources/raft/membership.ts';
+import { LearnerWatch } from '../../../src/sources/raft/learner-watch.ts';
+import { PeerTracker } from '../../../src/sources/raft/membership.ts';
 
 /** Longer than the interval between two proposals. */
 const NEXT_MS = 700;
 
 test('a learner promoted to voter keeps proposing its own removal until it is stopped', async () => {
   let proposals = 0;
-  const watch = new SeatWatch({
+  const watch = new LearnerWatch({
     memberId: 9n,
     learner: new Learner({
       id: 9n,
@@ -19,7 +19,7 @@ test('a learner promoted to voter keeps proposing its own removal until it is st
       hardState: { term: 0, vote: 0n, commit: 0 },
       electionTimeoutMs: 1_000,
     }),
-    membership: new Membership(
+    peers: new PeerTracker(
       { memberId: 9n, peerUrls: [], isVoter: false, others: [] },
       () => semanticsOf('3.5.30'),
       () => new Set(),
@@ -31,7 +31,7 @@ test('a learner promoted to voter keeps proposing its own removal until it is st
     onEnd: () => undefined,
     onPeers: () => undefined,
   });
-  watch.promoted();
+  watch.handlePromoted();
   expect(await watch.leave(50, new AbortController().signal)).toBe(false);
   expect(proposals).toBe(2);
   await sleep(NEXT_MS);

@@ -16,7 +16,7 @@ afterEach(() => {
 });
 
 /** Sets up the active instance's feed and a fake HTTP response to send its state to. */
-async function feeding(dataDir: string) {
+async function setUpFeed(dataDir: string) {
   const storage = await openStorage(new DataDir(dataDir), 0xf00dn, 2 ** 20, () => undefined);
   storage.state.advance({ index: 7, term: 1 }, []);
   await storage.state.confirm(7, 7);
@@ -33,7 +33,7 @@ async function feeding(dataDir: string) {
 
 test('retains the log after a state copy until the passive instance has had time to install the copy', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-feed-'));
-  const { storage, response, feed, send } = await feeding(dataDir);
+  const { storage, response, feed, send } = await setUpFeed(dataDir);
   response.resume();
   vi.useFakeTimers({ toFake: ['setTimeout'] });
   await send();
@@ -47,7 +47,7 @@ test('retains the log after a state copy until the passive instance has had time
 
 test('refuses to make a state copy that would use the disk space the log needs', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-feed-'));
-  const { storage, response, feed, send } = await feeding(dataDir);
+  const { storage, response, feed, send } = await setUpFeed(dataDir);
   response.resume();
   storage.state.copyBytes = async () => statfsSync(dataDir).bavail * statfsSync(dataDir).bsize;
   await expect(send()).rejects.toMatchObject({
@@ -61,15 +61,15 @@ test('refuses to make a state copy that would use the disk space the log needs',
 
 test('sends the passive instance a keepalive while the state copy is being made', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-feed-'));
-  const { storage, response, send } = await feeding(dataDir);
-  const copying = storage.state.copyTo.bind(storage.state);
-  let told: unknown;
+  const { storage, response, send } = await setUpFeed(dataDir);
+  const copyTo = storage.state.copyTo.bind(storage.state);
+  let firstFrame: unknown;
   storage.state.copyTo = async dir => {
-    [told] = await once(response, 'data');
-    return await copying(dir);
+    [firstFrame] = await once(response, 'data');
+    return await copyTo(dir);
   };
   const sent = send();
-  await vi.waitFor(() => expect(told).toEqual(partFrame(Buffer.alloc(0))));
+  await vi.waitFor(() => expect(firstFrame).toEqual(partFrame(Buffer.alloc(0))));
   response.resume();
   await sent;
   await closeStorage(storage);

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import { loadConfig } from '../../../src/config/load.ts';
-import { meetLeader, meetSource } from '../../../src/sources/raft/source-access.ts';
+import { requireSourceLeader, identifyRaftSource } from '../../../src/sources/raft/source-access.ts';
 import { availableReleases } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { until } from '../../kit/until.ts';
@@ -15,14 +15,14 @@ test.each(releases)(
     await using source = await EtcdCluster.start({ programs, size: 3 });
     const sourcePeers = source.members.map(({ peerUrl }) => peerUrl);
     const config = loadConfig({ sourceEndpoints: source.endpoints, sourcePeers }, {});
-    await meetLeader({ config, environment: {}, logger });
+    await requireSourceLeader({ config, environment: {}, logger });
     await Promise.all(source.members.slice(1).map(member => member.stop('SIGKILL')));
     await until(async () => {
-      await expect(meetLeader({ config, environment: {}, logger })).rejects.toMatchObject({
+      await expect(requireSourceLeader({ config, environment: {}, logger })).rejects.toMatchObject({
         code: 'SOURCE_UNREACHABLE',
       });
       return true;
     }, 'the last member to notice that it has no leader');
-    await meetSource({ config, environment: {}, logger });
+    await identifyRaftSource({ config, environment: {}, logger });
   },
 );

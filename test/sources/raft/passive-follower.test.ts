@@ -26,7 +26,7 @@ import {
   LogFeed,
   STATE_PATH,
 } from '../../../src/sources/raft/ha/log-feed.ts';
-import { Standby } from '../../../src/sources/raft/ha/passive-follower.ts';
+import { PassiveFollower } from '../../../src/sources/raft/ha/passive-follower.ts';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
 import { closeStorage, openStorage, type Storage } from '../../../src/storage/data-dir/storage.ts';
 import { ambiguousPut } from '../../kit/ambiguous.ts';
@@ -40,7 +40,7 @@ afterEach(async () => {
 });
 
 /** Creates an instance's data directory, containing the shared token. */
-function folder(): string {
+function newDataDir(): string {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-standby-'));
   cleanUps.push(() => rmSync(dir, { recursive: true, force: true }));
   writeFileSync(join(dir, 'token'), 'correct-horse-battery-staple\n');
@@ -72,7 +72,7 @@ function positionsOf({ log, settled }: Storage): FeedPositions {
 /** Serves these routes as the active instance and returns its URL. */
 async function serve(routes: readonly Route[]): Promise<string> {
   const tls = { ca: undefined, cert: undefined, key: undefined };
-  const tokenFile = join(folder(), 'token');
+  const tokenFile = join(newDataDir(), 'token');
   const http = new HttpServer({ listen: '127.0.0.1:0', tls, tokenFile }, logger);
   http.add(...routes);
   await http.listen();
@@ -84,7 +84,7 @@ async function serveLog(
   entries: readonly Entry[],
   prepare: (storage: Storage) => Promise<void> = async () => undefined,
 ): Promise<string> {
-  const dataDir = folder();
+  const dataDir = newDataDir();
   const storage = await storageOf(dataDir, entries);
   await prepare(storage);
   const positions = () => positionsOf(storage);
@@ -97,12 +97,12 @@ function follow(
   dataDir: string,
   storage: Storage,
   logMaxSize = 1024 ** 2,
-): { standby: Standby; errors: ErrorLog } {
+): { standby: PassiveFollower; errors: ErrorLog } {
   const given = loadConfig({ dataDir, httpTokenFile: join(dataDir, 'token') }, {});
   const config = { ...given, logMaxSize };
   const metrics = new Metrics();
   const errors = new ErrorLog(logger, metrics);
-  const standby = new Standby({ config, environment: {}, logger, errors, metrics }, storage);
+  const standby = new PassiveFollower({ config, environment: {}, logger, errors, metrics }, storage);
   cleanUps.push(() => standby.stop());
   standby.start();
   standby.follow(url);
@@ -110,33 +110,33 @@ function follow(
 }
 
 /** An entry that grants a lease. */
-function granting(id: number, index: number, term: number): Entry {
+function leaseGrant(id: number, index: number, term: number): Entry {
   return { type: 0, term, index, data: Buffer.from([0x42, 4, 0x08, 60, 0x10, id]) };
 }
 
 test('does not apply uncommitted entries from a former active instance, even when the log is full', async () => {
-  const first = granting(1, 1, 5);
-  const dataDir = folder();
-  const storage = await storageOf(dataDir, [first, granting(66, 2, 5), granting(67, 3, 5)]);
+  const first = leaseGrant(1, 1, 5);
+  const dataDir = newDataDir();
+  const storage = await storageOf(dataDir, [first, leaseGrant(66, 2, 5), leaseGrant(67, 3, 5)]);
   storage.log.setHardState({ term: 5, vote: 0n, commit: 1 });
-  const url = await serveLog([first, granting(2, 2, 6), granting(3, 3, 6)]);
+  const url = await serveLog([first, leaseGrant(2, 2, 6), leaseGrant(3, 3, 6)]);
   follow(url, dataDir, storage, 100);
   await until(() => storage.state.confirmed.index === 3, 'all committed entries to be applied');
   expect([...storage.state.confirmedReader.leases()].map(([id]) => id)).toEqual([1n, 2n, 3n]);
 });
 
 test('keeps a field that is sent only once, even if the next frame arrives in the same chunk', async () => {
-  const dataDir = folder();
-  const entry = granting(1, 1, 1);
+  const dataDir = newDataDir();
+  const entry = leaseGrant(1, 1, 1);
   const storage = await storageOf(dataDir, [entry]);
   const positions = positionsOf(storage);
   const item = { code: 'AUTH_HELD', what: 'grant', subject: 'ann', since: '2024-01-01' } as const;
-  const told = Buffer.concat([
+  const frames = Buffer.concat([
     entriesFrame([entry]),
     positionsFrame({ ...positions, held: [item] }),
     positionsFrame(positions),
   ]);
-  const handle: Route['handle'] = (_, response) => void response.write(told);
+  const handle: Route['handle'] = (_, response) => void response.write(frames);
   const url = await serve([{ method: 'GET', path: LOG_PATH, access: 'operator', handle }]);
   follow(url, dataDir, storage);
   await until(() => storage.state.confirmed.index === 1, 'the positions to be applied');
@@ -144,24 +144,24 @@ test('keeps a field that is sent only once, even if the next frame arrives in th
 });
 
 test("stores the source's versions for when the source is unreachable", async () => {
-  const dataDir = folder();
+  const dataDir = newDataDir();
   const storage = await storageOf(dataDir, []);
-  follow(await serveLog([granting(1, 1, 1)]), dataDir, storage);
+  follow(await serveLog([leaseGrant(1, 1, 1)]), dataDir, storage);
   await until(() => storage.state.confirmed.index === 1, 'the entry to be applied');
   expect((await new DataDir(dataDir).sourceVersions.read())?.now).toEqual(['3.5.30']);
 });
 
 test("adopts the active instance's caught-up time only once it has all of that instance's entries", async () => {
-  const dataDir = folder();
-  const entries = [granting(1, 1, 1), granting(2, 2, 1)];
+  const dataDir = newDataDir();
+  const entries = [leaseGrant(1, 1, 1), leaseGrant(2, 2, 1)];
   const storage = await storageOf(dataDir, []);
   const positions = { ...positionsOf(storage), term: 1, commit: 2, confirmed: 1, levelSeconds: 0 };
-  const isLevel = async () => (await new DataDir(dataDir).sourceLevel.sinceMs()) !== undefined;
-  let wasLevel: boolean | undefined;
+  const isCaughtUp = async () => (await new DataDir(dataDir).lastCaughtUp.sinceMs()) !== undefined;
+  let wasCaughtUp: boolean | undefined;
   const handle: Route['handle'] = async (_, response) => {
     response.write(Buffer.concat([entriesFrame(entries.slice(0, 1)), positionsFrame(positions)]));
     await until(() => storage.state.confirmed.index === 1, 'the first entry to be applied');
-    wasLevel = await isLevel();
+    wasCaughtUp = await isCaughtUp();
     response.write(
       Buffer.concat([
         entriesFrame(entries.slice(1)),
@@ -171,8 +171,8 @@ test("adopts the active instance's caught-up time only once it has all of that i
   };
   const url = await serve([{ method: 'GET', path: LOG_PATH, access: 'operator', handle }]);
   follow(url, dataDir, storage);
-  await until(isLevel, 'the passive instance to catch up');
-  expect(wasLevel).toBe(false);
+  await until(isCaughtUp, 'the passive instance to catch up');
+  expect(wasCaughtUp).toBe(false);
 });
 
 /** The v2 request with which etcd up to 3.5 records the cluster version. */
@@ -184,7 +184,7 @@ function versionSet(index: number, version: string): Entry {
 }
 
 test('applies entries written two minor versions ago once the destination confirms them', async () => {
-  const dataDir = folder();
+  const dataDir = newDataDir();
   const entries = [versionSet(1, '3.4.0'), versionSet(2, '3.5.0')];
   const storage = await storageOf(dataDir, []);
   const positions = { ...positionsOf(storage), term: 1, commit: 2 };
@@ -215,7 +215,7 @@ test.each([
     writer.state.advance({ index: 1, term: 1 }, []);
     await writer.state.confirm(1, 1);
   });
-  const dataDir = folder();
+  const dataDir = newDataDir();
   const { state, ...storage } = await storageOf(dataDir, []);
   follow(url, dataDir, { state, ...storage });
   await until(() => state.confirmed.index === 1, 'the entry to be applied');
@@ -223,8 +223,8 @@ test.each([
 });
 
 /** The FileHandle prototype, for spying on all open files. */
-async function fileMethods(): Promise<FileHandle> {
-  const file = await open(join(folder(), 'token'));
+async function fileHandlePrototype(): Promise<FileHandle> {
+  const file = await open(join(newDataDir(), 'token'));
   await file.close();
   return Object.getPrototypeOf(file) as FileHandle;
 }
@@ -241,25 +241,25 @@ async function serveCopy(handle: Route['handle']): Promise<string> {
 }
 
 test('flushes a state copy to disk while it arrives, not only at the end', async () => {
-  const dataDir = folder();
-  const flush = vi.spyOn(await fileMethods(), 'datasync');
+  const dataDir = newDataDir();
+  const flush = vi.spyOn(await fileHandlePrototype(), 'datasync');
   cleanUps.push(() => flush.mockRestore());
   // The stream never completes.
-  const begun: Route['handle'] = (_, response) => {
+  const sendPartialCopy: Route['handle'] = (_, response) => {
     for (let i = 0; i < 40; i += 1) response.write(partFrame(Buffer.alloc(2 ** 20)));
   };
-  const url = await serveCopy(begun);
+  const url = await serveCopy(sendPartialCopy);
   follow(url, dataDir, await storageOf(dataDir, []));
   await until(() => flush.mock.calls.length === 2, 'the received data to be flushed');
 });
 
 test('stays cold, but able to take over, when there is no disk space for a state copy', async () => {
   const full = Object.assign(new Error('ENOSPC: no space left on device'), { code: 'ENOSPC' });
-  const write = vi.spyOn(await fileMethods(), 'writeFile').mockRejectedValue(full);
+  const write = vi.spyOn(await fileHandlePrototype(), 'writeFile').mockRejectedValue(full);
   cleanUps.push(() => write.mockRestore());
   const handle: Route['handle'] = (_, response) => void response.write(partFrame(Buffer.alloc(9)));
   const url = await serveCopy(handle);
-  const dataDir = folder();
+  const dataDir = newDataDir();
   const { standby, errors } = follow(url, dataDir, await storageOf(dataDir, []));
   await until(() => errors.recent.length > 0, 'the error to be reported');
   expect(errors.recent).toMatchObject([
@@ -273,7 +273,7 @@ test('stays cold when this release cannot read the state copy', async () => {
     response.end(Buffer.concat([partFrame(Buffer.alloc(10_000)), endFrame()]));
   };
   const url = await serveCopy(handle);
-  const dataDir = folder();
+  const dataDir = newDataDir();
   const { standby, errors } = follow(url, dataDir, await storageOf(dataDir, []));
   await until(() => errors.recent.length > 0, 'the error to be reported');
   expect(errors.recent).toMatchObject([
@@ -287,7 +287,7 @@ test('keeps running after an internal error in the active instance', async () =>
     throw new Error('a fault of the writer');
   };
   const url = await serve([{ method: 'GET', path: LOG_PATH, access: 'operator', handle }]);
-  const dataDir = folder();
+  const dataDir = newDataDir();
   const { standby, errors } = follow(url, dataDir, await storageOf(dataDir, []));
   await until(() => errors.recent.length > 0, 'the error to be reported');
   expect(errors.recent).toMatchObject([{ code: 'STANDBY_COLD' }]);

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { memoryHolding } from '../../kit/process-memory.ts';
+import { searchProcessMemory } from '../../kit/process-memory.ts';
 
 const ENTRIES = 20;
 const PASSWORD_BYTES = 32;
@@ -30,7 +30,7 @@ test.runIf(process.platform === 'linux')(
       expect(hashed.toString()).toBe(`${ENTRIES}\n`);
       const kept = passwordOf(KEPT);
       const all = Array.from({ length: ENTRIES }, (_, i) => passwordOf(i));
-      const found = memoryHolding(child.pid ?? 0, [kept, ...all]).map(({ text }) => text);
+      const found = searchProcessMemory(child.pid ?? 0, [kept, ...all]).map(({ text }) => text);
       expect(found).toContain(kept);
       expect(found.filter(text => text !== kept)).toEqual([]);
     } finally {

@@ -4,7 +4,7 @@ import { sourceProfile } from '../../../src/apply/semantics.ts';
 import { Writer } from '../../../src/etcd/wire/cursor.ts';
 import { message } from '../../../src/etcd/wire/raft-message.ts';
 import { type Entry, EntryType, type Message, MessageType } from '../../../src/etcd/wire/types.ts';
-import { type HashPasswords, PasswordSealing } from '../../../src/sources/raft/password-sealing.ts';
+import { type HashPasswords, PasswordRedactor } from '../../../src/sources/raft/password-sealing.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
 
 const HASH = '$2b$10$abcdefghijklmnopqrstuv';
@@ -32,7 +32,7 @@ const heartbeat = message({ type: MessageType.Heartbeat, to: 9n, from: 1n, term:
  * A sealer that records what it delivers and hashes. The test supplies the hashes through `answer`.
  */
 function sealing(): {
-  sealing: PasswordSealing;
+  sealing: PasswordRedactor;
   delivered: Message[];
   asked: string[][];
   answer: (hashes: (string | undefined)[]) => Promise<void>;
@@ -47,7 +47,7 @@ function sealing(): {
     });
   };
   return {
-    sealing: new PasswordSealing(hash, received => delivered.push(received)),
+    sealing: new PasswordRedactor(hash, received => delivered.push(received)),
     delivered,
     asked,
     answer: async hashes => {
@@ -72,8 +72,8 @@ function passwordsAfter(entries: readonly Entry[], version = '3.4.23'): Record<s
 
 test('delivers messages without passwords immediately', () => {
   const { sealing: seal, delivered, asked } = sealing();
-  seal.take(heartbeat);
-  seal.take(append(1, new Uint8Array()));
+  seal.push(heartbeat);
+  seal.push(append(1, new Uint8Array()));
   expect(delivered).toHaveLength(2);
   expect(asked).toEqual([]);
 });
@@ -81,9 +81,9 @@ test('delivers messages without passwords immediately', () => {
 test('replaces passwords with hashes, holding back later appends but not heartbeats', async () => {
   const { sealing: seal, delivered, asked, answer } = sealing();
   const first = append(1, request(1100, 'alice', 'one'), request(1103, 'alice', 'two'));
-  seal.take(first);
-  seal.take(heartbeat);
-  seal.take(append(3, request(1100, 'bob', 'three')));
+  seal.push(first);
+  seal.push(heartbeat);
+  seal.push(append(3, request(1100, 'bob', 'three')));
   expect(delivered.splice(0)).toEqual([heartbeat]);
   // Only the hasher still has the plaintext.
   const bytes = Buffer.concat(first.entries.map(({ data }) => data)).toString('latin1');
@@ -95,14 +95,14 @@ test('replaces passwords with hashes, holding back later appends but not heartbe
   const entries = delivered.flatMap(received => received.entries);
   expect(entries.map(({ index }) => index)).toEqual([1, 2, 3]);
   expect(passwordsAfter(entries)).toEqual({ alice: `${HASH}2`, bob: `${HASH}3` });
-  seal.take(append(4, new Uint8Array()));
+  seal.push(append(4, new Uint8Array()));
   expect(delivered).toHaveLength(3);
 });
 
 test('splits an append with many passwords into consecutive appends', async () => {
   const { sealing: seal, delivered, asked, answer } = sealing();
   const users = Array.from({ length: 20 }, (_, i) => request(1100, `user${i}`, `pw${i}`));
-  seal.take({ ...append(5, new Uint8Array(), ...users, new Uint8Array()), logTerm: 0, commit: 3 });
+  seal.push({ ...append(5, new Uint8Array(), ...users, new Uint8Array()), logTerm: 0, commit: 3 });
   for (let round = 0; round < 3; round += 1) {
     expect(delivered).toHaveLength(round);
     await answer((asked.at(-1) ?? []).map(password => `${HASH}${password}`));
@@ -122,9 +122,9 @@ test('splits an append with many passwords into consecutive appends', async () =
 
 test('reuses the hash for a resent entry, but hashes a different entry at the same index', async () => {
   const { sealing: seal, delivered, asked, answer } = sealing();
-  seal.take(append(1, request(1100, 'alice', 'one')));
+  seal.push(append(1, request(1100, 'alice', 'one')));
   const again = append(1, request(1100, 'alice', 'one'), request(1100, 'bob', 'two'));
-  seal.take(again);
+  seal.push(again);
   await answer([`${HASH}1`]);
   await answer([`${HASH}2`]);
   expect(asked).toEqual([['one'], ['two']]);
@@ -132,7 +132,7 @@ test('reuses the hash for a resent entry, but hashes a different entry at the sa
   const { entries } = delivered[1] ?? heartbeat;
   expect(passwordsAfter(entries)).toEqual({ alice: `${HASH}1`, bob: `${HASH}2` });
   const replaced = append(1, request(1100, 'carol', 'three'));
-  seal.take({ ...replaced, entries: replaced.entries.map(entry => ({ ...entry, term: 2 })) });
+  seal.push({ ...replaced, entries: replaced.entries.map(entry => ({ ...entry, term: 2 })) });
   await answer([`${HASH}3`]);
   expect(asked.at(-1)).toEqual(['three']);
   expect(passwordsAfter(delivered[2]?.entries ?? [])).toEqual({ carol: `${HASH}3` });
@@ -140,7 +140,7 @@ test('reuses the hash for a resent entry, but hashes a different entry at the sa
 
 test('delivers the entry with an unknown password if hashing fails', async () => {
   const { sealing: seal, delivered, answer } = sealing();
-  seal.take(append(1, request(1100, 'alice', 'one'), request(1100, 'bob', 'two')));
+  seal.push(append(1, request(1100, 'alice', 'one'), request(1100, 'bob', 'two')));
   await answer([undefined, `${HASH}2`]);
   expect(passwordsAfter(delivered.flatMap(({ entries }) => entries))).toEqual({
     alice: 'unknown',
@@ -151,7 +151,7 @@ test('delivers the entry with an unknown password if hashing fails', async () =>
 test('a password over the bcrypt limit creates no user on versions that reject it', async () => {
   const { sealing: seal, delivered, answer } = sealing();
   const passwords = ['x'.repeat(72), 'x'.repeat(73), 'x'.repeat(80)];
-  seal.take(append(1, ...passwords.map((password, i) => request(1100, `user${i}`, password))));
+  seal.push(append(1, ...passwords.map((password, i) => request(1100, `user${i}`, password))));
   await answer([`${HASH}0`, `${HASH}1`, undefined]);
   const entries = delivered.flatMap(part => part.entries);
   expect(passwordsAfter(entries, '3.4.45')).toEqual({ user0: `${HASH}0` });
@@ -164,10 +164,10 @@ test('a password over the bcrypt limit creates no user on versions that reject i
 
 test('drops appends beyond the queue limit for the leader to resend, and still delivers heartbeats', async () => {
   const { sealing: seal, delivered, answer } = sealing();
-  seal.take(append(1, request(1100, 'alice', 'one')));
-  seal.take(append(2, new Uint8Array(9 * 1024 * 1024)));
-  seal.take(append(3, new Uint8Array(9 * 1024 * 1024)));
-  seal.take(heartbeat);
+  seal.push(append(1, request(1100, 'alice', 'one')));
+  seal.push(append(2, new Uint8Array(9 * 1024 * 1024)));
+  seal.push(append(3, new Uint8Array(9 * 1024 * 1024)));
+  seal.push(heartbeat);
   await answer([HASH]);
   expect(delivered.map(({ type, index }) => [type, index])).toEqual([
     [MessageType.Heartbeat, 0],
@@ -178,7 +178,7 @@ test('drops appends beyond the queue limit for the leader to resend, and still d
 
 test('delivers nothing after it is stopped', async () => {
   const { sealing: seal, delivered, answer } = sealing();
-  seal.take(append(1, request(1100, 'alice', 'one')));
+  seal.push(append(1, request(1100, 'alice', 'one')));
   seal.stop();
   await answer([HASH]);
   expect(delivered).toEqual([]);

@@ -9,7 +9,7 @@ import { Learner } from '../../../src/raft/learner.ts';
 import { RaftNode } from '../../../src/sources/raft/raft-node.ts';
 import { SegmentedLog } from '../../../src/storage/log/segmented-log.ts';
 
-const SEAT = 7n;
+const LEARNER_ID = 7n;
 const LEADER = 1n;
 const PASSWORD = 'in-the-clear-42';
 
@@ -25,7 +25,7 @@ test('acknowledges an entry with a password without writing the password to disk
   const log = await SegmentedLog.open({ dir, clusterId: 5n });
   const sent: Message[] = [];
   const learner = new Learner({
-    id: SEAT,
+    id: LEARNER_ID,
     terms: log.terms,
     hardState: log.hardState,
     electionTimeoutMs: 1_000,
@@ -50,7 +50,7 @@ test('acknowledges an entry with a password without writing the password to disk
   });
   try {
     const entries = [{ type: EntryType.Normal, term: 2, index: 1, data: userAdd() }];
-    const append = { type: MessageType.App, to: SEAT, from: LEADER, term: 2, commit: 1 };
+    const append = { type: MessageType.App, to: LEARNER_ID, from: LEADER, term: 2, commit: 1 };
     node.receive(message({ ...append, entries }));
     // A leader that gets no response resends the append, which must count as the same entry.
     node.receive(message({ ...append, entries }));

@@ -16,7 +16,7 @@ function append(index: number, bytes = 10): Message {
 }
 
 /** Starts a node on an empty log and records what it sends. */
-async function started(options: Partial<RaftNodeOptions>) {
+async function startNode(options: Partial<RaftNodeOptions>) {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-node-'));
   const log = await SegmentedLog.open({ dir, clusterId: 1n });
   const learner = new Learner({
@@ -57,7 +57,7 @@ async function started(options: Partial<RaftNodeOptions>) {
 }
 
 test('batches fsyncs across appends, and acknowledges only durable entries', async () => {
-  await using setup = await started({});
+  await using setup = await startNode({});
   const { node, sent } = setup;
   const begin = performance.now();
   for (let index = 1; index <= 100; index += 1) {
@@ -73,12 +73,12 @@ test('batches fsyncs across appends, and acknowledges only durable entries', asy
 test('drops appends to bound memory while the disk hangs, unless the node is a voter', async () => {
   const MIB = 1024 * 1024;
   let isVoter = false;
-  await using setup = await started({ isVoter: () => isVoter });
+  await using setup = await startNode({ isVoter: () => isVoter });
   const { node, log } = setup;
   const sync = log.sync.bind(log);
-  let goOn = (): void => undefined;
+  let unblock = (): void => undefined;
   const hanging = new Promise<void>(resolve => {
-    goOn = resolve;
+    unblock = resolve;
   });
   log.sync = () => hanging.then(sync);
   for (let index = 1; index <= 200; index += 1) node.receive(append(index, MIB));
@@ -86,7 +86,7 @@ test('drops appends to bound memory while the disk hangs, unless the node is a v
   isVoter = true;
   node.receive(append(hung.last + 1, MIB));
   isVoter = false;
-  goOn();
+  unblock();
   await node.stop();
   expect(hung.isBehind).toBe(true);
   expect(hung.bytes).toBeLessThan(130 * MIB);
@@ -101,7 +101,7 @@ test('drops appends to bound memory while the disk hangs, unless the node is a v
 
 test('throttles heartbeat responses while the log is full, but responds within an election timeout', async () => {
   let nowMs = 0;
-  await using setup = await started({ maxLogBytes: 0, now: () => nowMs });
+  await using setup = await startNode({ maxLogBytes: 0, now: () => nowMs });
   const { node, sent } = setup;
   const heartbeat = message({ type: MessageType.Heartbeat, to: 9n, from: 1n, term: 1 });
   // The first answer waits for the term to be durable.
@@ -121,7 +121,7 @@ test('throttles heartbeat responses while the log is full, but responds within a
 test('ignores a leader whose snapshot cannot be accepted, unless it sends entries or the node is a voter', async () => {
   let nowMs = 0;
   let isVoter = false;
-  await using setup = await started({ now: () => nowMs, isVoter: () => isVoter });
+  await using setup = await startNode({ now: () => nowMs, isVoter: () => isVoter });
   const { node, sent } = setup;
   const isAnswered = async (term = 1): Promise<boolean> => {
     sent.length = 0;
@@ -152,7 +152,7 @@ test.each([
   const events: string[] = [];
   const known = { index: 5, id: 77n };
   const checkpoint = { clusterId: 1n, index: 5, term: 1, revision: 4, writer: 'w', partsDone: 0 };
-  await using setup = await started({ checkpoint: () => ({ ...checkpoint, known }) });
+  await using setup = await startNode({ checkpoint: () => ({ ...checkpoint, known }) });
   const { log, sent } = setup;
   await log.reset({ index: 5, term: 1 });
   const learner = new Learner({
@@ -161,7 +161,7 @@ test.each([
     hardState: { term: 1, vote: 0n, commit: 5 },
     electionTimeoutMs: 1_000,
   });
-  await using other = await started({
+  await using other = await startNode({
     learner,
     log,
     checkpoint: () => ({ ...checkpoint, known }),
@@ -185,7 +185,7 @@ test.each([
 });
 
 test('a wait for an entry ends when it arrives, at the timeout, or on abort', async () => {
-  await using setup = await started({});
+  await using setup = await startNode({});
   const { node } = setup;
   const abort = new AbortController();
   const first = node.untilReceived(1, Number.POSITIVE_INFINITY, abort.signal);
@@ -198,14 +198,14 @@ test('a wait for an entry ends when it arrives, at the timeout, or on abort', as
 });
 
 test('appends that wait for the checkpoint are released when it is claimed', async () => {
-  await using setup = await started({});
+  await using setup = await startNode({});
   const { log } = setup;
   await log.reset({ index: 5, term: 1 });
   const hardState = { term: 1, vote: 0n, commit: 5 };
   const learner = new Learner({ id: 9n, terms: log.terms, hardState, electionTimeoutMs: 1_000 });
   const checkpoint = vi.fn<RaftNodeOptions['checkpoint']>();
   const send = vi.fn();
-  await using other = await started({ learner, log, checkpoint, send });
+  await using other = await startNode({ learner, log, checkpoint, send });
   // With the timeout disabled, only the notification can end the wait.
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   try {

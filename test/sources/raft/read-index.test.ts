@@ -5,24 +5,24 @@ import { type Message, MessageType } from '../../../src/etcd/wire/types.ts';
 import { Learner } from '../../../src/raft/learner.ts';
 import { ReadIndex } from '../../../src/sources/raft/read-index.ts';
 
-const SEAT = 9n;
+const LEARNER_ID = 9n;
 
 /** A learner that follows member 1, and the ReadIndex requests it sends. */
 function following(isLeaderHeard: () => boolean) {
   const learner = new Learner({
-    id: SEAT,
+    id: LEARNER_ID,
     terms: new LogTerms({ index: 0, term: 0 }),
     hardState: { term: 1, vote: 0n, commit: 0 },
     electionTimeoutMs: 1_000,
   });
-  learner.step(message({ type: MessageType.Heartbeat, from: 1n, to: SEAT, term: 1 }), 0);
+  learner.step(message({ type: MessageType.Heartbeat, from: 1n, to: LEARNER_ID, term: 1 }), 0);
   const asked: Message[] = [];
   const readIndex = new ReadIndex(
     learner,
-    question => {
-      if (question === undefined) return;
-      asked.push(question);
-      readIndex.answered(question.entries[0]?.data ?? new Uint8Array(0), 7);
+    request => {
+      if (request === undefined) return;
+      asked.push(request);
+      readIndex.handleResponse(request.entries[0]?.data ?? new Uint8Array(0), 7);
     },
     isLeaderHeard,
   );
@@ -31,22 +31,22 @@ function following(isLeaderHeard: () => boolean) {
 
 test('asks the leader for the commit index', async () => {
   const { readIndex, asked } = following(() => true);
-  expect(await readIndex.ask(10_000, new AbortController().signal)).toBe(7);
+  expect(await readIndex.request(10_000, new AbortController().signal)).toBe(7);
   expect(asked).toMatchObject([{ type: MessageType.ReadIndex, to: 1n }]);
 });
 
 test('does not ask a silent leader, which may be a follower by now and on 3.4 would stall for a second', async () => {
   const { readIndex, asked } = following(() => false);
-  expect(await readIndex.ask(100, new AbortController().signal)).toBeUndefined();
+  expect(await readIndex.request(100, new AbortController().signal)).toBeUndefined();
   expect(asked).toEqual([]);
 });
 
 test('asks the leader as soon as it is heard from again', async () => {
-  let looks = 0;
+  let polls = 0;
   const { readIndex, asked } = following(() => {
-    looks += 1;
-    return looks > 3;
+    polls += 1;
+    return polls > 3;
   });
-  expect(await readIndex.ask(10_000, new AbortController().signal)).toBe(7);
+  expect(await readIndex.request(10_000, new AbortController().signal)).toBe(7);
   expect(asked).toHaveLength(1);
 });

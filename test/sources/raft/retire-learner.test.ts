@@ -2,15 +2,15 @@ import { expect, test } from 'vitest';
 import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { createLogger } from '../../../src/base/logger.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
-import type { GivenUp } from '../../../src/mirror/source/stream.ts';
-import { giveUpSeat, type HeardSource } from '../../../src/sources/raft/retire-learner.ts';
+import type { RetireResult } from '../../../src/mirror/source/stream.ts';
+import { retireLearner, type LearnerConnection } from '../../../src/sources/raft/retire-learner.ts';
 
 /**
  * Retires the learner from a source that is reachable only on its peer URLs and has reported commit
  * index 5.
  */
-async function giveUp(heard: Partial<HeardSource>, flags: GivenFlags = {}): Promise<GivenUp> {
-  const usual = {
+async function retire(heard: Partial<LearnerConnection>, flags: GivenFlags = {}): Promise<RetireResult> {
+  const defaults = {
     received: 5,
     untilReceived: async () => true,
     barrier: async () => 5,
@@ -18,33 +18,33 @@ async function giveUp(heard: Partial<HeardSource>, flags: GivenFlags = {}): Prom
   };
   const logger = createLogger({ level: 'fatal', format: 'json' });
   const context = { config: loadConfig(flags, {}), environment: {}, logger };
-  return await giveUpSeat(context, {
+  return await retireLearner(context, {
     clusterId: 1n,
     memberId: 9n,
-    heard: { ...usual, ...heard } as HeardSource,
+    connection: { ...defaults, ...heard } as LearnerConnection,
     end: { index: 5, revision: 5 },
     signal: new AbortController().signal,
   });
 }
 
 test('reports no missed writes when the learner is removed and no write preceded the removal', async () => {
-  expect((await giveUp({ leave: async () => true })).missed).toBe(0);
+  expect((await retire({ leave: async () => true })).missed).toBe(0);
 });
 
 test('reports missed writes as unknown if the source is lost before it removes the learner', async () => {
-  const { text, missed } = await giveUp({ leave: async () => false });
+  const { text, missed } = await retire({ leave: async () => false });
   expect(text).toContain('member remove 9');
   expect(missed).toBeUndefined();
 });
 
 test('does not fail the promotion when the log is unreadable', async () => {
   const writesAfter = () => Promise.reject(new SyncerError('LOG_DAMAGED', 'it cannot be read'));
-  const given = await giveUp({ leave: async () => true, writesAfter });
-  expect(given).toEqual({ text: '9 is given up', missed: undefined });
+  const result = await retire({ leave: async () => true, writesAfter });
+  expect(result).toEqual({ text: '9 is given up', missed: undefined });
 });
 
 test("does not fail the promotion when the source's certificates are no longer readable", async () => {
   const flags = { sourceEndpoints: 'https://127.0.0.1:1', sourceCacert: '/nowhere/ca.pem' };
-  const given = await giveUp({ leave: async () => true }, flags);
-  expect(given).toEqual({ text: '9 is given up', missed: 0 });
+  const result = await retire({ leave: async () => true }, flags);
+  expect(result).toEqual({ text: '9 is given up', missed: 0 });
 });

@@ -14,7 +14,7 @@ import { toLong } from '../../../src/etcd/client/int64.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 import type { Entry } from '../../../src/etcd/wire/types.ts';
 import { ReferenceMember } from '../../../src/sources/raft/entries/reference-member.ts';
-import { Settler } from '../../../src/sources/raft/entries/settler.ts';
+import { AmbiguityResolver } from '../../../src/sources/raft/entries/settler.ts';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
 import { SettledReadings } from '../../../src/storage/data-dir/resolved-entries.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
@@ -46,11 +46,11 @@ const logger = createLogger({ level: 'silent', format: 'json' });
 
 test('reuses stored outcomes after a restart, without a reference member and whatever version the members run', async () => {
   const dir = folder();
-  const kept = await SettledReadings.open(new DataDir(dir).settledReadings);
-  await kept.keep({ index: 17, term: 1, reading: '3.6.14 as the proposer' }, 10);
-  await kept.keep({ index: 18, term: 1, reading: '3.6.14 as a follower' }, 10);
+  const stored = await SettledReadings.open(new DataDir(dir).settledReadings);
+  await stored.add({ index: 17, term: 1, reading: '3.6.14 as the proposer' }, 10);
+  await stored.add({ index: 18, term: 1, reading: '3.6.14 as a follower' }, 10);
   const settled = await SettledReadings.open(new DataDir(dir).settledReadings);
-  const settler = new Settler({ reference: undefined, settled, logger });
+  const settler = new AmbiguityResolver({ reference: undefined, settled, logger });
   for (const version of ['3.5.30', '3.6.14', '3.7.1']) {
     const profile = sourceProfile([version], 3, 2);
     const outcomes = [17, 18].map(index => {
@@ -66,16 +66,16 @@ test('reuses stored outcomes after a restart, without a reference member and wha
 
 test('keeps the last 1,000 confirmed outcomes and records up to which index it discarded the rest', async () => {
   const dir = folder();
-  const kept = await SettledReadings.open(new DataDir(dir).settledReadings);
+  const stored = await SettledReadings.open(new DataDir(dir).settledReadings);
   const readings = Array.from({ length: 1_002 }, (_, i) => ({
     index: i + 1,
     term: 3,
     reading: 'other',
   }));
-  await kept.replace({ forgotten: 0, readings });
-  await kept.keep({ index: 2_000, term: 3, reading: 'other' }, 1_001);
+  await stored.replace({ forgotten: 0, readings });
+  await stored.add({ index: 2_000, term: 3, reading: 'other' }, 1_001);
   const { entries } = await SettledReadings.open(new DataDir(dir).settledReadings);
-  expect(entries).toEqual(kept.entries);
+  expect(entries).toEqual(stored.entries);
   expect(entries.forgotten).toBe(1);
   expect(entries.readings.map(({ index }) => index).slice(0, 2)).toEqual([2, 3]);
   expect(entries.readings).toHaveLength(1_002);
@@ -85,9 +85,9 @@ test('does not ask again about an entry that the reference member could not reso
   const settled = await SettledReadings.open(new DataDir(folder()).settledReadings);
   const status = async () => Promise.reject(new Error('away'));
   const reference = new ReferenceMember({ status, range: status });
-  const settler = new Settler({ reference, settled, logger });
+  const settler = new AmbiguityResolver({ reference, settled, logger });
   expect(await settler.settle(ENTRY, AMBIGUOUS, new MemoryState(), 10)).toBe(AMBIGUOUS);
-  expect(settled.of(17, 3)).toBe('first');
+  expect(settled.get(17, 3)).toBe('first');
 });
 
 test('still asks the reference member about the next entry after one was compacted', async () => {
@@ -108,7 +108,7 @@ test('still asks the reference member about the next entry after one was compact
     status: async () => new pb.StatusResponse({ raftAppliedIndex: toLong(99n) }),
     range,
   });
-  const settler = new Settler({ reference, settled, logger });
+  const settler = new AmbiguityResolver({ reference, settled, logger });
   const outcomes: string[] = [];
   for (const revision of [5, 20]) {
     const state = new MemoryState();
@@ -130,7 +130,7 @@ test('fails to start on a malformed file', async () => {
 
 test('keeps the default outcome and reports the entry when there is no reference member', async () => {
   const lines: string[] = [];
-  const settler = new Settler({
+  const settler = new AmbiguityResolver({
     reference: undefined,
     settled: await SettledReadings.open(new DataDir(folder()).settledReadings),
     logger: createLogger({

@@ -12,14 +12,14 @@ let reported: string[];
 let asked: readonly bigint[];
 let sizeOf: (seconds: number) => Partial<DatabaseSize> | undefined;
 let committed: number;
-let levelMs: number | undefined;
+let caughtUpAtMs: number | undefined;
 
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
   reported = [];
   asked = [];
   committed = 0;
-  levelMs = undefined;
+  caughtUpAtMs = undefined;
 });
 
 afterEach(() => {
@@ -34,9 +34,9 @@ function guard(): SnapshotGuard {
     received: () => 0,
     untilReceived: async () => false,
     arrivedMs: () => 0,
-    askCommitted: async () => 0,
+    readCommitIndex: async () => 0,
     signal: new AbortController().signal,
-    sinceLevelMs: () => (levelMs === undefined ? undefined : performance.now() - levelMs),
+    msSinceCaughtUp: () => (caughtUpAtMs === undefined ? undefined : performance.now() - caughtUpAtMs),
     report: ({ code }) => reported.push(code),
     sizes: {
       read: async found => {
@@ -53,7 +53,7 @@ function guard(): SnapshotGuard {
  * Simulates a transfer of the given duration at 1 MB/s. Returns the code it was aborted with, if
  * any, and the elapsed time.
  */
-async function transferred(by: SnapshotGuard, seconds: number) {
+async function simulateTransfer(by: SnapshotGuard, seconds: number) {
   const startMs = performance.now();
   const end = new AbortController();
   let reason: SyncerError | undefined;
@@ -61,35 +61,35 @@ async function transferred(by: SnapshotGuard, seconds: number) {
     from: SENDER,
     receivedBytes: () => (performance.now() - startMs) * 1_000,
     ended: end.signal,
-    breakOff: error => {
+    abort: error => {
       reason ??= error as SyncerError;
       end.abort();
     },
   });
-  const passed = (): number => (performance.now() - startMs) / 1_000;
-  while (!end.signal.aborted && passed() < seconds) await vi.advanceTimersByTimeAsync(100);
+  const elapsed = (): number => (performance.now() - startMs) / 1_000;
+  while (!end.signal.aborted && elapsed() < seconds) await vi.advanceTimersByTimeAsync(100);
   end.abort();
   await watching;
-  return { code: reason?.code, seconds: passed() };
+  return { code: reason?.code, seconds: elapsed() };
 }
 
 test("aborts a transfer if the sender's database is filling up, and lets it finish otherwise", async () => {
   sizeOf = seconds => ({ usedBytes: (84 + 5 * seconds) * MB });
-  const { code, seconds } = await transferred(guard(), 84);
+  const { code, seconds } = await simulateTransfer(guard(), 84);
   expect(code).toBe('SOURCE_SPACE');
   expect(seconds).toBeLessThan(7);
   expect(asked).toEqual([SENDER]);
   sizeOf = () => ({});
-  expect(await transferred(guard(), 84)).toMatchObject({ code: undefined });
+  expect(await simulateTransfer(guard(), 84)).toMatchObject({ code: undefined });
   expect(reported).toEqual([]);
 });
 
 test('reports an unknown quota or size once per transfer, and falls back on an estimate', async () => {
   sizeOf = () => ({ quotaBytes: undefined });
-  expect(await transferred(guard(), 84)).toMatchObject({ code: undefined });
+  expect(await simulateTransfer(guard(), 84)).toMatchObject({ code: undefined });
   expect(reported).toEqual(['SOURCE_SPACE_UNKNOWN']);
   sizeOf = () => undefined;
-  const unseen = transferred(guard(), 84);
+  const unseen = simulateTransfer(guard(), 84);
   await vi.advanceTimersByTimeAsync(200);
   committed = 100_000;
   expect(await unseen).toMatchObject({ code: 'SOURCE_SPACE' });
@@ -100,15 +100,15 @@ test('pauses after the second consecutive snapshot, until the learner has caught
   sizeOf = () => ({});
   const all = guard();
   for (let round = 0; round < 2; round += 1) {
-    expect(await transferred(all, 20)).toMatchObject({ code: undefined });
-    await all.taken();
+    expect(await simulateTransfer(all, 20)).toMatchObject({ code: undefined });
+    await all.waitForBacklog();
   }
-  expect(await transferred(all, 20)).toMatchObject({ code: 'SNAPSHOT_ROUNDS', seconds: 0 });
+  expect(await simulateTransfer(all, 20)).toMatchObject({ code: 'SNAPSHOT_ROUNDS', seconds: 0 });
   await vi.advanceTimersByTimeAsync(20_000);
-  expect(await transferred(all, 20)).toMatchObject({ code: undefined });
-  await all.taken();
+  expect(await simulateTransfer(all, 20)).toMatchObject({ code: undefined });
+  await all.waitForBacklog();
   await vi.advanceTimersByTimeAsync(20_000);
-  expect(await transferred(all, 20)).toMatchObject({ code: 'SNAPSHOT_ROUNDS' });
-  levelMs = performance.now();
-  expect(await transferred(all, 20)).toMatchObject({ code: undefined });
+  expect(await simulateTransfer(all, 20)).toMatchObject({ code: 'SNAPSHOT_ROUNDS' });
+  caughtUpAtMs = performance.now();
+  expect(await simulateTransfer(all, 20)).toMatchObject({ code: undefined });
 });

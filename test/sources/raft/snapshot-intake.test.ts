@@ -25,7 +25,7 @@ test('rejects a snapshot before offering it to raft if there is no disk space to
     node: {
       offerSnapshot: () => expect.unreachable('the snapshot was offered to raft'),
     } as unknown as SnapshotIntakeOptions['node'],
-    readIndex: { ask: async () => index } as unknown as SnapshotIntakeOptions['readIndex'],
+    readIndex: { request: async () => index } as unknown as SnapshotIntakeOptions['readIndex'],
     signal: new AbortController().signal,
     logger: createLogger({ level: 'silent', format: 'json' }),
   };
@@ -33,7 +33,7 @@ test('rejects a snapshot before offering it to raft if there is no disk space to
     type: MessageType.Snap,
     snapshot: { index, term, data: Buffer.from('{}') },
   } as unknown as Message;
-  const taking = new SnapshotIntake(options as SnapshotIntakeOptions).take(message, file);
+  const taking = new SnapshotIntake(options as SnapshotIntakeOptions).accept(message, file);
   await expect(taking).rejects.toThrow(/no room to load it: .* free/);
   expect(pending.find()).toBeUndefined();
 });

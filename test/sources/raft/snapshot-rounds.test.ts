@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Condition } from '../../../src/base/util/condition.ts';
-import { backlogReceived, restBefore } from '../../../src/sources/raft/snapshot-guard.ts';
+import { backlogReceived, snapshotBackoffMs } from '../../../src/sources/raft/snapshot-guard.ts';
 
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
@@ -68,7 +68,7 @@ test('releases the leader when the source outpaces the link or nothing arrives',
 
 test('backs off exponentially after snapshots that do not let the learner catch up', () => {
   const tookMs = 60_000;
-  expect([0, 1, 2, 3, 4, 20].map(rounds => restBefore(rounds, tookMs) / tookMs)).toEqual([
+  expect([0, 1, 2, 3, 4, 20].map(rounds => snapshotBackoffMs(rounds, tookMs) / tookMs)).toEqual([
     0, 0, 1, 2, 4, 60,
   ]);
 });

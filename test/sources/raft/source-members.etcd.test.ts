@@ -5,7 +5,7 @@ import { createLogger } from '../../../src/base/logger.ts';
 import { TlsSource } from '../../../src/base/tls/tls.ts';
 import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { toId } from '../../../src/etcd/client/int64.ts';
-import { findSeat } from '../../../src/sources/raft/learner-member.ts';
+import { findLearner } from '../../../src/sources/raft/learner-member.ts';
 import { addLearner, removeMember } from '../../../src/sources/raft/source-members.ts';
 import { PeerHttp } from '../../../src/transport/peer-http.ts';
 import { availableReleases } from '../../kit/binaries.ts';
@@ -46,9 +46,9 @@ test('retries adding the learner when etcd rejects it temporarily', async () => 
     await expect(addLearner(source, [PEER_URL])).rejects.toMatchObject(refused);
   }
   // The members do not list the learner yet.
-  await using behind = await FakePeer.start({ id: 1n, clusterId: toId(header?.cluster_id) });
+  await using stalePeer = await FakePeer.start({ id: 1n, clusterId: toId(header?.cluster_id) });
   const { signal } = new AbortController();
-  const us = { http, source, advertiseUrls: [PEER_URL], name: 'etcd-syncer' };
-  const ours = { ...us, join: true, signal, logger };
-  await expect(findSeat({ ...ours, sourcePeers: [behind.url] })).rejects.toMatchObject(refused);
+  const common = { http, source, advertiseUrls: [PEER_URL], name: 'etcd-syncer' };
+  const options = { ...common, join: true, signal, logger };
+  await expect(findLearner({ ...options, sourcePeers: [stalePeer.url] })).rejects.toMatchObject(refused);
 });

@@ -1,36 +1,36 @@
 import { expect, test } from 'vitest';
 import type { DatabaseSize } from '../../../src/mirror/source/database-sizes.ts';
-import { judgeSpace } from '../../../src/sources/raft/preflight/source-space.ts';
+import { evaluateSpace } from '../../../src/sources/raft/preflight/source-space.ts';
 
 const MIB = 1024 * 1024;
 
 /** The verdict for one member that gained `writes` entries in one second. */
-function found(size: Partial<DatabaseSize>, writes = 0) {
+function verdictFor(size: Partial<DatabaseSize>, writes = 0) {
   const before = { memberId: 1n, bytes: 84 * MIB, usedBytes: 84 * MIB, entries: 7, quotaBytes: 0 };
   const after = { ...before, entries: 7 + writes, ...size };
-  const { state, code, text } = judgeSpace([before], [after], 1_000);
+  const { state, code, text } = evaluateSpace([before], [after], 1_000);
   return { verdict: code ?? state, text };
 }
 
 test('estimates from the current write rate whether the source has room to send a snapshot', () => {
   const quotaBytes = 200 * MIB;
-  expect(found({ quotaBytes })).toEqual({
+  expect(verdictFor({ quotaBytes })).toEqual({
     verdict: 'ok',
     text: 'the database takes 84.0 MiB of 200.0 MiB; nothing is written just now',
   });
-  const busy = found({ quotaBytes }, 1_000);
+  const busy = verdictFor({ quotaBytes }, 1_000);
   expect(busy.verdict).toBe('SOURCE_SPACE');
   expect(busy.text).toBe(
     'the database takes 84.0 MiB of 200.0 MiB; at 1,000 writes a second a snapshot has to come within 13 s: over a link of less than 52 Mbit/s raise --quota-backend-bytes, or seed from a backup file',
   );
-  expect(found({ quotaBytes: 4_096 * MIB }, 1_000).verdict).toBe('ok');
-  expect(found({ quotaBytes, usedBytes: 180 * MIB }).verdict).toBe('SOURCE_SPACE');
+  expect(verdictFor({ quotaBytes: 4_096 * MIB }, 1_000).verdict).toBe('ok');
+  expect(verdictFor({ quotaBytes, usedBytes: 180 * MIB }).verdict).toBe('SOURCE_SPACE');
 });
 
 test('assumes the default quota when no member reports one, and mentions the assumption', () => {
-  const { verdict, text } = found({ quotaBytes: undefined });
+  const { verdict, text } = verdictFor({ quotaBytes: undefined });
   expect(verdict).toBe('ok');
   expect(text).toContain('of 2.0 GiB, which is assumed: no member tells its quota');
-  expect(found({ quotaBytes: Number.POSITIVE_INFINITY }, 9_000).verdict).toBe('ok');
-  expect(judgeSpace([], [], 1_000).state).toBe('unknown');
+  expect(verdictFor({ quotaBytes: Number.POSITIVE_INFINITY }, 9_000).verdict).toBe('ok');
+  expect(evaluateSpace([], [], 1_000).state).toBe('unknown');
 });

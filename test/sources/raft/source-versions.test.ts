@@ -41,7 +41,7 @@ const NESTED = txn(txn(PUT));
  * The put keeps the value of a key that was just deleted. This crashes the etcd versions that allow
  * ann's request.
  */
-const PILL = txn({
+const POISON_PILL = txn({
   kind: 'txn',
   compare: [],
   success: [
@@ -55,12 +55,12 @@ let dir: string;
 let versions: SourceVersions;
 /** Resolvers for the source index requests, in request order. */
 let answers: ((index: number) => void)[];
-let doubts: string[];
+let warnings: string[];
 
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-source-versions-'));
   answers = [];
-  doubts = [];
+  warnings = [];
   versions = newVersions();
 });
 
@@ -74,8 +74,8 @@ function newVersions(): SourceVersions {
   return new SourceVersions(contextOf(loadConfig({ dataDir: dir }, {}), logger), {
     voters: () => 3,
     sourceIndex: () => new Promise(resolve => answers.push(resolve)),
-    onRefused: () => undefined,
-    onDoubt: ({ message }) => doubts.push(message),
+    onUnsupported: () => undefined,
+    onWarning: ({ message }) => warnings.push(message),
   });
 }
 
@@ -100,28 +100,28 @@ function appliedAt(index: number, request: TxnRequest, clusterVersion: string): 
   return apply(request);
 }
 
-async function stoodAt(question: number, index: number): Promise<void> {
-  answers[question]?.(index);
+async function reportSourceIndex(requestNumber: number, index: number): Promise<void> {
+  answers[requestNumber]?.(index);
   await new Promise(setImmediate);
 }
 
 test('an entry older than the known versions is ambiguous if patch releases of its minor version disagree on it', async () => {
-  versions.learned(['3.5.30']);
+  versions.update(['3.5.30']);
   expect(outcomeAt(11, NESTED)).toBe('ambiguous');
-  await stoodAt(0, 10);
+  await reportSourceIndex(0, 10);
   expect(outcomeAt(10, NESTED)).toBe('ambiguous');
   expect(outcomeAt(10, txn(PUT))).toBe('refused');
   expect(outcomeAt(11, NESTED)).toBe('refused');
   // The next poll reports no change.
-  versions.learned(['3.5.30', '3.5.30']);
+  versions.update(['3.5.30', '3.5.30']);
   expect(outcomeAt(11, NESTED)).toBe('refused');
 });
 
 test('treats entries that were still unapplied during an upgrade as older than the new version', async () => {
-  versions.learned(['3.5.30']);
-  versions.learned(['3.7.1']);
-  await stoodAt(1, 20);
-  await stoodAt(0, 10);
+  versions.update(['3.5.30']);
+  versions.update(['3.7.1']);
+  await reportSourceIndex(1, 20);
+  await reportSourceIndex(0, 10);
   expect(outcomeAt(20, NESTED)).toBe('ambiguous');
   expect(outcomeAt(21, NESTED)).toBe('refused');
   // Every 3.7 release rejects it.
@@ -129,66 +129,66 @@ test('treats entries that were still unapplied during an upgrade as older than t
 });
 
 test('applies an entry from before an upgrade as the old version did, even after a restart', async () => {
-  versions.learned(['3.5.27']);
-  await stoodAt(0, 10);
+  versions.update(['3.5.27']);
+  await reportSourceIndex(0, 10);
   expect(hasPut(11)).toBe(true);
-  versions.learned(['3.5.30']);
-  await stoodAt(1, 20);
+  versions.update(['3.5.30']);
+  await reportSourceIndex(1, 20);
   expect([hasPut(20), hasPut(21)]).toEqual([true, false]);
   await versions.idle();
 
   const { eras, known } = versions;
   versions = newVersions();
-  expect(await versions.recall()).toEqual(['3.5.30']);
-  versions.learned(['3.5.33']);
-  await stoodAt(2, 30);
+  expect(await versions.load()).toEqual(['3.5.30']);
+  versions.update(['3.5.33']);
+  await reportSourceIndex(2, 30);
   expect([hasPut(20), hasPut(21), hasPut(31)]).toEqual([true, false, false]);
 
   // A passive instance gets the versions from the active one, at first before their start index is
   // known.
   versions = newVersions();
-  versions.learned([], [{ versions: ['3.5.27'] }]);
-  versions.learned(known, [{ versions: ['3.5.27'] }]);
+  versions.update([], [{ versions: ['3.5.27'] }]);
+  versions.update(known, [{ versions: ['3.5.27'] }]);
   expect([hasPut(20), hasPut(21)]).toEqual([true, true]);
-  versions.learned(known, eras);
+  versions.update(known, eras);
   expect([hasPut(20), hasPut(21)]).toEqual([true, false]);
 });
 
 test('ignores recorded member versions that are older than the cluster version', async () => {
-  versions.learned(['3.5.27']);
-  await stoodAt(0, 10);
-  versions.learned(['3.6.14']);
-  await stoodAt(1, 20);
+  versions.update(['3.5.27']);
+  await reportSourceIndex(0, 10);
+  versions.update(['3.6.14']);
+  await reportSourceIndex(1, 20);
   expect([hasPut(20, '3.5.0'), hasPut(20, '3.6.0')]).toEqual([true, false]);
 });
 
 test('records a separate index range for each upgrade step that changes the outcome', async () => {
-  versions.learned(['3.5.27', '3.5.27', '3.5.30']);
-  await stoodAt(0, 10);
-  versions.learned(['3.5.27', '3.5.30', '3.5.30']);
-  await stoodAt(1, 20);
-  versions.learned(['3.5.30', '3.5.30', '3.5.30']);
-  await stoodAt(2, 30);
+  versions.update(['3.5.27', '3.5.27', '3.5.30']);
+  await reportSourceIndex(0, 10);
+  versions.update(['3.5.27', '3.5.30', '3.5.30']);
+  await reportSourceIndex(1, 20);
+  versions.update(['3.5.30', '3.5.30', '3.5.30']);
+  await reportSourceIndex(2, 30);
   expect([hasPut(20), hasPut(21), hasPut(31)]).toEqual([true, false, false]);
 });
 
 test('applies an entry that crashed the old version as the upgraded members do', async () => {
-  versions.learned(['3.5.27']);
-  await stoodAt(0, 10);
-  expect(() => outcomeAt(11, PILL)).toThrow('ignore_value');
-  versions.learned(['3.5.30']);
-  await stoodAt(1, 20);
-  expect(appliedAt(11, PILL, '3.5.0').changes).toEqual([]);
+  versions.update(['3.5.27']);
+  await reportSourceIndex(0, 10);
+  expect(() => outcomeAt(11, POISON_PILL)).toThrow('ignore_value');
+  versions.update(['3.5.30']);
+  await reportSourceIndex(1, 20);
+  expect(appliedAt(11, POISON_PILL, '3.5.0').changes).toEqual([]);
 });
 
 test('warns once at runtime about members that could not be upgraded to 3.6 with the learner present', () => {
-  versions.learned(['3.5.30', '3.5.30', '3.5.30']);
-  expect(doubts).toEqual([]);
+  versions.update(['3.5.30', '3.5.30', '3.5.30']);
+  expect(warnings).toEqual([]);
   // One member is downgraded.
-  for (let polls = 0; polls < 3; polls += 1) versions.learned(['3.5.30', '3.5.30', '3.5.16']);
-  expect(doubts).toEqual([
+  for (let polls = 0; polls < 3; polls += 1) versions.update(['3.5.30', '3.5.30', '3.5.16']);
+  expect(warnings).toEqual([
     expect.stringMatching(/^a member runs 3\.5\.16: before it goes to 3\.6/),
   ]);
-  versions.learned(['3.5.30', '3.6.14', '3.6.14']);
-  expect(doubts).toHaveLength(1);
+  versions.update(['3.5.30', '3.6.14', '3.6.14']);
+  expect(warnings).toHaveLength(1);
 });

@@ -10,7 +10,7 @@ import { encodeKeyValue } from '../../../src/etcd/wire/backend-encode.ts';
 import { Writer } from '../../../src/etcd/wire/cursor.ts';
 import { copyKeys } from '../../../src/sources/watch/copy-keys.ts';
 import { RangeReader } from '../../../src/sources/watch/range-reader.ts';
-import { PictureFile, PictureWriter } from '../../../src/storage/snapshot/key-snapshot-file.ts';
+import { KeySnapshotFile, KeySnapshotWriter } from '../../../src/storage/snapshot/key-snapshot-file.ts';
 
 const KEYS = Number(process.argv[2]);
 const WIDTH = 8;
@@ -21,7 +21,7 @@ function keyOf(number: number): string {
 }
 
 /** The index of the first key that is greater than or equal to `key`. */
-function from(key: string): number {
+function lowerBound(key: string): number {
   let [low, high] = [0, KEYS];
   while (low < high) {
     const middle = (low + high) >>> 1;
@@ -36,9 +36,9 @@ const client = {
   async rangeBytes(request: { key?: Uint8Array; range_end?: Uint8Array; limit?: unknown }) {
     const writer = new Writer(64 * 1024);
     writer.bytesField(1, new Writer(16).uintField(3, KEYS + 1).take());
-    const start = from(Buffer.from(request.key ?? []).toString('latin1'));
+    const start = lowerBound(Buffer.from(request.key ?? []).toString('latin1'));
     const text = Buffer.from(request.range_end ?? []).toString('latin1');
-    const end = text === '\0' ? KEYS : Math.min(KEYS, from(text));
+    const end = text === '\0' ? KEYS : Math.min(KEYS, lowerBound(text));
     const limit = Number(request.limit ?? 0) || KEYS;
     const last = request.limit === undefined ? start : Math.min(end, start + limit);
     for (let number = start; number < last; number += 1) {
@@ -57,18 +57,18 @@ try {
   const handle = await open(path, 'w');
   const reader = new RangeReader(client as never);
   await reader.begin('any' as ByteString);
-  const picture = new PictureWriter(handle);
-  await copyKeys(picture, {
+  const snapshot = new KeySnapshotWriter(handle);
+  await copyKeys(snapshot, {
     ranges: [{ start: '' as ByteString, end: undefined }],
     reader,
-    held: undefined,
+    localKeys: undefined,
     retry: (_, attempt) => attempt(),
     onProgress: () => undefined,
     signal: new AbortController().signal,
   });
-  await picture.end([], { revision: KEYS + 1, compactRevision: -1, auth: NEW_AUTH_STATE });
+  await snapshot.end([], { revision: KEYS + 1, compactRevision: -1, auth: NEW_AUTH_STATE });
   await handle.close();
-  await using file = await PictureFile.open(path);
+  await using file = await KeySnapshotFile.open(path);
   let rows = 0;
   for await (const batch of file.rows()) rows += batch.length;
   const peakKib = Number(/VmHWM:\s+(\d+)/.exec(readFileSync('/proc/self/status', 'utf8'))?.[1]);

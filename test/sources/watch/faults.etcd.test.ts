@@ -5,14 +5,14 @@ import type { EtcdCluster } from '../../kit/cluster.ts';
 import { readVersions } from '../../kit/compare.ts';
 import { Load, PAUSE_MS, seededRandom } from '../../kit/load.ts';
 import { Pair } from '../../kit/pair.ts';
-import { RUNS_ALL_LINES } from '../../kit/releases.ts';
+import { RUNS_ALL_VERSIONS } from '../../kit/releases.ts';
 
 const releases = await availableReleases();
 const release = releases.find(({ version }) => version === '3.5.30') ?? releases.at(-1);
 if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
 const both = { source: release, destination: release, isWatched: true };
-const KILLS = RUNS_ALL_LINES ? 50 : 6;
-const MOVES = RUNS_ALL_LINES ? 10 : 2;
+const KILLS = RUNS_ALL_VERSIONS ? 50 : 6;
+const LEADER_KILLS = RUNS_ALL_VERSIONS ? 10 : 2;
 const COMPACT_MS = 2_000;
 /**
  * `LeaseSweep` needs two passes to claim a lease that a killed process granted and that has since
@@ -66,7 +66,7 @@ test("survives repeated kills and restarts of the source's leader", async () => 
   pair.syncer.start();
   await pair.syncer.caughtUp();
   await using load = new Load({ endpoints: pair.source.endpoints, seed: 4, pauseMs: PAUSE_MS });
-  for (let round = 0; round < MOVES; round += 1) {
+  for (let round = 0; round < LEADER_KILLS; round += 1) {
     const leader = await pair.source.leader();
     await leader.stop('SIGKILL');
     await sleep(2_500);

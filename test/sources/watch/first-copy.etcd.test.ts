@@ -44,8 +44,8 @@ test.each(releases)(
     client.close();
     syncer.start();
     await syncer.caughtUp();
-    const [there, here] = [source.endpoints, destination.endpoints];
-    expect(differences(await readContents(there), await readContents(here))).toEqual([]);
+    const [sourceEndpoints, destinationEndpoints] = [source.endpoints, destination.endpoints];
+    expect(differences(await readContents(sourceEndpoints), await readContents(destinationEndpoints))).toEqual([]);
     expect(await destination.etcdctl(['user', 'list'])).toBe('reader\n');
     expect(syncer.output).not.toContain(IN_PAGES);
     // After a restart, the source is recognized from what the snapshot contained.

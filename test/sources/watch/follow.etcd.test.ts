@@ -23,7 +23,7 @@ test('copies existing data, then follows changes', async () => {
   await load.stop();
   expect(await pair.settledDifferences()).toEqual([]);
   expect((await pair.syncer.status()).verdict?.state).toBe('good');
-  await using look = new Program([
+  await using preflight = new Program([
     'preflight',
     '--json',
     '--source=watch',
@@ -32,11 +32,11 @@ test('copies existing data, then follows changes', async () => {
     `--data-dir=${pair.syncer.dataDir}`,
     `--http-listen=${pair.syncer.httpAddress}`,
   ]);
-  await look.exited();
-  const { findings } = JSON.parse(look.stdout) as { findings: { check: string; state: string }[] };
-  const ofSource = findings.filter(({ check }) => check.startsWith('source'));
-  expect(ofSource.filter(({ state }) => state !== 'ok')).toEqual([]);
-  expect(ofSource.length).toBeGreaterThan(4);
+  await preflight.exited();
+  const { findings } = JSON.parse(preflight.stdout) as { findings: { check: string; state: string }[] };
+  const sourceFindings = findings.filter(({ check }) => check.startsWith('source'));
+  expect(sourceFindings.filter(({ state }) => state !== 'ok')).toEqual([]);
+  expect(sourceFindings.length).toBeGreaterThan(4);
 });
 
 test('check uses watch revisions as positions, and confirms a missing lease', async () => {

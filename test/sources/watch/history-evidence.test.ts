@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { contradiction, recordOf } from '../../../src/sources/watch/history-evidence.ts';
+import { findContradiction, updateHistoryRecord } from '../../../src/sources/watch/history-evidence.ts';
 
 const seen = (revision: number, index: number | undefined, term = 5, memberId = 'a') => ({
   revision,
@@ -9,7 +9,7 @@ const seen = (revision: number, index: number | undefined, term = 5, memberId = 
   raft: index === undefined ? undefined : { revision, index, memberId },
 });
 const recorded = (observation: ReturnType<typeof seen>) =>
-  recordOf(undefined, observation, observation);
+  updateHistoryRecord(undefined, observation, observation);
 const known = { record: recorded(seen(1_000, 1_200)), revisions: [1_000, 0] };
 
 test.each([
@@ -20,7 +20,7 @@ test.each([
   ['a restore without a bump that has passed the known revision', seen(1_100, 210), 'restored'],
   ['a restore at exactly the known revision', seen(1_000, 6), 'restored'],
 ])('%s indicates a different history', (_, observation, reason) => {
-  expect(contradiction(known, observation)).toContain(reason);
+  expect(findContradiction(known, observation)).toContain(reason);
 });
 
 test.each([
@@ -37,13 +37,13 @@ test.each([
   ],
   ['a source that hides its raft index', seen(1e9, undefined)],
 ])('%s does not indicate a different history', (_, observation) => {
-  expect(contradiction(known, observation)).toBeUndefined();
+  expect(findContradiction(known, observation)).toBeUndefined();
 });
 
 test("without a record, the destination's revision reveals a new bump but not an earlier one", () => {
   const bumped = seen(1e9 + 100, 120);
-  expect(contradiction({ record: undefined, revisions: [0, 500] }, bumped)).toContain('restored');
-  expect(contradiction({ record: undefined, revisions: [0, 1e9 + 50] }, bumped)).toBeUndefined();
+  expect(findContradiction({ record: undefined, revisions: [0, 500] }, bumped)).toContain('restored');
+  expect(findContradiction({ record: undefined, revisions: [0, 1e9 + 50] }, bumped)).toBeUndefined();
 });
 
 test('no two observations of one history contradict each other', () => {
@@ -54,9 +54,9 @@ test('no two observations of one history contradict each other', () => {
   const property = fc.property(fc.nat(1e9), log, moments, (base, writes, unsorted) => {
     const [a = 0, b = 0, c = 0, d = 0, e = 0] = unsorted.toSorted((x, y) => x - y);
     const revisionAt = (index: number) => base + 1 + writes.slice(0, index).filter(Boolean).length;
-    const record = recordOf(undefined, seen(revisionAt(a), b), seen(revisionAt(c), undefined));
+    const record = updateHistoryRecord(undefined, seen(revisionAt(a), b), seen(revisionAt(c), undefined));
     const revisions = [revisionAt(a), revisionAt(d)];
-    expect(contradiction({ record, revisions }, seen(revisionAt(d), e))).toBeUndefined();
+    expect(findContradiction({ record, revisions }, seen(revisionAt(d), e))).toBeUndefined();
   });
   fc.assert(property, { seed: 1 });
 });

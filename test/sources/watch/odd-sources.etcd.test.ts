@@ -38,8 +38,8 @@ test("does not replicate checkpoint keys stored in the source, including this pa
   }
   await source.etcdctl(['put', 'after', 'x']);
   await syncer.until(({ lag, positions }) => lag.entries === 0 && positions.confirmed >= 4);
-  const ours = await destination.etcdctl(['get', '__etcd_syncer__/', '--prefix']);
-  expect(ours).not.toContain('from a copy');
+  const checkpoints = await destination.etcdctl(['get', '__etcd_syncer__/', '--prefix']);
+  expect(checkpoints).not.toContain('from a copy');
   expect(await destination.etcdctl(['get', 'after', '--print-value-only'])).toBe('x\n');
   await syncer.kill('SIGKILL');
   syncer.start();

@@ -8,7 +8,7 @@ import { Program } from '../../kit/program.ts';
 import { until } from '../../kit/until.ts';
 import { BUMP, backUp, restoredWith } from '../../replication/accidents.ts';
 import { Balancer } from './balancer.ts';
-import { compactAll, hasKey, keysOf, putAll } from './servers.ts';
+import { compactAll, waitForKey, keysOf, putAll } from './servers.ts';
 
 // 3.5.30 gives Status to the root role only, so an ordinary user sees the raft index in /metrics or not at all.
 const release = await binariesFor('3.5');
@@ -37,7 +37,7 @@ async function replicateBeyondBackup(pair: Pair, flags: readonly string[] = []):
   await pair.syncer.caughtUp();
   const backup = await backUp(pair.source);
   await putAll(pair.source, 'k/new');
-  await hasKey(pair.destination, 'k/new');
+  await waitForKey(pair.destination, 'k/new');
   return backup;
 }
 
@@ -65,7 +65,7 @@ test('refuses a different cluster that is ahead and compacted, until the address
   await expectStopped(pair, 'SOURCE_CLUSTER_MISMATCH');
   await putAll(pair.source, 'k/later');
   pair.syncer.start();
-  await hasKey(pair.destination, 'k/later');
+  await waitForKey(pair.destination, 'k/later');
 });
 
 describe('a source that was restored with a revision bump', () => {
@@ -91,7 +91,7 @@ describe('a source that was restored with a revision bump', () => {
     await putAll(source, 'k/a', 'k/b');
     await compactAll(source);
     syncer.start();
-    await hasKey(destination, 'k/b');
+    await waitForKey(destination, 'k/b');
   });
 
   test('counts as a different cluster if it has a new token', async () => {
@@ -164,7 +164,7 @@ test('without the raft index, a gap is closed only if that deletes no key', asyn
   syncer.start(flags);
   await syncer.caughtUp();
   await whileStopped(() => putAll(source, 'k/new'));
-  await hasKey(destination, 'k/new');
+  await waitForKey(destination, 'k/new');
   await whileStopped(() => source.etcdctl(['del', 'k/new']));
   await expectStopped(pair, 'would delete 1 of the keys');
   rmSync(syncer.dataDir, { recursive: true });
@@ -188,7 +188,7 @@ test('without the raft index, a data directory that is behind the destination de
   cpSync(syncer.dataDir, outdated, { recursive: true });
   syncer.start(flags);
   await putAll(source, 'k/new');
-  await hasKey(destination, 'k/new');
+  await waitForKey(destination, 'k/new');
   await syncer.kill('SIGTERM');
   rmSync(syncer.dataDir, { recursive: true });
   cpSync(outdated, syncer.dataDir, { recursive: true });
@@ -208,7 +208,7 @@ test('an ordinary user follows deletions across a gap when /metrics shows the ra
   await putAll(source, 'k/later', 'k/later');
   await compactAll(source);
   syncer.start(READER);
-  await hasKey(destination, 'k/later');
+  await waitForKey(destination, 'k/later');
   await syncer.caughtUp();
   expect(await keysOf(destination, 'k/')).toEqual(['k/later', 'k/old']);
 });

@@ -19,12 +19,12 @@ test('switches from learner to watch without a copy, and back with a comparison'
   await syncer.until(() => load.done > 200);
   await syncer.kill('SIGKILL');
   await syncer.until(() => true).catch(() => undefined);
-  const learned = syncer.output.length;
+  const outputOffset = syncer.output.length;
   syncer.start(['--source=watch']);
   await syncer.caughtUp();
   const { done } = load;
   await syncer.until(() => load.done > done + 100);
-  expect(syncer.output.slice(learned)).not.toMatch(/read all keys|loading a snapshot|seeding/);
+  expect(syncer.output.slice(outputOffset)).not.toMatch(/read all keys|loading a snapshot|seeding/);
   await source.etcdctl(['del', 'key/1']);
   await syncer.kill('SIGKILL');
   for (const key of ['key/2', 'key/3']) await source.etcdctl(['del', key]);

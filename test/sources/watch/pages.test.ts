@@ -2,9 +2,9 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
-import { RUNS_ALL_LINES } from '../../kit/releases.ts';
+import { RUNS_ALL_VERSIONS } from '../../kit/releases.ts';
 
-const KEYS = RUNS_ALL_LINES ? 10_000_000 : 500_000;
+const KEYS = RUNS_ALL_VERSIONS ? 10_000_000 : 500_000;
 
 test('keeps memory bounded during an initial copy of many keys', async () => {
   const tsx = join(import.meta.dirname, '../../..', 'node_modules', '.bin', 'tsx');

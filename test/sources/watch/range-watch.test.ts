@@ -19,24 +19,24 @@ function watchOf(
     client: { dropToken: () => undefined, watchBytes: async (_, __, listener) => open(listener) },
     verify: async () => undefined,
     onGap: () => undefined,
-    onTrouble: () => undefined,
+    onError: () => undefined,
     logger: createLogger({ level: 'silent', format: 'json' }),
     signal: new AbortController().signal,
     ...more,
   };
   const range = { start: '' as ByteString, end: undefined };
-  return new RangeWatch(options, { range, shown: () => 0, onRevisions });
+  return new RangeWatch(options, { range, reached: () => 0, onRevisions });
 }
 
 test('a watch that is aborted while its stream is being opened cancels that stream', async () => {
-  const ending = new AbortController();
+  const abort = new AbortController();
   let stream: FakeStream | undefined;
   const open = (listener: StreamListener) => {
-    ending.abort();
+    abort.abort();
     stream = new FakeStream(1, listener);
     return stream;
   };
-  await expect(watchOf(open, { signal: ending.signal }).run()).rejects.toThrow('aborted');
+  await expect(watchOf(open, { signal: abort.signal }).run()).rejects.toThrow('aborted');
   expect(stream?.isCancelled).toBe(true);
 });
 

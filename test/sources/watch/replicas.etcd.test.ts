@@ -7,7 +7,7 @@ import { readVersions } from '../../kit/compare.ts';
 import { FaultLink } from '../../kit/fault-link.ts';
 import { Load, PAUSE_MS } from '../../kit/load.ts';
 import { Program } from '../../kit/program.ts';
-import { isWarm, isWriting, Replicas } from '../../kit/replicas.ts';
+import { isWarm, isActive, HaPair } from '../../kit/replicas.ts';
 import type { Syncer } from '../../kit/syncer.ts';
 
 const releases = await availableReleases();
@@ -24,29 +24,29 @@ const SLOW_BYTES = 2_000_000;
 const SWEPT_MS = 100_000;
 
 /** Starts an active and a passive instance. */
-async function startBoth(replicas: Replicas): Promise<readonly [Syncer, Syncer]> {
-  const writer = await replicas.startWriter(0);
-  const standby = replicas.at(1);
-  standby.start();
-  await standby.until(isWarm);
-  return [writer, standby];
+async function startBoth(pair: HaPair): Promise<readonly [Syncer, Syncer]> {
+  const active = await pair.startActive(0);
+  const passive = pair.at(1);
+  passive.start();
+  await passive.until(isWarm);
+  return [active, passive];
 }
 
 test('loses and duplicates nothing when the instances are killed in turn under load', async () => {
-  await using replicas = await Replicas.start(watched);
-  await using watch = await CheckpointWatch.start(replicas.destination.endpoints);
-  const { source, destination } = replicas;
-  let [writer, standby] = await startBoth(replicas);
+  await using pair = await HaPair.start(watched);
+  await using watch = await CheckpointWatch.start(pair.destination.endpoints);
+  const { source, destination } = pair;
+  let [active, passive] = await startBoth(pair);
   await using load = new Load({ endpoints: source.endpoints, seed: 5, pauseMs: PAUSE_MS });
   for (let round = 0; round < ROUNDS; round += 1) {
-    await standby.until(isWarm);
-    await writer.kill('SIGKILL');
-    await standby.until(isWriting);
-    writer.start();
-    [writer, standby] = [standby, writer];
+    await passive.until(isWarm);
+    await active.kill('SIGKILL');
+    await passive.until(isActive);
+    active.start();
+    [active, passive] = [passive, active];
   }
   await load.stop();
-  expect(await replicas.settledDifferences(SWEPT_MS)).toEqual([]);
+  expect(await pair.settledDifferences(SWEPT_MS)).toEqual([]);
   await watch.complete();
   expect(watch.faults()).toEqual([]);
   expect(watch.writers).toBe(ROUNDS + 1);
@@ -58,57 +58,57 @@ test('loses and duplicates nothing when the instances are killed in turn under l
     if (key.startsWith(onlyPut)) expect(version).toBeLessThanOrEqual(versions.get(key) ?? 0);
   }
   // Each process read all keys once, and never because of a takeover.
-  for (const { output } of replicas.syncers) {
+  for (const { output } of pair.syncers) {
     expect(output.match(/read all keys of the source/g)).toHaveLength(1);
   }
 }, 300_000);
 
 test('the passive instance takes over immediately when the active one gets SIGTERM', async () => {
-  await using replicas = await Replicas.start({
+  await using pair = await HaPair.start({
     ...watched,
     syncerArgs: [...watched.syncerArgs, '--ha-lease-ttl=60s'],
   });
-  const [writer, standby] = await startBoth(replicas);
-  expect(await writer.kill('SIGTERM')).toBe(0);
-  await replicas.source.etcdctl(['put', 'after', 'x']);
+  const [active, passive] = await startBoth(pair);
+  expect(await active.kill('SIGTERM')).toBe(0);
+  await pair.source.etcdctl(['put', 'after', 'x']);
   // Shorter than the lease TTL, so the takeover cannot be due to expiry.
-  await standby.until(isWriting, 30_000);
-  expect(await replicas.settledDifferences()).toEqual([]);
+  await passive.until(isActive, 30_000);
+  expect(await pair.settledDifferences()).toEqual([]);
 });
 
 test('an active instance that was frozen writes nothing when it resumes, and becomes passive', async () => {
-  await using replicas = await Replicas.start(watched);
-  await using watch = await CheckpointWatch.start(replicas.destination.endpoints);
-  const { endpoints } = replicas.source;
-  const [writer, standby] = await startBoth(replicas);
+  await using pair = await HaPair.start(watched);
+  await using watch = await CheckpointWatch.start(pair.destination.endpoints);
+  const { endpoints } = pair.source;
+  const [active, passive] = await startBoth(pair);
   await using load = new Load({ endpoints, seed: 6, pauseMs: PAUSE_MS });
-  await standby.until(({ ha }) => (ha?.standby?.confirmed ?? 0) > 100);
-  writer.signal('SIGSTOP');
-  await standby.until(isWriting);
-  writer.signal('SIGCONT');
-  await writer.until(status => isWarm(status) && status.ha?.writer?.name === 'r1');
+  await passive.until(({ ha }) => (ha?.standby?.confirmed ?? 0) > 100);
+  active.signal('SIGSTOP');
+  await passive.until(isActive);
+  active.signal('SIGCONT');
+  await active.until(status => isWarm(status) && status.ha?.writer?.name === 'r1');
   await load.stop();
-  expect(await replicas.settledDifferences(SWEPT_MS)).toEqual([]);
+  expect(await pair.settledDifferences(SWEPT_MS)).toEqual([]);
   await watch.complete();
   expect(watch.faults()).toEqual([]);
   expect(watch.writers).toBe(2);
-  expect(writer.output).toContain('standing by again');
+  expect(active.output).toContain('standing by again');
 }, 300_000);
 
 test('keys deleted after the active instance was killed during the initial copy do not reappear', async () => {
-  await using replicas = await Replicas.start(watched);
-  const { source, destination } = replicas;
+  await using pair = await HaPair.start(watched);
+  const { source, destination } = pair;
   const { endpoints } = source;
   await using slow = await FaultLink.start(destination.endpoints[0]);
   slow.set({ bytesPerSecond: SLOW_BYTES });
   await fill({ endpoints, from: 0, to: 20_000 }, number => `${number}`.padEnd(1_000, '.'));
-  const [writer, standby] = [replicas.at(0), replicas.at(1)];
-  writer.start([`--dest-endpoints=${slow.url}`]);
-  await writer.until(status => status.destination.operations > 1_000);
-  standby.start();
-  await standby.until(({ ha }) => ha?.role === 'standby');
-  expect(await writer.status()).toMatchObject({ phase: 'bootstrapping' });
-  await writer.kill('SIGKILL');
+  const [active, passive] = [pair.at(0), pair.at(1)];
+  active.start([`--dest-endpoints=${slow.url}`]);
+  await active.until(status => status.destination.operations > 1_000);
+  passive.start();
+  await passive.until(({ ha }) => ha?.role === 'standby');
+  expect(await active.status()).toMatchObject({ phase: 'bootstrapping' });
+  await active.kill('SIGKILL');
   // Delete both keys that were already copied and keys that were not.
   const client = new Etcd3({ hosts: endpoints });
   for (const [from, to] of [
@@ -120,27 +120,27 @@ test('keys deleted after the active instance was killed during the initial copy 
   }
   client.close();
   await fill({ endpoints, from: 100, to: 300 }, () => 'changed');
-  await standby.until(isWriting);
-  expect(await replicas.settledDifferences()).toEqual([]);
+  await passive.until(isActive);
+  expect(await pair.settledDifferences()).toEqual([]);
 }, 300_000);
 
 test('the active instance performs the promotion, and the passive one exits', async () => {
-  await using replicas = await Replicas.start(watched);
-  const [writer, standby] = await startBoth(replicas);
-  const token = `--http-token-file=${replicas.tokenFile}`;
-  const ask = async (syncer: Syncer): Promise<Program> => {
+  await using pair = await HaPair.start(watched);
+  const [active, passive] = await startBoth(pair);
+  const token = `--http-token-file=${pair.tokenFile}`;
+  const promoteVia = async (syncer: Syncer): Promise<Program> => {
     const program = new Program(['promote', `--http-url=${syncer.httpAddress}`, token]);
     await program.exited();
     return program;
   };
-  await replicas.source.etcdctl(['put', 'last', 'x']);
-  expect((await ask(standby)).stderr).toContain('PROMOTE_STANDBY');
-  const program = await ask(writer);
+  await pair.source.etcdctl(['put', 'last', 'x']);
+  expect((await promoteVia(passive)).stderr).toContain('PROMOTE_STANDBY');
+  const program = await promoteVia(active);
   expect(await program.exited(), program.stderr).toBe(0);
-  expect(await standby.exited()).toBe(3);
-  expect(standby.output).toContain('DEST_PROMOTED');
-  await replicas.source.etcdctl(['put', 'late', 'x']);
-  expect(await replicas.destination.etcdctl(['get', 'l', '--prefix', '--keys-only'])).toBe(
+  expect(await passive.exited()).toBe(3);
+  expect(passive.output).toContain('DEST_PROMOTED');
+  await pair.source.etcdctl(['put', 'late', 'x']);
+  expect(await pair.destination.etcdctl(['get', 'l', '--prefix', '--keys-only'])).toBe(
     'last\n\n',
   );
 });

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { rowsIn } from '../../../src/sources/watch/entry-codec.ts';
 import { keyOf } from '../../../src/sources/watch/key-walk.ts';
-import { Lanes } from '../../../src/sources/watch/lanes.ts';
+import { RevisionMerger } from '../../../src/sources/watch/lanes.ts';
 import { type RevisionPart, readWatchMessage } from '../../../src/sources/watch/messages.ts';
 import { type TestEvent, watchResponse } from './kit.ts';
 
@@ -50,37 +50,37 @@ test('a fragment is refused, since none was requested', () => {
 });
 
 test('events up to a revision that a read has covered are dropped', () => {
-  const lanes = new Lanes(1, 4);
-  lanes.skipTo(0, 7);
-  lanes.add(0, partsOf(['a', 6], ['b', 8]));
-  expect(lanes.take()).toMatchObject({ whole: [{ revision: 8 }], late: [] });
+  const merger = new RevisionMerger(1, 4);
+  merger.skipTo(0, 7);
+  merger.add(0, partsOf(['a', 6], ['b', 8]));
+  expect(merger.release()).toMatchObject({ whole: [{ revision: 8 }], late: [] });
 });
 
 test('holds back a revision until the watch of every range has reached it', () => {
-  const lanes = new Lanes(2, 4);
-  lanes.add(1, partsOf(['q', 5], ['q', 7]));
-  expect(describeParts(lanes.take().whole)).toBe('');
-  expect(lanes.behind(lanes.highest)).toEqual([0]);
-  lanes.add(0, partsOf(['p', 5]));
-  expect(describeParts(lanes.take().whole)).toBe('5: p q');
-  lanes.add(0, [], 9);
-  expect(describeParts(lanes.take().whole)).toBe('7: q');
-  expect(lanes.released).toBe(7);
+  const merger = new RevisionMerger(2, 4);
+  merger.add(1, partsOf(['q', 5], ['q', 7]));
+  expect(describeParts(merger.release().complete)).toBe('');
+  expect(merger.lanesBehind(merger.highest)).toEqual([0]);
+  merger.add(0, partsOf(['p', 5]));
+  expect(describeParts(merger.release().complete)).toBe('5: p q');
+  merger.add(0, [], 9);
+  expect(describeParts(merger.release().complete)).toBe('7: q');
+  expect(merger.released).toBe(7);
 });
 
 test('returns events that arrive after their revision was released as late', () => {
-  const lanes = new Lanes(2, 4);
-  lanes.add(0, partsOf(['p', 5]));
-  expect(describeParts(lanes.take(lanes.highest).whole)).toBe('5: p');
-  lanes.add(1, partsOf(['q', 5], ['q', 6]));
-  const { whole, late } = lanes.take(lanes.highest);
-  expect([describeParts(whole), describeParts(late)]).toEqual(['6: q', '5: q']);
+  const merger = new RevisionMerger(2, 4);
+  merger.add(0, partsOf(['p', 5]));
+  expect(describeParts(merger.release(merger.highest).complete)).toBe('5: p');
+  merger.add(1, partsOf(['q', 5], ['q', 6]));
+  const { complete, late } = merger.release(merger.highest);
+  expect([describeParts(complete), describeParts(late)]).toEqual(['6: q', '5: q']);
 });
 
 test('revisions that are sent again are dropped', () => {
-  const lanes = new Lanes(1, 4);
-  lanes.add(0, partsOf(['a', 5], ['b', 6]));
-  lanes.take();
-  lanes.add(0, partsOf(['a', 5], ['b', 6], ['c', 7]));
-  expect(describeParts(lanes.take().whole)).toBe('7: c');
+  const merger = new RevisionMerger(1, 4);
+  merger.add(0, partsOf(['a', 5], ['b', 6]));
+  merger.release();
+  merger.add(0, partsOf(['a', 5], ['b', 6], ['c', 7]));
+  expect(describeParts(merger.release().complete)).toBe('7: c');
 });

@@ -9,7 +9,7 @@ import { until } from '../../kit/until.ts';
 import {
   canLogIn,
   enableAuth,
-  OUR_PASSWORD,
+  SYNCER_PASSWORD,
   ROOT_PASSWORD,
   readUsers,
 } from '../../replication/auth-helpers.ts';
@@ -31,12 +31,12 @@ async function startPair(
     syncerOptions: {
       env: {
         ETCD_SYNCER_SOURCE_PASSWORD: user === 'root' ? ROOT_PASSWORD : READER_PASSWORD,
-        ETCD_SYNCER_DEST_PASSWORD: OUR_PASSWORD,
+        ETCD_SYNCER_DEST_PASSWORD: SYNCER_PASSWORD,
       },
     },
   });
   for (const command of [
-    ['user', 'add', `syncer:${OUR_PASSWORD}`],
+    ['user', 'add', `syncer:${SYNCER_PASSWORD}`],
     ['role', 'add', 'root'],
     ['user', 'grant-role', 'syncer', 'root'],
   ]) {
@@ -95,7 +95,7 @@ test.each(releases)(
       `--source-endpoints=${source.endpoints.join(',')}`,
       `--dest-endpoints=${destination.endpoints.join(',')}`,
       `--source-user=reader:${READER_PASSWORD}`,
-      `--dest-user=syncer:${OUR_PASSWORD}`,
+      `--dest-user=syncer:${SYNCER_PASSWORD}`,
     ]);
     const code = await check.exited();
     expect([code, code === 0 ? '' : check.stderr]).toEqual([0, '']);
@@ -118,29 +118,29 @@ test.each(releases.filter(({ line }) => line !== '3.4'))(
     const { source, destination, syncer } = pair;
     syncer.start();
     await syncer.caughtUp();
-    const auth = { username: 'syncer', password: OUR_PASSWORD };
+    const auth = { username: 'syncer', password: SYNCER_PASSWORD };
     await until(async () => (await syncer.status()).auth_held.length === 0, 'no auth change to be held');
-    const there = new Etcd3({ hosts: destination.endpoints, auth });
-    const here = new Etcd3({
+    const destinationClient = new Etcd3({ hosts: destination.endpoints, auth });
+    const sourceClient = new Etcd3({
       hosts: source.endpoints,
       auth: { username: 'root', password: ROOT_PASSWORD },
     });
-    await until(async () => await canLogIn(there, 'reader', READER_PASSWORD), 'the reader to be able to log in');
+    await until(async () => await canLogIn(destinationClient, 'reader', READER_PASSWORD), 'the reader to be able to log in');
     await source.etcdctl(['user', 'passwd', 'reader', '--interactive=false'], 'another');
     await source.etcdctl(['role', 'revoke-permission', 'some', '/a/', '--prefix']);
     // The next database download waits 50 times as long as the first one took, and that can take
     // seconds on a busy machine.
     await until(
-      async () => await canLogIn(there, 'reader', 'another'),
+      async () => await canLogIn(destinationClient, 'reader', 'another'),
       'the new password to be replicated',
       200_000,
     );
-    expect(await canLogIn(there, 'reader', READER_PASSWORD)).toBe(false);
+    expect(await canLogIn(destinationClient, 'reader', READER_PASSWORD)).toBe(false);
     // The role changed after the password, so it may arrive with a later poll.
     await expect
-      .poll(() => readUsers(there, ['syncer']), { timeout: 200_000 })
-      .toEqual(await readUsers(here));
-    there.close();
-    here.close();
+      .poll(() => readUsers(destinationClient, ['syncer']), { timeout: 200_000 })
+      .toEqual(await readUsers(sourceClient));
+    destinationClient.close();
+    sourceClient.close();
   },
 );

@@ -11,7 +11,7 @@ export async function keysOf(cluster: EtcdCluster, prefix: string): Promise<stri
   return printed.split('\n').filter(line => line !== '');
 }
 
-export async function hasKey(cluster: EtcdCluster, key: string): Promise<void> {
+export async function waitForKey(cluster: EtcdCluster, key: string): Promise<void> {
   await until(async () => (await keysOf(cluster, key)).includes(key), `the key ${key}`, 120_000);
 }
 

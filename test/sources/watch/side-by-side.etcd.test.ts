@@ -3,7 +3,7 @@ import { availableReleases } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { differences, readContents } from '../../kit/compare.ts';
 import { Pair } from '../../kit/pair.ts';
-import { RUNS_ALL_LINES } from '../../kit/releases.ts';
+import { RUNS_ALL_VERSIONS } from '../../kit/releases.ts';
 import { Syncer } from '../../kit/syncer.ts';
 import { until } from '../../kit/until.ts';
 import { checkPair } from '../../mirror/check/run-check.ts';
@@ -12,8 +12,8 @@ import { OracleLoad, type Requests } from '../../oracle/load.ts';
 import type { Operation } from '../../oracle/operations.ts';
 
 const releases = await availableReleases();
-const OPERATIONS = RUNS_ALL_LINES ? 6_000 : 1_200;
-const KILLS = RUNS_ALL_LINES ? 6 : 2;
+const OPERATIONS = RUNS_ALL_VERSIONS ? 6_000 : 1_200;
+const KILLS = RUNS_ALL_VERSIONS ? 6 : 2;
 const WORKERS = 8;
 const SEED = 41_007;
 /** `LeaseSweep` needs two passes to claim the leases that a killed process granted. */
@@ -23,7 +23,7 @@ const SETTLE_MS = 100_000;
  * The oracle's random load without auth and alarms: anonymous key, transaction, lease and
  * compaction requests.
  */
-class OpenLoad implements Requests {
+class AnonymousLoad implements Requests {
   readonly #random: Generator;
 
   constructor(line: string) {
@@ -54,7 +54,7 @@ test.each(releases)(
     watch.start();
     await learner.syncer.caughtUp();
     await watch.caughtUp();
-    const load = new OracleLoad(new OpenLoad(release.line), source.endpoints, SEED, WORKERS);
+    const load = new OracleLoad(new AnonymousLoad(release.line), source.endpoints, SEED, WORKERS);
     for (let part = 0; part <= KILLS; part += 1) {
       const running = load.run(Math.ceil(OPERATIONS / (KILLS + 1)));
       if (part > 0) {
@@ -70,14 +70,14 @@ test.each(releases)(
     let found: string[] = [];
     await until(
       async () => {
-        const there = await readContents(source.endpoints);
+        const sourceContents = await readContents(source.endpoints);
         const [byLearner, byWatch] = [
           await readContents(learner.destination.endpoints),
           await readContents(destination.endpoints),
         ];
         found = [
-          ...differences(there, byLearner),
-          ...differences(there, byWatch),
+          ...differences(sourceContents, byLearner),
+          ...differences(sourceContents, byWatch),
           ...differences(byLearner, byWatch),
         ];
         return found.length === 0;

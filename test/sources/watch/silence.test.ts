@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { Silence } from '../../../src/sources/watch/silence.ts';
+import { SilenceDetector } from '../../../src/sources/watch/silence.ts';
 
 /**
  * Lists the actions other than waiting, each with its second. `bytes` gives the stream's total
@@ -11,7 +11,7 @@ function actions(
   bytes: (second: number) => number | undefined,
   isChanged = true,
 ) {
-  const silence = new Silence();
+  const silence = new SilenceDetector();
   const taken: string[] = [];
   for (let second = 0; second <= seconds; second += 1) {
     const action = silence.next(bytes(second), answersProgress, second * 1_000);

@@ -7,7 +7,7 @@ import { Pair } from '../../kit/pair.ts';
 import { PromotePair } from '../../kit/promote-pair.ts';
 import { until } from '../../kit/until.ts';
 import { Balancer } from './balancer.ts';
-import { hasKey, keysOf, putAll } from './servers.ts';
+import { waitForKey, keysOf, putAll } from './servers.ts';
 
 const release = await binariesFor('3.5');
 const watched = { source: release, destination: release, isWatched: true };
@@ -28,7 +28,7 @@ test.concurrent('behind grpc-proxy, a quiet prefix blocks neither another prefix
   syncer.start([viaProxy]);
   await syncer.caughtUp();
   await putAll(source, 'a/1');
-  await hasKey(destination, 'a/1');
+  await waitForKey(destination, 'a/1');
   await source.etcdctl(['del', 'b/0']);
   await putAll(source, 'outside');
   await until(() => syncer.output.includes('SOURCE_GRPC_PROXY'), 'the warning');
@@ -52,7 +52,7 @@ test.concurrent.each([[[]], [['--prefix=k/']]])(
     syncer.start([`--source-endpoints=${proxy.url}`, ...login, ...flags]);
     await syncer.caughtUp();
     await putAll(source, 'k/before');
-    await hasKey(destination, 'k/before');
+    await waitForKey(destination, 'k/before');
     // The restarted member has forgotten the token of the proxy's own watch. The frozen syncer
     // misses the outage.
     syncer.signal('SIGSTOP');
@@ -65,7 +65,7 @@ test.concurrent.each([[[]], [['--prefix=k/']]])(
     );
     syncer.signal('SIGCONT');
     await putAll(source, 'k/after');
-    await hasKey(destination, 'k/after');
+    await waitForKey(destination, 'k/after');
   },
 );
 
@@ -84,7 +84,7 @@ test.concurrent('a watch that delivers nothing is reopened, and reported as a st
   });
   expect([await syncer.code('/readyz'), balancer.watches]).toEqual([503, 2]);
   balancer.swallowsEvents = false;
-  await hasKey(destination, 'k/key');
+  await waitForKey(destination, 'k/key');
 });
 
 test.concurrent('watches more prefixes than the stream limit of one connection', async () => {
@@ -95,7 +95,7 @@ test.concurrent('watches more prefixes than the stream limit of one connection',
   syncer.start([`--source-endpoints=${balancer.url}`, `--prefix=${prefixes}`]);
   await syncer.caughtUp();
   await putAll(source, 'p229/key');
-  await hasKey(destination, 'p229/key');
+  await waitForKey(destination, 'p229/key');
   expect((await syncer.status()).last_errors).toEqual([]);
 });
 
@@ -105,7 +105,7 @@ test.concurrent('replicates a value that takes longer than the timeout to cross 
   await putLarge(pair, 'k/', 1, 1.4 * MB);
   link.set({ bytesPerSecond: 200_000 });
   pair.syncer.start([`--source-endpoints=${link.url}`, '--prefix=k/']);
-  await hasKey(pair.destination, 'k/0');
+  await waitForKey(pair.destination, 'k/0');
   expect(pair.syncer.output).not.toContain('no response for');
 });
 
@@ -120,7 +120,7 @@ test('falls back to a comparison when the backlog exceeds one watch response', a
   );
   await putAll(source, 'last');
   syncer.start();
-  await hasKey(destination, 'last');
+  await waitForKey(destination, 'last');
   expect(syncer.output).toContain('do not fit into one watch response');
 });
 

@@ -5,8 +5,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
-import { StepLog } from '../../../src/sources/watch/entry-log.ts';
-import { LeaseBook, type LeaseBookOptions } from '../../../src/sources/watch/lease-book.ts';
+import { EntryLog } from '../../../src/sources/watch/entry-log.ts';
+import { LeaseCache, type LeaseCacheOptions } from '../../../src/sources/watch/lease-book.ts';
 import { WatchFeed, type WatchFeedOptions } from '../../../src/sources/watch/watch-feed.ts';
 import { until } from '../../kit/until.ts';
 import { FakeStream, watchResponse } from './kit.ts';
@@ -24,7 +24,7 @@ async function start(
   first = (_: number): Record<string, unknown> => ({ created: true }),
 ) {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-feed-'));
-  const log = await StepLog.open(dir, 1n, 2 ** 30);
+  const log = await EntryLog.open(dir, 1n, 2 ** 30);
   await log.reset(10);
   const streams: FakeStream[] = [];
   let logins = 0;
@@ -39,30 +39,30 @@ async function start(
       return stream;
     },
   };
-  const ending = new AbortController();
+  const abort = new AbortController();
   const ignore = (): void => undefined;
   const feed = new WatchFeed(
     {
       client,
       ranges: prefixes.map(key => ({ start: key as ByteString, end: `${key}~` as ByteString })),
       log,
-      leases: new LeaseBook({} as LeaseBookOptions),
-      isProgressTrue: () => true,
-      mostProgress: () => Number.POSITIVE_INFINITY,
+      leases: new LeaseCache({} as LeaseCacheOptions),
+      isProgressReliable: () => true,
+      maxProgress: () => Number.POSITIVE_INFINITY,
       verify: async () => undefined,
       answersProgress: () => true,
       isUnchanged: async () => false,
-      ...{ onHeard: ignore, onKept: ignore, onFull: ignore, onWaiting: ignore, onLate: ignore },
-      ...{ onHeldBack: ignore, onGap: ignore, onTrouble: ignore, onFailed: ignore },
+      ...{ onContact: ignore, onAppended: ignore, onFull: ignore, onWaitingForSpace: ignore, onLate: ignore },
+      ...{ onHeldBack: ignore, onGap: ignore, onError: ignore, onFailed: ignore },
       logger: createLogger({ level: 'silent', format: 'json' }),
-      signal: ending.signal,
+      signal: abort.signal,
       ...more,
     },
     10,
   );
   const ended = feed.run().catch((error: unknown) => error);
   onTestFinished(async () => {
-    ending.abort();
+    abort.abort();
     await ended;
     await log.close();
     rmSync(dir, { recursive: true });
@@ -71,7 +71,7 @@ async function start(
 }
 
 test('trusts a progress notification that may have overtaken events only if its stream stays open and quiet', async () => {
-  const { feed, log, streams } = await start(['a'], { isProgressTrue: () => false });
+  const { feed, log, streams } = await start(['a'], { isProgressReliable: () => false });
   await until(() => feed.isOpen, 'the watch to open');
   // The stream responds once, then hangs.
   streams[0]?.send(watchResponse([], { header: { revision: 500 } }));
@@ -80,23 +80,23 @@ test('trusts a progress notification that may have overtaken events only if its 
   await until(() => streams.length === 2 && feed.isOpen, 'a second stream to open');
   expect([streams[1]?.from, log.last]).toEqual([11, 10]);
   (streams[1] as FakeStream).progress = 500;
-  await feed.kept(500);
+  await feed.waitForLog(500);
 });
 
 test('does not keep requesting progress from an idle range while that progress cannot be trusted yet', async () => {
-  let most = 10;
+  let maxProgress = 10;
   let heldBack = 0;
   const onHeldBack = (): void => {
     heldBack += 1;
   };
-  const { feed, streams } = await start(['a', 'b'], { mostProgress: () => most, onHeldBack });
+  const { feed, streams } = await start(['a', 'b'], { maxProgress: () => maxProgress, onHeldBack });
   await until(() => feed.isOpen, 'the watches to open');
   const [busy, quiet] = streams as [FakeStream, FakeStream];
   quiet.progress = 11;
   busy.put('a', 11);
   await until(() => heldBack > 0, 'the feed to request a poll');
   expect(quiet.asked).toBe(0);
-  most = 11;
+  maxProgress = 11;
   await until(() => feed.released === 11, 'the event to be released');
 });
 
@@ -110,7 +110,7 @@ test('pauses a range that is far ahead until the other range catches up', async 
   await until(() => fast.isPaused, 'the fast stream to pause');
   expect([fast.queued.length > 0, slow.isPaused]).toEqual([true, false]);
   slow.progress = 40;
-  await feed.kept(40);
+  await feed.waitForLog(40);
 });
 
 test('ignores a read that finds a range unchanged if an event arrived in the meantime', async () => {
@@ -122,11 +122,11 @@ test('ignores a read that finds a range unchanged if an event arrived in the mea
       if (reads.length > 1) return false;
       // Created at 11 and deleted at 12, so the range looks the same at 10 and 20.
       streams[0]?.put('a', 11);
-      await feed.kept(11);
+      await feed.waitForLog(11);
       return true;
     },
   });
-  feed.askForProgress(20);
+  feed.requestProgress(20);
   await until(() => reads.length === 2, 'a second read');
   expect([reads, feed.released, streams[0]?.asked]).toEqual([
     [
@@ -146,7 +146,7 @@ test('starts another fsync for events that arrive during one', async () => {
     await sync();
     if (log.last > 11) return;
     streams[0]?.put('a', 12);
-    await feed.kept(12);
+    await feed.waitForLog(12);
   };
   streams[0]?.put('a', 11);
   await until(() => log.durable === 12, 'the second revision to be durable');

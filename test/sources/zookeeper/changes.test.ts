@@ -32,5 +32,5 @@ test.each<[string, Partial<Transaction>]>([
   expect(apply(1, { operations: [{ kind: 'create', ...node }] })).toMatchObject([{ lease: 0n }]);
   // The history comparison recognizes an ephemeral key by its lease.
   expect(state.getKey('/stale' as ByteString)?.lease).toBe(ENDED_SESSION);
-  expect(apply(2, removal)).toEqual([{ kind: 'delete', key: '/stale', was: 0n }]);
+  expect(apply(2, removal)).toEqual([{ kind: 'delete', key: '/stale', expectedLease: 0n }]);
 });

@@ -2,23 +2,23 @@ import { describe, expect, test } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import { loadConfig } from '../../../src/config/load.ts';
 import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
-import { checkOptionsOf } from '../../../src/mirror/check/check.ts';
+import { defaultCheckOptions } from '../../../src/mirror/check/check.ts';
 import type { CheckReport } from '../../../src/mirror/check/report.ts';
 import { EnsembleCheck } from '../../../src/sources/zookeeper/check/ensemble-check.ts';
 import { ZooKeeperClient } from '../../../src/sources/zookeeper/client.ts';
-import { nameEnsemble } from '../../../src/sources/zookeeper/open-zookeeper.ts';
+import { identifyEnsemble } from '../../../src/sources/zookeeper/open-zookeeper.ts';
 import { scopeOf } from '../../../src/sources/zookeeper/scope.ts';
 import { Program } from '../../kit/program.ts';
 import { until } from '../../kit/until.ts';
 import { OperatorToken } from '../../mirror/check/operator-token.ts';
-import type { Printed } from '../../mirror/check/run-check.ts';
+import type { JsonReport } from '../../mirror/check/run-check.ts';
 import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from './kit/jars.ts';
 import { Churn, Shell, write } from './kit/java-client.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
 
 interface Checked {
   readonly code: number | null;
-  readonly report: Printed;
+  readonly report: JsonReport;
 }
 
 async function check(
@@ -32,14 +32,14 @@ async function check(
   await using program = new Program(['check', ...args, ...ports, '--json', ...more]);
   const code = await program.exited();
   if (program.stdout === '') throw new Error(`no report, exit code ${code}:\n${program.stderr}`);
-  return { code, report: JSON.parse(program.stdout) as Printed };
+  return { code, report: JSON.parse(program.stdout) as JsonReport };
 }
 
 /**
  * Runs the check as if the syncer had reported being caught up, for a destination that no running
  * syncer updates.
  */
-async function checkAtRest({ args, ensemble, destination }: RegistryPair): Promise<CheckReport> {
+async function checkAsCaughtUp({ args, ensemble, destination }: RegistryPair): Promise<CheckReport> {
   const given = Object.fromEntries(
     args.map(arg => {
       const [, name = '', value = ''] = /^--([\w-]+)=(.*)$/.exec(arg) ?? [];
@@ -58,8 +58,8 @@ async function checkAtRest({ args, ensemble, destination }: RegistryPair): Promi
   }));
   try {
     return await new EnsembleCheck({
-      ...checkOptionsOf(config),
-      ...(await nameEnsemble({ config, environment: {}, logger })),
+      ...defaultCheckOptions(config),
+      ...(await identifyEnsemble({ config, environment: {}, logger })),
       destination: client,
       scope: scopeOf(config),
       connect: () => ZooKeeperClient.open({ addresses, login, signal }),
@@ -81,7 +81,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('check with ZooK
     syncer.start();
     {
       await using churn = new Churn(ensemble, { seed: 11, rate: 500 });
-      await churn.wrote(300);
+      await churn.waitForWrites(300);
       const { code, report } = await check(pair);
       expect(report).toMatchObject({ differences: 0, unsettled: 0, result: 'equal' });
       expect(code).toBe(0);
@@ -117,15 +117,15 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('check with ZooK
     syncer.start();
     await syncer.caughtUp();
     await until(async () => (await pair.keys()).has('/dubbo/well'), 'the last node');
-    expect(await checkAtRest(pair)).toMatchObject({ total: 0, unsettled: 0, foreignKeys: 0 });
+    expect(await checkAsCaughtUp(pair)).toMatchObject({ total: 0, unsettled: 0, foreignKeys: 0 });
     await syncer.kill();
     const granted = await destination.etcdctl(['lease', 'grant', '600']);
     const lease = `--lease=${/lease ([0-9a-f]+) granted/.exec(granted)?.[1]}`;
     const bound = /"lease":(\d+)/.exec(
       await destination.etcdctl(['get', '/dubbo/value', '--write-out=json']),
     )?.[1];
-    const ours = `--lease=${BigInt(bound ?? 0).toString(16)}`;
-    await destination.etcdctl(['put', '/dubbo/value', 'other', ours]);
+    const sessionLease = `--lease=${BigInt(bound ?? 0).toString(16)}`;
+    await destination.etcdctl(['put', '/dubbo/value', 'other', sessionLease]);
     await destination.etcdctl(['put', '/dubbo/binding', 'here']);
     await destination.etcdctl(['del', '/dubbo/missing']);
     // A provider that registers on both sides uses its own leases.
@@ -137,7 +137,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('check with ZooK
     ).split('\n');
     const request = `\nput ${key} ${JSON.stringify(checkpoint)}\nput /dubbo/dead here ${lease}\n\n\n`;
     await destination.etcdctl(['txn'], request);
-    const { first, total, foreignKeys } = await checkAtRest(pair);
+    const { first, total, foreignKeys } = await checkAsCaughtUp(pair);
     expect(first.map(({ kind, subject }) => [kind, subject]).sort()).toEqual([
       ['binding', '/dubbo/binding'],
       ['key-extra', '/dubbo/dead'],
@@ -164,12 +164,12 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('check with ZooK
     expect(report).toMatchObject({ sent: 50, visible: 50, clean: true });
     expect(report.lag_seconds.p50).toBeGreaterThanOrEqual(report.write_seconds.p50 / 2);
     expect(await pair.differences()).toEqual([]);
-    const isThere = async (): Promise<boolean> =>
+    const hasProbeKeys = async (): Promise<boolean> =>
       [...(await pair.keys()).keys()].some(key => key.includes('probe'));
-    expect(await isThere()).toBe(false);
+    expect(await hasProbeKeys()).toBe(false);
     // The nodes of a killed probe are deleted when its session expires.
     await using killed = probe('--duration=1h');
-    await until(isThere, "the probe's keys");
+    await until(hasProbeKeys, "the probe's keys");
     await killed.kill();
     await until(
       async () => ![...(await pair.keys()).keys()].some(key => /probe__-\w+\//.test(key)),

@@ -5,7 +5,7 @@ import { Program } from '../../kit/program.ts';
 import { until } from '../../kit/until.ts';
 import { OperatorToken } from '../../mirror/check/operator-token.ts';
 import { Ensemble } from './kit/ensemble.ts';
-import { holds, shellWith } from './kit/expect-keys.ts';
+import { waitForKeys, shellWith } from './kit/expect-keys.ts';
 import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from './kit/jars.ts';
 import { write } from './kit/java-client.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
@@ -39,7 +39,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('following ZooKe
     // A session's lease is revoked with its last node and granted again with the next.
     for (let round = 0; round < 2; round += 1) {
       await shell.run('create a EPHEMERAL /dubbo/p 1');
-      await holds(pair, '/dubbo', '/dubbo/p', '/dubbo2', '/dubbo2/x');
+      await waitForKeys(pair, '/dubbo', '/dubbo/p', '/dubbo2', '/dubbo2/x');
       expect(await run('check', ...pair.args, http)).toContain('Nothing differs');
       await shell.run('delete a /dubbo/p');
       const leases = (): Promise<string> => destination.etcdctl(['lease', 'list']);
@@ -47,7 +47,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('following ZooKe
     }
     expect(await run('status', http, token.flag)).toContain('followed as a client');
     await run('promote', ...all);
-    await holds(pair, '/dubbo', '/dubbo2', '/dubbo2/x');
+    await waitForKeys(pair, '/dubbo', '/dubbo2', '/dubbo2/x');
   });
 
   test('does not mistake new prefixes, a switch of ports or a deleted root for a different history', async () => {
@@ -56,17 +56,17 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('following ZooKe
     await using shell = await shellWith(ensemble, '/a', '/b', '/b/old', '/c');
     await shell.run('create a EPHEMERAL /a/p 1');
     const both = ['--prefix=/a', '--prefix=/b', '--on-nonempty=prune'];
-    const runs = async (args: readonly string[], ...keys: readonly string[]): Promise<void> => {
+    const runAndExpect = async (args: readonly string[], ...keys: readonly string[]): Promise<void> => {
       syncer.start(args);
       await syncer.caughtUp();
-      await holds(pair, ...keys);
+      await waitForKeys(pair, ...keys);
       await syncer.kill('SIGTERM');
     };
-    await runs(['--prefix=/a'], '/a', '/a/p');
-    await runs(both, '/a', '/a/p', '/b', '/b/old');
-    await runs([...both, ...ensemble.flags('observer')], '/a', '/a/p', '/b', '/b/old');
+    await runAndExpect(['--prefix=/a'], '/a', '/a/p');
+    await runAndExpect(both, '/a', '/a/p', '/b', '/b/old');
+    await runAndExpect([...both, ...ensemble.flags('observer')], '/a', '/a/p', '/b', '/b/old');
     await shell.run('multi a delete:/b/old delete:/b');
-    await runs(both, '/a', '/a/p');
+    await runAndExpect(both, '/a', '/a/p');
     const provider = await pair.destination.etcdctl(['get', '/a/p', '-w', 'fields']);
     expect(provider).toContain('"Version" : 1\n');
   });
@@ -84,7 +84,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('following ZooKe
     await shell.run('create a PERSISTENT /services/a');
     await shell.run('create a EPHEMERAL /services/a/new 1');
     syncer.start();
-    await holds(pair, '/services/a', '/services/a/new');
+    await waitForKeys(pair, '/services/a', '/services/a/new');
   });
 
   test('stops on an unreadable node without deleting any key', async () => {
@@ -98,7 +98,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('following ZooKe
     syncer.start();
     expect(await syncer.exited()).toBe(3);
     expect(syncer.output).toContain('SOURCE_PERMISSION');
-    await holds(pair, '/a', '/a/x');
+    await waitForKeys(pair, '/a', '/a/x');
   });
 
   test('without the data directory, follows the same ensemble and refuses a different one', async () => {
@@ -107,7 +107,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('following ZooKe
     const { syncer } = pair;
     await using _ = await shellWith(pair.ensemble, '/a', '/a/x');
     await write(other, 100);
-    for (let life = 0; life < 2; life += 1) {
+    for (let attempt = 0; attempt < 2; attempt += 1) {
       syncer.start();
       await syncer.caughtUp();
       await syncer.kill();
@@ -116,7 +116,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('following ZooKe
     syncer.start(other.flags('client'));
     expect(await syncer.exited()).toBe(3);
     expect(syncer.output).toContain('SOURCE_HISTORY_DIVERGED');
-    await holds(pair, '/a', '/a/x');
+    await waitForKeys(pair, '/a', '/a/x');
   });
 
   longTest('fails with ZOOKEEPER_NO_WATCH on 3.5, which has no recursive watches', async () => {

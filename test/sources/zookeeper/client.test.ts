@@ -84,9 +84,9 @@ test('skips a server that is not serving clients', async () => {
 
 test('fails requests on a dropped connection instead of reporting missing nodes', async () => {
   const client = await open(await serve(answering(GRANTED)));
-  const questions = [client.read(PATH), client.children(PATH)];
-  for (const question of questions) {
-    await expect(question).rejects.toMatchObject({ code: 'SOURCE_UNREACHABLE' });
+  const requests = [client.read(PATH), client.children(PATH)];
+  for (const request of requests) {
+    await expect(request).rejects.toMatchObject({ code: 'SOURCE_UNREACHABLE' });
   }
   await expect(client.read(PATH)).rejects.toMatchObject({ code: 'SOURCE_UNREACHABLE' });
 });

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
-import { endWithUs } from '../../kit/at-end.ts';
-import { RUNS_ALL_LINES } from '../../kit/releases.ts';
+import { killOnExit } from '../../kit/at-end.ts';
+import { RUNS_ALL_VERSIONS } from '../../kit/releases.ts';
 import { until } from '../../kit/until.ts';
 import { dubboJars, JAVA, NEWEST_ZOOKEEPER, whyNoZooKeeper } from './kit/jars.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
@@ -32,14 +32,14 @@ class DubboProcess implements AsyncDisposable {
     this.#child = spawn(JAVA ?? 'java', [...options, '-cp', join(jars, '*'), SOURCE, ...args], {
       stdio: ['pipe', 'pipe', 'ignore'],
     });
-    endWithUs(this.#child);
+    killOnExit(this.#child);
     this.#child.stdout?.on('data', chunk => {
       this.output += chunk;
     });
     this.#ended = once(this.#child, 'close');
   }
 
-  async says(text: string): Promise<void> {
+  async waitForOutput(text: string): Promise<void> {
     await until(() => this.output.includes(text), `Dubbo to print "${text}"`);
   }
 
@@ -55,7 +55,7 @@ class DubboProcess implements AsyncDisposable {
   }
 }
 
-test.runIf(RUNS_ALL_LINES && whyNoZooKeeper(NEWEST_ZOOKEEPER) === undefined)(
+test.runIf(RUNS_ALL_VERSIONS && whyNoZooKeeper(NEWEST_ZOOKEEPER) === undefined)(
   'a Dubbo consumer on etcd finds a ZooKeeper provider, keeps it through a ZooKeeper outage, sees it leave, and can move back',
   async () => {
     const jars = await dubboJars();
@@ -65,12 +65,12 @@ test.runIf(RUNS_ALL_LINES && whyNoZooKeeper(NEWEST_ZOOKEEPER) === undefined)(
     const zooKeeper = `zookeeper://127.0.0.1:${server?.clientPort}`;
     const etcd = `etcd3://${new URL(destination.endpoints[0] ?? '').host}`;
     await using provider = new DubboProcess(jars, ensemble.dir, 'register', zooKeeper, PROVIDER);
-    await provider.says('ready');
+    await provider.waitForOutput('ready');
     syncer.start();
     await syncer.caughtUp();
     await using consumer = new DubboProcess(jars, ensemble.dir, 'subscribe', etcd, CONSUMER);
-    await consumer.says('told dubbo://10.0.0.5:20880/');
-    await consumer.says('ready');
+    await consumer.waitForOutput('told dubbo://10.0.0.5:20880/');
+    await consumer.waitForOutput('ready');
     const before = consumer.output;
     await server?.stop();
     await sleep(QUIET_MS);
@@ -79,13 +79,13 @@ test.runIf(RUNS_ALL_LINES && whyNoZooKeeper(NEWEST_ZOOKEEPER) === undefined)(
     await ensemble.ready();
     await syncer.caughtUp();
     await provider.leave();
-    await consumer.says('told empty://');
+    await consumer.waitForOutput('told empty://');
     consumer.output = '';
     await using again = new DubboProcess(jars, ensemble.dir, 'register', zooKeeper, PROVIDER);
-    await again.says('ready');
-    await consumer.says('told dubbo://10.0.0.5:20880/');
+    await again.waitForOutput('ready');
+    await consumer.waitForOutput('told dubbo://10.0.0.5:20880/');
     await consumer.leave();
     await using back = new DubboProcess(jars, ensemble.dir, 'subscribe', zooKeeper, CONSUMER);
-    await back.says('told dubbo://10.0.0.5:20880/');
+    await back.waitForOutput('told dubbo://10.0.0.5:20880/');
   },
 );

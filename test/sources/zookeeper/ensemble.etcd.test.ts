@@ -11,14 +11,14 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('an ensemble of 
     const { syncer, ensemble } = pair;
     syncer.start();
     await using churn = new Churn(ensemble, { seed: 11 });
-    await churn.wrote(200);
+    await churn.waitForWrites(200);
     await syncer.caughtUp();
     const first = await ensemble.leader();
     // The syncer counts as an observer, not as a follower that could vote or lead.
     expect(await first.ask('mntr')).toMatch(/zk_synced_observers\t1(\.0)?\n/);
     expect(await first.ask('mntr')).toMatch(/zk_synced_followers\t2(\.0)?\n/);
     await first.stop();
-    await churn.wrote(200);
+    await churn.waitForWrites(200);
     await churn.end();
     await syncer.caughtUp();
     expect(await pair.differences()).toEqual([]);
@@ -53,8 +53,8 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)(
     test("connects with a certificate from the ensemble's CA, and reports why it fails without one", async () => {
       using folder = new CertificateFolder();
       const authority = await Authority.create('ensemble');
-      const own = await authority.issue({ name: 'zookeeper' });
-      const keys = folder.write('keys.pem', own.key + own.cert);
+      const serverCert = await authority.issue({ name: 'zookeeper' });
+      const keys = folder.write('keys.pem', serverCert.key + serverCert.cert);
       const trust = folder.write('trust.pem', authority.pem);
       await using pair = await RegistryPair.start({
         lines: [
@@ -65,7 +65,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)(
       });
       const { syncer, ensemble } = pair;
       const [server] = ensemble.servers;
-      const ours = await folder.issue(authority, 'ours', { name: 'etcd-syncer' });
+      const clientCert = await folder.issue(authority, 'ours', { name: 'etcd-syncer' });
       syncer.start();
       await syncer.until(({ last_errors }) =>
         last_errors.some(({ code }) => code === 'ZOOKEEPER_PORT'),
@@ -80,8 +80,8 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)(
       syncer.start([
         url,
         `--source-cacert=${trust}`,
-        `--source-cert=${ours.cert}`,
-        `--source-key=${ours.key}`,
+        `--source-cert=${clientCert.cert}`,
+        `--source-key=${clientCert.key}`,
       ]);
       await write(ensemble, 50, { seed: 14 });
       await syncer.caughtUp();

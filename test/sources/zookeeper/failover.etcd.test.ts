@@ -54,7 +54,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('promotion with 
     await write(ensemble, 100);
     syncer.start();
     await syncer.caughtUp();
-    const lasting = [...(await pair.keys())].filter(([, { lease }]) => lease === '0');
+    const persistent = [...(await pair.keys())].filter(([, { lease }]) => lease === '0');
     await syncer.kill();
     const isAnswering = async (): Promise<boolean> => {
       await using dryRun = promote(pair, '--dry-run', '--json');
@@ -70,8 +70,8 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('promotion with 
     await using program = promote(pair, '--accept-loss');
     expect(await program.exited(), program.stdout + program.stderr).toBe(0);
     const after = await pair.keys();
-    expect(lasting.length).toBeGreaterThan(20);
-    for (const [key, row] of lasting) expect([key, after.get(key)]).toEqual([key, row]);
+    expect(persistent.length).toBeGreaterThan(20);
+    for (const [key, row] of persistent) expect([key, after.get(key)]).toEqual([key, row]);
     // The promoted destination refuses further replication.
     await ensemble.servers[0]?.start();
     syncer.start();

@@ -14,7 +14,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('a ZooKeeper ens
     await pair.syncer.until(({ zookeeper }) => (zookeeper?.digests_equal ?? 0) > 500);
     await churn.end();
     await pair.syncer.caughtUp();
-    await pair.equal();
+    await pair.waitUntilEqual();
     const { zookeeper } = await pair.syncer.status();
     expect(zookeeper).toMatchObject({ without_digest: 0, snapshots: 1 });
   });

@@ -1,13 +1,13 @@
 import { Etcd3 } from 'etcd3';
 import { describe, expect, test } from 'vitest';
-import { RUNS_ALL_LINES } from '../../kit/releases.ts';
+import { RUNS_ALL_VERSIONS } from '../../kit/releases.ts';
 import { until } from '../../kit/until.ts';
 import { NEWEST_ZOOKEEPER, whyNoZooKeeper, ZOOKEEPER_RELEASES } from './kit/jars.ts';
 import { Churn } from './kit/java-client.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
 
-const ROUNDS = RUNS_ALL_LINES ? 3 : 1;
-const RELEASES = RUNS_ALL_LINES ? ZOOKEEPER_RELEASES : [NEWEST_ZOOKEEPER];
+const ROUNDS = RUNS_ALL_VERSIONS ? 3 : 1;
+const RELEASES = RUNS_ALL_VERSIONS ? ZOOKEEPER_RELEASES : [NEWEST_ZOOKEEPER];
 
 /** 3.5 has no recursive watches. */
 const CASES = [
@@ -51,34 +51,34 @@ describe.each(CASES)('ZooKeeper %s under hostile load, as its %s', (version, way
       });
       const { ensemble, syncer, destination } = pair;
       await using churn = new Churn(ensemble, { seed: 21 });
-      await churn.wrote(50);
+      await churn.waitForWrites(50);
       syncer.start();
       await syncer.caughtUp();
       for (let round = 0; round < ROUNDS; round += 1) {
         const leader = await ensemble.leader();
         await leader.stop();
-        await churn.wrote(100);
+        await churn.waitForWrites(100);
         await syncer.kill();
         leader.start();
-        await churn.wrote(100);
+        await churn.waitForWrites(100);
         syncer.start();
         await syncer.until(({ positions }) => positions.confirmed > 0);
         const [member] = destination.members;
         await member?.stop('SIGKILL');
-        await churn.wrote(100);
+        await churn.waitForWrites(100);
         member?.start();
         await syncer.caughtUp();
       }
       const written = await churn.end();
       await syncer.caughtUp();
-      await pair.equal();
+      await pair.waitUntilEqual();
       // Each node holds the last write acknowledged to a client, unless its session has expired.
       const keys = await pair.keys();
       const last = new Map<string, string>();
       for (const line of written) last.set(line.split(' ')[1] ?? '', line);
-      const lasting = [...last].filter(([path]) => keys.get(path)?.lease === '0');
-      expect(lasting.length).toBeGreaterThan(10);
-      for (const [path, line] of lasting) {
+      const persistent = [...last].filter(([path]) => keys.get(path)?.lease === '0');
+      expect(persistent.length).toBeGreaterThan(10);
+      for (const [path, line] of persistent) {
         if (!line.startsWith('wrote')) continue;
         const value = Buffer.from(keys.get(path)?.value ?? '', 'base64').toString('utf8');
         expect(`wrote ${path} ${value}`).toBe(line);

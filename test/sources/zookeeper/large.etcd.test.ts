@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { MemorySampler } from '../../drills/memory.ts';
-import { RUNS_ALL_LINES } from '../../kit/releases.ts';
+import { RUNS_ALL_VERSIONS } from '../../kit/releases.ts';
 import { BIG_ENSEMBLE, fillRegistry, nodesOf } from './kit/big-registry.ts';
 import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from './kit/jars.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
@@ -9,7 +9,7 @@ const SESSIONS = 2_000;
 /** Excludes the local state, which is a memory-mapped file. */
 const MEMORY_BYTES = 300 * 1000 * 1000;
 
-test.runIf(RUNS_ALL_LINES && whyNoZooKeeper(NEWEST_ZOOKEEPER) === undefined)(
+test.runIf(RUNS_ALL_VERSIONS && whyNoZooKeeper(NEWEST_ZOOKEEPER) === undefined)(
   'replicates 200,000 nodes in 2,000 sessions within the memory limit',
   async () => {
     await using pair = await RegistryPair.start({

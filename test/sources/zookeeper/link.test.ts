@@ -16,7 +16,7 @@ import { until } from '../../kit/until.ts';
 import { FakeLeader, recorded } from './kit/fake-leader.ts';
 
 /** The checkpoint of a destination that was never written to. */
-const NEW = { clusterId: 1n, index: 0, term: 0, revision: 1, writer: '', partsDone: 0 };
+const EMPTY_CHECKPOINT = { clusterId: 1n, index: 0, term: 0, revision: 1, writer: '', partsDone: 0 };
 /** Longer than any retry delay, except the backoffs that protect the ensemble. */
 const LONG_ENOUGH_MS = 1_000;
 
@@ -29,31 +29,31 @@ async function follow(
   leader: FakeLeader,
   waitingBytes: () => number,
   work: (link: EnsembleLink, errors: ErrorLog) => Promise<void>,
-  onPicture: (index: number) => void = () => undefined,
+  onSnapshotReady: (index: number) => void = () => undefined,
   others: readonly Address[] = [],
   stateIndex = 0,
-  makeRoom: () => void = () => undefined,
+  trimQueue: () => void = () => undefined,
 ): Promise<void> {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-link-'));
-  const ending = new AbortController();
+  const abort = new AbortController();
   const errors = new ErrorLog(logger, new Metrics());
   const context = { logger, errors };
   const link = new EnsembleLink(context, {
     port: new QuorumPort([...others, addressOf(leader)], 0x4000_0001n),
     scope: await StateScope.open(join(dir, 'scope'), WHOLE_TREE, () => 0),
     waitingBytes,
-    makeRoom,
+    trimQueue,
     known: { resolved: { index: stateIndex }, getKeyHead: () => undefined, scanKeys: () => [] },
     snapshots: await PendingSnapshots.open(join(dir, 'snapshot')),
-    checkpoint: async () => NEW,
-    findForeign: async () => undefined,
-    signal: ending.signal,
-    onStep: () => undefined,
+    checkpoint: async () => EMPTY_CHECKPOINT,
+    findDestinationDivergence: async () => undefined,
+    signal: abort.signal,
+    onEntry: () => undefined,
     onSnapshot: () => undefined,
-    onSettled: () => undefined,
+    onSynced: () => undefined,
     onPing: () => undefined,
     onAhead: () => undefined,
-    onPicture,
+    onSnapshotReady,
     onFailed: error => {
       throw error;
     },
@@ -62,7 +62,7 @@ async function follow(
   try {
     await work(link, errors);
   } finally {
-    ending.abort();
+    abort.abort();
     await running;
     rmSync(dir, { recursive: true, force: true });
   }
@@ -83,7 +83,7 @@ test('does not request snapshots back to back from an ensemble that disconnects 
 
 test('discards a snapshot that is truncated at any point, and accepts a complete one', async () => {
   const bytes = recorded('3.9.6');
-  const pictures: number[] = [];
+  const snapshotIndexes: number[] = [];
   const begin = async (length: number): Promise<void> => {
     await using leader = await FakeLeader.start(bytes.subarray(0, length));
     const ended = (_: EnsembleLink, errors: ErrorLog): Promise<void> =>
@@ -92,15 +92,15 @@ test('discards a snapshot that is truncated at any point, and accepts a complete
       leader,
       () => 0,
       ended,
-      index => pictures.push(index),
+      index => snapshotIndexes.push(index),
     );
   };
   // The snapshot is complete only at NEWLEADER, which follows the transactions that were in flight.
   const whole = bytes.indexOf(Buffer.from('BenWasHere')) + 10;
   for (let part = 0; part <= 20; part += 1) await begin(Math.floor((whole * part) / 20));
-  expect(pictures).toEqual([]);
+  expect(snapshotIndexes).toEqual([]);
   await begin(bytes.length);
-  expect(pictures.length).toBe(1);
+  expect(snapshotIndexes.length).toBe(1);
 });
 
 test('does not resume from a snapshot older than the local state after its connection closes', async () => {
@@ -134,10 +134,10 @@ test('stays disconnected while the backlog for the destination is too large, and
   };
   const work = async (link: EnsembleLink): Promise<void> => {
     await sleep(LONG_ENOUGH_MS);
-    expect([leader.connections, link.isWaitingForRoom]).toEqual([0, true]);
+    expect([leader.connections, link.isWaitingForSpace]).toEqual([0, true]);
     isDurable = true;
     await until(() => leader.connections > 0, 'a connection');
-    expect(link.isWaitingForRoom).toBe(false);
+    expect(link.isWaitingForSpace).toBe(false);
   };
   await follow(leader, () => waiting, work, undefined, [], 0, makeRoom);
 });
@@ -176,16 +176,16 @@ test('a complete snapshot is applied although the digests after it differ', asyn
   const bytes = Buffer.from(recorded('3.9.6'));
   bytes.write('X', bytes.indexOf('/zookeeper') + 1);
   await using leader = await FakeLeader.start(bytes, { stays: true });
-  const pictures: number[] = [];
+  const snapshotIndexes: number[] = [];
   const applied = async (link: EnsembleLink): Promise<void> => {
-    await until(() => pictures.length > 0, 'the snapshot', 5_000);
+    await until(() => snapshotIndexes.length > 0, 'the snapshot', 5_000);
     expect([link.history.digestDiffers, link.snapshots]).toEqual([true, 1]);
   };
   await follow(
     leader,
     () => 0,
     applied,
-    index => pictures.push(index),
+    index => snapshotIndexes.push(index),
   );
 });
 

@@ -4,7 +4,7 @@ import type { TlsSource } from '../../../src/base/tls/tls.ts';
 import { keyFilterOf } from '../../../src/config/key-filter.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
-import { filterMark } from '../../../src/mirror/writer/checkpoint.ts';
+import { filterHash } from '../../../src/mirror/writer/checkpoint.ts';
 import { neededSeeding } from '../../../src/mirror/writer/on-nonempty.ts';
 import { addressesOf } from '../../../src/sources/zookeeper/open-zookeeper.ts';
 import { CertificateFolder } from '../../kit/certs.ts';
@@ -131,7 +131,7 @@ describe('prefixes', () => {
         code: 'DEST_PATHS_MISJOINED',
       });
     }
-    expect(await resume(flags, filterMark(filter), 'refuse')).toBeUndefined();
+    expect(await resume(flags, filterHash(filter), 'refuse')).toBeUndefined();
   });
 
   test('a subtree can be moved to the root', () => {

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { Heartbeat } from '../../../src/sources/zookeeper/heartbeat.ts';
-import { Stand } from '../../../src/sources/zookeeper/progress.ts';
+import { PingProgress } from '../../../src/sources/zookeeper/progress.ts';
 
 const EPOCH = 2 ** 32;
 
@@ -28,19 +28,19 @@ describe("the leader's position", () => {
   afterEach(() => void vi.useRealTimers());
 
   const { signal } = new AbortController();
-  const standWith = (isResponsive: boolean): Stand =>
-    new Stand({
+  const progressWith = (isResponsive: boolean): PingProgress =>
+    new PingProgress({
       received: () => EPOCH + 5,
-      onTold: () => undefined,
+      onProgress: () => undefined,
       isResponsive: () => isResponsive,
     });
 
   test('is awaited beyond the timeout on a live connection, but not from a ping in flight', async () => {
-    const stand = standWith(true);
-    const barrier = stand.next(5_000, signal);
-    stand.told(EPOCH + 4);
+    const progress = progressWith(true);
+    const barrier = progress.barrier(5_000, signal);
+    progress.recordPing(EPOCH + 4);
     await vi.advanceTimersByTimeAsync(30_000);
-    stand.told(EPOCH + 5);
+    progress.recordPing(EPOCH + 5);
     expect(await barrier).toBe(EPOCH + 5);
   });
 
@@ -48,21 +48,21 @@ describe("the leader's position", () => {
     ['a dead connection', false, 5_000],
     ['a server that sends everything except pings', true, 180_000],
   ])('times out on %s', async (_, isResponsive, afterMs) => {
-    const barrier = standWith(isResponsive).next(5_000, signal);
+    const barrier = progressWith(isResponsive).barrier(5_000, signal);
     await vi.advanceTimersByTimeAsync(afterMs);
     expect(await barrier).toBeUndefined();
   });
 
   test('drops a proposal that was lost with its leader', () => {
-    const stand = standWith(true);
-    stand.told(EPOCH + 6);
-    stand.told(2 * EPOCH);
-    expect(stand.index).toBe(EPOCH + 5);
+    const progress = progressWith(true);
+    progress.recordPing(EPOCH + 6);
+    progress.recordPing(2 * EPOCH);
+    expect(progress.index).toBe(EPOCH + 5);
   });
 
   test('counts as missing while a snapshot is needed to reach it', () => {
-    const stand = standWith(true);
-    stand.ahead(EPOCH + 9);
-    expect([stand.index, stand.isMissing]).toEqual([EPOCH + 9, true]);
+    const progress = progressWith(true);
+    progress.recordAhead(EPOCH + 9);
+    expect([progress.index, progress.isMissing]).toEqual([EPOCH + 9, true]);
   });
 });

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { longTest } from '../../kit/long.ts';
 import { Program } from '../../kit/program.ts';
-import { holds, shellWith } from './kit/expect-keys.ts';
+import { waitForKeys, shellWith } from './kit/expect-keys.ts';
 import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from './kit/jars.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
 
@@ -30,7 +30,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('promotion from 
     pair.syncer.start();
     await pair.syncer.caughtUp();
     await promote(pair);
-    await holds(pair, '/a');
+    await waitForKeys(pair, '/a');
   });
 
   test('--check refuses a destination that differs, and promotes it after a repair', async () => {
@@ -39,13 +39,13 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('promotion from 
     pair.syncer.start();
     await pair.syncer.caughtUp();
     await pair.destination.etcdctl(['put', '/a', 'changed']);
-    const asked = [`--data-dir=${pair.syncer.dataDir}`, ...pair.args];
-    await using program = new Program(['promote', '--check', '--dry-run', ...asked]);
+    const flags = [`--data-dir=${pair.syncer.dataDir}`, ...pair.args];
+    await using program = new Program(['promote', '--check', '--dry-run', ...flags]);
     await program.exited();
     expect(program.stdout + program.stderr).toContain('PROMOTE_DIFFERENT');
     expect(program.stderr).not.toContain('"promoting"');
 
-    await using repair = new Program(['check', '--repair', '--yes', ...asked]);
+    await using repair = new Program(['check', '--repair', '--yes', ...flags]);
     expect(await repair.exited(), repair.stdout + repair.stderr).toBe(0);
     await promote(pair, '--check');
     expect(await pair.differences()).toEqual([]);
@@ -79,7 +79,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('promotion from 
       await using __ =
         fault === 'another ensemble' ? await shellWith(ensemble, '/b', '/c') : undefined;
       await promote(pair, '--accept-loss');
-      await holds(pair, '/a');
+      await waitForKeys(pair, '/a');
     });
   }
 });

@@ -30,7 +30,7 @@ for (const version of ZOOKEEPER_RELEASES) {
     for (const end of [leader, socket]) end.on('error', () => undefined);
   }).listen(port, '127.0.0.1');
   await using churn = new Churn(ensemble, { seed: 7, rate: 300 });
-  await churn.wrote(250);
+  await churn.waitForWrites(250);
   const history = new History();
   const never = new AbortController().signal;
   const connection = await Connection.open({ host: '127.0.0.1', port, tls: undefined }, never);
@@ -41,12 +41,12 @@ for (const version of ZOOKEEPER_RELEASES) {
     onSnapshot: NONE,
     onNodes: NONE,
     onTransaction: () => undefined,
-    onSettled: () => undefined,
+    onSynced: () => undefined,
     onPing: () => undefined,
   });
   await observer.join();
   const following = observer.follow().catch(() => undefined);
-  await churn.wrote(400);
+  await churn.waitForWrites(400);
   await churn.end();
   await sleep(2_500);
   connection.close();
@@ -57,6 +57,6 @@ for (const version of ZOOKEEPER_RELEASES) {
     fileURLToPath(new URL(`../../../testdata/zookeeper/${version}.bin.gz`, import.meta.url)),
     bytes,
   );
-  const { tree, proven, unproven } = history;
-  console.log(version, { bytes: bytes.length, nodes: tree.size, proven, unproven });
+  const { tree, digestMatches, withoutDigest } = history;
+  console.log(version, { bytes: bytes.length, nodes: tree.size, proven: digestMatches, unproven: withoutDigest });
 }

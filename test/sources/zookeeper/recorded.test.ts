@@ -38,7 +38,7 @@ async function observe(
     onSnapshot: nothing,
     onNodes: nothing,
     onTransaction: () => undefined,
-    onSettled: () => undefined,
+    onSynced: () => undefined,
     onPing: () => undefined,
     onConfiguration: configuration => configurations.push(configuration),
   });
@@ -57,11 +57,11 @@ describe.each(RELEASES)('a recording of a %s leader under load', release => {
   test("reproduces the leader's tree after each transaction, however the bytes are chunked", async () => {
     const { history, error } = await observe(bytes);
     expect(error).toMatchObject({ code: 'SOURCE_UNREACHABLE' });
-    expect(history.isSettled).toBe(true);
+    expect(history.isSynced).toBe(true);
     expect(history.tree.size).toBeGreaterThan(100);
-    const { proven, unproven } = history;
-    expect(hasDigest ? proven : unproven).toBeGreaterThan(300);
-    expect(hasDigest ? unproven : proven).toBe(0);
+    const { digestMatches, withoutDigest } = history;
+    expect(hasDigest ? digestMatches : withoutDigest).toBeGreaterThan(300);
+    expect(hasDigest ? withoutDigest : digestMatches).toBe(0);
     const again = (await observe(bytes, { pieces: 997 })).history;
     expect([again.tree.digest, again.zxid]).toEqual([history.tree.digest, history.zxid]);
   });
@@ -109,13 +109,13 @@ function transaction(zxid: number, type: number, body: Buffer = Buffer.alloc(0))
 
 test('does not count transactions as committed before UPTODATE, since they may be lost with the leader', async () => {
   const [first, session] = [2 ** 32 + 1, Buffer.alloc(4)];
-  const begun = [
+  const handshake = [
     ...[packet(17, Buffer.from([0, 1, 0, 0]), 2 ** 32), packet(13)],
     ...[packet(2, transaction(1, -10, session), first), packet(4, undefined, first), packet(10)],
   ];
-  const { history } = await observe(Buffer.concat(begun));
+  const { history } = await observe(Buffer.concat(handshake));
   expect([history.zxid, history.committed]).toEqual([first, 0]);
-  const upToDate = await observe(Buffer.concat([...begun, packet(12)]));
+  const upToDate = await observe(Buffer.concat([...handshake, packet(12)]));
   expect(upToDate.history.committed).toBe(first);
 });
 
@@ -174,8 +174,8 @@ describe('input that no known release sends', () => {
     ['a record with trailing bytes', packet(8, transaction(0, -10, Buffer.alloc(30))), 'too many'],
     ['a truncated record', packet(8, transaction(0, 1)), 'cut off'],
     ['an impossible length', Buffer.from('00000008000000000000000040000000', 'hex'), 'impossible length'],
-  ])('%s stops the observer instead of being skipped', async (_, strange, text) => {
-    const { error, history } = await observe(Buffer.concat([bytes, strange]));
+  ])('%s stops the observer instead of being skipped', async (_, invalid, text) => {
+    const { error, history } = await observe(Buffer.concat([bytes, invalid]));
     expect(error).toMatchObject({
       code: 'ZOOKEEPER_UNKNOWN',
       message: expect.stringContaining(text),

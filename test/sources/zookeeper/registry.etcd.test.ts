@@ -133,9 +133,9 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('a registry in Z
     await using shell = new Shell(pair.ensemble);
     await shell.run('open a 7000');
     await shell.run('create a PERSISTENT /p');
-    const theirs = await grant(pair, 600);
+    const providerLease = await grant(pair, 600);
     const register = async (key: string): Promise<void> => {
-      await destination.etcdctl(['put', key, 'theirs', `--lease=${theirs}`]);
+      await destination.etcdctl(['put', key, 'theirs', `--lease=${providerLease}`]);
     };
     // The provider registers before the initial copy, before its node is created, and after it.
     await register('/p/first');
@@ -151,10 +151,10 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('a registry in Z
     await shell.run('set a /p/third again');
     await shell.run('create a PERSISTENT /p/last');
     await until(async () => (await pair.keys()).has('/p/last'), 'the last node');
-    const held = { value: value('theirs'), lease: theirs };
-    const mine = ['/p/first', '/p/second', '/p/third'];
+    const providerRow = { value: value('theirs'), lease: providerLease };
+    const providerKeys = ['/p/first', '/p/second', '/p/third'];
     const before = await pair.keys();
-    for (const key of mine) expect(before.get(key)).toEqual(held);
+    for (const key of providerKeys) expect(before.get(key)).toEqual(providerRow);
     expect(before.get('/p/fourth')?.value).toBe(value('ours'));
     // If a provider leaves only the destination, the key for its node is restored.
     const brief = await grant(pair, 600);
@@ -167,7 +167,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('a registry in Z
     await shell.run('close a');
     await until(async () => !(await pair.keys()).has('/p/fourth'), "the session's node to be deleted");
     const after = await pair.keys();
-    for (const key of mine) expect(after.get(key)).toEqual(held);
+    for (const key of providerKeys) expect(after.get(key)).toEqual(providerRow);
     // After a restart, the comparison keeps other writers' keys and restores a replicated key that
     // was deleted in the meantime.
     await syncer.kill('SIGTERM');
@@ -177,6 +177,6 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('a registry in Z
     await syncer.caughtUp();
     expect((await pair.keys()).get('/p/last')).toEqual({ value: '', lease: '0' });
     expect((await pair.keys()).get('/p/foreign')?.value).toBe(value('theirs'));
-    for (const key of mine) expect((await pair.keys()).get(key)).toEqual(held);
+    for (const key of providerKeys) expect((await pair.keys()).get(key)).toEqual(providerRow);
   });
 });

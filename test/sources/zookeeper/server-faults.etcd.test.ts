@@ -2,7 +2,7 @@ import { rmSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { until } from '../../kit/until.ts';
 import { Ensemble } from './kit/ensemble.ts';
-import { holds, shellWith } from './kit/expect-keys.ts';
+import { waitForKeys, shellWith } from './kit/expect-keys.ts';
 import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from './kit/jars.ts';
 import { addStaleNode } from './kit/java-client.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
@@ -20,7 +20,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('ZooKeeper serve
     await shell.run('create a PERSISTENT /订单 1');
     await syncer.until(({ zookeeper }) => zookeeper?.snapshots === 2);
     await shell.run('create a PERSISTENT /b 1');
-    await holds(pair, '/a', '/b', '/订单');
+    await waitForKeys(pair, '/a', '/b', '/订单');
     await shell.run('set a /b 2');
     await syncer.until(({ last_errors }) =>
       last_errors.some(({ code }) => code === 'ZOOKEEPER_DIGEST_MISMATCH'),
@@ -28,7 +28,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('ZooKeeper serve
     await syncer.until(({ verdict }) => verdict?.detail.includes('not proven') === true);
     // Digest verification resumes without a snapshot once the cause is gone.
     await shell.run('delete a /订单');
-    await holds(pair, '/a', '/b');
+    await waitForKeys(pair, '/a', '/b');
     const { zookeeper } = await syncer.status();
     expect(zookeeper).toMatchObject({ digest_differs: false, snapshots: 2, closed_nodes: 0 });
   });
@@ -60,7 +60,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('ZooKeeper serve
           : `--source-endpoints=127.0.0.1:${server.observerPort}`,
       ]);
       await syncer.caughtUp();
-      await holds(pair, '/a', ...(server === faulty ? ['/a/stale'] : []));
+      await waitForKeys(pair, '/a', ...(server === faulty ? ['/a/stale'] : []));
       await syncer.kill('SIGTERM');
     }
   });
@@ -92,7 +92,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('ZooKeeper serve
     if (way === 'client') rmSync(syncer.dataDir, { recursive: true });
     syncer.start(other.flags(way));
     await until(() => syncer.output.includes('SOURCE_HISTORY_DIVERGED'), 'the refusal');
-    await holds(pair, '/a', '/a/ours');
+    await waitForKeys(pair, '/a', '/a/ours');
   });
 
   test('detects a different ensemble with the same paths and zxids by its values', async () => {
@@ -100,14 +100,14 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('ZooKeeper serve
     const { syncer } = pair;
     await using other = await Ensemble.start({ tickTime: 500 });
     await using _ = await shellWith(pair.ensemble, '/a');
-    await using theirs = await shellWith(other);
-    await theirs.run('create a PERSISTENT /a other');
-    await theirs.run('create a PERSISTENT /b other');
+    await using otherShell = await shellWith(other);
+    await otherShell.run('create a PERSISTENT /a other');
+    await otherShell.run('create a PERSISTENT /b other');
     syncer.start();
     await syncer.caughtUp();
     await syncer.kill('SIGTERM');
     syncer.start(other.flags());
     await until(() => syncer.output.includes('SOURCE_HISTORY_DIVERGED'), 'the refusal');
-    await holds(pair, '/a');
+    await waitForKeys(pair, '/a');
   });
 });

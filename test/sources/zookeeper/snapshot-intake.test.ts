@@ -6,7 +6,7 @@ import { expect, test, vi } from 'vitest';
 import type { Checkpoint } from '../../../src/mirror/writer/types.ts';
 import { History } from '../../../src/sources/zookeeper/history.ts';
 import { StateScope, WHOLE_TREE } from '../../../src/sources/zookeeper/scope.ts';
-import { PictureIntake } from '../../../src/sources/zookeeper/snapshot-intake.ts';
+import { EnsembleSnapshotIntake } from '../../../src/sources/zookeeper/snapshot-intake.ts';
 import { PendingSnapshots } from '../../../src/storage/snapshot/pending-snapshots.ts';
 
 const AT_FIVE = { clusterId: 1n, index: 5, term: 0, revision: 1, writer: '', partsDone: 0 };
@@ -15,86 +15,86 @@ const AT_FIVE = { clusterId: 1n, index: 5, term: 0, revision: 1, writer: '', par
  * Runs `work` while the destination is unreachable, until `work` calls `connectDestination` with
  * its checkpoint.
  */
-async function whileAway(
+async function withDestinationDown(
   work: (
-    intake: PictureIntake,
+    intake: EnsembleSnapshotIntake,
     history: History,
-    comes: (checkpoint: Checkpoint) => void,
+    connectDestination: (checkpoint: Checkpoint) => void,
   ) => Promise<void>,
   foreign?: string,
-): Promise<{ readonly pictures: readonly number[]; readonly failed: readonly string[] }> {
+): Promise<{ readonly snapshotIndexes: readonly number[]; readonly failed: readonly string[] }> {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-intake-'));
-  const pictures: number[] = [];
+  const snapshotIndexes: number[] = [];
   const failed: string[] = [];
   const history = new History();
-  let comes: (checkpoint: Checkpoint) => void = () => undefined;
-  const met = new Promise<Checkpoint>(resolve => {
-    comes = resolve;
+  let connectDestination: (checkpoint: Checkpoint) => void = () => undefined;
+  const checkpointRead = new Promise<Checkpoint>(resolve => {
+    connectDestination = resolve;
   });
   try {
-    const intake = new PictureIntake(history, {
+    const intake = new EnsembleSnapshotIntake(history, {
       known: { resolved: { index: 0 }, getKeyHead: () => undefined, scanKeys: () => [] },
       scope: await StateScope.open(join(dir, 'scope'), WHOLE_TREE, () => 0),
       snapshots: await PendingSnapshots.open(dir),
-      checkpoint: () => met,
-      findForeign: async () => foreign,
+      checkpoint: () => checkpointRead,
+      findDestinationDivergence: async () => foreign,
       signal: new AbortController().signal,
-      onPicture: index => pictures.push(index),
+      onSnapshotReady: index => snapshotIndexes.push(index),
       onFailed: ({ message }) => failed.push(message),
     });
-    await work(intake, history, comes);
+    await work(intake, history, connectDestination);
     await intake.idle();
-    return { pictures, failed };
+    return { snapshotIndexes, failed };
   } finally {
     rmSync(dir, { recursive: true, force: true });
   }
 }
 
-async function take(intake: PictureIntake, history: History, zxid: number): Promise<void> {
-  history.begin(zxid);
+async function take(intake: EnsembleSnapshotIntake, history: History, zxid: number): Promise<void> {
+  history.beginSnapshot(zxid);
   await intake.begin();
-  history.settle();
-  intake.settle();
+  history.markSynced();
+  intake.finishIfReady();
 }
 
 test('replaces a pending snapshot with a newer one instead of blocking the leader', async () => {
-  const { pictures, failed } = await whileAway(async (intake, history, comes) => {
+  const { snapshotIndexes, failed } = await withDestinationDown(async (intake, history, connectDestination) => {
     await take(intake, history, 7);
     await take(intake, history, 8);
-    comes(AT_FIVE);
+    connectDestination(AT_FIVE);
   });
-  expect([pictures, failed]).toEqual([[8], []]);
+  expect([snapshotIndexes, failed]).toEqual([[8], []]);
 });
 
 test('does not treat an abandoned snapshot as evidence of a different history', async () => {
-  const { pictures, failed } = await whileAway(async (intake, history, comes) => {
+  const { snapshotIndexes, failed } = await withDestinationDown(async (intake, history, connectDestination) => {
     await take(intake, history, 7);
-    history.forget();
+    history.discard();
     await intake.abandon();
-    comes(AT_FIVE);
+    connectDestination(AT_FIVE);
   });
-  expect([pictures, failed]).toEqual([[], []]);
+  expect([snapshotIndexes, failed]).toEqual([[], []]);
 });
 
 test('blocks reading past a snapshot from a different history', async () => {
-  const { failed } = await whileAway(async (intake, history, comes) => {
-    comes(AT_FIVE);
+  const { failed } = await withDestinationDown(async (intake, history, connectDestination) => {
+    connectDestination(AT_FIVE);
     await take(intake, history, 7);
     await intake.idle();
-    expect(intake.isComing).toBe(true);
+    expect(intake.isPending).toBe(true);
   }, 'a key was never so');
   expect(failed).toHaveLength(1);
 });
 
 test('a snapshot that is behind the destination is accepted when the ensemble catches up', async () => {
-  const { pictures, failed } = await whileAway(async (intake, history, comes) => {
+  const { snapshotIndexes, failed } = await withDestinationDown(async (intake, history, connectDestination) => {
     const until = vi.spyOn(history.advanced, 'until');
-    comes(AT_FIVE);
+    connectDestination(AT_FIVE);
     await take(intake, history, 4);
     await vi.waitFor(() => expect(until).toHaveBeenCalled(), 10_000);
-    history.see({ zxid: 5, nodes: new Map() });
+    history.applyBatch({ zxid: 5, nodes: new Map() });
     // Without a notification, the wait would still be pending until its timeout.
     expect(await Promise.race([until.mock.results[0]?.value, setImmediate('pending')])).toBe(true);
   });
-  expect([pictures, failed]).toEqual([[4], []]);
+  expect([snapshotIndexes, failed]).toEqual([[4], []]);
 });

@@ -4,18 +4,18 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { Operation, Transaction } from '../../../src/sources/zookeeper/transaction.ts';
 import { DataTree, STAT_BYTES } from '../../../src/sources/zookeeper/tree.ts';
-import { EnsemblePicture } from '../../../src/sources/zookeeper/tree-snapshot.ts';
-import { PictureFile } from '../../../src/storage/snapshot/key-snapshot-file.ts';
+import { TreeSnapshotWriter } from '../../../src/sources/zookeeper/tree-snapshot.ts';
+import { KeySnapshotFile } from '../../../src/storage/snapshot/key-snapshot-file.ts';
 
 const [FIRST, SECOND] = [7n, 8n];
 
-interface Pictured {
+interface SnapshotContents {
   /** Keys with their leases. */
   readonly keys: readonly string[];
   readonly leases: readonly bigint[];
 }
 
-const later = (zxid: number, transaction: Partial<Transaction>): Transaction => ({
+const transactionAt = (zxid: number, transaction: Partial<Transaction>): Transaction => ({
   ...{ zxid, session: FIRST, time: 1, operations: [], digest: undefined, ...transaction },
 });
 
@@ -25,30 +25,30 @@ const later = (zxid: number, transaction: Partial<Transaction>): Transaction => 
  *
  * @param after a transaction that arrives while the snapshot is being written and is not part of it
  */
-async function picture(
+async function writeAndRead(
   transactions: readonly Partial<Transaction>[],
   after: Partial<Transaction> = {},
-): Promise<Pictured> {
+): Promise<SnapshotContents> {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-picture-'));
   try {
     const tree = new DataTree();
     tree.sessions.set(FIRST, 1_000).set(SECOND, 1_000);
-    const picture = await EnsemblePicture.open(join(dir, 'picture'), tree);
+    const writer = await TreeSnapshotWriter.open(join(dir, 'picture'), tree);
     const stat = Buffer.alloc(STAT_BYTES);
     for (const path of ['', '/a', '/b', '/c']) {
       if (path !== '') stat.writeBigUInt64BE(FIRST, 52);
       const node = { path: Buffer.from(path), data: Buffer.from(path), stat, isOpen: true };
       tree.load(node);
-      await picture.take([node]);
+      await writer.addNodes([node]);
     }
     for (const [i, transaction] of transactions.entries()) {
-      tree.apply(later(i + 1, transaction));
-      picture.follow(later(i + 1, transaction));
+      tree.apply(transactionAt(i + 1, transaction));
+      writer.addTransaction(transactionAt(i + 1, transaction));
     }
-    const ending = picture.end();
-    tree.apply(later(transactions.length + 1, after));
+    const ending = writer.end();
+    tree.apply(transactionAt(transactions.length + 1, after));
     const count = await ending;
-    await using file = await PictureFile.open(picture.path);
+    await using file = await KeySnapshotFile.open(writer.path);
     const found: string[] = [];
     for await (const rows of file.rows()) {
       for (const { key, record } of rows) found.push(`${key} ${record?.lease}`);
@@ -62,8 +62,8 @@ async function picture(
   }
 }
 
-async function pictured(...transactions: readonly Partial<Transaction>[]): Promise<unknown> {
-  return (await picture(transactions)).keys;
+async function keysAfter(...transactions: readonly Partial<Transaction>[]): Promise<unknown> {
+  return (await writeAndRead(transactions)).keys;
 }
 
 const remove = (path: string): Operation => ({ kind: 'delete', path: Buffer.from(path) });
@@ -73,10 +73,10 @@ const create = (path: string, owner: bigint): Operation => ({
 });
 
 test('contains each node once, in its final state', async () => {
-  expect(await pictured()).toEqual(['/a 7', '/b 7', '/c 7']);
+  expect(await keysAfter()).toEqual(['/a 7', '/b 7', '/c 7']);
   // A deletion row could not record which lease the key was attached to.
   expect(
-    await pictured(
+    await keysAfter(
       { operations: [remove('/a')] },
       { operations: [remove('/b'), create('/b', SECOND)] },
     ),
@@ -85,12 +85,12 @@ test('contains each node once, in its final state', async () => {
 
 test("drops a closed session's nodes whether or not the close lists them", async () => {
   const paths = ['/a', '/b', '/c'].map(path => Buffer.from(path));
-  expect(await pictured({ closes: { paths } })).toEqual([]);
-  expect(await pictured({ closes: { paths: undefined } })).toEqual([]);
+  expect(await keysAfter({ closes: { paths } })).toEqual([]);
+  expect(await keysAfter({ closes: { paths: undefined } })).toEqual([]);
 });
 
 test('keeps the nodes of a session that closes during the write, for the next entry to delete', async () => {
-  const { keys, leases } = await picture([{ operations: [remove('/a')] }], {
+  const { keys, leases } = await writeAndRead([{ operations: [remove('/a')] }], {
     closes: { paths: [] },
   });
   expect([keys, leases]).toEqual([

@@ -6,11 +6,11 @@ import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { createLogger } from '../../../src/base/logger.ts';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
 import {
-  historyLost,
-  inOneHistory,
+  detectLostHistory,
+  followUnlessDiverged,
   readDivergence,
 } from '../../../src/storage/data-dir/one-history.ts';
-import { closing } from '../../../src/storage/data-dir/storage.ts';
+import { runThenClose } from '../../../src/storage/data-dir/storage.ts';
 
 vi.mock('../../../src/base/util/pause.ts', () => ({ pause: async () => undefined }));
 
@@ -22,7 +22,7 @@ test.each([
 ])('validates a checkpoint at entry 1000 against a source that %s: %j, %s', async (_, answers, code) => {
   const told = [...answers];
   const { signal } = new AbortController();
-  const lost = await historyLost(1_000, async () => told.shift(), signal);
+  const lost = await detectLostHistory(1_000, async () => told.shift(), signal);
   expect([lost?.code, told]).toEqual([code, []]);
 });
 
@@ -30,17 +30,17 @@ test('a divergence is stored, stops later replication, and can be read before an
   const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-history-'));
   try {
     const told: string[] = [];
-    const tell = async (reason: string): Promise<void> => void told.push(reason);
-    await inOneHistory(new DataDir(dataDir), async () => undefined, tell);
+    const report = async (reason: string): Promise<void> => void told.push(reason);
+    await followUnlessDiverged(new DataDir(dataDir), async () => undefined, report);
     expect(await readDivergence(new DataDir(dataDir))).toBeUndefined();
     const diverged = new SyncerError('SOURCE_HISTORY_DIVERGED', 'entry 5 differs from ours');
-    const lose = () => Promise.reject(diverged);
-    await expect(inOneHistory(new DataDir(dataDir), lose, tell)).rejects.toBe(diverged);
+    const diverge = () => Promise.reject(diverged);
+    await expect(followUnlessDiverged(new DataDir(dataDir), diverge, report)).rejects.toBe(diverged);
     expect((await readDivergence(new DataDir(dataDir)))?.message).toContain(
       'entry 5 differs from ours',
     );
     const follow = () => Promise.reject(new Error('it was followed'));
-    await expect(inOneHistory(new DataDir(dataDir), follow, tell)).rejects.toMatchObject({
+    await expect(followUnlessDiverged(new DataDir(dataDir), follow, report)).rejects.toMatchObject({
       code: diverged.code,
     });
     // Reported only on detection: a data directory that returns weeks later must not stop the
@@ -58,13 +58,13 @@ test('a divergence is stored even if closing the storage then fails with a disk 
   const full = new SyncerError('STATE_WRITE', 'no space left on device');
   const close = () => Promise.reject(full);
   try {
-    const follow = () => closing(() => Promise.reject(diverged), close, logger);
-    const tell = async (): Promise<void> => undefined;
-    await expect(inOneHistory(new DataDir(dataDir), follow, tell)).rejects.toBe(diverged);
+    const follow = () => runThenClose(() => Promise.reject(diverged), close, logger);
+    const report = async (): Promise<void> => undefined;
+    await expect(followUnlessDiverged(new DataDir(dataDir), follow, report)).rejects.toBe(diverged);
     expect((await readDivergence(new DataDir(dataDir)))?.message).toContain(
       'entry 5 differs from ours',
     );
-    await expect(closing(() => Promise.resolve(), close, logger)).rejects.toBe(full);
+    await expect(runThenClose(() => Promise.resolve(), close, logger)).rejects.toBe(full);
   } finally {
     rmSync(dataDir, { recursive: true });
   }

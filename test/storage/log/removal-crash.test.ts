@@ -92,11 +92,11 @@ test('a crash at any point of a trim keeps every entry after the trim index', as
       count += crashes.length;
       await log.close();
       for (const crashed of crashes) {
-        const left = await open(crashed);
-        expect([left.lastIndex, left.hardState]).toEqual([lastIndex, hardState]);
-        expect(left.base.index).toBeLessThanOrEqual(trimmed);
-        expect(await termsAfter(left, trimmed)).toEqual(terms);
-        await left.close();
+        const recovered = await open(crashed);
+        expect([recovered.lastIndex, recovered.hardState]).toEqual([lastIndex, hardState]);
+        expect(recovered.base.index).toBeLessThanOrEqual(trimmed);
+        expect(await termsAfter(recovered, trimmed)).toEqual(terms);
+        await recovered.close();
       }
       clear();
     }),
@@ -115,9 +115,9 @@ test('a crash at any point of a reset leaves the log at its new base', async () 
       const { hardState } = log;
       await log.close();
       for (const crashed of crashes) {
-        const left = await open(crashed);
-        expect([left.base, left.lastIndex, left.hardState]).toEqual([base, base.index, hardState]);
-        await left.close();
+        const recovered = await open(crashed);
+        expect([recovered.base, recovered.lastIndex, recovered.hardState]).toEqual([base, base.index, hardState]);
+        await recovered.close();
       }
       clear();
     }),

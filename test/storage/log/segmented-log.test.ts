@@ -245,9 +245,9 @@ describe('the raft log', () => {
     await log.trim(100);
     const crashed = folder();
     cpSync(dir, crashed, { recursive: true });
-    const left = await open(crashed, 1_000);
-    expect([left.hardState, left.lastIndex]).toEqual([hardState, 100]);
-    await left.close();
+    const recovered = await open(crashed, 1_000);
+    expect([recovered.hardState, recovered.lastIndex]).toEqual([hardState, 100]);
+    await recovered.close();
     await log.sync();
     await log.trim(100);
     expect([log.base.index, segments(dir).length]).toEqual([100, 1]);
@@ -477,7 +477,7 @@ test.each(['linux', 'darwin'])(
     mkdirSync(long);
     const links = folder();
     vi.stubEnv('TMPDIR', links);
-    const { platform: own } = process;
+    const { platform: realPlatform } = process;
     Object.defineProperty(process, 'platform', { value: platform });
     try {
       const lock = await lockDirectory(long);
@@ -491,7 +491,7 @@ test.each(['linux', 'darwin'])(
       await lock.release();
       expect(readdirSync(long)).toEqual([]);
     } finally {
-      Object.defineProperty(process, 'platform', { value: own });
+      Object.defineProperty(process, 'platform', { value: realPlatform });
       vi.unstubAllEnvs();
     }
   },

@@ -13,7 +13,7 @@ import { Command } from 'commander';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { snapshotCommand } from '../../../src/cli/snapshot.ts';
 import { META_BYTES } from '../../../src/etcd/bbolt/meta.ts';
-import { RECEIVING } from '../../../src/storage/snapshot/pending-snapshots.ts';
+import { RECEIVING_PREFIX } from '../../../src/storage/snapshot/pending-snapshots.ts';
 import { SnapshotFile } from '../../../src/storage/snapshot/snapshot-file.ts';
 import { Folder, withTrailer } from './file.ts';
 import { metaPage } from './image.ts';
@@ -266,7 +266,7 @@ describe('snapshot export', () => {
       utimesSync(join(dir, name), time, time);
     }
     // The source failed while sending this snapshot.
-    writeFileSync(join(dir, `${RECEIVING}1.db`), 'half of it');
+    writeFileSync(join(dir, `${RECEIVING_PREFIX}1.db`), 'half of it');
     const out = folder.path('out.db');
     expect(await run('export', `--data-dir=${folder.dir}`, `--out=${out}`)).toContain('a.db');
     expect(JSON.parse(await run('inspect', out, '--json')).revision).toBe('7');

@@ -3,7 +3,7 @@ import type { Etcd3 } from 'etcd3';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
 import type { AuthState, KeyRecord, MembershipState } from '../../../src/base/model/changes.ts';
 import type { MemoryState } from '../../apply/memory-state.ts';
-import type { Everything } from './file.ts';
+import type { ParsedSnapshot } from './file.ts';
 
 type PlainRecord = Omit<KeyRecord, 'value'> & { readonly value: string };
 
@@ -32,24 +32,24 @@ const byKey = <K extends string | bigint, V>(entries: Iterable<readonly [K, V]>)
   new Map([...entries].sort(([a], [b]) => (a < b ? -1 : 1)));
 
 /** Builds the state by applying a snapshot's rows in order. */
-export function stateOfFile({ meta, rows, leases }: Everything): PlainState {
+export function stateOfFile({ meta, rows, leases }: ParsedSnapshot): PlainState {
   const keys = new Map<ByteString, PlainRecord>();
   for (const { key, record } of rows) {
     if (record === undefined) keys.delete(key);
     else keys.set(key, plain(record));
   }
-  const held = new Map(leases);
+  const leasesById = new Map(leases);
   const attachments = new Map<bigint, ByteString[]>();
   for (const key of [...keys.keys()].sort()) {
     const lease = keys.get(key)?.lease ?? 0n;
-    if (!held.has(lease)) continue;
+    if (!leasesById.has(lease)) continue;
     attachments.set(lease, [...(attachments.get(lease) ?? []), key]);
   }
   return {
     revision: meta.revision,
     compactRevision: meta.compactRevision,
     keys: byKey(keys),
-    leases: byKey(held),
+    leases: byKey(leasesById),
     attachments: byKey(attachments),
     auth: meta.auth,
     alarms: meta.alarms.map(alarmText).sort(),

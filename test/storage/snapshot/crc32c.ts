@@ -7,8 +7,8 @@ const TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
 /**
  * Computes CRC-32C incrementally. Pass 0 for the first chunk, and the previous result after that.
  */
-export function crc32c(before: number, bytes: Uint8Array): number {
-  let crc = ~before >>> 0;
+export function crc32c(previous: number, bytes: Uint8Array): number {
+  let crc = ~previous >>> 0;
   for (const byte of bytes) crc = (crc >>> 8) ^ (TABLE[(crc ^ byte) & 0xff] as number);
   return ~crc >>> 0;
 }

@@ -3,7 +3,7 @@ import { gunzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
 import { seededRandom } from '../../kit/load.ts';
 import {
-  type Everything,
+  type ParsedSnapshot,
   Folder,
   failure,
   outcome,
@@ -73,7 +73,7 @@ const DAMAGES: Readonly<Record<string, Damage>> = {
 };
 
 /** The structure of a snapshot, which a corrupt value cannot change. */
-const shapeOf = ({ rows, leases, counts }: Everything) => ({
+const shapeOf = ({ rows, leases, counts }: ParsedSnapshot) => ({
   rows: rows.map(({ revision, record }) => `${revision}${record === undefined ? ' t' : ''}`),
   leases: leases.length,
   buckets: counts.buckets,
@@ -84,14 +84,14 @@ describe.each(Object.entries(DAMAGES))('%s', (name, damage) => {
     using folder = new Folder();
     const random = seededRandom(SEED + name.length);
     const below = (limit: number): number => Math.floor(random() * limit);
-    const whole = shapeOf(await readAll(folder.write(saved)));
+    const original = shapeOf(await readAll(folder.write(saved)));
     let refused = 0;
     for (let round = 0; round < ROUNDS; round += 1) {
-      const what = await outcome(folder.write(damage(Buffer.from(saved), below)));
-      if (typeof what === 'string') {
-        expect(what, `round ${round}`).toMatch(CODES);
+      const result = await outcome(folder.write(damage(Buffer.from(saved), below)));
+      if (typeof result === 'string') {
+        expect(result, `round ${round}`).toMatch(CODES);
         refused += 1;
-      } else expect(shapeOf(what), `round ${round}`).toEqual(whole);
+      } else expect(shapeOf(result), `round ${round}`).toEqual(original);
     }
     expect(refused).toBeGreaterThan(0);
   });

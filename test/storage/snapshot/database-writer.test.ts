@@ -11,7 +11,7 @@ import { Folder } from './file.ts';
 type Buckets = Readonly<Record<string, readonly (readonly [string, string])[]>>;
 
 /** Writes the buckets in batches, then reads the file back with all of the reader's checks. */
-async function writtenAndRead(buckets: Buckets, batchSize = 1_000) {
+async function roundTrip(buckets: Buckets, batchSize = 1_000) {
   using folder = new Folder();
   const path = folder.write(Buffer.alloc(0));
   await using handle = await open(path, 'w+');
@@ -57,25 +57,25 @@ const numbered = (count: number, value: (i: number) => string): [string, string]
 
 describe('the database writer', () => {
   test('writes an empty database and an empty bucket', async () => {
-    expect((await writtenAndRead({})).found).toEqual({});
-    expect((await writtenAndRead({ a: [] })).found).toEqual({ a: [] });
+    expect((await roundTrip({})).found).toEqual({});
+    expect((await roundTrip({ a: [] })).found).toEqual({ a: [] });
   });
 
   test('sorts buckets by name', async () => {
     const buckets: Buckets = { b: [['k', 'v']], a: [], c: [['', '']].slice(1) as [] };
-    expect(Object.keys((await writtenAndRead(buckets)).found)).toEqual(['a', 'b', 'c']);
+    expect(Object.keys((await roundTrip(buckets)).found)).toEqual(['a', 'b', 'c']);
   });
 
   test('stores values of any size contiguously', async () => {
     const sizes = [0, 1, 4_000, 4_047, 4_048, 4_049, 4_096, 8_192, 3_000_000, 10];
     const rows = numbered(sizes.length, i => 'x'.repeat(sizes[i] ?? 0));
-    expect((await writtenAndRead({ key: rows })).found).toEqual({ key: rows });
+    expect((await roundTrip({ key: rows })).found).toEqual({ key: rows });
   });
 
   test('builds as many tree levels as needed, with full leaves', async () => {
     // More leaves than two levels of branches can address.
     const rows = numbered(70_000, i => 'x'.repeat(1_000 + (i % 3)));
-    const { found, shapes } = await writtenAndRead({ key: rows });
+    const { found, shapes } = await roundTrip({ key: rows });
     expect(found.key).toHaveLength(rows.length);
     expect(found.key).toEqual(rows);
     expect(shapes.key?.leaves).toBe(Math.ceil(rows.length / 3));
@@ -86,7 +86,7 @@ describe('the database writer', () => {
       k + 'k'.repeat(30_000),
       v,
     ]);
-    expect((await writtenAndRead({ key: rows }, 7)).found).toEqual({ key: rows });
+    expect((await roundTrip({ key: rows }, 7)).found).toEqual({ key: rows });
   });
 
   test('round-trips arbitrary keys and values', async () => {
@@ -99,7 +99,7 @@ describe('the database writer', () => {
       .map(all => all.sort(([a], [b]) => (a < b ? -1 : 1)));
     await fc.assert(
       fc.asyncProperty(rows, fc.integer({ min: 1, max: 50 }), async (all, batchSize) => {
-        expect((await writtenAndRead({ key: all }, batchSize)).found).toEqual({ key: all });
+        expect((await roundTrip({ key: all }, batchSize)).found).toEqual({ key: all });
       }),
       { numRuns: 50 },
     );

@@ -44,14 +44,14 @@ export function withTrailer(database: Buffer): Buffer {
   return Buffer.concat([database, createHash('sha256').update(database).digest()]);
 }
 
-export interface Everything {
+export interface ParsedSnapshot {
   readonly meta: SnapshotMeta;
   readonly counts: SnapshotCounts;
   readonly rows: readonly SnapshotRow[];
   readonly leases: readonly (readonly [bigint, LeaseRecord])[];
 }
 
-export async function readAll(path: string): Promise<Everything> {
+export async function readAll(path: string): Promise<ParsedSnapshot> {
   await using file = await SnapshotFile.open(path);
   const counts = await file.verify();
   const rows: SnapshotRow[] = [];
@@ -62,7 +62,7 @@ export async function readAll(path: string): Promise<Everything> {
 }
 
 /** Returns the file's contents, or "CODE: message" if reading it fails. */
-export async function outcome(path: string): Promise<Everything | string> {
+export async function outcome(path: string): Promise<ParsedSnapshot | string> {
   try {
     return await readAll(path);
   } catch (error) {
@@ -73,6 +73,6 @@ export async function outcome(path: string): Promise<Everything | string> {
 
 /** Reads the whole file and returns its error as "CODE: message". */
 export async function failure(path: string): Promise<string> {
-  const what = await outcome(path);
-  return typeof what === 'string' ? what : 'nothing failed';
+  const result = await outcome(path);
+  return typeof result === 'string' ? result : 'nothing failed';
 }

@@ -25,7 +25,7 @@ async function failureOf(data: Buffer): Promise<string> {
 /** Builds an image whose `key` bucket consists of the given leaf. */
 function withLeaf(make: (id: number) => Buffer): Buffer {
   const image = new Image();
-  const id = image.take();
+  const id = image.allocate();
   image.set(id, make(id));
   etcdBuckets(image, { key: bucketValue(id) });
   return image.build();
@@ -216,7 +216,7 @@ describe('pages', () => {
     using folder = new Folder();
     const size = 80 * 1_024 * 1_024;
     const image = new Image();
-    const id = image.take(size / 4_096 - 8);
+    const id = image.allocate(size / 4_096 - 8);
     const pages = (flags: number): string => {
       image.set(id, leafPage(id, [row(2, 'a')], { flags, overflow: size / 4_096 - 9 }));
       etcdBuckets(image, { key: bucketValue(id) });
@@ -239,7 +239,7 @@ describe('trees', () => {
     const image = new Image();
     const a = image.leaf(KEYS.slice(0, 2));
     const b = image.leaf(KEYS.slice(2));
-    const self = image.take();
+    const self = image.allocate();
     image.set(self, branchPage(self, make(a, b, self), options));
     etcdBuckets(image, { key: bucketValue(self) });
     return image.build();
@@ -383,7 +383,7 @@ describe('trees', () => {
     image.meta = { freelist: 2n };
     expect(await failureOf(image.build())).toMatch(/page 2: no freelist/);
     const other = plain();
-    const id = other.take();
+    const id = other.allocate();
     other.set(id, leafPage(id, [], { flags: 0x10, overflow: 40 }));
     other.meta = { freelist: BigInt(id) };
     expect(await failureOf(other.build())).toMatch(/it goes past the end/);
@@ -392,7 +392,7 @@ describe('trees', () => {
   test('accepts a valid freelist', async () => {
     using folder = new Folder();
     const image = plain();
-    const id = image.take();
+    const id = image.allocate();
     image.set(id, leafPage(id, [], { flags: 0x10 }));
     image.meta = { freelist: BigInt(id) };
     expect((await readAll(folder.write(image.build()))).rows).toHaveLength(40);

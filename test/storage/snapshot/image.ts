@@ -31,19 +31,19 @@ export function leafPage(
   elements: readonly LeafElement[],
   options: PageOptions = {},
 ): Buffer {
-  const heads = Buffer.alloc(elements.length * ELEMENT);
+  const headers = Buffer.alloc(elements.length * ELEMENT);
   const data: Buffer[] = [];
-  let at = heads.length;
+  let at = headers.length;
   for (const [i, { key, value, isBucket }] of elements.entries()) {
     const [k, v] = [bytes(key), bytes(value)];
-    heads.writeUInt32LE(isBucket === true ? 1 : 0, i * ELEMENT);
-    heads.writeUInt32LE(at - i * ELEMENT, i * ELEMENT + 4);
-    heads.writeUInt32LE(k.length, i * ELEMENT + 8);
-    heads.writeUInt32LE(v.length, i * ELEMENT + 12);
+    headers.writeUInt32LE(isBucket === true ? 1 : 0, i * ELEMENT);
+    headers.writeUInt32LE(at - i * ELEMENT, i * ELEMENT + 4);
+    headers.writeUInt32LE(k.length, i * ELEMENT + 8);
+    headers.writeUInt32LE(v.length, i * ELEMENT + 12);
     data.push(k, v);
     at += k.length + v.length;
   }
-  return Buffer.concat([header(id, 2, elements.length, options), heads, ...data]);
+  return Buffer.concat([header(id, 2, elements.length, options), headers, ...data]);
 }
 
 export function branchPage(
@@ -51,18 +51,18 @@ export function branchPage(
   children: readonly (readonly [key: Buffer | string, page: number])[],
   options: PageOptions = {},
 ): Buffer {
-  const heads = Buffer.alloc(children.length * ELEMENT);
+  const headers = Buffer.alloc(children.length * ELEMENT);
   const data: Buffer[] = [];
-  let at = heads.length;
+  let at = headers.length;
   for (const [i, [key, page]] of children.entries()) {
     const k = bytes(key);
-    heads.writeUInt32LE(at - i * ELEMENT, i * ELEMENT);
-    heads.writeUInt32LE(k.length, i * ELEMENT + 4);
-    heads.writeBigUInt64LE(BigInt(page), i * ELEMENT + 8);
+    headers.writeUInt32LE(at - i * ELEMENT, i * ELEMENT);
+    headers.writeUInt32LE(k.length, i * ELEMENT + 4);
+    headers.writeBigUInt64LE(BigInt(page), i * ELEMENT + 8);
     data.push(k);
     at += k.length;
   }
-  return Buffer.concat([header(id, 1, children.length, options), heads, ...data]);
+  return Buffer.concat([header(id, 1, children.length, options), headers, ...data]);
 }
 
 function header(id: number, flags: number, count: number, options: PageOptions): Buffer {
@@ -131,7 +131,7 @@ export class Image {
   }
 
   /** Allocates `count` consecutive page IDs and returns the first. */
-  take(count = 1): number {
+  allocate(count = 1): number {
     const id = this.#next;
     this.#next += count;
     return id;
@@ -150,7 +150,7 @@ export class Image {
 
   leaf(elements: readonly LeafElement[], options: PageOptions = {}): number {
     const pages = Math.ceil(leafPage(0, elements).length / this.pageSize);
-    const id = this.take(pages);
+    const id = this.allocate(pages);
     return this.set(id, leafPage(id, elements, { overflow: pages - 1, ...options }));
   }
 
@@ -158,7 +158,7 @@ export class Image {
     children: readonly (readonly [Buffer | string, number])[],
     options: PageOptions = {},
   ): number {
-    const id = this.take();
+    const id = this.allocate();
     return this.set(id, branchPage(id, children, options));
   }
 

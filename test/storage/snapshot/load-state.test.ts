@@ -64,17 +64,17 @@ test('a loaded snapshot matches a plain map, and an interrupted load is detected
   const position = { index: snapshot.meta.index, term: snapshot.meta.term };
   const store = await Store.open(folder.path('state'), 5n);
   const abort = new AbortController();
-  const told: number[] = [];
-  const broken = loadState(snapshot, store, {
+  const reported: number[] = [];
+  const aborted = loadState(snapshot, store, {
     position,
     membership: undefined,
     onProgress: rows => {
-      told.push(rows);
+      reported.push(rows);
       abort.abort(new Error('broken off'));
     },
     signal: abort.signal,
   });
-  await expect(broken).rejects.toThrow('broken off');
+  await expect(aborted).rejects.toThrow('broken off');
   expect(store.meta.position.index).toBe(0);
   await store.close();
 

@@ -60,14 +60,14 @@ describe('recovery from a crash', () => {
     ['after the record is written', ['10-2.db', '10-2.json'], true],
     ['while the snapshot is removed', ['10-2.db'], false],
   ];
-  test.each(STEPS)('%s', async (_, names, counts) => {
+  test.each(STEPS)('%s', async (_, names, isKept) => {
     using folder = new Folder();
     const record = JSON.stringify({ index: 10, term: 2, members: null });
     for (const name of names)
       writeFileSync(join(folder.dir, name), name.endsWith('.json') ? record : 'x');
     const pending = await PendingSnapshots.open(folder.dir);
-    expect(pending.find()?.position).toEqual(counts ? { index: 10, term: 2 } : undefined);
-    expect(readdirSync(folder.dir).sort()).toEqual(counts ? [...names].sort() : []);
+    expect(pending.find()?.position).toEqual(isKept ? { index: 10, term: 2 } : undefined);
+    expect(readdirSync(folder.dir).sort()).toEqual(isKept ? [...names].sort() : []);
   });
 
   test('discards a record whose snapshot file is missing', async () => {
@@ -104,8 +104,8 @@ test('keeps the pending snapshots when a new file cannot be added', async () => 
   using folder = new Folder();
   const pending = await PendingSnapshots.open(folder.dir);
   await add(pending, 10);
-  const none = join(folder.dir, 'receiving-none.db');
-  await expect(pending.add(none, { index: 20, term: 2 }, undefined, 0)).rejects.toThrow('ENOENT');
+  const missing = join(folder.dir, 'receiving-none.db');
+  await expect(pending.add(missing, { index: 20, term: 2 }, undefined, 0)).rejects.toThrow('ENOENT');
   expect(pending.find()?.position.index).toBe(10);
   expect((await PendingSnapshots.open(folder.dir)).find()?.position.index).toBe(10);
 });

@@ -6,7 +6,7 @@ import { compareVersions } from '../../kit/binaries-types.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { releasesForLongSuites } from '../../kit/releases.ts';
 import { until } from '../../kit/until.ts';
-import { takeSeat } from '../../transport/follower.ts';
+import { joinAsLearner } from '../../transport/follower.ts';
 import { keysOf, stateOfFile } from './compare.ts';
 import { readAll } from './file.ts';
 
@@ -28,7 +28,7 @@ describe.each(releases)('etcd $version', programs => {
         compareVersions(programs.version, '3.6.0') < 0 ? CATCH_UP_ENTRIES + 400 : 400,
       );
       const received: { message: Message; file: string }[] = [];
-      await using follower = await takeSeat(cluster, {
+      await using follower = await joinAsLearner(cluster, {
         onSnapshot: async (message, file) => {
           // The file is removed when the follower is disposed.
           received.push({ message, file });
@@ -36,15 +36,15 @@ describe.each(releases)('etcd $version', programs => {
       });
       await until(() => received.length > 0, 'the leader to send a snapshot');
       const { message, file } = received[0] ?? expect.unreachable();
-      const everything = await readAll(file);
-      expect(everything.meta).toMatchObject({ hasHash: false, index: message.snapshot?.index });
-      if (programs.line !== '3.4') expect(everything.meta.term).toBe(message.snapshot?.term);
-      expect(everything.meta.membership.members.get(follower.memberId)).toMatchObject({
+      const contents = await readAll(file);
+      expect(contents.meta).toMatchObject({ hasHash: false, index: message.snapshot?.index });
+      if (programs.line !== '3.4') expect(contents.meta.term).toBe(message.snapshot?.term);
+      expect(contents.meta.membership.members.get(follower.memberId)).toMatchObject({
         isLearner: true,
       });
-      expect(stateOfFile(everything).keys).toEqual(await keysOf(client));
+      expect(stateOfFile(contents).keys).toEqual(await keysOf(client));
       await using opened = await SnapshotFile.open(file);
-      expect(opened.meta.bytes).toBe(everything.meta.bytes);
+      expect(opened.meta.bytes).toBe(contents.meta.bytes);
     } finally {
       client.close();
     }

@@ -13,7 +13,7 @@ import { EtcdCluster } from '../../kit/cluster.ts';
 import { releasesForLongSuites } from '../../kit/releases.ts';
 import { runCommand } from '../../kit/run-command.ts';
 import { until } from '../../kit/until.ts';
-import { type Follower, takeSeat } from '../../transport/follower.ts';
+import { type Follower, joinAsLearner } from '../../transport/follower.ts';
 import {
   keysOf,
   type PlainState,
@@ -44,7 +44,7 @@ describe.each(releases)('etcd $version', programs => {
     async seed => {
       using folder = new Folder();
       await using cluster = await EtcdCluster.start({ programs });
-      await using follower = await takeSeat(cluster);
+      await using follower = await joinAsLearner(cluster);
       const history = new History(cluster.endpoints, seed);
       try {
         // From 3.6 on, a new member that lags by more than 100 entries receives a snapshot instead
@@ -61,43 +61,43 @@ describe.each(releases)('etcd $version', programs => {
         if (process.env.REWRITE === '1' && seed === SEED && programs.version === '3.5.30') {
           writeFileSync(SAVED_BY_ETCD, gzipSync(readFileSync(path)));
         }
-        const everything = await readAll(path);
-        const state = stateOfFile(everything);
+        const contents = await readAll(path);
+        const state = stateOfFile(contents);
 
-        expect(everything.meta).toMatchObject({
+        expect(contents.meta).toMatchObject({
           hasHash: true,
           term: programs.line === '3.4' ? 0 : 2,
         });
-        expect(everything.meta.storageVersion.startsWith(programs.line)).toBe(
+        expect(contents.meta.storageVersion.startsWith(programs.line)).toBe(
           programs.line >= '3.6',
         );
         const fromLog = stateOfLog(await replay(follower, programs.version));
-        expect(asFarAsKnown(programs.version, state)).toEqual(
-          asFarAsKnown(programs.version, fromLog),
+        expect(comparablePart(programs.version, state)).toEqual(
+          comparablePart(programs.version, fromLog),
         );
         // Confirm that the random history covered the cases it is meant to.
         expect(state.compactRevision).toBeGreaterThan(100);
         expect(state.attachments.size).toBeGreaterThan(0);
-        expect(everything.counts.tombstones).toBeGreaterThan(0);
+        expect(contents.counts.tombstones).toBeGreaterThan(0);
         expect(state.auth.roles.get(utf8ToByteString('readers'))?.permissions).toHaveLength(3);
         expect(state.alarms).toHaveLength(1);
 
         expect(state.keys).toEqual(await keysOf(history.client));
         await expectLeases(history.client, state.leases);
-        await expectStatus(programs, path, everything);
+        await expectStatus(programs, path, contents);
 
         // Remove the hash, as in a snapshot that a member sends.
-        truncateSync(path, everything.meta.bytes);
+        truncateSync(path, contents.meta.bytes);
         expect(stateOfFile(await readAll(path))).toEqual(state);
         await exportSnapshot(path, folder.path('exported.db'));
         await using restored = await RestoredMember.start(programs, folder.path('exported.db'));
         await expectRestored(restored.member.clientUrl, state);
         // A member's own database file has preallocated pages at its end.
         await restored.member.stop('SIGKILL');
-        const left = await readAll(restored.database);
-        expect(left.meta.hasHash).toBe(false);
-        expect(stateOfFile(left).keys).toEqual(state.keys);
-        expect(stateOfFile(left).auth).toEqual(state.auth);
+        const onDisk = await readAll(restored.database);
+        expect(onDisk.meta.hasHash).toBe(false);
+        expect(stateOfFile(onDisk).keys).toEqual(state.keys);
+        expect(stateOfFile(onDisk).auth).toEqual(state.auth);
       } finally {
         history.close();
       }
@@ -105,21 +105,21 @@ describe.each(releases)('etcd $version', programs => {
   );
 });
 
-const raising = releases.find(({ etcdutl }) => etcdutl !== undefined);
+const bumpRelease = releases.find(({ etcdutl }) => etcdutl !== undefined);
 
-test.runIf(raising !== undefined)('reads a revision that was bumped by a restore', async () => {
-  if (raising === undefined) return;
+test.runIf(bumpRelease !== undefined)('reads a revision that was bumped by a restore', async () => {
+  if (bumpRelease === undefined) return;
   using folder = new Folder();
-  await using cluster = await EtcdCluster.start({ programs: raising });
+  await using cluster = await EtcdCluster.start({ programs: bumpRelease });
   for (const key of ['a', 'b']) await cluster.etcdctl(['put', key, 'v']);
   await cluster.etcdctl(['snapshot', 'save', folder.path('first.db')]);
-  await using restored = await RestoredMember.start(raising, folder.path('first.db'), [
+  await using restored = await RestoredMember.start(bumpRelease, folder.path('first.db'), [
     '--bump-revision=1000',
     '--mark-compacted',
   ]);
   const endpoint = `--endpoints=${restored.member.clientUrl}`;
   const etcdctl = (...args: string[]) =>
-    runCommand(raising.etcdctl, [endpoint, ...args], { env: toolEnvironment() });
+    runCommand(bumpRelease.etcdctl, [endpoint, ...args], { env: toolEnvironment() });
   await until(
     () =>
       etcdctl('put', 'c', 'v').then(
@@ -136,7 +136,7 @@ test.runIf(raising !== undefined)('reads a revision that was bumped by a restore
 });
 
 /** Removes the fields that a release omits from its log or its buckets. */
-function asFarAsKnown(version: string, state: PlainState): PlainState {
+function comparablePart(version: string, state: PlainState): PlainState {
   if (version.startsWith('3.4.')) return withoutPasswords(state);
   // This patch release writes published member attributes only to its v2 store, and reads them from
   // there.
@@ -219,7 +219,7 @@ async function expectRestored(
 ): Promise<void> {
   const root = asUser([endpoint], 'root', ROOT_PASSWORD);
   const ann = asUser([endpoint], 'ann', ANN_PASSWORD);
-  const stranger = asUser([endpoint], 'ann', 'ann password');
+  const annWithOldPassword = asUser([endpoint], 'ann', 'ann password');
   try {
     await until(
       () =>
@@ -232,10 +232,10 @@ async function expectRestored(
     expect(await keysOf(root)).toEqual(state.keys);
     expect((await root.leaseClient.leaseLeases()).leases).toHaveLength(state.leases.size);
     expect((await ann.getAll().exec()).kvs).toHaveLength(state.keys.size);
-    await expect(stranger.get('k')).rejects.toThrow(/authentication failed/);
+    await expect(annWithOldPassword.get('k')).rejects.toThrow(/authentication failed/);
     const { users } = await root.auth.userList();
     expect(users).toEqual([...state.auth.users.keys()]);
   } finally {
-    for (const client of [root, ann, stranger]) client.close();
+    for (const client of [root, ann, annWithOldPassword]) client.close();
   }
 }

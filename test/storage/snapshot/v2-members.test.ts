@@ -9,20 +9,20 @@ import { decodeMessage } from '../../../src/etcd/wire/raft-message.ts';
 import { decodeV2Members, holdsV2Keys } from '../../../src/storage/snapshot/v2-members.ts';
 
 const CAPTURES = fileURLToPath(new URL('../../../testdata/wire/', import.meta.url));
-const lines = readdirSync(CAPTURES).filter(name => /^\d/.test(name));
+const minorVersions = readdirSync(CAPTURES).filter(name => /^\d/.test(name));
 
 /** Returns the v2 store from a captured MsgSnap. */
-function captured(line: string): Uint8Array {
-  const front = readFileSync(join(CAPTURES, line, 'snapshot-front.bin'));
+function captured(minorVersion: string): Uint8Array {
+  const front = readFileSync(join(CAPTURES, minorVersion, 'snapshot-front.bin'));
   const length = Number(front.readBigUInt64BE(0));
   const { snapshot } = decodeMessage(new Reader(front.subarray(8, 8 + length)));
   return snapshot?.data ?? new Uint8Array(0);
 }
 
-test.each(lines)('decodes the members that a %s leader sent', line => {
-  const found = decodeV2Members(captured(line));
+test.each(minorVersions)('decodes the members that a %s leader sent', minorVersion => {
+  const found = decodeV2Members(captured(minorVersion));
   if (found === undefined) {
-    expect(['3.6', '3.7']).toContain(line);
+    expect(['3.6', '3.7']).toContain(minorVersion);
     return;
   }
   expect(found.members.size).toBeGreaterThan(1);
@@ -38,20 +38,20 @@ test.each(lines)('decodes the members that a %s leader sent', line => {
   expect(found.clusterVersion).toMatch(/^\d+\.\d+\.0$/);
 });
 
-test.each(['3.4', '3.5'])('decodes the members that a %s leader sent when the store is truncated among the keys', line => {
-  const data = captured(line);
+test.each(['3.4', '3.5'])('decodes the members that a %s leader sent when the store is truncated among the keys', minorVersion => {
+  const data = captured(minorVersion);
   const end = Buffer.from(data).indexOf('"Path":"/1"') + 20;
   expect(decodeV2Members(data.subarray(0, end))).toEqual(decodeV2Members(data));
 });
 
-test.each(['3.4', '3.5'])('detects client keys in the v2 store of a %s leader', line => {
-  const data = Buffer.from(captured(line)).toString();
+test.each(['3.4', '3.5'])('detects client keys in the v2 store of a %s leader', minorVersion => {
+  const data = Buffer.from(captured(minorVersion)).toString();
   // Keys are detected by their paths. A value cannot imitate one, because its quotes are escaped.
   const withKey = (path: string, value: string): Buffer => {
     const node = JSON.stringify({ Path: path, Value: value, Children: null });
     return Buffer.from(data.replace(/("1":\{"Path":"\/1",.*?"Children":)\{/, `$1{"k":${node}`));
   };
-  expect(holdsV2Keys(captured(line))).toBe(false);
+  expect(holdsV2Keys(captured(minorVersion))).toBe(false);
   expect(holdsV2Keys(withKey('/1/k', 'x'))).toBe(true);
   expect(holdsV2Keys(withKey('/2/k', '"Path":"/1/k"'))).toBe(false);
   expect(holdsV2Keys(new Uint8Array(0))).toBe(false);

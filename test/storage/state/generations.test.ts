@@ -44,29 +44,29 @@ async function load(state: State, index: number, isComplete: boolean) {
 }
 
 /** Reopens the state and returns its confirmed index and the key's mod revision. */
-async function found(dir: string): Promise<unknown> {
+async function afterRestart(dir: string): Promise<unknown> {
   const state = await State.open(dir, 5n);
-  const held = [state.confirmed.index, state.getKey(KEY)?.modRevision];
+  const result = [state.confirmed.index, state.getKey(KEY)?.modRevision];
   await state.close();
-  return held;
+  return result;
 }
 
 test('a crash at any step leaves the old state or the new one', async () => {
   const dir = folder();
   const state = await State.open(dir, 5n);
-  expect(await found(folder())).toEqual([0, undefined]);
+  expect(await afterRestart(folder())).toEqual([0, undefined]);
 
   // A crash during the load.
   await (await load(state, 100, false)).close();
   await state.close();
-  expect(await found(dir)).toEqual([0, undefined]);
+  expect(await afterRestart(dir)).toEqual([0, undefined]);
 
   // A crash between the load and the switch: the loaded generation is reused.
   const second = await State.open(dir, 5n);
   const loaded = await load(second, 100, true);
   await loaded.close();
   await second.close();
-  expect(await found(dir)).toEqual([0, undefined]);
+  expect(await afterRestart(dir)).toEqual([0, undefined]);
   const third = await State.open(dir, 5n);
   const again = await third.openGeneration(100);
   expect(again.meta.position.index).toBe(100);
@@ -78,7 +78,7 @@ test('a crash at any step leaves the old state or the new one', async () => {
     100, 40, 100,
   ]);
   await third.close();
-  expect(await found(dir)).toEqual([100, 100]);
+  expect(await afterRestart(dir)).toEqual([100, 100]);
   expect(readdirSync(dir).filter(name => /^\d/.test(name))).toEqual(['100']);
 
   // A crash between the switch and the cleanup: the next start removes the old generation and keeps
@@ -89,7 +89,7 @@ test('a crash at any step leaves the old state or the new one', async () => {
   expect([existsSync(join(dir, '0')), existsSync(join(dir, '300'))]).toEqual([false, true]);
   await (await load(fourth, 300, false)).close();
   await fourth.close();
-  expect(await found(dir)).toEqual([100, 100]);
+  expect(await afterRestart(dir)).toEqual([100, 100]);
 });
 
 test('refuses to reopen the current generation for loading after it has advanced', async () => {
@@ -100,7 +100,7 @@ test('refuses to reopen the current generation for loading after it has advanced
   await state.confirm(101, 101);
   await expect(state.openGeneration(100)).rejects.toMatchObject({ code: 'INTERNAL' });
   await state.close();
-  expect(await found(dir)).toEqual([101, 100]);
+  expect(await afterRestart(dir)).toEqual([101, 100]);
 });
 
 test('removes a loaded but unused generation once the state has reached its index', async () => {
@@ -112,7 +112,7 @@ test('removes a loaded but unused generation once the state has reached its inde
     await state.confirm(index, 0);
   }
   await state.close();
-  expect(await found(dir)).toEqual([100, undefined]);
+  expect(await afterRestart(dir)).toEqual([100, undefined]);
   expect(readdirSync(dir)).toEqual(['0']);
 });
 
@@ -124,7 +124,7 @@ test('refuses to replace a state that has unconfirmed entries', async () => {
   await expect(state.switchTo(store, 0)).rejects.toThrow('unconfirmed');
   await store.close();
   await state.close();
-  expect(await found(dir)).toEqual([0, undefined]);
+  expect(await afterRestart(dir)).toEqual([0, undefined]);
 });
 
 test.each(['', 'x', '../../etc', '99999999999999999', '1 2'])(

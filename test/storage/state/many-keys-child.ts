@@ -13,12 +13,12 @@ import { Writer } from '../../../src/etcd/wire/cursor.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 import type { Entry } from '../../../src/etcd/wire/types.ts';
 import { ApplyLoop, type ApplyLoopOptions } from '../../../src/mirror/pipeline/apply-loop.ts';
-import { partsOf } from '../../../src/mirror/writer/oversize.ts';
+import { splitOversize } from '../../../src/mirror/writer/oversize.ts';
 import { planBatch } from '../../../src/mirror/writer/planner/batch.ts';
 import type { Checkpoint, EntryEffects } from '../../../src/mirror/writer/types.ts';
 import {
-  RaftSteps,
-  type RaftStepsOptions,
+  RaftEntries,
+  type RaftEntriesOptions,
 } from '../../../src/sources/raft/entries/raft-entries.ts';
 import type { SegmentedLog } from '../../../src/storage/log/segmented-log.ts';
 import { encodeKeyRecord, encodeLeaseRecord } from '../../../src/storage/state/record-codec.ts';
@@ -27,8 +27,8 @@ import { attachmentKey, leaseKey } from '../../../src/storage/state/state-tables
 
 const [, , dir = '', keys = '0'] = process.argv;
 const KEYS = Number(keys);
-const KEYS_OF_A_LEASE = 1_000;
-const PIECE = 10_000;
+const KEYS_PER_LEASE = 1_000;
+const LOAD_BATCH_SIZE = 10_000;
 const LIMITS = txnLimits(128, 1_572_864);
 const CHECKPOINT_PREFIX = '__etcd_syncer__/' as ByteString;
 const CHECKPOINT: Checkpoint = {
@@ -56,20 +56,20 @@ const DELETE: Entry = {
     .finish(),
 };
 
-const state = await filled();
+const state = await openFilledState();
 const loop: ApplyLoop = new ApplyLoop({
-  steps: new RaftSteps({
+  entries: new RaftEntries({
     log: { base: { index: 0, term: 0 }, read: async () => [DELETE] } as unknown as SegmentedLog,
     state,
     profile: () => sourceProfile(['3.5.30'], 3, 2),
-    settler: { profileOf: (_, profile) => profile } as RaftStepsOptions['settler'],
+    resolver: { profileOf: (_, profile) => profile } as RaftEntriesOptions['resolver'],
   }),
   state,
   writer: {
     keepLeases: async () => undefined,
-    revokeLeftOver: async () => undefined,
+    revokeOrphaned: async () => undefined,
     reconcileLeases: async () => undefined,
-    room: async () => undefined,
+    waitForRoom: async () => undefined,
     submit: (entry: EntryEffects) => {
       loop.stop();
       sent = send(entry);
@@ -88,25 +88,25 @@ const loop: ApplyLoop = new ApplyLoop({
 let sent: Promise<string> | undefined;
 loop.committed(2);
 await loop.run(CHECKPOINT);
-const what = await sent;
+const summary = await sent;
 await state.confirm(2, 2);
-const { key, attachment } = await tables();
-process.stdout.write(`${what}; left: ${key} keys, ${attachment} bindings\n`);
+const { key, attachment } = await countRemaining();
+process.stdout.write(`${summary}; left: ${key} keys, ${attachment} bindings\n`);
 
 /** Plans the entry as the writer would, for a destination that holds the same keys. */
 async function send(entry: EntryEffects): Promise<string> {
   const planned = planBatch([entry], LIMITS);
   if (planned === undefined || !('oversize' in planned)) throw new Error('expected an oversize entry, but it fits in one batch');
   const destination = {
-    client: { range: async (request: RangeRequest) => held(request) },
+    client: { range: async (request: RangeRequest) => rangeFromState(request) },
     limits: LIMITS,
     checkpointKey: CHECKPOINT_PREFIX,
   };
-  const parts = await partsOf(planned.oversize, destination, false);
+  const parts = await splitOversize(planned.oversize, destination, false);
   return `${planned.oversize.batch.ops.size} deletes in ${parts.length} part`;
 }
 
-function held({ key, range_end, limit }: RangeRequest): pb.RangeResponse {
+function rangeFromState({ key, range_end, limit }: RangeRequest): pb.RangeResponse {
   const [start, end] = [key, range_end].map(
     bytes => Buffer.from(bytes ?? []).toString('latin1') as ByteString,
   );
@@ -122,13 +122,13 @@ function held({ key, range_end, limit }: RangeRequest): pb.RangeResponse {
 }
 
 /** Opens a state whose store holds all the keys. */
-async function filled(): Promise<State> {
+async function openFilledState(): Promise<State> {
   const opened = await State.open(dir, 5n);
   const store = await opened.openGeneration(1);
-  for (let from = 0; from < KEYS; from += PIECE) {
+  for (let from = 0; from < KEYS; from += LOAD_BATCH_SIZE) {
     await store.load(() => {
-      for (let number = from; number < Math.min(KEYS, from + PIECE); number += 1) {
-        const lease = BigInt(1 + (number % (KEYS / KEYS_OF_A_LEASE)));
+      for (let number = from; number < Math.min(KEYS, from + LOAD_BATCH_SIZE); number += 1) {
+        const lease = BigInt(1 + (number % (KEYS / KEYS_PER_LEASE)));
         const name = `${PREFIX}default/pod-${String(number).padStart(16, '0')}` as ByteString;
         const record = {
           createRevision: 2,
@@ -139,7 +139,7 @@ async function filled(): Promise<State> {
         };
         store.key.put(name, encodeKeyRecord(record));
         store.attachment.put(attachmentKey(lease, name), Buffer.alloc(0));
-        if (number < KEYS / KEYS_OF_A_LEASE) {
+        if (number < KEYS / KEYS_PER_LEASE) {
           store.lease.put(leaseKey(lease), encodeLeaseRecord({ ttl: 3_600, remainingTtl: 0 }));
         }
       }
@@ -153,7 +153,7 @@ async function filled(): Promise<State> {
   return opened;
 }
 
-async function tables(): Promise<{ readonly key: number; readonly attachment: number }> {
+async function countRemaining(): Promise<{ readonly key: number; readonly attachment: number }> {
   const left = [...state.confirmedReader.scanKeys('' as ByteString, undefined)].length;
   let bound = 0;
   for (const [id] of state.confirmedReader.leases()) {

@@ -10,7 +10,7 @@ import type { Change } from '../../../src/base/model/changes.ts';
 import { Writer } from '../../../src/etcd/wire/cursor.ts';
 import type { Entry } from '../../../src/etcd/wire/types.ts';
 import { applyInTurns } from '../../../src/sources/raft/entries/raft-entries.ts';
-import { ManyKeys } from '../../../src/storage/state/live-ahead.ts';
+import { TooManyKeys } from '../../../src/storage/state/live-ahead.ts';
 import { State } from '../../../src/storage/state/state.ts';
 import { Store } from '../../../src/storage/state/store.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
@@ -54,7 +54,7 @@ function puts(from: number, to: number): Change[] {
  * Returns a state with many keys, a third of them unconfirmed, and an in-memory model with the same
  * contents.
  */
-async function filled(): Promise<{ state: State; model: MemoryState }> {
+async function openFilledState(): Promise<{ state: State; model: MemoryState }> {
   const state = await State.open(folder(), CLUSTER);
   const model = new MemoryState();
   const entries: Change[][] = [
@@ -105,7 +105,7 @@ const ENTRIES: readonly (readonly [string, Entry, number])[] = [
 test.each(ENTRIES)(
   '%s that removes very many keys gives the same result when applied incrementally',
   async (_, entry, left) => {
-    const { state, model } = await filled();
+    const { state, model } = await openFilledState();
     const expected = await applyInTurns(entry, model as unknown as State, PROFILE);
     const applying = applyInTurns(entry, state, PROFILE);
     expect(applying).toBeInstanceOf(Promise);
@@ -154,7 +154,7 @@ test('an entry that deletes very many keys needs little more memory than the key
 }, 120_000);
 
 test('discards keys that were read ahead when the state advances', async () => {
-  const { state } = await filled();
+  const { state } = await openFilledState();
   const many = thrown(() => state.liveKeys(FIRST, undefined));
   await state.readAhead(many);
   expect(state.liveKeys(FIRST, undefined)).toHaveLength(KEYS);
@@ -167,11 +167,11 @@ test('discards keys that were read ahead when the state advances', async () => {
   await state.close();
 }, 60_000);
 
-function thrown(read: () => unknown): ManyKeys {
+function thrown(read: () => unknown): TooManyKeys {
   try {
     read();
   } catch (error) {
-    if (error instanceof ManyKeys) return error;
+    if (error instanceof TooManyKeys) return error;
     throw error;
   }
   throw new Error('the read succeeded without a read-ahead');

@@ -12,13 +12,13 @@ const records = fc.record({
   value: fc.oneof(fc.uint8Array(), fc.integer({ min: 16_300, max: 16_500 }).map(Buffer.alloc)),
 });
 
-const room = Buffer.alloc(16 * 1024);
+const sharedBuffer = Buffer.alloc(16 * 1024);
 
 test('a record round-trips regardless of what the shared buffer held before', () => {
   fc.assert(
     fc.property(fc.array(records, { minLength: 1 }), written => {
       for (const record of written) {
-        const read = decodeKeyRecord(Buffer.from(encodeKeyRecord(record, room)));
+        const read = decodeKeyRecord(Buffer.from(encodeKeyRecord(record, sharedBuffer)));
         expect({ ...read, value: [...read.value] }).toEqual({
           ...record,
           value: [...record.value],

@@ -142,15 +142,15 @@ test.runIf(process.platform === 'linux')(
         for (let i = 0; i < count; i += 1) store.key.put(key(i), Buffer.alloc(1_000, index));
       });
     };
-    const seen = async (index: number): Promise<void> => {
+    const waitUntilVisible = async (index: number): Promise<void> => {
       while (store.key.get(key(0))?.[0] !== index) await setImmediate();
     };
     await write(1, 5_000);
     // The second write commits while the first is being flushed.
     const writing = [write(2, 5_000)];
-    await seen(2);
+    await waitUntilVisible(2);
     writing.push(write(3, 1));
-    await seen(3);
+    await waitUntilVisible(3);
     const copied = join(dir, 'copy');
     mkdirSync(copied);
     await store.copyTo(copied);

@@ -1,5 +1,5 @@
 import { APPLIES } from '../../model/configuration.ts';
-import type { ErrorsOfSubject } from './description.ts';
+import type { ErrorSection } from './description.ts';
 
 /** TLS errors on connections to the source, the destination or another etcd-syncer instance. */
 export const CONNECTION_ERRORS = {
@@ -39,4 +39,4 @@ export const CONNECTION_ERRORS = {
     effect: 'retried',
     appliesTo: APPLIES.always,
   },
-} as const satisfies ErrorsOfSubject;
+} as const satisfies ErrorSection;

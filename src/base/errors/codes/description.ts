@@ -34,4 +34,4 @@ export interface ErrorDescription {
 }
 
 /** One section of the catalogue: the codes that share a subject. */
-export type ErrorsOfSubject = Readonly<Record<string, Omit<ErrorDescription, 'about'>>>;
+export type ErrorSection = Readonly<Record<string, Omit<ErrorDescription, 'about'>>>;

@@ -1,5 +1,5 @@
 import { APPLIES } from '../../model/configuration.ts';
-import type { ErrorsOfSubject } from './description.ts';
+import type { ErrorSection } from './description.ts';
 
 /** Errors from the destination, and from writing to it. */
 export const DESTINATION_ERRORS = {
@@ -219,4 +219,4 @@ export const DESTINATION_ERRORS = {
     effect: 'reported',
     appliesTo: APPLIES.etcdMirror,
   },
-} as const satisfies ErrorsOfSubject;
+} as const satisfies ErrorSection;

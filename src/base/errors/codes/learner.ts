@@ -1,11 +1,11 @@
 import { APPLIES } from '../../model/configuration.ts';
-import type { ErrorsOfSubject } from './description.ts';
+import type { ErrorSection } from './description.ts';
 
 /**
  * Errors about etcd-syncer's learner in the source. "SEAT" in the released codes means this
  * learner.
  */
-export const SEAT_ERRORS = {
+export const LEARNER_ERRORS = {
   SEAT_MISSING: {
     what: "The source has no learner with etcd-syncer's peer URL.",
     why: 'The learner was never added, or was added with a different URL.',
@@ -77,4 +77,4 @@ export const SEAT_ERRORS = {
     effect: 'reported',
     appliesTo: APPLIES.learner,
   },
-} as const satisfies ErrorsOfSubject;
+} as const satisfies ErrorSection;

@@ -1,5 +1,5 @@
 import { APPLIES } from '../../model/configuration.ts';
-import type { ErrorsOfSubject } from './description.ts';
+import type { ErrorSection } from './description.ts';
 
 const EMPTY_DATA_DIR =
   'Check the disk, empty the data directory and restart. The destination is compared with the source, and only differences are written.';
@@ -218,4 +218,4 @@ export const LOCAL_ERRORS = {
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
-} as const satisfies ErrorsOfSubject;
+} as const satisfies ErrorSection;

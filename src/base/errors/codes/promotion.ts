@@ -1,5 +1,5 @@
 import { APPLIES } from '../../model/configuration.ts';
-import type { ErrorsOfSubject } from './description.ts';
+import type { ErrorSection } from './description.ts';
 
 /** Reasons why `promote` did not promote the destination. */
 export const PROMOTION_ERRORS = {
@@ -78,4 +78,4 @@ export const PROMOTION_ERRORS = {
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
-} as const satisfies ErrorsOfSubject;
+} as const satisfies ErrorSection;

@@ -1,7 +1,7 @@
-import type { ErrorsOfSubject } from './description.ts';
+import type { ErrorSection } from './description.ts';
 
 /** Errors of the standby cluster in replica mode, where etcd-syncer is its raft leader. */
-export const STANDBY_ERRORS = {
+export const REPLICA_ERRORS = {
   STANDBY_UNREACHABLE: {
     what: 'No member of the standby responds on its peer port.',
     why: 'The members are not running yet, --standby-peers is wrong, or there is a network or TLS problem.',
@@ -143,4 +143,4 @@ export const STANDBY_ERRORS = {
     effect: 'stops',
     appliesTo: ['replica'],
   },
-} as const satisfies ErrorsOfSubject;
+} as const satisfies ErrorSection;

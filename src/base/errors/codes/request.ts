@@ -1,5 +1,5 @@
 import { APPLIES } from '../../model/configuration.ts';
-import type { ErrorsOfSubject } from './description.ts';
+import type { ErrorSection } from './description.ts';
 
 /** Errors in the input of a command or admin request: its options, arguments and files. */
 export const REQUEST_ERRORS = {
@@ -200,4 +200,4 @@ export const REQUEST_ERRORS = {
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
-} as const satisfies ErrorsOfSubject;
+} as const satisfies ErrorSection;

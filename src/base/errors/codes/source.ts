@@ -1,5 +1,5 @@
 import { APPLIES } from '../../model/configuration.ts';
-import type { ErrorsOfSubject } from './description.ts';
+import type { ErrorSection } from './description.ts';
 
 const CORRECT_LOGIN = 'Correct --source-user and its password.';
 
@@ -248,4 +248,4 @@ export const SOURCE_ERRORS = {
     effect: 'reported',
     appliesTo: APPLIES.always,
   },
-} as const satisfies ErrorsOfSubject;
+} as const satisfies ErrorSection;

@@ -1,4 +1,4 @@
-import type { ErrorsOfSubject } from './description.ts';
+import type { ErrorSection } from './description.ts';
 
 /** Errors of a ZooKeeper source. */
 export const ZOOKEEPER_ERRORS = {
@@ -112,4 +112,4 @@ export const ZOOKEEPER_ERRORS = {
     effect: 'stops',
     appliesTo: ['zookeeper'],
   },
-} as const satisfies ErrorsOfSubject;
+} as const satisfies ErrorSection;

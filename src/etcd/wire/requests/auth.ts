@@ -15,7 +15,7 @@ import type { Request } from '../types.ts';
 const NONE = '' as ByteString;
 
 /** Reads a message whose fields 1..n are all length-delimited. */
-function strings(reader: Reader, count: number): ByteString[] {
+function readStringFields(reader: Reader, count: number): ByteString[] {
   const values = new Array<ByteString>(count).fill(NONE);
   while (!reader.done) {
     const tag = reader.tag();
@@ -66,42 +66,42 @@ export function decodeUserChangePassword(reader: Reader): Request {
 }
 
 export function decodeUserDelete(reader: Reader): Request {
-  const [name = NONE] = strings(reader, 1);
+  const [name = NONE] = readStringFields(reader, 1);
   return { kind: 'user-delete', name };
 }
 
 export function decodeUserGet(reader: Reader): Request {
-  const [name = NONE] = strings(reader, 1);
+  const [name = NONE] = readStringFields(reader, 1);
   return { kind: 'user-get', name };
 }
 
 export function decodeUserGrantRole(reader: Reader): Request {
-  const [user = NONE, role = NONE] = strings(reader, 2);
+  const [user = NONE, role = NONE] = readStringFields(reader, 2);
   return { kind: 'user-grant-role', user, role };
 }
 
 export function decodeUserRevokeRole(reader: Reader): Request {
-  const [user = NONE, role = NONE] = strings(reader, 2);
+  const [user = NONE, role = NONE] = readStringFields(reader, 2);
   return { kind: 'user-revoke-role', user, role };
 }
 
 export function decodeRoleAdd(reader: Reader): Request {
-  const [name = NONE] = strings(reader, 1);
+  const [name = NONE] = readStringFields(reader, 1);
   return { kind: 'role-add', name };
 }
 
 export function decodeRoleDelete(reader: Reader): Request {
-  const [role = NONE] = strings(reader, 1);
+  const [role = NONE] = readStringFields(reader, 1);
   return { kind: 'role-delete', role };
 }
 
 export function decodeRoleGet(reader: Reader): Request {
-  const [role = NONE] = strings(reader, 1);
+  const [role = NONE] = readStringFields(reader, 1);
   return { kind: 'role-get', role };
 }
 
 export function decodeRoleRevokePermission(reader: Reader): Request {
-  const [role = NONE, key = NONE, rangeEnd = NONE] = strings(reader, 3);
+  const [role = NONE, key = NONE, rangeEnd = NONE] = readStringFields(reader, 3);
   return { kind: 'role-revoke-permission', role, key, rangeEnd };
 }
 

@@ -186,14 +186,14 @@ function decodeCompare(reader: Reader): Compare {
     }
   }
   const targetName = TARGETS[target] ?? 'unknown';
-  const set = OPERAND_FIELD[targetName] === operandField;
+  const hasOperand = OPERAND_FIELD[targetName] === operandField;
   return {
     result: RESULTS[result] ?? 'unknown',
     target: targetName,
     key,
     rangeEnd,
-    number: set && targetName !== 'value' ? operand : 0n,
-    value: set && targetName === 'value' ? bytes : EMPTY_BYTES,
+    number: hasOperand && targetName !== 'value' ? operand : 0n,
+    value: hasOperand && targetName === 'value' ? bytes : EMPTY_BYTES,
   };
 }
 

@@ -18,17 +18,17 @@ import type {
 export function authDifference(
   before: AuthState,
   after: AuthState,
-  ours: Pick<AuthState, 'users' | 'roles'>,
+  owned: Pick<AuthState, 'users' | 'roles'>,
 ): AuthMutation[] {
   const changes: AuthMutation[] = [];
   if (before.enabled && !after.enabled) changes.push({ kind: 'disable' });
   for (const role of after.roles.values()) changes.push(...roleChanges(before.roles, role));
   for (const user of after.users.values()) changes.push(...userChanges(before.users, user));
   for (const name of before.users.keys()) {
-    if (!after.users.has(name) && ours.users.has(name)) changes.push({ kind: 'user-delete', name });
+    if (!after.users.has(name) && owned.users.has(name)) changes.push({ kind: 'user-delete', name });
   }
   for (const name of before.roles.keys()) {
-    if (!after.roles.has(name) && ours.roles.has(name)) changes.push({ kind: 'role-delete', name });
+    if (!after.roles.has(name) && owned.roles.has(name)) changes.push({ kind: 'role-delete', name });
   }
   if (!before.enabled && after.enabled) changes.push({ kind: 'enable' });
   return changes;
@@ -39,12 +39,12 @@ function* roleChanges(roles: ReadonlyMap<ByteString, Role>, role: Role): Generat
   const before = roles.get(name)?.permissions ?? [];
   if (!roles.has(name)) yield { kind: 'role-add', name };
   for (const permission of permissions) {
-    if (before.some(held => isSame(held, permission))) continue;
+    if (before.some(existing => isSamePermission(existing, permission))) continue;
     const { key, rangeEnd } = permission;
-    const sameKey = before.filter(held => held.key === key);
+    const sameKey = before.filter(existing => existing.key === key);
     // etcd finds only one of several permissions on the same key, so a grant would duplicate the
     // other instead of updating it.
-    if (sameKey.length > 1 && sameKey.some(held => held.rangeEnd === rangeEnd)) {
+    if (sameKey.length > 1 && sameKey.some(existing => existing.rangeEnd === rangeEnd)) {
       yield { kind: 'role-revoke-permission', name, key, rangeEnd };
     }
     yield { kind: 'role-grant-permission', name, permission };
@@ -58,10 +58,10 @@ function* roleChanges(roles: ReadonlyMap<ByteString, Role>, role: Role): Generat
 
 function* userChanges(users: ReadonlyMap<ByteString, User>, user: User): Generator<AuthMutation> {
   const { name, roles } = user;
-  const held = users.get(name);
+  const existing = users.get(name);
   // etcd cannot convert between a user with a password and one without, so the user is recreated.
-  const before = held !== undefined && isSameKind(held, user) ? held : undefined;
-  if (held !== undefined && before === undefined) yield { kind: 'user-delete', name };
+  const before = existing !== undefined && isSameKind(existing, user) ? existing : undefined;
+  if (existing !== undefined && before === undefined) yield { kind: 'user-delete', name };
   if (before === undefined) yield { kind: 'user-add', user };
   else if (user.noPassword !== true && !hasSamePassword(before, user))
     yield { kind: 'user-change-password', user };
@@ -73,7 +73,7 @@ function* userChanges(users: ReadonlyMap<ByteString, User>, user: User): Generat
   }
 }
 
-function isSame(a: Permission, b: Permission): boolean {
+function isSamePermission(a: Permission, b: Permission): boolean {
   return a.permType === b.permType && a.key === b.key && a.rangeEnd === b.rangeEnd;
 }
 
@@ -81,8 +81,8 @@ function isSame(a: Permission, b: Permission): boolean {
  * The destination does not reveal whether a user has a password, so a user that should have one is
  * assumed to.
  */
-function isSameKind(held: User, user: User): boolean {
-  return (held.noPassword === true) === (user.noPassword === true);
+function isSameKind(existing: User, user: User): boolean {
+  return (existing.noPassword === true) === (user.noPassword === true);
 }
 
 function hasSamePassword(before: User, after: User): boolean {

@@ -2,7 +2,7 @@ import { SyncerError } from '../../../base/errors/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../../etcd/client/grpc-errors.ts';
-import type { HeldAuth, HeldAuthStore, HeldSince } from './held-auth.ts';
+import type { HeldAuth, HeldAuthStore, HeldAuthRecord } from './held-auth.ts';
 
 export interface AuthRequestsOptions {
   readonly client: Pick<EtcdClient, 'auth'>;
@@ -40,7 +40,7 @@ export class AuthRequests {
   }
 
   /** The changes that could not be replicated and have not been settled. */
-  get held(): readonly HeldSince[] {
+  get held(): readonly HeldAuthRecord[] {
     return this.#held.items;
   }
 
@@ -55,7 +55,7 @@ export class AuthRequests {
     codec: { encode(message: T): { finish(): Uint8Array } },
     request: T,
     subject: string,
-    doneBefore?: string,
+    alreadyDone?: string,
   ): Promise<AuthOutcome> {
     try {
       await this.#client.auth(method, codec.encode(request).finish());
@@ -63,7 +63,7 @@ export class AuthRequests {
     } catch (error) {
       if (!(error instanceof SyncerError)) throw error;
       if (error.code === 'DEST_UNREACHABLE') this.#onUnanswered(subject);
-      if (doneBefore !== undefined && isEtcdError(error, doneBefore)) return 'done-before';
+      if (alreadyDone !== undefined && isEtcdError(error, alreadyDone)) return 'done-before';
       if (error.code !== 'DEST_REFUSED') throw error;
       // etcd's error text may name users but never passwords. The request itself is not recorded.
       const what = `${method} of ${subject}: ${String(error.details.etcd ?? '')}`;

@@ -45,6 +45,6 @@ export function nameText(name: ByteString): string {
 }
 
 /** Members up to 3.6 also accept names that are not valid UTF-8. */
-export function isText(name: ByteString): boolean {
+export function isUtf8Name(name: ByteString): boolean {
   return isUtf8(Buffer.from(name, 'latin1'));
 }

@@ -7,13 +7,13 @@ import { etcdserverpb as pb } from '../../../etcd/wire/generated/rpc.js';
 import { AuthRequests, type AuthRequestsOptions } from './auth-requests.ts';
 import {
   AUTH_SUBJECT,
-  isText,
+  isUtf8Name,
   nameText,
   roleSubject,
   subjectOf,
   userSubject,
 } from './auth-subject.ts';
-import type { HeldSince } from './held-auth.ts';
+import type { HeldAuthRecord } from './held-auth.ts';
 import { RolePermissions } from './role-permissions.ts';
 
 /*
@@ -21,7 +21,7 @@ import { RolePermissions } from './role-permissions.ts';
  * replicated. The source's passwords never reach this code in clear text.
  */
 
-const THROW_AWAY_BYTES = 32;
+const RANDOM_PASSWORD_BYTES = 32;
 
 interface AuthWriterOptions extends AuthRequestsOptions {
   readonly client: EtcdClient;
@@ -56,7 +56,7 @@ export class AuthWriter {
   }
 
   /** The changes that could not be replicated and have not been settled. */
-  get held(): readonly HeldSince[] {
+  get held(): readonly HeldAuthRecord[] {
     return this.#requests.held;
   }
 
@@ -67,7 +67,7 @@ export class AuthWriter {
    *   mutations, and call `check` at the end.
    */
   async apply(mutation: AuthMutation, after?: AuthState): Promise<void> {
-    if (!namesOf(mutation).every(isText)) {
+    if (!namesOf(mutation).every(isUtf8Name)) {
       const what = `${mutation.kind}: the name is not valid UTF-8`;
       this.#requests.hold('AUTH_HELD', what, subjectOf(mutation));
       return;
@@ -84,7 +84,7 @@ export class AuthWriter {
         await this.#addUser(mutation.user, after);
         return;
       case 'user-change-password':
-        if (!this.#isKept(mutation.user.name)) await this.#setPassword(mutation.user);
+        if (!this.#holdIfKept(mutation.user.name)) await this.#setPassword(mutation.user);
         return;
       case 'user-delete':
         await this.#deleteUser(mutation.name);
@@ -93,7 +93,7 @@ export class AuthWriter {
         await this.#grantRole(mutation.user, mutation.role);
         return;
       case 'user-revoke-role':
-        if (!this.#isKept(mutation.user)) await this.#revokeRole(mutation.user, mutation.role);
+        if (!this.#holdIfKept(mutation.user)) await this.#revokeRole(mutation.user, mutation.role);
         return;
       case 'role-add':
         await this.#addRole(mutation.name);
@@ -125,8 +125,8 @@ export class AuthWriter {
    * Filters out password changes that cannot be replicated, because an operator may have set those
    * passwords manually.
    */
-  async withoutUnknown(mutations: readonly AuthMutation[]): Promise<readonly AuthMutation[]> {
-    const setsHashes = !(await this.#dropsHashes());
+  async withoutUnknownPasswords(mutations: readonly AuthMutation[]): Promise<readonly AuthMutation[]> {
+    const setsHashes = !(await this.#ignoresHashes());
     return mutations.filter(
       mutation =>
         mutation.kind !== 'user-change-password' ||
@@ -141,7 +141,7 @@ export class AuthWriter {
    * @param mutations the changes still needed for the subject
    * @param wanted the source's users and roles
    */
-  async tryAgain(
+  async reapply(
     subject: string,
     mutations: readonly AuthMutation[],
     wanted: AuthState,
@@ -149,7 +149,7 @@ export class AuthWriter {
     const isKept = this.#kept.has(subject);
     if (isKept && mutations.some(({ kind }) => kind !== 'user-delete')) return;
     const wasRefused = await this.#requests.wasRefusedDuring(async () => {
-      for (const mutation of await this.withoutUnknown(mutations)) {
+      for (const mutation of await this.withoutUnknownPasswords(mutations)) {
         await this.apply(mutation, wanted);
       }
       const role = [...wanted.roles.values()].find(({ name }) => roleSubject(name) === subject);
@@ -178,7 +178,7 @@ export class AuthWriter {
       this.#requests.hold('AUTH_HELD', what, AUTH_SUBJECT);
       return;
     }
-    if (!(await this.#client.authIsOn())) await this.#client.setOwnPassword();
+    if (!(await this.#client.isAuthEnabled())) await this.#client.setOwnPassword();
     const codec = pb.AuthEnableRequest;
     const outcome = await this.#requests.send('AuthEnable', codec, {}, AUTH_SUBJECT);
     if (outcome !== 'refused') this.#requests.settle(AUTH_SUBJECT);
@@ -186,41 +186,41 @@ export class AuthWriter {
 
   async #addUser(user: User, after: AuthState | undefined): Promise<void> {
     const name = nameText(user.name);
-    if (name === this.#client.loginUser) await this.#addOwn(name);
-    if (this.#isKept(user.name)) return;
+    if (name === this.#client.loginUser) await this.#addLoginUser(name);
+    if (this.#holdIfKept(user.name)) return;
     if (user.noPassword === true) {
       const subject = userSubject(name);
-      const done = 'user name not found';
+      const alreadyDone = 'user name not found';
       // An existing user may have a password, which etcd does not reveal, so delete the user first.
-      await this.#requests.send('UserDelete', pb.AuthUserDeleteRequest, { name }, subject, done);
+      await this.#requests.send('UserDelete', pb.AuthUserDeleteRequest, { name }, subject, alreadyDone);
       const request = { name, options: { no_password: true } };
       await this.#requests.send('UserAdd', pb.AuthUserAddRequest, request, subject);
       return;
     }
-    const isNew = await this.#addWith(name, randomPassword());
+    const isNew = await this.#addWithPassword(name, randomPassword());
     await this.#setPassword(user);
-    if (!isNew) await this.#takeExtraRoles(user.name, after);
+    if (!isNew) await this.#revokeExtraRoles(user.name, after);
   }
 
   /** Adds etcd-syncer's login user with its configured password, if the destination lacks it. */
-  async #addOwn(name: string): Promise<void> {
+  async #addLoginUser(name: string): Promise<void> {
     const password = this.#client.password ?? randomPassword();
-    await this.#addWith(name, password);
+    await this.#addWithPassword(name, password);
   }
 
   /** Returns false if the user already exists. */
-  async #addWith(name: string, password: string): Promise<boolean> {
+  async #addWithPassword(name: string, password: string): Promise<boolean> {
     const request = { name, password };
-    const there = 'user name already exists';
+    const alreadyDone = 'user name already exists';
     const codec = pb.AuthUserAddRequest;
-    const outcome = await this.#requests.send('UserAdd', codec, request, userSubject(name), there);
+    const outcome = await this.#requests.send('UserAdd', codec, request, userSubject(name), alreadyDone);
     return outcome !== 'done-before';
   }
 
   /**
    * A user that existed at the destination before the source added it may have additional roles.
    */
-  async #takeExtraRoles(name: ByteString, after: AuthState | undefined): Promise<void> {
+  async #revokeExtraRoles(name: ByteString, after: AuthState | undefined): Promise<void> {
     const wanted = after?.users.get(name)?.roles;
     if (wanted === undefined) return;
     for (const role of (await this.#client.userRoles(name)) ?? []) {
@@ -233,10 +233,10 @@ export class AuthWriter {
     const subject = userSubject(name);
     if (user.noPassword === true) return;
     const { password: hash } = user;
-    const isKnown = hash !== 'unknown' && !(hash.length > 0 && (await this.#dropsHashes()));
+    const isKnown = hash !== 'unknown' && !(hash.length > 0 && (await this.#ignoresHashes()));
     // Record this durably before changing the password. Afterwards, nothing at the destination
     // shows that it is wrong.
-    if (!isKnown) this.#requests.hold('AUTH_PASSWORD_UNKNOWN', passwordOf(name), subject);
+    if (!isKnown) this.#requests.hold('AUTH_PASSWORD_UNKNOWN', describePassword(name), subject);
     // A user without a hash cannot log in at the source, and a random password has the same effect
     // here. Never send an empty hash, which some servers treat as an empty password. The old
     // password must not stay valid either.
@@ -250,7 +250,7 @@ export class AuthWriter {
   }
 
   /** A 3.4 server ignores the hash and would set an empty password. */
-  async #dropsHashes(): Promise<boolean> {
+  async #ignoresHashes(): Promise<boolean> {
     const { version } = await this.#client.status();
     return version === null || version === undefined || version.startsWith('3.4.');
   }
@@ -263,17 +263,17 @@ export class AuthWriter {
       this.#requests.settle(subject);
       return;
     }
-    const done = 'user name not found';
+    const alreadyDone = 'user name not found';
     const codec = pb.AuthUserDeleteRequest;
-    const outcome = await this.#requests.send('UserDelete', codec, { name: text }, subject, done);
+    const outcome = await this.#requests.send('UserDelete', codec, { name: text }, subject, alreadyDone);
     if (outcome !== 'refused') this.#requests.settle(subject);
   }
 
   async #grantRole(user: ByteString, role: ByteString): Promise<void> {
     const name = nameText(user);
     // The login user needs the root role before auth is enabled.
-    const isOwnRoot = name === this.#client.loginUser && role === ROOT;
-    if (!isOwnRoot && this.#isKept(user)) return;
+    const isRootForLoginUser = name === this.#client.loginUser && role === ROOT;
+    if (!isRootForLoginUser && this.#holdIfKept(user)) return;
     const request = { user: name, role: nameText(role) };
     const codec = pb.AuthUserGrantRoleRequest;
     await this.#requests.send('UserGrantRole', codec, request, userSubject(name));
@@ -282,9 +282,9 @@ export class AuthWriter {
   async #revokeRole(user: ByteString, role: ByteString): Promise<void> {
     const name = nameText(user);
     const request = { name, role: nameText(role) };
-    const done = 'role is not granted';
+    const alreadyDone = 'role is not granted';
     const codec = pb.AuthUserRevokeRoleRequest;
-    await this.#requests.send('UserRevokeRole', codec, request, userSubject(name), done);
+    await this.#requests.send('UserRevokeRole', codec, request, userSubject(name), alreadyDone);
   }
 
   /**
@@ -293,18 +293,18 @@ export class AuthWriter {
    */
   async #addRole(name: ByteString): Promise<void> {
     const request = { name: nameText(name) };
-    const there = 'role name already exists';
+    const alreadyDone = 'role name already exists';
     const codec = pb.AuthRoleAddRequest;
-    const outcome = await this.#requests.send('RoleAdd', codec, request, roleSubject(name), there);
+    const outcome = await this.#requests.send('RoleAdd', codec, request, roleSubject(name), alreadyDone);
     if (outcome === 'done-before') await this.#permissions.clear(name);
   }
 
   async #deleteRole(name: ByteString): Promise<void> {
     const request = { role: nameText(name) };
     const subject = roleSubject(name);
-    const done = 'role name not found';
+    const alreadyDone = 'role name not found';
     const codec = pb.AuthRoleDeleteRequest;
-    const outcome = await this.#requests.send('RoleDelete', codec, request, subject, done);
+    const outcome = await this.#requests.send('RoleDelete', codec, request, subject, alreadyDone);
     if (outcome !== 'refused') this.#requests.settle(subject);
   }
 
@@ -312,7 +312,7 @@ export class AuthWriter {
    * Returns true for a user that is left unchanged at the destination, and holds an item to record
    * that the source's user is not replicated.
    */
-  #isKept(name: ByteString): boolean {
+  #holdIfKept(name: ByteString): boolean {
     const text = nameText(name);
     const subject = userSubject(text);
     if (!this.#kept.has(subject)) return false;
@@ -322,12 +322,12 @@ export class AuthWriter {
   }
 }
 
-function passwordOf(name: string): string {
+function describePassword(name: string): string {
   return `password of user ${name}`;
 }
 
 function randomPassword(): string {
-  return randomBytes(THROW_AWAY_BYTES).toString('base64');
+  return randomBytes(RANDOM_PASSWORD_BYTES).toString('base64');
 }
 
 /** The names of the users and roles in a mutation. */

@@ -16,7 +16,7 @@ import { errorText, SyncerError } from '../../../base/errors/errors.ts';
 
 const SUFFIX = '.json';
 /** A directory that was modified more recently than this may change again without a new mtime. */
-const STILL_NS = 1_000_000_000n;
+const MTIME_RESOLUTION_NS = 1_000_000_000n;
 
 /**
  * A change to users or roles that could not be replicated. It is shown in the status until it is
@@ -30,7 +30,7 @@ export interface HeldAuth {
 }
 
 /** A held item in its stored form. */
-export interface HeldSince extends HeldAuth {
+export interface HeldAuthRecord extends HeldAuth {
   /** ISO 8601. */
   readonly since: string;
 }
@@ -38,7 +38,7 @@ export interface HeldSince extends HeldAuth {
 /** Stores held changes until they are settled. */
 export interface HeldAuthStore {
   /** Oldest first. */
-  readonly items: readonly HeldSince[];
+  readonly items: readonly HeldAuthRecord[];
   /** Stores an item. Returns false if it is already held. */
   hold(item: HeldAuth): boolean;
   /**
@@ -56,7 +56,7 @@ export interface HeldAuthStore {
  */
 export class HeldAuthFiles implements HeldAuthStore {
   readonly #dir: string;
-  #items: readonly HeldSince[] = [];
+  #items: readonly HeldAuthRecord[] = [];
   #changedAt = -1n;
 
   /** @param dir created when the first item is stored */
@@ -64,13 +64,13 @@ export class HeldAuthFiles implements HeldAuthStore {
     this.#dir = dir;
   }
 
-  get items(): readonly HeldSince[] {
+  get items(): readonly HeldAuthRecord[] {
     const changedAt = this.#modifiedAt();
     if (changedAt === undefined) return [];
     if (changedAt !== this.#changedAt) {
       this.#items = this.#read();
-      const isStill = BigInt(Date.now()) * 1_000_000n - changedAt > STILL_NS;
-      this.#changedAt = isStill ? changedAt : -1n;
+      const isStable = BigInt(Date.now()) * 1_000_000n - changedAt > MTIME_RESOLUTION_NS;
+      this.#changedAt = isStable ? changedAt : -1n;
     }
     return this.#items;
   }
@@ -87,14 +87,14 @@ export class HeldAuthFiles implements HeldAuthStore {
   /** The item is durable on return, so the checkpoint may then advance past the change. */
   hold(item: HeldAuth, since = new Date().toISOString()): boolean {
     if (this.items.some(held => isSame(held, item))) return false;
-    const kept: HeldSince = { ...item, since };
+    const record: HeldAuthRecord = { ...item, since };
     this.#changedAt = -1n;
     try {
       mkdirSync(this.#dir, { recursive: true, mode: 0o700 });
       const path = this.#path(item);
       const file = openSync(`${path}.tmp`, 'w', 0o600);
       try {
-        writeFileSync(file, `${JSON.stringify(kept)}\n`);
+        writeFileSync(file, `${JSON.stringify(record)}\n`);
         fsyncSync(file);
       } finally {
         closeSync(file);
@@ -107,13 +107,13 @@ export class HeldAuthFiles implements HeldAuthStore {
         closeSync(dir);
       }
     } catch (error) {
-      throw this.#failed(error);
+      throw this.#dataDirError(error);
     }
     return true;
   }
 
   /** Replaces the held items with those of the active instance, preserving their `since`. */
-  replace(items: readonly HeldSince[]): void {
+  replace(items: readonly HeldAuthRecord[]): void {
     for (const { subject, code, what } of this.items) {
       if (!items.some(item => isSame(item, { subject, code, what })))
         this.#remove({ subject, code, what });
@@ -136,26 +136,26 @@ export class HeldAuthFiles implements HeldAuthStore {
     try {
       rmSync(this.#path(item), { force: true });
     } catch (error) {
-      throw this.#failed(error);
+      throw this.#dataDirError(error);
     }
     this.#changedAt = -1n;
   }
 
-  #read(): HeldSince[] {
+  #read(): HeldAuthRecord[] {
     try {
       return readdirSync(this.#dir)
         .filter(name => name.endsWith(SUFFIX))
         .flatMap(name => this.#readOne(join(this.#dir, name)))
         .sort((a, b) => (a.since < b.since ? -1 : a.since > b.since ? 1 : 0));
     } catch (error) {
-      throw this.#failed(error);
+      throw this.#dataDirError(error);
     }
   }
 
   /** Returns an empty array if the item was settled after the directory was listed. */
-  #readOne(path: string): HeldSince[] {
+  #readOne(path: string): HeldAuthRecord[] {
     try {
-      return [JSON.parse(readFileSync(path, 'utf8')) as HeldSince];
+      return [JSON.parse(readFileSync(path, 'utf8')) as HeldAuthRecord];
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'ENOENT') return [];
       throw error;
@@ -171,7 +171,7 @@ export class HeldAuthFiles implements HeldAuthStore {
     return join(this.#dir, `${name}${SUFFIX}`);
   }
 
-  #failed(error: unknown): SyncerError {
+  #dataDirError(error: unknown): SyncerError {
     return new SyncerError('DATA_DIR', `${this.#dir}: ${errorText(error)}`, {}, { cause: error });
   }
 }

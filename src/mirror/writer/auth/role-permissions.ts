@@ -18,7 +18,7 @@ type ListState = 'equal' | 'long' | 'order' | 'different';
  * Texts for a role whose permissions differ, or may differ, from the source's. They identify stored
  * held items, so they must not change.
  */
-const DOUBTS = {
+const HOLD_REASONS = {
   order: 'has the same rights in another order than at the source',
   different: 'has other rights than at the source',
   unsure:
@@ -46,13 +46,13 @@ export class RolePermissions {
   async grant(name: ByteString, permission: Permission, wanted: Role | undefined): Promise<void> {
     if (wanted === undefined || !dependsOnOrder(wanted)) {
       await this.#grant(name, permission);
-      await this.#lookAgain(name, wanted);
+      await this.#recheckIfHeld(name, wanted);
       return;
     }
     // The grant may already be in place, after a crash or a lost response.
-    const isThere = areEqual((await this.#read(name)) ?? [], wanted.permissions);
-    if (!isThere) await this.#grant(name, permission);
-    await this.#arrange(wanted);
+    const isGranted = areEqual((await this.#read(name)) ?? [], wanted.permissions);
+    if (!isGranted) await this.#grant(name, permission);
+    await this.#reconcile(wanted);
     if (wanted.permissions.length > STABLE_ENTRIES) this.#hold(name, 'unsure');
   }
 
@@ -64,8 +64,8 @@ export class RolePermissions {
     wanted: Role | undefined,
   ): Promise<void> {
     await this.#revoke(name, key, rangeEnd);
-    if (wanted !== undefined && dependsOnOrder(wanted)) await this.#arrange(wanted);
-    else await this.#lookAgain(name, wanted);
+    if (wanted !== undefined && dependsOnOrder(wanted)) await this.#reconcile(wanted);
+    else await this.#recheckIfHeld(name, wanted);
   }
 
   /** Revokes all permissions of a role that existed at the destination before the source added it. */
@@ -79,7 +79,7 @@ export class RolePermissions {
   /** Compares and corrects the roles whose permissions depend on the order of their grants. */
   async check({ roles }: AuthState): Promise<void> {
     for (const role of roles.values()) {
-      if (dependsOnOrder(role)) await this.#arrange(role);
+      if (dependsOnOrder(role)) await this.#reconcile(role);
     }
   }
 
@@ -87,12 +87,12 @@ export class RolePermissions {
    * Compares a held role again. It may be correct now that the order of its permissions no longer
    * matters.
    */
-  async #lookAgain(name: ByteString, wanted: Role | undefined): Promise<void> {
+  async #recheckIfHeld(name: ByteString, wanted: Role | undefined): Promise<void> {
     if (wanted === undefined || name === ROOT) return;
-    if (this.#requests.isHeld(roleSubject(name))) await this.#arrange(wanted);
+    if (this.#requests.isHeld(roleSubject(name))) await this.#reconcile(wanted);
   }
 
-  async #arrange({ name, permissions }: Role): Promise<void> {
+  async #reconcile({ name, permissions }: Role): Promise<void> {
     const found = await this.#read(name);
     if (found === undefined) return;
     const { revokes, grants } = permissionChanges(found, permissions);
@@ -100,10 +100,10 @@ export class RolePermissions {
     for (const permission of grants) await this.#grant(name, permission);
     const after = revokes.length + grants.length === 0 ? found : await this.#read(name);
     if (after === undefined) return;
-    this.#compared(name, stateOf(after, permissions));
+    this.#recordComparison(name, compareLists(after, permissions));
   }
 
-  #compared(role: ByteString, state: ListState): void {
+  #recordComparison(role: ByteString, state: ListState): void {
     const subject = roleSubject(role);
     if (state === 'equal') {
       this.#requests.settle(subject);
@@ -112,12 +112,12 @@ export class RolePermissions {
     if (state !== 'long') this.#hold(role, state);
     // Drop the outdated findings of earlier comparisons.
     for (const other of ['order', 'different'] as const) {
-      if (other !== state) this.#requests.settle(subject, 'AUTH_HELD', doubtOf(role, other));
+      if (other !== state) this.#requests.settle(subject, 'AUTH_HELD', holdText(role, other));
     }
   }
 
-  #hold(role: ByteString, doubt: keyof typeof DOUBTS): void {
-    this.#requests.hold('AUTH_HELD', doubtOf(role, doubt), roleSubject(role));
+  #hold(role: ByteString, reason: keyof typeof HOLD_REASONS): void {
+    this.#requests.hold('AUTH_HELD', holdText(role, reason), roleSubject(role));
   }
 
   /** Returns undefined if the role does not exist. */
@@ -153,12 +153,12 @@ export class RolePermissions {
   }
 }
 
-function doubtOf(role: ByteString, doubt: keyof typeof DOUBTS): string {
-  return `${roleSubject(role)} ${DOUBTS[doubt]}`;
+function holdText(role: ByteString, reason: keyof typeof HOLD_REASONS): string {
+  return `${roleSubject(role)} ${HOLD_REASONS[reason]}`;
 }
 
-function stateOf(found: readonly Permission[], wanted: readonly Permission[]): ListState {
-  if (!grantTheSame(found, wanted)) return 'different';
+function compareLists(found: readonly Permission[], wanted: readonly Permission[]): ListState {
+  if (!grantSameAccess(found, wanted)) return 'different';
   if (!areEqual(found, wanted)) return 'order';
   return wanted.length > STABLE_ENTRIES && hasRepeatedKeys(wanted) ? 'long' : 'equal';
 }
@@ -188,9 +188,9 @@ export function areEqual(a: readonly Permission[], b: readonly Permission[]): bo
 }
 
 /** Returns true if two lists grant the same access, ignoring order and duplicates. */
-export function grantTheSame(a: readonly Permission[], b: readonly Permission[]): boolean {
-  const [here, there] = [new Set(a.map(entryId)), new Set(b.map(entryId))];
-  return here.size === there.size && [...here].every(id => there.has(id));
+export function grantSameAccess(a: readonly Permission[], b: readonly Permission[]): boolean {
+  const [left, right] = [new Set(a.map(entryId)), new Set(b.map(entryId))];
+  return left.size === right.size && [...left].every(id => right.has(id));
 }
 
 /**
@@ -206,12 +206,12 @@ export function permissionChanges(
   const grants: Permission[] = [];
   for (const [range, entries] of foundByRange) {
     const [first] = entries;
-    const fits = grantTheSame(entries, wantedByRange.get(range) ?? []);
+    const matches = grantSameAccess(entries, wantedByRange.get(range) ?? []);
     // One revoke removes all entries for the range.
-    if (!fits && first !== undefined) revokes.push(first);
+    if (!matches && first !== undefined) revokes.push(first);
   }
   for (const [range, entries] of wantedByRange) {
-    if (!grantTheSame(entries, foundByRange.get(range) ?? [])) grants.push(...entries);
+    if (!grantSameAccess(entries, foundByRange.get(range) ?? [])) grants.push(...entries);
   }
   return { revokes, grants };
 }

@@ -64,13 +64,13 @@ export async function settleSubjects(
   subjects: ReadonlySet<string>,
   { client, auth, wanted, retry }: SettleHeldOptions,
 ): Promise<void> {
-  const there = await retry('read users and roles', () => readAuth(client));
-  const changes = authDifference({ ...there, enabled: !wanted.enabled }, wanted, there);
+  const current = await retry('read users and roles', () => readAuth(client));
+  const changes = authDifference({ ...current, enabled: !wanted.enabled }, wanted, current);
   // Enable or disable auth last, so that users already match the source when they log in.
   const isAuth = (subject: string): number => Number(subject === AUTH_SUBJECT);
   for (const subject of [...subjects].toSorted((a, b) => isAuth(a) - isAuth(b))) {
-    const ofSubject = changes.filter(change => isAbout(change, subject));
-    await retry('change users and roles', () => auth.tryAgain(subject, ofSubject, wanted));
+    const subjectChanges = changes.filter(change => isAbout(change, subject));
+    await retry('change users and roles', () => auth.reapply(subject, subjectChanges, wanted));
   }
 }
 

@@ -1,15 +1,15 @@
 import type { ByteString } from '../../../base/model/bytes.ts';
-import type { Position, Step } from '../../../base/model/position.ts';
+import type { Position, SourceEntry } from '../../../base/model/position.ts';
 import type { TxnLimits } from '../../../config/txn-limits.ts';
 import type { AuthEffect, EntryEffects } from '../types.ts';
-import { deleteOf, fitsRequest, inPlaceOf, type KeyOp, opBytes } from './key-op.ts';
+import { deleteOf, fitsRequest, mergeOps, type KeyOp, opBytes } from './key-op.ts';
 
 /** The effects of consecutive entries, written in one destination transaction. */
 export interface Batch {
   /** Position of the last entry. */
   readonly position: Position;
   /** The last entry as it appears in the source's log, if known. */
-  readonly last: Step | undefined;
+  readonly last: SourceEntry | undefined;
   /** Source revision after the last entry. */
   readonly revision: number;
   readonly entries: number;
@@ -24,7 +24,7 @@ export interface Batch {
    * Leases that are both granted and revoked within this batch. They are never created, but a
    * crashed process may have created them.
    */
-  readonly brief: ReadonlySet<bigint>;
+  readonly transient: ReadonlySet<bigint>;
   /** Auth changes to make before the transaction. An entry with one gets a batch of its own. */
   readonly auth: readonly AuthEffect[];
   /** Highest source revision that was compacted. */
@@ -53,9 +53,9 @@ export function hasEffects(batch: Batch): boolean {
  * Returns true if the batch may be sent before earlier ones are confirmed: it only writes keys, and
  * needs no lease or auth request.
  */
-export function isPlain(batch: Batch): boolean {
-  const { ops, grants, revokes, brief, auth } = batch;
-  return ops.size > 0 && grants.size + revokes.size + brief.size + auth.length === 0;
+export function isKeysOnly(batch: Batch): boolean {
+  const { ops, grants, revokes, transient, auth } = batch;
+  return ops.size > 0 && grants.size + revokes.size + transient.size + auth.length === 0;
 }
 
 /**
@@ -72,10 +72,10 @@ export function planBatch(
   for (let at = from; at < queue.length; at += 1) {
     const entry = queue[at] as EntryEffects;
     if (builder.entries > 0 && (builder.isClosed || builder.mustPrecede(entry))) break;
-    const mark = builder.entries;
-    if (mark > 0 && builder.wouldExceed(entry, limits)) break;
+    const entriesBefore = builder.entries;
+    if (entriesBefore > 0 && builder.wouldExceed(entry, limits)) break;
     builder.add(entry);
-    if (mark === 0 && builder.exceedsRequest(limits))
+    if (entriesBefore === 0 && builder.exceedsRequest(limits))
       return { oversize: { entry, batch: builder.build() } };
     if (builder.isFull(limits)) break;
   }
@@ -86,7 +86,7 @@ class BatchBuilder {
   readonly ops = new Map<ByteString, KeyOp>();
   readonly #grants = new Map<bigint, number>();
   readonly #revokes = new Set<bigint>();
-  readonly #brief = new Set<bigint>();
+  readonly #transient = new Set<bigint>();
   #auth: AuthEffect[] = [];
   #opBytes = 0;
   #compactRevision: number | undefined;
@@ -114,7 +114,7 @@ class BatchBuilder {
     let ops = this.ops.size;
     for (const effect of effects) {
       if (effect.kind === 'put') bytes += opBytes(effect.key, effect);
-      else if (effect.kind === 'delete') bytes += opBytes(effect.key, deleteOf(effect.was));
+      else if (effect.kind === 'delete') bytes += opBytes(effect.key, deleteOf(effect.expectedLease));
       else if (effect.kind === 'delete-keys') return true;
       else continue;
       ops += 1;
@@ -138,18 +138,18 @@ class BatchBuilder {
           this.#set(effect.key, effect);
           break;
         case 'delete':
-          this.#set(effect.key, deleteOf(effect.was));
+          this.#set(effect.key, deleteOf(effect.expectedLease));
           break;
         case 'delete-keys':
-          for (const key of effect.keys) this.#set(key, deleteOf(effect.was));
+          for (const key of effect.keys) this.#set(key, deleteOf(effect.expectedLease));
           break;
         case 'lease-grant':
           this.#grants.set(effect.id, effect.ttl);
-          this.#brief.delete(effect.id);
+          this.#transient.delete(effect.id);
           break;
         case 'lease-revoke':
           // Granted and revoked within one batch, so the destination never needs it.
-          if (this.#grants.delete(effect.id)) this.#brief.add(effect.id);
+          if (this.#grants.delete(effect.id)) this.#transient.add(effect.id);
           else this.#revokes.add(effect.id);
           break;
         case 'compact':
@@ -175,7 +175,7 @@ class BatchBuilder {
       opBytes: this.#opBytes,
       grants: this.#grants,
       revokes: this.#revokes,
-      brief: this.#brief,
+      transient: this.#transient,
       auth: this.#auth,
       compactRevision: this.#compactRevision,
     };
@@ -183,7 +183,7 @@ class BatchBuilder {
 
   #set(key: ByteString, op: KeyOp): void {
     const before = this.ops.get(key);
-    const merged = before === undefined ? op : inPlaceOf(before, op);
+    const merged = before === undefined ? op : mergeOps(before, op);
     if (before !== undefined) this.#opBytes -= opBytes(key, before);
     this.ops.set(key, merged);
     this.#opBytes += opBytes(key, merged);

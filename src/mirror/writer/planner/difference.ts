@@ -1,9 +1,9 @@
 import type { ByteString } from '../../../base/model/bytes.ts';
 import { deleteOf, type KeyOp } from './key-op.ts';
-import { type HeldKey, type KeyPage, mergePages, PageCursor } from './page-cursor.ts';
+import { type KeyContent, type KeyPage, mergePages, PageCursor } from './page-cursor.ts';
 
 /** One chunk of a difference. `ops` bring the destination up to date through the key `reached`. */
-export interface DifferencePiece {
+export interface DifferenceChunk {
   readonly ops: readonly (readonly [ByteString, KeyOp])[];
   readonly reached: ByteString;
   /** Number of wanted keys that this chunk covers. */
@@ -20,12 +20,12 @@ export interface DifferencePiece {
  *   `expectedLease` in KeyOp
  */
 export async function* difference(
-  held: AsyncIterable<KeyPage>,
+  existing: AsyncIterable<KeyPage>,
   wanted: AsyncIterable<KeyPage>,
   mayDelete: (key: ByteString, lease: bigint) => boolean,
   sharesKeys = false,
-): AsyncGenerator<DifferencePiece> {
-  const before = new PageCursor(held);
+): AsyncGenerator<DifferenceChunk> {
+  const before = new PageCursor(existing);
   const after = new PageCursor(wanted);
   for (;;) {
     await before.fill();
@@ -37,7 +37,7 @@ export async function* difference(
         compared += 1;
         if (current !== undefined && isSame(current, target)) return;
         const put = { kind: 'put', value: target.value, lease: target.lease } as const;
-        ops.push([key, sharesKeys ? { ...put, was: current?.lease ?? 0n } : put]);
+        ops.push([key, sharesKeys ? { ...put, expectedLease: current?.lease ?? 0n } : put]);
       } else if (current !== undefined && mayDelete(key, current.lease)) {
         ops.push([key, deleteOf(sharesKeys ? current.lease : undefined)]);
       }
@@ -47,6 +47,6 @@ export async function* difference(
   }
 }
 
-function isSame(a: HeldKey, b: HeldKey): boolean {
+function isSame(a: KeyContent, b: KeyContent): boolean {
   return a.lease === b.lease && Buffer.compare(a.value, b.value) === 0;
 }

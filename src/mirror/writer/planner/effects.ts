@@ -1,6 +1,6 @@
 import type { Applied, Change, StateReader } from '../../../base/model/changes.ts';
 import type { KeyFilter } from '../../../base/model/key-filter.ts';
-import type { Position, Step } from '../../../base/model/position.ts';
+import type { Position, SourceEntry } from '../../../base/model/position.ts';
 import type { Effect, EntryEffects } from '../types.ts';
 import { renamedAuth, renamedMutation } from './renamed-auth.ts';
 
@@ -16,7 +16,7 @@ export function effectsOf(
   applied: Applied,
   filter: KeyFilter,
   state: Pick<StateReader, 'getLease' | 'revision'>,
-  entry?: Step,
+  entry?: SourceEntry,
 ): EntryEffects {
   let { revision } = state;
   const effects: Effect[] = [];
@@ -58,20 +58,20 @@ function effectOf(
       if (key === undefined) return undefined;
       const { value, lease } = change.record;
       const put = { kind: 'put', key, value, lease: liveLease(lease, state, granted) } as const;
-      return filter.sharesKeys ? { ...put, was: change.previousLease } : put;
+      return filter.sharesKeys ? { ...put, expectedLease: change.previousLease } : put;
     }
     case 'delete': {
       const key = filter.map(change.key);
       if (key === undefined) return undefined;
       return filter.sharesKeys
-        ? { kind: 'delete', key, was: liveLease(change.previousLease, state, granted) }
+        ? { kind: 'delete', key, expectedLease: liveLease(change.previousLease, state, granted) }
         : { kind: 'delete', key };
     }
     case 'delete-keys': {
       const keys = change.keys.map(key => filter.map(key)).filter(key => key !== undefined);
       if (keys.length === 0) return undefined;
       return filter.sharesKeys
-        ? { kind: 'delete-keys', keys, was: liveLease(change.previousLease ?? 0n, state, granted) }
+        ? { kind: 'delete-keys', keys, expectedLease: liveLease(change.previousLease ?? 0n, state, granted) }
         : { kind: 'delete-keys', keys };
     }
     case 'lease-grant':

@@ -15,7 +15,7 @@ import {
   writeValueCompare,
   writeVersionCompare,
 } from '../../../etcd/wire/txn-encode.ts';
-import { leasesOfOurs, opBytes, plainBytes, type TxnOp } from './key-op.ts';
+import { ownedLeases, opBytes, unguardedBytes, type TxnOp } from './key-op.ts';
 
 interface GuardedTxn {
   readonly checkpointKey: ByteString;
@@ -38,9 +38,9 @@ interface GuardedTxn {
  */
 export function encodeTxn(txn: GuardedTxn, limits: TxnLimits): Uint8Array {
   const { checkpointKey, guardVersion, guardValue, fence, checkpoint, ops } = txn;
-  const lists = listsOf(ops, limits.childOps);
+  const lists = groupOps(ops, limits.childOps);
   // Allocate once: growing the buffer would copy the request several times.
-  const writer = new Writer(roomFor(txn, lists));
+  const writer = new Writer(maxRequestSize(txn, lists));
   writeVersionCompare(writer, checkpointKey, guardVersion);
   if (guardValue !== undefined) writeValueCompare(writer, checkpointKey, guardValue);
   if (fence !== undefined) writeCreateCompare(writer, fence.key, fence.createRevision);
@@ -70,15 +70,15 @@ interface OpList {
 /**
  * Distributes the operations over nested transactions. A single list is written without nesting.
  */
-function listsOf(ops: GuardedTxn['ops'], childOps: number): OpList[] {
-  const most = childOps === 0 ? Number.POSITIVE_INFINITY : childOps;
+function groupOps(ops: GuardedTxn['ops'], childOps: number): OpList[] {
+  const maxOps = childOps === 0 ? Number.POSITIVE_INFINITY : childOps;
   const lists: OpList[] = [];
   let count = 0;
   let bytes = 0;
   for (const [key, op] of ops) {
     count += 1;
     bytes += opBytes(key, op);
-    if (count < most) continue;
+    if (count < maxOps) continue;
     lists.push({ ops: count, bytes });
     count = 0;
     bytes = 0;
@@ -88,7 +88,7 @@ function listsOf(ops: GuardedTxn['ops'], childOps: number): OpList[] {
 }
 
 /** An upper bound on the size of the request. */
-function roomFor(txn: GuardedTxn, lists: readonly OpList[]): number {
+function maxRequestSize(txn: GuardedTxn, lists: readonly OpList[]): number {
   const { checkpointKey, checkpoint, guardValue, fence } = txn;
   const keys = 3 * checkpointKey.length + (fence?.key.length ?? 0);
   const envelope = keys + checkpoint.length + (guardValue?.length ?? 0);
@@ -100,8 +100,8 @@ function roomFor(txn: GuardedTxn, lists: readonly OpList[]): number {
 const FIELDS_BYTES = 128;
 
 function writeOp(writer: Writer, key: ByteString, op: TxnOp): void {
-  const leases = leasesOfOurs(op);
-  if (leases !== undefined) writeGuardHead(writer, key, leases, plainBytes(key, op));
+  const leases = ownedLeases(op);
+  if (leases !== undefined) writeGuardHead(writer, key, leases, unguardedBytes(key, op));
   const list = leases === undefined ? SUCCESS : FAILURE;
   if (op.kind === 'put') writePutOp(writer, key, op.value, op.lease, list);
   else if (op.kind === 'delete') writeDeleteOp(writer, key, op.rangeEnd, list);

@@ -38,7 +38,7 @@ export class KeepaliveWheel {
   /**
    * Takes up to `limit` leases that are due at `nowMs`. The caller must reschedule or remove each.
    */
-  due(nowMs: number, limit: number): bigint[] {
+  takeDue(nowMs: number, limit: number): bigint[] {
     const ids: bigint[] = [];
     const current = Math.floor(nowMs / this.#slotMs);
     // One revolution visits every slot, however long the wheel was idle.

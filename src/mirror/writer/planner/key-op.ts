@@ -20,9 +20,9 @@ export type KeyOp =
       readonly kind: 'put';
       readonly value: Uint8Array;
       readonly lease: bigint;
-      readonly was?: bigint;
+      readonly expectedLease?: bigint;
     }
-  | { readonly kind: 'delete'; readonly rangeEnd: ByteString; readonly was?: bigint };
+  | { readonly kind: 'delete'; readonly rangeEnd: ByteString; readonly expectedLease?: bigint };
 
 /**
  * An operation in a transaction: a KeyOp, or `bind`, which changes a key's lease (0 for none) and
@@ -32,8 +32,8 @@ export type TxnOp = KeyOp | { readonly kind: 'bind'; readonly lease: bigint };
 
 const DELETE_KEY: KeyOp = { kind: 'delete', rangeEnd: '' as ByteString };
 
-export function deleteOf(was?: bigint): KeyOp {
-  return was === undefined ? DELETE_KEY : { ...DELETE_KEY, was };
+export function deleteOf(expectedLease?: bigint): KeyOp {
+  return expectedLease === undefined ? DELETE_KEY : { ...DELETE_KEY, expectedLease };
 }
 
 /** Per-operation share of the framing of nested transactions, rounded up. */
@@ -54,28 +54,28 @@ export function opOf(record: KeyRecord | undefined, liveLease: (id: bigint) => b
  * Returns the leases under which the destination's key counts as this pair's, or undefined if the
  * operation is unconditional.
  */
-export function leasesOfOurs(op: TxnOp): readonly bigint[] | undefined {
-  if (op.kind === 'bind' || op.was === undefined) return undefined;
-  if (op.kind === 'delete') return [op.was];
-  return [...new Set([0n, op.was, op.lease])];
+export function ownedLeases(op: TxnOp): readonly bigint[] | undefined {
+  if (op.kind === 'bind' || op.expectedLease === undefined) return undefined;
+  if (op.kind === 'delete') return [op.expectedLease];
+  return [...new Set([0n, op.expectedLease, op.lease])];
 }
 
 /**
  * Merges two operations on one key. The result is the second, with the `expectedLease` of the
  * first.
  */
-export function inPlaceOf(before: KeyOp, op: KeyOp): KeyOp {
-  return before.was === undefined || before.was === op.was ? op : { ...op, was: before.was };
+export function mergeOps(before: KeyOp, op: KeyOp): KeyOp {
+  return before.expectedLease === undefined || before.expectedLease === op.expectedLease ? op : { ...op, expectedLease: before.expectedLease };
 }
 
 export function opBytes(key: ByteString, op: TxnOp): number {
-  const leases = leasesOfOurs(op);
-  const bytes = plainBytes(key, op);
+  const leases = ownedLeases(op);
+  const bytes = unguardedBytes(key, op);
   return leases === undefined ? bytes : guardedOpBytes(key, leases, bytes);
 }
 
 /** Bytes of an operation without the compares that check who owns the key. */
-export function plainBytes(key: ByteString, op: TxnOp): number {
+export function unguardedBytes(key: ByteString, op: TxnOp): number {
   if (op.kind === 'put') return putOpBytes(key, op.value, op.lease);
   return op.kind === 'delete' ? deleteOpBytes(key, op.rangeEnd) : bindOpBytes(key, op.lease);
 }

@@ -2,13 +2,13 @@ import { SyncerError } from '../../../base/errors/errors.ts';
 import type { ByteString } from '../../../base/model/bytes.ts';
 
 /** The parts of a key that are replicated: its value and its lease (0n for none). */
-export interface HeldKey {
+export interface KeyContent {
   readonly value: Uint8Array;
   readonly lease: bigint;
 }
 
 /** Destination keys in ascending order, with their contents. */
-export type KeyPage = readonly (readonly [ByteString, HeldKey])[];
+export type KeyPage = readonly (readonly [ByteString, KeyContent])[];
 
 /** Iterates over paged keys, holding one page in memory. */
 export class PageCursor {
@@ -69,7 +69,7 @@ export class PageCursor {
 export function mergePages(
   left: PageCursor,
   right: PageCursor,
-  visit: (key: ByteString, left: HeldKey | undefined, right: HeldKey | undefined) => void,
+  visit: (key: ByteString, left: KeyContent | undefined, right: KeyContent | undefined) => void,
 ): ByteString | undefined {
   let reached: ByteString | undefined;
   while (left.isFilled && right.isFilled) {

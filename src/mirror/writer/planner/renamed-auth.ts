@@ -34,7 +34,7 @@ export function renamedMutation(
   if (range === undefined) return undefined;
   // Several source permissions may map to one at the destination, which stays until the last of
   // them is revoked.
-  const permission = after.roles.get(name)?.permissions.find(held => isSameRange(held, range));
+  const permission = after.roles.get(name)?.permissions.find(existing => isSameRange(existing, range));
   return permission === undefined
     ? { kind: 'role-revoke-permission', name, ...range }
     : { kind: 'role-grant-permission', name, permission };
@@ -49,10 +49,10 @@ function renamedPermissions(permissions: readonly Permission[], filter: KeyFilte
   for (const { permType, key, rangeEnd } of permissions) {
     const range = filter.mapRange(key, rangeEnd);
     if (range === undefined) continue;
-    const at = renamed.findIndex(held => isSameRange(held, range));
-    const held = renamed[at];
-    if (held === undefined) renamed.push({ permType, ...range });
-    else if (held.permType !== permType) renamed[at] = { permType: READWRITE, ...range };
+    const at = renamed.findIndex(existing => isSameRange(existing, range));
+    const existing = renamed[at];
+    if (existing === undefined) renamed.push({ permType, ...range });
+    else if (existing.permType !== permType) renamed[at] = { permType: READWRITE, ...range };
   }
   return renamed;
 }

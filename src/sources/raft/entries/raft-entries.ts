@@ -3,39 +3,39 @@ import type { SourceProfile } from '../../../apply/types.ts';
 import { SyncerError } from '../../../base/errors/errors.ts';
 import type { Applied } from '../../../base/model/changes.ts';
 import type { Entry } from '../../../etcd/wire/types.ts';
-import type { Steps } from '../../../mirror/source/stream.ts';
+import type { SourceEntries } from '../../../mirror/source/stream.ts';
 import type { SegmentedLog } from '../../../storage/log/segmented-log.ts';
-import { ManyKeys } from '../../../storage/state/live-ahead.ts';
+import { TooManyKeys } from '../../../storage/state/live-ahead.ts';
 import type { State } from '../../../storage/state/state.ts';
 import { ReadAhead } from './read-ahead.ts';
-import type { Settler } from './settler.ts';
+import type { AmbiguityResolver } from './settler.ts';
 
 const READ_BYTES = 256 * 1024;
 
-export interface RaftStepsOptions {
+export interface RaftEntriesOptions {
   readonly log: SegmentedLog;
   /** The state just before the entry being decided. */
   readonly state: State;
   /** Returns the profile that the source's members applied the next entry with. */
   readonly profile: () => SourceProfile;
-  readonly settler: Settler;
+  readonly resolver: AmbiguityResolver;
 }
 
 /**
  * Reads committed entries from the raft log and works out the effect that each had at the source.
  */
-export class RaftSteps implements Steps<Entry> {
-  readonly #options: RaftStepsOptions;
-  readonly #entries: ReadAhead;
+export class RaftEntries implements SourceEntries<Entry> {
+  readonly #options: RaftEntriesOptions;
+  readonly #reader: ReadAhead;
 
-  constructor(options: RaftStepsOptions) {
+  constructor(options: RaftEntriesOptions) {
     this.#options = options;
-    this.#entries = new ReadAhead(options.log, READ_BYTES);
+    this.#reader = new ReadAhead(options.log, READ_BYTES);
   }
 
   async read(from: number, to: number): Promise<readonly Entry[]> {
     const { base } = this.#options.log;
-    if (from > base.index) return await this.#entries.read(from, to);
+    if (from > base.index) return await this.#reader.read(from, to);
     const text = `the local state is at entry ${from - 1}, but the local log starts after entry ${base.index}`;
     throw new SyncerError('STATE_BEHIND_CHECKPOINT', text);
   }
@@ -44,17 +44,17 @@ export class RaftSteps implements Steps<Entry> {
    * Synchronous unless the entry needs many keys read, or is ambiguous and goes to the resolver.
    */
   decide(entry: Entry): Applied | Promise<Applied> {
-    const { state, profile, settler } = this.#options;
-    const applying = applyInTurns(entry, state, settler.profileOf(entry, profile()));
-    return applying instanceof Promise
-      ? applying.then(applied => this.#settled(entry, applied))
-      : this.#settled(entry, applying);
+    const { state, profile, resolver } = this.#options;
+    const result = applyInTurns(entry, state, resolver.profileOf(entry, profile()));
+    return result instanceof Promise
+      ? result.then(applied => this.#settleIfAmbiguous(entry, applied))
+      : this.#settleIfAmbiguous(entry, result);
   }
 
-  #settled(entry: Entry, applied: Applied): Applied | Promise<Applied> {
+  #settleIfAmbiguous(entry: Entry, applied: Applied): Applied | Promise<Applied> {
     if (applied.outcome.kind !== 'ambiguous') return applied;
-    const { state, settler } = this.#options;
-    return settler.settle(entry, applied, state, state.durable.index);
+    const { state, resolver } = this.#options;
+    return resolver.settle(entry, applied, state, state.durable.index);
   }
 }
 
@@ -72,7 +72,7 @@ export function applyInTurns(
   try {
     return applyEntry(entry, state, profile);
   } catch (error) {
-    if (!(error instanceof ManyKeys)) throw error;
+    if (!(error instanceof TooManyKeys)) throw error;
     return state.readAhead(error).then(() => applyInTurns(entry, state, profile));
   }
 }

@@ -8,13 +8,13 @@ import type { SegmentedLog } from '../../../storage/log/segmented-log.ts';
  */
 export class ReadAhead {
   readonly #log: Pick<SegmentedLog, 'read'>;
-  readonly #pieceBytes: number;
-  #ahead: { readonly from: number; readonly piece: Promise<Entry[] | undefined> } | undefined;
+  readonly #batchBytes: number;
+  #prefetch: { readonly from: number; readonly batch: Promise<Entry[] | undefined> } | undefined;
 
   /** @param batchBytes approximate size of each read */
-  constructor(log: Pick<SegmentedLog, 'read'>, pieceBytes: number) {
+  constructor(log: Pick<SegmentedLog, 'read'>, batchBytes: number) {
     this.#log = log;
-    this.#pieceBytes = pieceBytes;
+    this.#batchBytes = batchBytes;
   }
 
   /**
@@ -22,22 +22,22 @@ export class ReadAhead {
    * committed.
    */
   async read(from: number, to: number): Promise<Entry[]> {
-    const ahead = this.#ahead;
-    this.#ahead = undefined;
-    const piece = ahead?.from === from ? await ahead.piece : undefined;
-    const whole = piece ?? (await this.#readPiece(from, to));
-    const isPast = (whole.at(-1)?.index ?? 0) > to;
-    const entries = isPast ? whole.filter(({ index }) => index <= to) : whole;
+    const prefetch = this.#prefetch;
+    this.#prefetch = undefined;
+    const batch = prefetch?.from === from ? await prefetch.batch : undefined;
+    const fetched = batch ?? (await this.#readBatch(from, to));
+    const exceedsRange = (fetched.at(-1)?.index ?? 0) > to;
+    const entries = exceedsRange ? fetched.filter(({ index }) => index <= to) : fetched;
     const next = from + entries.length;
     if (next <= to) {
       // A failed prefetch is ignored. The next call repeats the read and gets the error then.
-      this.#ahead = { from: next, piece: this.#readPiece(next, to).catch(() => undefined) };
+      this.#prefetch = { from: next, batch: this.#readBatch(next, to).catch(() => undefined) };
     }
     return entries;
   }
 
-  async #readPiece(from: number, to: number): Promise<Entry[]> {
-    const entries = await this.#log.read(from, to, this.#pieceBytes);
+  async #readBatch(from: number, to: number): Promise<Entry[]> {
+    const entries = await this.#log.read(from, to, this.#batchBytes);
     const gap = entries.findIndex(({ index }, i) => index !== from + i);
     if (gap < 0) return entries;
     const text = `the log returned entry ${entries[gap]?.index} instead of ${from + gap}`;

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Observed } from '../../../apply/settle.ts';
+import type { ObservedRecords } from '../../../apply/settle.ts';
 import { SyncerError } from '../../../base/errors/errors.ts';
 import { type ByteString, EMPTY_BYTES } from '../../../base/model/bytes.ts';
 import type { KeyRecord } from '../../../base/model/changes.ts';
@@ -9,7 +9,7 @@ import { toBigInt, toNumber } from '../../../etcd/client/int64.ts';
 
 const POLL_MS = 20;
 /** How long to wait for a member that has not applied the entry yet. */
-const BEHIND_MS = 5_000;
+const APPLY_TIMEOUT_MS = 5_000;
 
 /**
  * Client for the member named by --reference-member, whose result wins when members may have
@@ -23,8 +23,8 @@ export class ReferenceMember {
   }
 
   /** Waits until the member has applied the entry. Throws SOURCE_REFUSED on timeout. */
-  async hasApplied(index: number): Promise<void> {
-    const deadline = performance.now() + BEHIND_MS;
+  async waitForApplied(index: number): Promise<void> {
+    const deadline = performance.now() + APPLY_TIMEOUT_MS;
     for (;;) {
       const applied = toNumber((await this.#client.status()).raftAppliedIndex);
       if (applied >= index) return;
@@ -38,9 +38,9 @@ export class ReferenceMember {
   /**
    * Reads the keys at a revision. The reads are serializable, so they reflect this member alone.
    */
-  async at(revision: number, keys: readonly ByteString[]): Promise<Observed> {
+  async readAt(revision: number, keys: readonly ByteString[]): Promise<ObservedRecords> {
     try {
-      const records = await Promise.all(keys.map(key => this.#record(key, revision)));
+      const records = await Promise.all(keys.map(key => this.#readKey(key, revision)));
       return new Map(keys.map((key, i) => [key, records[i]]));
     } catch (error) {
       if (isEtcdError(error, 'required revision is a future revision')) return 'future';
@@ -48,7 +48,7 @@ export class ReferenceMember {
     }
   }
 
-  async #record(key: ByteString, revision: number): Promise<KeyRecord | undefined> {
+  async #readKey(key: ByteString, revision: number): Promise<KeyRecord | undefined> {
     const { kvs } = await this.#client.range({
       key: Buffer.from(key, 'latin1'),
       revision,

@@ -1,5 +1,5 @@
-import { onlyReading } from '../../../apply/semantics.ts';
-import { agreesBefore, keysToAsk, readingOf } from '../../../apply/settle.ts';
+import { restrictToReading } from '../../../apply/semantics.ts';
+import { matchesPriorState, keysToCompare, findMatchingReading } from '../../../apply/settle.ts';
 import type { SourceProfile } from '../../../apply/types.ts';
 import { errorText, toSyncerError } from '../../../base/errors/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
@@ -19,9 +19,9 @@ const PAUSE_MS = 30_000;
  * Maximum length of an entry's description in a log line. An entry may hold thousands of
  * operations.
  */
-const MAX_TEXT = 2_000;
+const MAX_DESCRIPTION_LENGTH = 2_000;
 
-interface SettlerOptions {
+interface AmbiguityResolverOptions {
   /** undefined without --reference-member. */
   readonly reference: ReferenceMember | undefined;
   readonly settled: SettledReadings;
@@ -33,11 +33,11 @@ interface SettlerOptions {
  * applied them differently. The reference member's reading wins. If it cannot be determined, the
  * entry is reported and keeps its default reading.
  */
-export class Settler {
-  readonly #options: SettlerOptions;
+export class AmbiguityResolver {
+  readonly #options: AmbiguityResolverOptions;
   #pausedUntilMs = 0;
 
-  constructor(options: SettlerOptions) {
+  constructor(options: AmbiguityResolverOptions) {
     this.#options = options;
   }
 
@@ -47,8 +47,8 @@ export class Settler {
    * now. Otherwise returns `profile`.
    */
   profileOf({ index, term }: Entry, profile: SourceProfile): SourceProfile {
-    const reading = this.#options.settled.of(index, term);
-    return reading === undefined ? profile : onlyReading(reading, profile);
+    const reading = this.#options.settled.get(index, term);
+    return reading === undefined ? profile : restrictToReading(reading, profile);
   }
 
   /**
@@ -65,29 +65,29 @@ export class Settler {
     durable: number,
   ): Promise<Applied> {
     const { reference, settled, logger } = this.#options;
-    const answer = await this.#ask(entry, applied, before);
+    const answer = await this.#queryReference(entry, applied, before);
     const { index, term } = entry;
-    const facts = { index, term, entry: describeEntry(entry).slice(0, MAX_TEXT) };
+    const logFields = { index, term, entry: describeEntry(entry).slice(0, MAX_DESCRIPTION_LENGTH) };
     if (typeof answer === 'string') {
-      this.#report(facts, applied, answer);
+      this.#report(logFields, applied, answer);
       const taken = applied.alternatives?.[0];
       if (reference !== undefined && taken !== undefined) {
-        await settled.keep({ index, term, reading: taken.reading }, durable);
+        await settled.add({ index, term, reading: taken.reading }, durable);
       }
       return applied;
     }
     const { reading } = answer;
-    await settled.keep({ index, term, reading }, durable);
-    logger.info({ ...facts, reading }, 'settled an ambiguous entry using the reference member');
+    await settled.add({ index, term, reading }, durable);
+    logger.info({ ...logFields, reading }, 'settled an ambiguous entry using the reference member');
     return answer.applied;
   }
 
-  #report(facts: object, { outcome }: Applied, why: string): void {
+  #report(logFields: object, { outcome }: Applied, reason: string): void {
     if (outcome.kind !== 'ambiguous') return;
     const { readings, taken } = outcome;
-    const reference = why === '' ? {} : { reference: why };
+    const reference = reason === '' ? {} : { reference: reason };
     this.#options.logger.warn(
-      { code: 'ENTRY_AMBIGUOUS', ...facts, readings, taken, ...reference },
+      { code: 'ENTRY_AMBIGUOUS', ...logFields, readings, taken, ...reference },
       'source members may have applied an entry differently',
     );
   }
@@ -96,19 +96,19 @@ export class Settler {
    * Returns the reference member's reading, or the reason why there is none. The reason is '' if no
    * reference member is configured.
    */
-  async #ask(entry: Entry, applied: Applied, before: StateReader): Promise<Alternative | string> {
+  async #queryReference(entry: Entry, applied: Applied, before: StateReader): Promise<Alternative | string> {
     const { reference } = this.#options;
     if (reference === undefined) return '';
-    const keys = keysToAsk(applied);
+    const keys = keysToCompare(applied);
     if (keys.length === 0) return 'the entry changes no keys under any reading';
     if (performance.now() < this.#pausedUntilMs) return 'not queried, because a recent request failed';
     try {
-      await reference.hasApplied(entry.index);
+      await reference.waitForApplied(entry.index);
       const { revision } = before;
-      if (!agreesBefore(await reference.at(revision, keys), before)) {
+      if (!matchesPriorState(await reference.readAt(revision, keys), before)) {
         return `its keys at revision ${revision} differ from the local state, so it diverged before this entry`;
       }
-      const found = readingOf(applied, await reference.at(revision + 1, keys), before);
+      const found = findMatchingReading(applied, await reference.readAt(revision + 1, keys), before);
       return found ?? 'its keys do not identify a reading';
     } catch (error) {
       // A compaction error shows that the member is up, and it may still have the next entry's

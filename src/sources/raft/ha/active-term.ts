@@ -8,35 +8,35 @@ import type { Term } from '../../../mirror/source/driver.ts';
 import { identityOf } from '../../../storage/data-dir/identity.ts';
 import { closeStorage, type Storage } from '../../../storage/data-dir/storage.ts';
 import type { SegmentedLog } from '../../../storage/log/segmented-log.ts';
-import type { Seat } from '../learner-member.ts';
-import { promotedSeat } from '../learner-promoted.ts';
+import type { LearnerMembership } from '../learner-member.ts';
+import { promotedLearnerError } from '../learner-promoted.ts';
 import type { SourceAccess } from '../source-access.ts';
-import { handOverSeat, noteCaughtUp, noteSeatPromoted, takeReplicaSeat } from './shared-learner.ts';
+import { handOverLearner, recordCaughtUp, recordLearnerPromoted, acquireSharedLearner } from './shared-learner.ts';
 
-interface SharedSeatOptions {
+interface AcquireOptions {
   readonly source: SourceAccess;
   readonly storage: Storage;
   /**
    * A learner that cannot be resumed, because the leader expects it to have entries that the local
    * log lacks.
    */
-  readonly lostSeat: bigint | undefined;
+  readonly lostLearnerId: bigint | undefined;
   /**
    * True if a promotion is waiting for the learner. Without one, the promotion would treat the
    * source as dead.
    */
-  readonly isHurried: boolean;
+  readonly isUrgent: boolean;
   readonly signal: AbortSignal;
   readonly onRetry: (error: SyncerError) => void;
   /**
    * Called before a new learner is added to the source. Rejects if replication could not start
    * anyway.
    */
-  readonly ready: (clusterId: bigint) => Promise<void>;
+  readonly checkReady: (clusterId: bigint) => Promise<void>;
 }
 
 /** Manages the learner that all --ha instances share, for one term as the active instance. */
-export class SeatLead {
+export class SharedLearnerTerm {
   readonly leadership: Leadership;
   readonly signal: AbortSignal;
   readonly clusterId: bigint;
@@ -49,7 +49,7 @@ export class SeatLead {
   constructor(context: Context, options: Term<Storage>) {
     this.#context = context;
     this.#options = options;
-    this.#storage = options.has;
+    this.#storage = options.data;
     this.leadership = options.leadership;
     this.signal = options.signal;
     this.clusterId = options.clusterId;
@@ -66,8 +66,8 @@ export class SeatLead {
   }
 
   /** Returns true if this long without contact means that the instance has lost the source. */
-  isDeaf(silentMs: number | undefined): boolean {
-    return this.#options.instance.isDeaf(silentMs);
+  hasLostSource(silentMs: number | undefined): boolean {
+    return this.#options.instance.hasLostSource(silentMs);
   }
 
   /**
@@ -85,7 +85,7 @@ export class SeatLead {
   }
 
   /** Resumes or replaces the shared learner, retrying while the source is unreachable. */
-  async takeSeat({ source, storage, ...given }: SharedSeatOptions): Promise<Seat> {
+  async acquire({ source, storage, ...options }: AcquireOptions): Promise<LearnerMembership> {
     const { config, logger } = this.#context;
     const { clusterId } = this;
     const { client } = source;
@@ -99,11 +99,11 @@ export class SeatLead {
     let hasWaited = false;
     const onWait = (delayMs: number): void => {
       hasWaited = true;
-      this.#options.seatDueIn(delayMs);
+      this.#options.learnerDueIn(delayMs);
     };
     const attempt = () =>
-      takeReplicaSeat({
-        ...this.#record,
+      acquireSharedLearner({
+        ...this.#recordOptions,
         http: source.http,
         source: client,
         sourcePeers: config.sourcePeers,
@@ -112,32 +112,32 @@ export class SeatLead {
         advertiseUrls: advertiseUrls(config),
         name: config.name,
         logger,
-        holds: (index, term) => index <= log.base.index || log.termAt(index) === term,
-        lostSeat: given.lostSeat,
-        isHurried: given.isHurried || hasWaited,
+        hasEntry: (index, term) => index <= log.base.index || log.termAt(index) === term,
+        lostLearnerId: options.lostLearnerId,
+        isUrgent: options.isUrgent || hasWaited,
         onWait,
-        beforeAdding: given.ready,
-        explainPromoted: memberId => promotedSeat(config, client, memberId),
-        signal: given.signal,
+        beforeAdding: options.checkReady,
+        explainPromoted: memberId => promotedLearnerError(config, client, memberId),
+        signal: options.signal,
       });
-    const seat = await retry(attempt, {
+    const membership = await retry(attempt, {
       logger,
-      signal: given.signal,
+      signal: options.signal,
       what: 'acquire the shared learner',
       maxDelayMs: 2_000,
-      onRetry: given.onRetry,
+      onRetry: options.onRetry,
     });
-    this.#options.seatDueIn(0);
-    if (seat.handOver !== undefined) await adopt(log, seat.handOver);
-    await config.dataDir.identity.write(identityOf(seat));
-    return seat;
+    this.#options.learnerDueIn(0);
+    if (membership.handOver !== undefined) await adoptHardState(log, membership.handOver);
+    await config.dataDir.identity.write(identityOf(membership));
+    return membership;
   }
 
   /**
    * Records that the learner was promoted to voter, so that no instance adds another automatically.
    */
-  async notePromoted(memberId: bigint): Promise<void> {
-    await noteSeatPromoted(this.#record, memberId);
+  async recordPromoted(memberId: bigint): Promise<void> {
+    await recordLearnerPromoted(this.#recordOptions, memberId);
   }
 
   /** Records that the learner has caught up, which resets the backoff for adding the next one. */
@@ -145,7 +145,7 @@ export class SeatLead {
     const { logger } = this.#context;
     const signal = AbortSignal.any([this.signal, this.#handedOver.signal]);
     const what = 'record that the learner caught up';
-    retry(() => noteCaughtUp(this.#record), { logger, signal, what }).catch((error: unknown) => {
+    retry(() => recordCaughtUp(this.#recordOptions), { logger, signal, what }).catch((error: unknown) => {
       if (!signal.aborted) logger.info({ reason: errorText(error) }, `could not ${what}`);
     });
   }
@@ -154,25 +154,25 @@ export class SeatLead {
    * Hands the learner over to the next active instance. Call once acknowledgements have stopped and
    * the log is durable. If this fails, the next instance just adds a new learner.
    */
-  async handOver(seat: Seat, { log }: Storage): Promise<void> {
+  async handOver(membership: LearnerMembership, { log }: Storage): Promise<void> {
     const { logger } = this.#context;
     this.#handedOver.abort();
     const { term, vote } = log.hardState;
-    const left = { index: log.lastIndex, term: log.lastTerm, hardTerm: term, vote };
+    const position = { index: log.lastIndex, term: log.lastTerm, hardTerm: term, vote };
     try {
-      await handOverSeat(this.#record, seat.memberId, left);
+      await handOverLearner(this.#recordOptions, membership.memberId, position);
     } catch (error) {
       logger.info({ reason: errorText(error) }, 'could not hand over the learner');
     }
   }
 
-  get #record() {
+  get #recordOptions() {
     const { client, leadership, instance } = this.#options;
     return {
       client,
       leadership,
       recordKey: instance.recordKey,
-      replicaId: instance.self.id,
+      instanceId: instance.self.id,
     };
   }
 }
@@ -181,7 +181,7 @@ export class SeatLead {
  * Adopts the previous instance's term and vote: a vote binds the member, whichever instance runs
  * it.
  */
-async function adopt(log: SegmentedLog, { hardTerm, vote }: HandOver): Promise<void> {
+async function adoptHardState(log: SegmentedLog, { hardTerm, vote }: HandOver): Promise<void> {
   const { hardState } = log;
   if (hardTerm < hardState.term) return;
   log.setHardState({ ...hardState, term: hardTerm, vote });

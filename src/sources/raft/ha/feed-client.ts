@@ -1,9 +1,9 @@
 import { mkdir, open } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ERROR_CODES, type ErrorCode, isOfSource } from '../../../base/errors/error-codes.ts';
+import { ERROR_CODES, type ErrorCode, isAboutSource } from '../../../base/errors/error-codes.ts';
 import { errorText, SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
 import type { RunningSyncer } from '../../../server/admin-client.ts';
-import { broken, FeedDecoder } from './feed-frames.ts';
+import { corruptFeed, FeedDecoder } from './feed-frames.ts';
 import { LOG_PATH, STATE_PATH } from './log-feed.ts';
 
 /**
@@ -23,16 +23,16 @@ const FLUSH_BYTES = 16 * 1024 ** 2;
  * STANDBY_COLD. The stream throws STATUS_UNREACHABLE if it is interrupted.
  */
 export async function openLog(
-  writer: RunningSyncer,
+  active: RunningSyncer,
   from: { readonly index: number; readonly term: number },
   timeoutMs: number,
   signal: AbortSignal,
 ): Promise<AsyncIterable<Buffer>> {
   const path = `${LOG_PATH}?from=${from.index}&term=${from.term}`;
   const stream = await withoutFatalErrors("the active instance's log", () =>
-    writer.stream({ path, asOperator: true, timeoutMs, signal }),
+    active.stream({ path, asOperator: true, timeoutMs, signal }),
   );
-  return chunksOf(stream, writer.url);
+  return chunksOf(stream, active.url);
 }
 
 /**
@@ -40,18 +40,18 @@ export async function openLog(
  * become STANDBY_COLD. Throws STATUS_UNREACHABLE if the stream is interrupted.
  */
 export async function receiveState(
-  writer: RunningSyncer,
+  active: RunningSyncer,
   dir: string,
   signal: AbortSignal,
 ): Promise<void> {
   await withoutFatalErrors(`a copy of the active instance's state into ${dir}`, async () => {
-    const stream = await writer.stream({
+    const stream = await active.stream({
       path: STATE_PATH,
       asOperator: true,
       timeoutMs: COPY_TIMEOUT_MS,
       signal,
     });
-    await writeParts(chunksOf(stream, writer.url), dir);
+    await writeParts(chunksOf(stream, active.url), dir);
   });
 }
 
@@ -59,9 +59,9 @@ export async function receiveState(
  * Runs `load`, converting fatal errors to STANDBY_COLD. An error at the active instance, or a lack
  * of disk space for its state, must not stop a passive instance, which can still take over.
  */
-export async function withoutFatalErrors<T>(what: string, take: () => Promise<T>): Promise<T> {
+export async function withoutFatalErrors<T>(what: string, load: () => Promise<T>): Promise<T> {
   try {
-    return await take();
+    return await load();
   } catch (error) {
     const { code, message } = toSyncerError(error);
     if (!isFatal(code)) throw error;
@@ -76,7 +76,7 @@ export async function withoutFatalErrors<T>(what: string, take: () => Promise<T>
  */
 export function isFatal(code: ErrorCode): boolean {
   const { about, effect } = ERROR_CODES[code];
-  return effect === 'stops' && (about === 'local' || isOfSource(code));
+  return effect === 'stops' && (about === 'local' || isAboutSource(code));
 }
 
 async function* chunksOf(stream: AsyncIterable<unknown>, url: string): AsyncGenerator<Buffer> {
@@ -92,7 +92,7 @@ async function writeParts(stream: AsyncIterable<Buffer>, dir: string): Promise<v
   await mkdir(dir, { mode: 0o700 });
   const file = await open(join(dir, 'data.mdb'), 'w', 0o600);
   const decoder = new FeedDecoder();
-  let isWhole = false;
+  let isComplete = false;
   let unflushed = 0;
   try {
     for await (const chunk of stream) {
@@ -100,8 +100,8 @@ async function writeParts(stream: AsyncIterable<Buffer>, dir: string): Promise<v
         if (frame.kind === 'part') {
           await file.writeFile(frame.bytes);
           unflushed += frame.bytes.length;
-        } else if (frame.kind === 'end') isWhole = true;
-        else throw broken(`unexpected ${frame.kind} frame in a state copy`);
+        } else if (frame.kind === 'end') isComplete = true;
+        else throw corruptFeed(`unexpected ${frame.kind} frame in a state copy`);
       }
       if (unflushed < FLUSH_BYTES) continue;
       await file.datasync();
@@ -111,5 +111,5 @@ async function writeParts(stream: AsyncIterable<Buffer>, dir: string): Promise<v
   } finally {
     await file.close();
   }
-  if (!isWhole) throw broken('truncated state copy');
+  if (!isComplete) throw corruptFeed('truncated state copy');
 }

@@ -67,7 +67,7 @@ export function entriesFrame(entries: readonly Entry[]): Buffer {
     frame.set(data, at + ENTRY_HEADER_BYTES);
     at += ENTRY_HEADER_BYTES + data.length;
   }
-  return seal(frame, FrameType.Entries);
+  return writeFrameHeader(frame, FrameType.Entries);
 }
 
 export function positionsFrame(positions: FeedPositions): Buffer {
@@ -85,10 +85,10 @@ export function endFrame(): Buffer {
 function frameOf(type: number, payload: Buffer): Buffer {
   const frame = Buffer.allocUnsafe(HEADER_BYTES + payload.length);
   payload.copy(frame, HEADER_BYTES);
-  return seal(frame, type);
+  return writeFrameHeader(frame, type);
 }
 
-function seal(frame: Buffer, type: number): Buffer {
+function writeFrameHeader(frame: Buffer, type: number): Buffer {
   frame.writeUInt32BE(frame.length - HEADER_BYTES, 0);
   frame.writeUInt8(type, 8);
   frame.writeUInt32BE(crc32(frame.subarray(8)), 4);
@@ -112,9 +112,9 @@ export class FeedDecoder {
     this.#bytes += chunk.length;
     const frames: FeedFrame[] = [];
     while (this.#bytes >= this.#needed) {
-      const bytes = this.#gathered();
+      const bytes = this.#joinChunks();
       const length = bytes.readUInt32BE(0);
-      if (length > MAX_PAYLOAD_BYTES) throw broken(`oversized frame of ${length} bytes`);
+      if (length > MAX_PAYLOAD_BYTES) throw corruptFeed(`oversized frame of ${length} bytes`);
       this.#needed = HEADER_BYTES + length;
       if (bytes.length < this.#needed) break;
       frames.push(decode(bytes.subarray(0, this.#needed)));
@@ -125,7 +125,7 @@ export class FeedDecoder {
     return frames;
   }
 
-  #gathered(): Buffer {
+  #joinChunks(): Buffer {
     const [first] = this.#chunks;
     const bytes =
       this.#chunks.length === 1 && first !== undefined ? first : Buffer.concat(this.#chunks);
@@ -135,7 +135,7 @@ export class FeedDecoder {
 }
 
 function decode(frame: Buffer): FeedFrame {
-  if (crc32(frame.subarray(8)) !== frame.readUInt32BE(4)) throw broken('checksum mismatch');
+  if (crc32(frame.subarray(8)) !== frame.readUInt32BE(4)) throw corruptFeed('checksum mismatch');
   const payload = frame.subarray(HEADER_BYTES);
   switch (frame.readUInt8(8)) {
     case FrameType.Entries:
@@ -147,16 +147,16 @@ function decode(frame: Buffer): FeedFrame {
     case FrameType.End:
       return { kind: 'end' };
     default:
-      throw broken(`unknown frame type ${frame.readUInt8(8)}`);
+      throw corruptFeed(`unknown frame type ${frame.readUInt8(8)}`);
   }
 }
 
 function decodeEntries(payload: Buffer): Entry[] {
   const entries: Entry[] = [];
   for (let at = 0; at < payload.length; ) {
-    if (payload.length - at < ENTRY_HEADER_BYTES) throw broken('truncated entry');
+    if (payload.length - at < ENTRY_HEADER_BYTES) throw corruptFeed('truncated entry');
     const end = at + ENTRY_HEADER_BYTES + payload.readUInt32BE(at + 13);
-    if (end > payload.length) throw broken('truncated entry');
+    if (end > payload.length) throw corruptFeed('truncated entry');
     entries.push({
       type: payload.readUInt8(at + 12),
       term: uint48At(payload, at + 6),
@@ -173,20 +173,20 @@ function decodePositions(payload: Buffer): FeedPositions {
   try {
     json = JSON.parse(payload.toString('utf8'));
   } catch {
-    throw broken('positions frame is not valid JSON');
+    throw corruptFeed('positions frame is not valid JSON');
   }
   const fields = (typeof json === 'object' && json !== null ? json : {}) as FeedPositions;
   const { commit, confirmed, checkpoint, term, voters, versions } = fields;
   const numbers = [commit, confirmed, checkpoint, term, voters];
   if (!numbers.every(value => Number.isSafeInteger(value) && value >= 0)) {
-    throw broken('positions frame has a missing or invalid number');
+    throw corruptFeed('positions frame has a missing or invalid number');
   }
   if (!Array.isArray(versions) || !versions.every(version => typeof version === 'string')) {
-    throw broken('positions frame has no valid list of versions');
+    throw corruptFeed('positions frame has no valid list of versions');
   }
   return fields;
 }
 
-export function broken(what: string): SyncerError {
+export function corruptFeed(what: string): SyncerError {
   return new SyncerError('STANDBY_STREAM', `corrupt stream from the active instance: ${what}`);
 }

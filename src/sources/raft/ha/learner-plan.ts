@@ -1,26 +1,26 @@
 import { SyncerError } from '../../../base/errors/errors.ts';
 import type { Member } from '../../../base/model/changes.ts';
-import type { SeatRecord } from '../../../mirror/ha/learner-record.ts';
+import type { LearnerRecord } from '../../../mirror/ha/learner-record.ts';
 import { hasUrl } from '../source-members.ts';
 
 /** What a newly active instance needs to know to choose its learner. */
-export interface SeatFacts {
-  readonly record: SeatRecord | undefined;
+export interface LearnerFacts {
+  readonly record: LearnerRecord | undefined;
   /** All members of the source. */
   readonly members: readonly Member[];
-  readonly replicaId: string;
+  readonly instanceId: string;
   /** This instance's peer URLs. */
   readonly peerUrls: readonly string[];
   /** Returns true if the local log contains this entry. */
-  readonly holds: (index: number, term: number) => boolean;
+  readonly hasEntry: (index: number, term: number) => boolean;
   /**
    * A learner that cannot be resumed, because the leader expects it to have entries that the local
    * log lacks.
    */
-  readonly lostSeat: bigint | undefined;
+  readonly lostLearnerId: bigint | undefined;
 }
 
-interface SeatPlan {
+interface LearnerPlan {
   /** The learner to resume, or undefined to add a new one. */
   readonly keep: bigint | undefined;
   /** Learners left behind by instances of this pair. */
@@ -49,45 +49,45 @@ const MAX_DELAY_MS = 60_000;
  * Throws SEAT_PROMOTED if another instance's learner is now a voter: removing a voter is the
  * operator's decision.
  */
-export function planSeat(facts: SeatFacts): SeatPlan {
+export function planLearner(facts: LearnerFacts): LearnerPlan {
   const { record, members, peerUrls } = facts;
-  const known = [...(record?.peerUrls ?? []), ...peerUrls];
-  const ours = members.filter(
-    member => member.peerUrls.length > 0 && member.peerUrls.every(url => hasUrl(known, url)),
+  const pairUrls = [...(record?.peerUrls ?? []), ...peerUrls];
+  const pairMembers = members.filter(
+    member => member.peerUrls.length > 0 && member.peerUrls.every(url => hasUrl(pairUrls, url)),
   );
-  for (const member of ours) refuseServer(member);
-  const keep = ours.find(
-    member => member.peerUrls.every(url => hasUrl(peerUrls, url)) && mayGoOn(member.id, facts),
+  for (const member of pairMembers) refuseEtcdServer(member);
+  const keep = pairMembers.find(
+    member => member.peerUrls.every(url => hasUrl(peerUrls, url)) && canResume(member.id, facts),
   );
-  const others = ours.filter(member => member.id !== keep?.id);
+  const others = pairMembers.filter(member => member.id !== keep?.id);
   const voter = others.find(member => !member.isLearner);
   if (voter !== undefined) {
     const id = voter.id.toString(16);
     const command = `etcdctl member remove ${id}`;
     // A source that had one member cannot commit anything without its second voter, not even that
     // voter's removal.
-    const start = `restart the instance at ${voter.peerUrls.join(', ')} with its data directory`;
-    const text = `learner ${id} of another instance was promoted to voter, and no process is voting for it: ${start}; or, if the source has a leader, run: ${command}`;
+    const restartAdvice = `restart the instance at ${voter.peerUrls.join(', ')} with its data directory`;
+    const text = `learner ${id} of another instance was promoted to voter, and no process is voting for it: ${restartAdvice}; or, if the source has a leader, run: ${command}`;
     throw new SyncerError('SEAT_PROMOTED', text, { command });
   }
-  const fruitless = keep === undefined ? (record?.fruitless ?? 0) : 0;
+  const failedAttempts = keep === undefined ? (record?.fruitless ?? 0) : 0;
   const delayMs =
-    fruitless === 0 ? 0 : Math.min(MAX_DELAY_MS, FIRST_DELAY_MS * 2 ** (fruitless - 1));
+    failedAttempts === 0 ? 0 : Math.min(MAX_DELAY_MS, FIRST_DELAY_MS * 2 ** (failedAttempts - 1));
   // If a learner with one of the pair's URLs exists, an operator added it deliberately after the
   // promoted one.
-  const promoted = ours.length === 0 ? record?.promoted : undefined;
+  const promoted = pairMembers.length === 0 ? record?.promoted : undefined;
   return { keep: keep?.id, remove: others.map(({ id }) => id), promoted, delayMs };
 }
 
 /** Returns true if the local log has every entry that this learner ever acknowledged. */
-function mayGoOn(memberId: bigint, facts: SeatFacts): boolean {
-  const { record, replicaId, holds, lostSeat } = facts;
-  if (memberId === lostSeat) return false;
+function canResume(memberId: bigint, facts: LearnerFacts): boolean {
+  const { record, instanceId, hasEntry, lostLearnerId } = facts;
+  if (memberId === lostLearnerId) return false;
   // No instance has recorded using this learner: it was added manually, or dates from running a
   // single instance.
   if (record === undefined || record.memberId !== memberId) return true;
-  if (record.replicaId === replicaId) return true;
-  return record.handOver !== undefined && holds(record.handOver.index, record.handOver.term);
+  if (record.instanceId === instanceId) return true;
+  return record.handOver !== undefined && hasEntry(record.handOver.index, record.handOver.term);
 }
 
 /**
@@ -95,7 +95,7 @@ function mayGoOn(memberId: bigint, facts: SeatFacts): boolean {
  * a member is a real etcd server. Mistaking it for the learner would impersonate it, and then
  * remove it as a promoted learner.
  */
-export function refuseServer({ id, peerUrls, clientUrls }: Member): void {
+export function refuseEtcdServer({ id, peerUrls, clientUrls }: Member): void {
   if (clientUrls.length === 0) return;
   throw new SyncerError(
     'CONFIG_INVALID',

@@ -4,7 +4,7 @@ import { chmod, mkdir, rm, stat } from 'node:fs/promises';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { errorText, SyncerError } from '../../../base/errors/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
-import { lackOfRoom } from '../../../base/util/files.ts';
+import { diskSpaceShortage } from '../../../base/util/files.ts';
 import { withTimeout } from '../../../base/util/pause.ts';
 import type { Route } from '../../../server/http/routes.ts';
 import type { DataDir } from '../../../storage/data-dir/data-dir.ts';
@@ -26,12 +26,12 @@ const READ_BYTES = 512 * 1024;
 const PART_BYTES = 1024 * 1024;
 /** Positions are sent at most this often, and at least every HEARTBEAT_MS. */
 const POSITIONS_MS = 50;
-const BEAT_MS = 500;
+const HEARTBEAT_MS = 500;
 /** A passive instance that reads nothing for this long is disconnected. */
 const STUCK_MS = 10_000;
 /** How long passive instances have to receive the rest of the log at shutdown. */
 const FINISH_MS = 2_000;
-const MAX_STANDBYS = 16;
+const MAX_FOLLOWERS = 16;
 /**
  * How long the entries after a state copy are retained while the passive instance installs the
  * copy.
@@ -64,22 +64,22 @@ export class LogFeed {
   /** Indexes of the state copies that are being sent or installed. */
   readonly #copies = new Set<{ readonly index: number }>();
   #isCopying = false;
-  #isEnding = false;
+  #isFinishing = false;
 
   constructor(options: LogFeedOptions) {
     this.#options = options;
   }
 
-  get standbys(): number {
+  get followerCount(): number {
     return this.#followers.size;
   }
 
   /** No passive instance needs the entries up to this index. */
   get unneededUpTo(): number {
-    let least = Number.POSITIVE_INFINITY;
-    for (const { index } of this.#copies) least = Math.min(least, index);
-    for (const { next } of this.#followers) least = Math.min(least, next - 1);
-    return least;
+    let lowest = Number.POSITIVE_INFINITY;
+    for (const { index } of this.#copies) lowest = Math.min(lowest, index);
+    for (const { next } of this.#followers) lowest = Math.min(lowest, next - 1);
+    return lowest;
   }
 
   /** Call when entries have been committed or confirmed. */
@@ -92,7 +92,7 @@ export class LogFeed {
    * stopped growing.
    */
   async finish(): Promise<void> {
-    this.#isEnding = true;
+    this.#isFinishing = true;
     this.notify();
     const all = Promise.all([...this.#followers].map(({ done }) => done));
     await Promise.race([all, new Promise(resolve => setTimeout(resolve, FINISH_MS).unref())]);
@@ -106,9 +106,9 @@ export class LogFeed {
   async sendLog(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { log, logger } = this.#options;
     const query = new URL(request.url ?? '', 'http://localhost').searchParams;
-    const [from, term] = [natural(query.get('from')), natural(query.get('term'))];
+    const [from, term] = [parseNatural(query.get('from')), parseNatural(query.get('term'))];
     const { commit } = this.#options.positions();
-    if (this.#isEnding || this.#followers.size >= MAX_STANDBYS || from > commit) {
+    if (this.#isFinishing || this.#followers.size >= MAX_FOLLOWERS || from > commit) {
       throw new SyncerError('STANDBY_EARLY', `the active instance, at entry ${commit}, cannot send its log right now`);
     }
     if (from < log.base.index || log.termAt(from) !== term) {
@@ -126,8 +126,8 @@ export class LogFeed {
     this.#followers.add(follower);
     logger.info({ index: from, address: request.socket.remoteAddress }, 'passive instance connected');
     try {
-      begin(response);
-      await this.#feed(follower, response);
+      sendHeaders(response);
+      await this.#streamTo(follower, response);
     } catch (error) {
       logger.info({ reason: errorText(error) }, 'passive instance disconnected');
       response.destroy();
@@ -143,9 +143,9 @@ export class LogFeed {
    */
   async sendState(_: IncomingMessage, response: ServerResponse): Promise<void> {
     const { state, log, dataDir, logger } = this.#options;
-    await this.#requireRoom();
+    await this.#requireSpace();
     const { index } = state.confirmed;
-    if (this.#isCopying || this.#isEnding || log.base.index > index) {
+    if (this.#isCopying || this.#isFinishing || log.base.index > index) {
       throw new SyncerError('STANDBY_EARLY', 'the active instance cannot copy its state right now');
     }
     const dir = dataDir.stateCopy;
@@ -171,51 +171,51 @@ export class LogFeed {
     }
   }
 
-  async #requireRoom(): Promise<void> {
+  async #requireSpace(): Promise<void> {
     const { state, dataDir } = this.#options;
-    const lack = await lackOfRoom(dataDir.path, await state.copyBytes());
-    if (lack === undefined) return;
-    throw new SyncerError('STANDBY_EARLY', `the active instance lacks the disk space to copy its state: ${lack}`);
+    const shortage = await diskSpaceShortage(dataDir.path, await state.copyBytes());
+    if (shortage === undefined) return;
+    throw new SyncerError('STANDBY_EARLY', `the active instance lacks the disk space to copy its state: ${shortage}`);
   }
 
   /** Copies the state to `dir`. That can take minutes, so empty parts are sent as keepalives. */
   async #copyState(dir: string, response: ServerResponse): Promise<string> {
-    begin(response);
-    const beat = setInterval(() => response.write(partFrame(Buffer.alloc(0))), BEAT_MS);
+    sendHeaders(response);
+    const heartbeat = setInterval(() => response.write(partFrame(Buffer.alloc(0))), HEARTBEAT_MS);
     try {
       return await this.#options.state.copyTo(dir);
     } finally {
-      clearInterval(beat);
+      clearInterval(heartbeat);
     }
   }
 
-  async #feed(follower: Follower, response: ServerResponse): Promise<void> {
+  async #streamTo(follower: Follower, response: ServerResponse): Promise<void> {
     const { log, positions } = this.#options;
     response.on('close', () => follower.wake());
-    let told = '';
-    let held: string | undefined = '';
+    let sentJson = '';
+    let sentHeld: string | undefined = '';
     let settled: SettledEntries | undefined;
-    let toldAtMs = 0;
+    let sentAtMs = 0;
     while (!response.destroyed) {
-      const isLast = this.#isEnding;
-      const { settled: nowSettled, ...now } = positions();
-      const limit = isLast ? log.durableIndex : now.commit;
+      const isLast = this.#isFinishing;
+      const { settled: currentSettled, ...current } = positions();
+      const limit = isLast ? log.durableIndex : current.commit;
       if (limit >= follower.next) {
         const entries = await log.read(follower.next, limit, READ_BYTES);
         await this.#write(response, entriesFrame(entries));
         follower.next += entries.length;
       }
-      const text = JSON.stringify(now);
-      const sinceMs = performance.now() - toldAtMs;
-      if ((text !== told && sinceMs >= POSITIONS_MS) || sinceMs >= BEAT_MS) {
-        const nowHeld = JSON.stringify(now.held);
-        const { held: _, ...rest } = now;
-        const news = {
-          ...(nowHeld === held ? rest : now),
-          ...(nowSettled === settled ? {} : { settled: nowSettled }),
+      const text = JSON.stringify(current);
+      const sinceMs = performance.now() - sentAtMs;
+      if ((text !== sentJson && sinceMs >= POSITIONS_MS) || sinceMs >= HEARTBEAT_MS) {
+        const currentHeld = JSON.stringify(current.held);
+        const { held: _, ...rest } = current;
+        const update = {
+          ...(currentHeld === sentHeld ? rest : current),
+          ...(currentSettled === settled ? {} : { settled: currentSettled }),
         };
-        await this.#write(response, positionsFrame(news));
-        [told, held, settled, toldAtMs] = [text, nowHeld, nowSettled, performance.now()];
+        await this.#write(response, positionsFrame(update));
+        [sentJson, sentHeld, settled, sentAtMs] = [text, currentHeld, currentSettled, performance.now()];
       }
       if (limit >= follower.next) continue;
       if (isLast) {
@@ -223,8 +223,8 @@ export class LogFeed {
         response.end();
         return;
       }
-      if (this.#isEnding || positions().commit >= follower.next) continue;
-      await woken(follower, text === told ? BEAT_MS : POSITIONS_MS);
+      if (this.#isFinishing || positions().commit >= follower.next) continue;
+      await waitForWake(follower, text === sentJson ? HEARTBEAT_MS : POSITIONS_MS);
     }
   }
 
@@ -246,7 +246,7 @@ export class LogFeed {
   }
 }
 
-function begin(response: ServerResponse): void {
+function sendHeaders(response: ServerResponse): void {
   response.writeHead(200, {
     'Content-Type': 'application/octet-stream',
     'Cache-Control': 'no-store',
@@ -254,7 +254,7 @@ function begin(response: ServerResponse): void {
   response.flushHeaders();
 }
 
-async function woken(follower: Follower, ms: number): Promise<void> {
+async function waitForWake(follower: Follower, ms: number): Promise<void> {
   await new Promise<void>(resolve => {
     const timer = setTimeout(resolve, ms);
     follower.wake = () => {
@@ -265,7 +265,7 @@ async function woken(follower: Follower, ms: number): Promise<void> {
   follower.wake = () => undefined;
 }
 
-function natural(text: string | null): number {
+function parseNatural(text: string | null): number {
   if (text !== null && /^\d{1,15}$/.test(text)) return Number(text);
   throw new SyncerError('HTTP_REQUEST', 'from and term must be non-negative integers');
 }
@@ -275,7 +275,7 @@ function natural(text: string | null): number {
  * one.
  */
 export function feedRoutes(feed: () => LogFeed | undefined): readonly Route[] {
-  const present = (): LogFeed => {
+  const activeFeed = (): LogFeed => {
     const found = feed();
     if (found === undefined) throw new SyncerError('STANDBY_EARLY', 'this instance is not active');
     return found;
@@ -285,13 +285,13 @@ export function feedRoutes(feed: () => LogFeed | undefined): readonly Route[] {
       method: 'GET',
       path: LOG_PATH,
       access: 'operator',
-      handle: (request, response) => present().sendLog(request, response),
+      handle: (request, response) => activeFeed().sendLog(request, response),
     },
     {
       method: 'GET',
       path: STATE_PATH,
       access: 'operator',
-      handle: (request, response) => present().sendState(request, response),
+      handle: (request, response) => activeFeed().sendState(request, response),
     },
   ];
 }

@@ -6,16 +6,16 @@ import type { Entry } from '../../../etcd/wire/types.ts';
 import type { Follower } from '../../../mirror/ha/follower.ts';
 import { HeldAuthFiles } from '../../../mirror/writer/auth/held-auth.ts';
 import { openRemote, type RunningSyncer } from '../../../server/admin-client.ts';
-import type { StandbyStatus } from '../../../server/status/ha-status.ts';
-import type { LastHeard } from '../../../storage/data-dir/last-heard.ts';
+import type { PassiveStatus } from '../../../server/status/ha-status.ts';
+import type { TimestampFile } from '../../../storage/data-dir/last-heard.ts';
 import type { SettledEntries } from '../../../storage/data-dir/resolved-entries.ts';
 import type { Storage } from '../../../storage/data-dir/storage.ts';
-import { MAX_SILENT_BYTES, type State } from '../../../storage/state/state.ts';
+import { MAX_REPLAY_BYTES, type State } from '../../../storage/state/state.ts';
 import { applyInTurns } from '../entries/raft-entries.ts';
-import { Settler } from '../entries/settler.ts';
+import { AmbiguityResolver } from '../entries/settler.ts';
 import { SourceVersions } from '../source-versions.ts';
 import { isFatal, openLog, receiveState, withoutFatalErrors } from './feed-client.ts';
-import { broken, FeedDecoder, type FeedFrame, type FeedPositions } from './feed-frames.ts';
+import { corruptFeed, FeedDecoder, type FeedFrame, type FeedPositions } from './feed-frames.ts';
 
 const READ_BYTES = 512 * 1024;
 const SILENT_MS = 3_000;
@@ -26,21 +26,21 @@ const COPY_RETRY_MS = 5_000;
 /**
  * Retry delay for failures that need an operator to free disk space or repair the active instance.
  */
-const MENDED_MS = 60_000;
+const OPERATOR_RETRY_MS = 60_000;
 
 /**
  * Keeps a passive instance warm. It mirrors the active instance's log, and applies entries to the
  * local state as far as the destination has confirmed them. If the entries it needs were trimmed,
  * it downloads a copy of the state. It never writes to the source or the destination.
  */
-export class Standby implements Follower<Storage> {
+export class PassiveFollower implements Follower<Storage> {
   readonly #context: RunContext;
   readonly #storage: Storage;
   readonly #abort = new AbortController();
   readonly #heldAuth: HeldAuthFiles;
-  readonly #settler: Settler;
-  readonly #heard: LastHeard;
-  readonly #level: LastHeard;
+  readonly #resolver: AmbiguityResolver;
+  readonly #lastContact: TimestampFile;
+  readonly #lastCaughtUp: TimestampFile;
   #url: string | undefined;
   #stream = new AbortController();
   #wake: () => void = () => undefined;
@@ -53,26 +53,26 @@ export class Standby implements Follower<Storage> {
    * Last local entry that the active instance is known to have too. Later entries may never have
    * been committed.
    */
-  #shared = 0;
+  #matchIndex = 0;
   #isFull = false;
   #positions: FeedPositions | undefined;
-  #doubtsWriter = false;
-  #heardMs = Number.NEGATIVE_INFINITY;
+  #suspectsActive = false;
+  #lastFrameMs = Number.NEGATIVE_INFINITY;
   /** Extra delay before contacting the same active instance again after a failed state copy. */
-  #restMs = 0;
+  #extraDelayMs = 0;
 
   constructor(context: RunContext, storage: Storage) {
     const { config, logger } = context;
     this.#context = context;
     this.#storage = storage;
     this.#heldAuth = new HeldAuthFiles(config.dataDir.heldAuth);
-    this.#heard = config.dataDir.sourceHeard;
-    this.#level = config.dataDir.sourceLevel;
-    this.#settler = new Settler({ reference: undefined, settled: storage.settled, logger });
+    this.#lastContact = config.dataDir.lastContact;
+    this.#lastCaughtUp = config.dataDir.lastCaughtUp;
+    this.#resolver = new AmbiguityResolver({ reference: undefined, settled: storage.settled, logger });
     this.#versions = new SourceVersions(context, {
       voters: () => this.#positions?.voters ?? 1,
       sourceIndex: async () => this.#positions?.commit,
-      onRefused: () => undefined,
+      onUnsupported: () => undefined,
     });
   }
 
@@ -107,7 +107,7 @@ export class Standby implements Follower<Storage> {
   /**
    * Drops the state of a former history, now that the destination has been fully resynchronized.
    */
-  async compared(): Promise<void> {
+  async dropFormerHistory(): Promise<void> {
     await this.#storage.former.drop();
   }
 
@@ -115,8 +115,8 @@ export class Standby implements Follower<Storage> {
    * True if the active instance reports that it has lost the source, or has no log to send. It may
    * have no learner.
    */
-  get doubtsWriter(): boolean {
-    return this.#doubtsWriter && !this.#abort.signal.aborted;
+  get suspectsActive(): boolean {
+    return this.#suspectsActive && !this.#abort.signal.aborted;
   }
 
   get isWarm(): boolean {
@@ -125,10 +125,10 @@ export class Standby implements Follower<Storage> {
 
   /** Returns true if this instance was warm at any time in the last `agoMs` milliseconds. */
   wasWarm(agoMs: number): boolean {
-    return this.#lag !== undefined && performance.now() - this.#heardMs < agoMs + SILENT_MS;
+    return this.#lag !== undefined && performance.now() - this.#lastFrameMs < agoMs + SILENT_MS;
   }
 
-  get status(): StandbyStatus {
+  get status(): PassiveStatus {
     const { log, state } = this.#storage;
     return {
       warm: this.isWarm,
@@ -138,7 +138,7 @@ export class Standby implements Follower<Storage> {
     };
   }
 
-  async rest(): Promise<void> {
+  async unfollow(): Promise<void> {
     await this.stop();
   }
 
@@ -155,7 +155,7 @@ export class Standby implements Follower<Storage> {
   get #lag(): number | undefined {
     const commit = this.#positions?.commit;
     if (commit === undefined || this.#isFull) return undefined;
-    return Math.max(0, commit - this.#shared);
+    return Math.max(0, commit - this.#matchIndex);
   }
 
   async #run(): Promise<void> {
@@ -168,17 +168,17 @@ export class Standby implements Follower<Storage> {
         continue;
       }
       this.#stream = new AbortController();
-      const heardMs = this.#heardMs;
+      const lastFrameMs = this.#lastFrameMs;
       try {
-        await this.#followWriter(this.#url, this.#stream.signal);
+        await this.#followActive(this.#url, this.#stream.signal);
       } catch (error) {
         if (this.#abort.signal.aborted) return;
-        if (!this.#stream.signal.aborted) this.#noteFailure(toSyncerError(error));
+        if (!this.#stream.signal.aborted) this.#handleFailure(toSyncerError(error));
         if (this.#failure !== undefined) return;
       }
-      delayMs = this.#heardMs > heardMs ? RETRY_MS : Math.min(2 * delayMs, MAX_RETRY_MS);
-      await this.#pause(Math.max(delayMs, this.#restMs));
-      this.#restMs = 0;
+      delayMs = this.#lastFrameMs > lastFrameMs ? RETRY_MS : Math.min(2 * delayMs, MAX_RETRY_MS);
+      await this.#pause(Math.max(delayMs, this.#extraDelayMs));
+      this.#extraDelayMs = 0;
     }
   }
 
@@ -188,52 +188,52 @@ export class Standby implements Follower<Storage> {
     await sleep(delayMs, undefined, { signal }).catch(() => undefined);
   }
 
-  #noteFailure(error: SyncerError): void {
+  #handleFailure(error: SyncerError): void {
     const { logger, errors } = this.#context;
-    errors.note(error);
-    this.#doubtsWriter = error.code === 'STANDBY_EARLY';
+    errors.record(error);
+    this.#suspectsActive = error.code === 'STANDBY_EARLY';
     logger.info({ code: error.code, reason: error.message }, 'could not follow the active instance');
     if (isFatal(error.code)) this.#failure = error;
   }
 
-  async #followWriter(url: string, signal: AbortSignal): Promise<void> {
+  async #followActive(url: string, signal: AbortSignal): Promise<void> {
     const { config, logger } = this.#context;
     const storage = this.#storage;
-    using writer = await openRemote(config, logger, url);
+    using active = await openRemote(config, logger, url);
     const { log, state } = storage;
-    if (log.base.index > state.confirmed.index) await this.#copyState(writer, signal);
+    if (log.base.index > state.confirmed.index) await this.#copyState(active, signal);
     try {
-      await this.#followLog(writer, signal);
+      await this.#followLog(active, signal);
     } catch (error) {
       if (toSyncerError(error).code !== 'STANDBY_BEHIND') throw error;
-      await this.#copyState(writer, signal);
-      await this.#followLog(writer, signal);
+      await this.#copyState(active, signal);
+      await this.#followLog(active, signal);
     }
   }
 
-  async #followLog(writer: RunningSyncer, signal: AbortSignal): Promise<void> {
+  async #followLog(active: RunningSyncer, signal: AbortSignal): Promise<void> {
     const { log, state } = this.#storage;
     // Entries after the commit index may never have been committed, so request them again.
     const commit = Math.min(log.hardState.commit, log.lastIndex);
     const from = Math.max(commit, state.confirmed.index, log.base.index);
     const position = { index: from, term: log.termAt(from) ?? 0 };
-    const stream = await openLog(writer, position, SILENT_MS, signal);
-    this.#context.logger.info({ index: from, url: writer.url }, 'following the active instance');
+    const stream = await openLog(active, position, SILENT_MS, signal);
+    this.#context.logger.info({ index: from, url: active.url }, 'following the active instance');
     this.#next = from + 1;
-    this.#shared = from;
+    this.#matchIndex = from;
     this.#isFull = false;
     const decoder = new FeedDecoder();
     for await (const chunk of stream) {
       const frames = decoder.push(chunk);
-      if (frames.length > 0) this.#heardMs = performance.now();
-      await this.#takeFrames(frames);
+      if (frames.length > 0) this.#lastFrameMs = performance.now();
+      await this.#handleFrames(frames);
     }
   }
 
   /**
    * Resolves only once the frames are durable, which applies backpressure to the active instance.
    */
-  async #takeFrames(frames: readonly FeedFrame[]): Promise<void> {
+  async #handleFrames(frames: readonly FeedFrame[]): Promise<void> {
     const { log } = this.#storage;
     let positions: FeedPositions | undefined;
     let hasEntries = false;
@@ -241,42 +241,42 @@ export class Standby implements Follower<Storage> {
       if (frame.kind === 'entries') hasEntries = this.#append(frame.entries) || hasEntries;
       // Later frames omit unchanged fields.
       else if (frame.kind === 'positions') positions = { ...positions, ...frame.positions };
-      else if (frame.kind === 'part') throw broken('unexpected file part in the log stream');
+      else if (frame.kind === 'part') throw corruptFeed('unexpected file part in the log stream');
     }
     if (hasEntries) await log.sync();
-    if (positions !== undefined) await this.#followPositions(positions);
+    if (positions !== undefined) await this.#applyPositions(positions);
   }
 
   #append(entries: readonly Entry[]): boolean {
     const { log } = this.#storage;
     for (const { index } of entries) {
-      if (index !== this.#next) throw broken(`received entry ${index}, expected ${this.#next}`);
+      if (index !== this.#next) throw corruptFeed(`received entry ${index}, expected ${this.#next}`);
       this.#next += 1;
     }
     // Overwrite an unverified tail even if the log is full, because nothing else would ever free
     // its space.
-    const hasOwnTail = log.lastIndex > this.#shared;
-    if (log.sizeBytes >= this.#context.config.logMaxSize && !hasOwnTail) this.#isFull = true;
+    const hasUnverifiedTail = log.lastIndex > this.#matchIndex;
+    if (log.sizeBytes >= this.#context.config.logMaxSize && !hasUnverifiedTail) this.#isFull = true;
     // Drop the entries but keep processing positions, which allow the log to be trimmed.
     if (this.#isFull) return false;
     log.append(entries);
-    this.#shared = log.lastIndex;
+    this.#matchIndex = log.lastIndex;
     return true;
   }
 
-  async #followPositions(positions: FeedPositions): Promise<void> {
+  async #applyPositions(positions: FeedPositions): Promise<void> {
     const { config } = this.#context;
     const storage = this.#storage;
     const { log, state } = storage;
     this.#positions = positions;
-    this.#doubtsWriter = positions.isDeaf === true;
-    if (!this.#doubtsWriter) this.#heard.note();
+    this.#suspectsActive = positions.isDeaf === true;
+    if (!this.#suspectsActive) this.#lastContact.record();
     // This instance shares the active one's caught-up time only if it has every entry that the
     // active one has committed.
-    if (positions.levelSeconds !== undefined && positions.commit <= this.#shared) {
-      this.#level.note(positions.levelSeconds * 1_000);
+    if (positions.levelSeconds !== undefined && positions.commit <= this.#matchIndex) {
+      this.#lastCaughtUp.record(positions.levelSeconds * 1_000);
     }
-    const commit = Math.min(positions.commit, this.#shared);
+    const commit = Math.min(positions.commit, this.#matchIndex);
     const { hardState } = log;
     const term = Math.max(hardState.term, positions.term);
     log.setHardState({
@@ -285,8 +285,8 @@ export class Standby implements Follower<Storage> {
       commit: Math.max(hardState.commit, commit),
     });
     if (positions.held !== undefined) this.#heldAuth.replace(positions.held);
-    if (positions.settled !== undefined) await this.#learnSettled(positions.settled);
-    await this.#learnVersions(positions);
+    if (positions.settled !== undefined) await this.#storeSettled(positions.settled);
+    await this.#storeVersions(positions);
     await this.#apply(Math.min(positions.confirmed, commit));
     await state.confirm(state.resolved.index, positions.checkpoint);
     await log.trim(state.durable.index);
@@ -299,7 +299,7 @@ export class Standby implements Follower<Storage> {
    * Stores the active instance's settled readings durably before their entries are applied, since a
    * restart may replay them.
    */
-  async #learnSettled(entries: SettledEntries): Promise<void> {
+  async #storeSettled(entries: SettledEntries): Promise<void> {
     const { state, settled } = this.#storage;
     if (state.confirmed.index < entries.forgotten) {
       const text = `the active instance no longer has its decisions on ambiguous entries up to ${entries.forgotten}`;
@@ -313,10 +313,10 @@ export class Standby implements Follower<Storage> {
     while (state.resolved.index < limit && !this.#abort.signal.aborted) {
       for (const entry of await log.read(state.resolved.index + 1, limit, READ_BYTES)) {
         const profile = this.#versions.profileAt(entry.index, state.membership.clusterVersion);
-        const settled = this.#settler.profileOf(entry, profile);
+        const settled = this.#resolver.profileOf(entry, profile);
         const { changes } = await applyInTurns(entry, state, settled);
         state.advance({ index: entry.index, term: entry.term }, changes);
-        if (state.overlayBytes > MAX_SILENT_BYTES) await state.confirmResolved();
+        if (state.overlayBytes > MAX_REPLAY_BYTES) await state.confirmResolved();
       }
       await state.confirmResolved();
     }
@@ -326,25 +326,25 @@ export class Standby implements Follower<Storage> {
    * Stores the members' versions. If the source dies, they are the only record of how it applied
    * its entries.
    */
-  async #learnVersions({ versions, voters, eras }: FeedPositions): Promise<void> {
-    const learned = JSON.stringify([versions, voters, eras]);
-    if (learned === this.#lastVersions) return;
-    this.#lastVersions = learned;
-    this.#versions.learned(versions, eras);
+  async #storeVersions({ versions, voters, eras }: FeedPositions): Promise<void> {
+    const fingerprint = JSON.stringify([versions, voters, eras]);
+    if (fingerprint === this.#lastVersions) return;
+    this.#lastVersions = fingerprint;
+    this.#versions.update(versions, eras);
     await this.#versions.idle();
   }
 
   /**
    * Replaces the local state with a copy of the active instance's, and restarts the log after it.
    */
-  async #copyState(writer: RunningSyncer, signal: AbortSignal): Promise<void> {
+  async #copyState(active: RunningSyncer, signal: AbortSignal): Promise<void> {
     const { config, logger } = this.#context;
     const storage = this.#storage;
     const { log, state, snapshots } = storage;
     const dir = config.dataDir.stateReceived;
     await rm(dir, { recursive: true, force: true });
     try {
-      await receiveState(writer, dir, signal);
+      await receiveState(active, dir, signal);
       // The active instance may run a release with a different state format.
       const index = await withoutFatalErrors(`the copy in ${dir}`, () => state.indexOfCopy(dir));
       if (index <= state.confirmed.index) {
@@ -353,7 +353,7 @@ export class Standby implements Follower<Storage> {
       await state.adoptCopy(dir, index);
     } catch (error) {
       const isCold = toSyncerError(error).code === 'STANDBY_COLD';
-      this.#restMs = isCold ? MENDED_MS : COPY_RETRY_MS;
+      this.#extraDelayMs = isCold ? OPERATOR_RETRY_MS : COPY_RETRY_MS;
       throw error;
     } finally {
       await rm(dir, { recursive: true, force: true });

@@ -2,13 +2,13 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { isIP } from 'node:net';
 import { type Finding, failed, ok, warning } from '../../../base/errors/finding.ts';
-import { isFrom, limitOf } from '../../../base/tls/own-certificate.ts';
+import { isValidForClientAddress, describeUsageRestriction } from '../../../base/tls/own-certificate.ts';
 import type { TlsSource } from '../../../base/tls/tls.ts';
-import { certificatesOf, expiredOf, subjectOf } from '../../../base/tls/tls-files.ts';
-import type { SeatConfig } from '../../../config/options/learner.ts';
+import { certificatesOf, findExpiredCertificates, subjectOf } from '../../../base/tls/tls-files.ts';
+import type { LearnerConfig } from '../../../config/options/learner.ts';
 import type { SourceConfig } from '../../../config/options/source.ts';
 import { urlOf } from '../../../etcd/client/endpoints.ts';
-import { peerCertificateFlaw } from '../peer-certificate.ts';
+import { peerCertificateError } from '../peer-certificate.ts';
 
 const CHECK = 'peer certificate';
 /** Connecting a UDP socket to find the local address requires a port. Nothing is sent to it. */
@@ -18,42 +18,42 @@ const ANY_PORT = 9;
  * Checks that members will accept the peer certificate. Only inspects the file; no member is
  * contacted.
  */
-export async function lookAtPeerCertificate(
-  config: SourceConfig & SeatConfig,
+export async function checkPeerCertificate(
+  config: SourceConfig & LearnerConfig,
   tls: TlsSource,
 ): Promise<readonly Finding[]> {
   const { peerCertFile: file } = config;
   const { cert } = tls.material;
   if (file === undefined || cert === undefined) return [];
-  const [own] = certificatesOf(cert, file);
-  if (own === undefined) return [];
-  const its = `the certificate in ${file} (${subjectOf(own)})`;
-  const [expired] = expiredOf({ cert: file }, tls.material, Date.now());
+  const [certificate] = certificatesOf(cert, file);
+  if (certificate === undefined) return [];
+  const description = `the certificate in ${file} (${subjectOf(certificate)})`;
+  const [expired] = findExpiredCertificates({ cert: file }, tls.material, Date.now());
   if (expired !== undefined) {
-    const text = `${its} is only valid from ${expired.from} until ${expired.until}`;
+    const text = `${description} is only valid from ${expired.from} until ${expired.until}`;
     return [failed(CHECK, 'TLS_EXPIRED', text)];
   }
-  const flaw = peerCertificateFlaw(config, tls);
-  if (flaw !== undefined) return [failed(CHECK, flaw.code, flaw.message)];
-  const limit = limitOf(own);
+  const problem = peerCertificateError(config, tls);
+  if (problem !== undefined) return [failed(CHECK, problem.code, problem.message)];
+  const limit = describeUsageRestriction(certificate);
   if (limit !== undefined) {
-    return [warning(CHECK, 'TLS_REFUSED', `${its} ${limit}: members that require a client certificate will reject it`)];
+    return [warning(CHECK, 'TLS_REFUSED', `${description} ${limit}: members that require a client certificate will reject it`)];
   }
-  const from = await addressTowards(config);
-  if (from !== undefined && !(await isFrom(own, from))) {
-    const text = `${its} does not include this host's outgoing address ${from}: members will close the connection, unless they see a different address`;
+  const localAddress = await outgoingAddress(config);
+  if (localAddress !== undefined && !(await isValidForClientAddress(certificate, localAddress))) {
+    const text = `${description} does not include this host's outgoing address ${localAddress}: members will close the connection, unless they see a different address`;
     return [warning(CHECK, 'TLS_REFUSED', text)];
   }
-  return [ok(CHECK, `${its} is valid for server and client use until ${own.validTo}`)];
+  return [ok(CHECK, `${description} is valid for server and client use until ${certificate.validTo}`)];
 }
 
 /**
  * Returns the local address of connections to the source, or undefined if it cannot be determined.
  */
-async function addressTowards({
+async function outgoingAddress({
   sourcePeers,
   sourceEndpoints,
-}: SourceConfig & SeatConfig): Promise<string | undefined> {
+}: SourceConfig & LearnerConfig): Promise<string | undefined> {
   const [first] = [...sourcePeers, ...sourceEndpoints];
   if (first === undefined) return undefined;
   const host = new URL(urlOf(first)).hostname.replace(/^\[|\]$/g, '');
@@ -74,7 +74,7 @@ async function addressTowards({
  * Warns if certificates are configured but the peer port does not use TLS. This is not an error: a
  * proxy may terminate TLS, and the certificate is also used for outgoing connections to members.
  */
-export function lookAtPeerPort(config: SeatConfig): readonly Finding[] {
+export function checkPeerPort(config: LearnerConfig): readonly Finding[] {
   const { peerCertFile, peerTrustedCaFile, listenPeerUrls } = config;
   const file = peerCertFile ?? peerTrustedCaFile;
   if (file === undefined || listenPeerUrls.some(url => url.startsWith('https:'))) return [];

@@ -5,7 +5,7 @@ import { type Finding, ok, unknown, warning } from '../../../base/errors/finding
 import { Condition } from '../../../base/util/condition.ts';
 
 /** The default check name, and the code to report if no member connects. */
-const OF_SOURCE = { check: 'inbound from source', code: 'PEER_NOT_DIALED' } as const;
+const SOURCE_CHECK = { check: 'inbound from source', code: 'PEER_NOT_DIALED' } as const;
 /**
  * Members redial an unreachable learner ten times a second, and their prober does so every five
  * seconds.
@@ -17,14 +17,14 @@ const WAIT_MS = 5_000;
  * Listens briefly and records the addresses that connect. Each connection is closed immediately, so
  * the members still see the peer as down.
  */
-export async function lookAtInbound(
+export async function checkInbound(
   listenUrls: readonly string[],
   advertised: string,
-  hasSeat: boolean,
+  isMember: boolean,
   signal: AbortSignal,
-  { check, code }: { readonly check: string; readonly code: ErrorCode } = OF_SOURCE,
+  { check, code }: { readonly check: string; readonly code: ErrorCode } = SOURCE_CHECK,
 ): Promise<Finding> {
-  if (!hasSeat) {
+  if (!isMember) {
     return unknown(check, `members will only connect to ${advertised} once the learner is added`);
   }
   const addresses = new Set<string>();

@@ -6,14 +6,14 @@ import { openDestinationClient } from '../../../config/destination-client.ts';
 import { keyFilterOf } from '../../../config/key-filter.ts';
 import { advertiseUrls } from '../../../config/own-urls.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
-import { lookAtDestRights, lookAtLimits } from '../../../mirror/preflight/destination.ts';
-import { lookAtDisk } from '../../../mirror/preflight/local.ts';
+import { checkDestinationPermissions, checkRequestLimits } from '../../../mirror/preflight/destination.ts';
+import { checkDisk } from '../../../mirror/preflight/local.ts';
 import { checkpointKey, readCheckpoint } from '../../../mirror/writer/checkpoint.ts';
 import { neededSeeding } from '../../../mirror/writer/on-nonempty.ts';
 import { refuseSharedLeases } from '../../../mirror/writer/refuse-source.ts';
-import { judgeCheckpoint } from '../../../mirror/writer/validate-checkpoint.ts';
+import { validateCheckpoint } from '../../../mirror/writer/validate-checkpoint.ts';
 import type { Storage } from '../../../storage/data-dir/storage.ts';
-import { proveOwnUrls } from '../../../transport/own-url.ts';
+import { verifyPeerUrls } from '../../../transport/own-url.ts';
 import type { SourceAccess } from '../source-access.ts';
 
 interface ReadinessOptions {
@@ -34,16 +34,16 @@ interface ReadinessOptions {
  * Throws DATA_DIR, a peer URL error, or an error that the writer would fail with at start-up, such
  * as DEST_NOT_EMPTY, DEST_PROMOTED, DEST_LIMITS or SAME_CLUSTER.
  */
-export async function readyForSeat(context: Context, options: ReadinessOptions): Promise<void> {
+export async function checkReadyToJoin(context: Context, options: ReadinessOptions): Promise<void> {
   const { config, logger } = context;
   const { source, storage, signal, onRetry } = options;
-  if (storage === undefined) await lookAtDisk(config);
+  if (storage === undefined) await checkDisk(config);
   const { listenPeerUrls: listenUrls } = config;
   const { http, peerTls: tls } = source;
   const urls = { listenUrls, advertiseUrls: advertiseUrls(config) };
-  await proveOwnUrls({ ...urls, http, tls, logger, signal });
+  await verifyPeerUrls({ ...urls, http, tls, logger, signal });
   using client = await openDestinationClient(context);
-  await retry(() => meetDestination(context, client, options), {
+  await retry(() => checkDestination(context, client, options), {
     logger,
     signal,
     what: 'check the destination before adding a learner',
@@ -55,7 +55,7 @@ export async function readyForSeat(context: Context, options: ReadinessOptions):
  * Checks the destination without changing it. If it has no checkpoint, this pair has never written
  * to it, so permissions and limits are checked too.
  */
-async function meetDestination(
+async function checkDestination(
   { config }: Context,
   client: EtcdClient,
   { clusterId, source, storage }: ReadinessOptions,
@@ -66,12 +66,12 @@ async function meetDestination(
   if (answeredBy === clusterId && source.client !== undefined)
     await refuseSharedLeases(client, source.client, clusterId);
   const history = storage?.history ?? (await config.dataDir.history.read()) ?? 0;
-  judgeCheckpoint(checkpoint, { clusterId, confirmed, checkpointIndex, history });
+  validateCheckpoint(checkpoint, { clusterId, confirmed, checkpointIndex, history });
   await neededSeeding(checkpoint, client, keyFilterOf(config), config.onNonempty);
   if (checkpoint !== undefined) return;
   const findings = [
-    await lookAtDestRights(config, client),
-    ...(await lookAtLimits(config, undefined, client)),
+    await checkDestinationPermissions(config, client),
+    ...(await checkRequestLimits(config, undefined, client)),
   ];
   for (const { state, code, text } of findings) {
     if (state === 'error' && code !== undefined) throw new SyncerError(code, text);

@@ -3,7 +3,7 @@ import type { Member } from '../../../base/model/changes.ts';
 import { pause } from '../../../base/util/pause.ts';
 import { formatBytes, formatCount } from '../../../base/util/units.ts';
 import type { DatabaseSize, DatabaseSizes } from '../../../mirror/source/database-sizes.ts';
-import { assumedQuota, BYTES_PER_WRITE, limitOf } from '../../../mirror/source/transfer-limit.ts';
+import { assumedQuota, BYTES_PER_WRITE, transferSizeLimit } from '../../../mirror/source/transfer-limit.ts';
 
 const CHECK = 'source space';
 /** Interval over which the write rate is measured. */
@@ -32,7 +32,7 @@ export async function readSizes(
  * Checks that a member can send a snapshot under the current write load without exceeding its
  * quota.
  */
-export async function lookAtSourceSpace(
+export async function checkSourceSpace(
   sizes: Pick<DatabaseSizes, 'read'>,
   members: readonly Member[],
   signal: AbortSignal,
@@ -41,11 +41,11 @@ export async function lookAtSourceSpace(
   const startMs = performance.now();
   await pause(MEASURE_MS, signal);
   const after = await readSizes(sizes, members);
-  return judgeSpace(before, after, performance.now() - startMs);
+  return evaluateSpace(before, after, performance.now() - startMs);
 }
 
 /** @param after sorted largest first */
-export function judgeSpace(
+export function evaluateSpace(
   before: readonly DatabaseSize[],
   after: readonly DatabaseSize[],
   elapsedMs: number,
@@ -55,24 +55,24 @@ export function judgeSpace(
     return unknown(CHECK, 'no member reports its database size through Status or /metrics');
   }
   const { memberId, bytes, usedBytes, quotaBytes } = fullest;
-  const entries = fullest.entries - (before.find(one => one.memberId === memberId)?.entries ?? 0);
+  const entries = fullest.entries - (before.find(size => size.memberId === memberId)?.entries ?? 0);
   const writes = before.length === 0 ? 0 : Math.round((1_000 * entries) / elapsedMs);
   const quota = assumedQuota(fullest);
-  const taken = `the database uses ${formatBytes(usedBytes)}`;
-  if (quota === Number.POSITIVE_INFINITY) return ok(CHECK, `${taken} and has no quota`);
+  const usage = `the database uses ${formatBytes(usedBytes)}`;
+  if (quota === Number.POSITIVE_INFINITY) return ok(CHECK, `${usage} and has no quota`);
   const assumed = quotaBytes === undefined ? ' (assumed, because no member reports its quota)' : '';
-  const room = Math.max(0, limitOf(fullest) - usedBytes);
+  const headroom = Math.max(0, transferSizeLimit(fullest) - usedBytes);
   // Assume at least one write per second, because an idle source may receive writes during the
   // transfer.
-  const seconds = room / (Math.max(1, writes) * BYTES_PER_WRITE);
-  const needed = bytes / Math.max(seconds, 0.001);
-  const link = `${((8 * needed) / 1e6).toPrecision(2)} Mbit/s`;
-  const pace =
+  const seconds = headroom / (Math.max(1, writes) * BYTES_PER_WRITE);
+  const neededBytesPerSecond = bytes / Math.max(seconds, 0.001);
+  const link = `${((8 * neededBytesPerSecond) / 1e6).toPrecision(2)} Mbit/s`;
+  const load =
     writes === 0
       ? 'the source is currently idle'
       : `at ${formatCount(writes)} writes per second, a snapshot must transfer within ${formatCount(Math.floor(seconds))} s`;
-  const text = `${taken} of ${formatBytes(quota)}${assumed}; ${pace}`;
-  if (usedBytes < NEARLY_FULL * quota && needed < SLOW_LINK_BYTES) return ok(CHECK, text);
+  const text = `${usage} of ${formatBytes(quota)}${assumed}; ${load}`;
+  if (usedBytes < NEARLY_FULL * quota && neededBytesPerSecond < SLOW_LINK_BYTES) return ok(CHECK, text);
   const advice = `if the link is slower than ${link}, raise --quota-backend-bytes or seed from a backup file`;
   return warning(CHECK, 'SOURCE_SPACE', `${text}: ${advice}`);
 }

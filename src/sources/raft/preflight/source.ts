@@ -3,16 +3,16 @@ import { type Finding, failed, ok, unknown, warning } from '../../../base/errors
 import { ROOT } from '../../../base/model/auth.ts';
 import { utf8ToByteString } from '../../../base/model/bytes.ts';
 import type { HaConfig } from '../../../config/options/ha.ts';
-import type { SeatConfig } from '../../../config/options/learner.ts';
+import type { LearnerConfig } from '../../../config/options/learner.ts';
 import type { ProgramConfig } from '../../../config/options/program.ts';
 import type { SourceConfig } from '../../../config/options/source.ts';
 import { advertiseUrls } from '../../../config/own-urls.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
-import { refuseLeft } from '../../../storage/data-dir/learner-notes.ts';
+import { refuseIfLeft } from '../../../storage/data-dir/learner-notes.ts';
 import type { ClusterView } from '../../../transport/discovery.ts';
-import { refuseServer } from '../ha/learner-plan.ts';
-import { findCluster, refuseElsewhere } from '../learner-member.ts';
-import { managerOf } from '../learner-promoted.ts';
+import { refuseEtcdServer } from '../ha/learner-plan.ts';
+import { findCluster, verifyPeerUrls } from '../learner-member.ts';
+import { detectManager } from '../learner-promoted.ts';
 import type { SourceAccess } from '../source-access.ts';
 import { addCommand, ownMember } from '../source-members.ts';
 
@@ -20,36 +20,36 @@ import { addCommand, ownMember } from '../source-members.ts';
  * Returns the source's cluster ID and members, after verifying that its client and peer URLs lead
  * to the same cluster.
  */
-export async function askSource(
-  config: SourceConfig & SeatConfig,
+export async function describeSource(
+  config: SourceConfig & LearnerConfig,
   source: SourceAccess,
 ): Promise<ClusterView> {
   const { http, client } = source;
   const { sourcePeers } = config;
   const view = await findCluster({ http, source: client, sourcePeers });
-  const asked = { source: client, sourcePeers, advertiseUrls: advertiseUrls(config) };
-  await refuseElsewhere(asked, [view]);
+  const peerOptions = { source: client, sourcePeers, advertiseUrls: advertiseUrls(config) };
+  await verifyPeerUrls(peerOptions, [view]);
   return view;
 }
 
 /** Warns if the source is managed by a program that promotes every learner to voter. */
-export async function lookAtManager(client: EtcdClient | undefined): Promise<readonly Finding[]> {
-  const manager = client && (await managerOf(client));
+export async function checkManager(client: EtcdClient | undefined): Promise<readonly Finding[]> {
+  const manager = client && (await detectManager(client));
   if (manager === undefined) return [];
   const text = `the source appears to be managed by ${manager}: the learner would be promoted and replication would stop. Replicate from an etcd cluster that you manage yourself`;
   return [warning('source managed by', 'SEAT_PROMOTED', text)];
 }
 
 /** Checks that the learner exists in the source, or that there is a free slot for it. */
-export function lookAtSeat(
-  config: SourceConfig & SeatConfig & HaConfig,
+export function checkLearner(
+  config: SourceConfig & LearnerConfig & HaConfig,
   { members }: ClusterView,
 ): Finding {
   const check = 'seat';
   const urls = advertiseUrls(config);
   const own = ownMember(members, urls);
   if (own !== undefined) {
-    refuseServer(own);
+    refuseEtcdServer(own);
     const text = `member ${own.id.toString(16)} has this instance's peer URL`;
     return own.isLearner
       ? ok(check, text)
@@ -72,29 +72,29 @@ export function lookAtSeat(
  * Checks that the data directory, if it exists, belongs to this source. With --join, throws
  * SEAT_LEFT if `leave` removed its learner.
  */
-export async function lookAtIdentity(
-  config: SeatConfig & ProgramConfig,
+export async function checkDataDirIdentity(
+  config: LearnerConfig & ProgramConfig,
   view: ClusterView,
 ): Promise<Finding> {
   const check = 'data directory';
-  const before = await config.dataDir.clusterId();
-  if (before === undefined) return ok(check, 'not used yet');
-  const [ours, theirs] = [before.toString(16), view.clusterId.toString(16)];
-  if (ours !== theirs) {
-    const text = `belongs to cluster ${ours}, but the source is cluster ${theirs}`;
+  const storedClusterId = await config.dataDir.clusterId();
+  if (storedClusterId === undefined) return ok(check, 'not used yet');
+  const [storedId, sourceId] = [storedClusterId.toString(16), view.clusterId.toString(16)];
+  if (storedId !== sourceId) {
+    const text = `belongs to cluster ${storedId}, but the source is cluster ${sourceId}`;
     return failed(check, 'SOURCE_CLUSTER_MISMATCH', text);
   }
-  const seat = await config.dataDir.identity.read();
-  if (config.join && seat !== undefined) await refuseLeft(config.dataDir, seat.memberId);
+  const identity = await config.dataDir.identity.read();
+  if (config.join && identity !== undefined) await refuseIfLeft(config.dataDir, identity.memberId);
   return ok(check, 'belongs to this source');
 }
 
 /** Checks the source user's permissions. */
-export async function lookAtSourceRights(client: EtcdClient | undefined): Promise<Finding> {
+export async function checkSourcePermissions(client: EtcdClient | undefined): Promise<Finding> {
   const check = 'source rights';
   if (client === undefined) return unknown(check, 'none needed without --source-endpoints');
-  if (client.user === undefined) return await withoutUser(client);
-  if (!(await client.authIsOn())) return ok(check, 'auth is disabled');
+  if (client.user === undefined) return await checkAnonymousAccess(client);
+  if (!(await client.isAuthEnabled())) return ok(check, 'auth is disabled');
   const roles = await client.userRoles(utf8ToByteString(client.user));
   if (roles?.includes(ROOT) === true) return ok(check, `${client.user} has the root role`);
   const text = `${client.user} lacks the root role, which --join, check and leave require`;
@@ -105,7 +105,7 @@ export async function lookAtSourceRights(client: EtcdClient | undefined): Promis
  * Checks a source for which no user is configured. Enabled auth is only a warning, because an
  * existing learner needs no user.
  */
-async function withoutUser(client: EtcdClient): Promise<Finding> {
+async function checkAnonymousAccess(client: EtcdClient): Promise<Finding> {
   const check = 'source rights';
   try {
     await client.range({ key: new Uint8Array([1]), serializable: true });

@@ -9,32 +9,32 @@ import { toBigInt, toId, toNumber } from '../../../etcd/client/int64.ts';
 import {
   type CheckOptions,
   type CompareOptions,
-  PATIENCE_MS,
+  RETRY_BUDGET_MS,
 } from '../../../mirror/check/check.ts';
-import { bindingOf, contentOf, contentText, presence } from '../../../mirror/check/key-check.ts';
+import { bindingDifference, valueDifference, describeValue, presenceDifference } from '../../../mirror/check/key-check.ts';
 import { paceOf } from '../../../mirror/check/pace.ts';
 import { pagesAt } from '../../../mirror/check/pages.ts';
 import { AlignedPairs } from '../../../mirror/check/pair.ts';
-import { type CheckReport, Findings, reportOf } from '../../../mirror/check/report.ts';
-import { Patience } from '../../../mirror/check/retry-budget.ts';
+import { type CheckReport, Findings, buildCheckReport } from '../../../mirror/check/report.ts';
+import { RetryBudget } from '../../../mirror/check/retry-budget.ts';
 import { isSampled } from '../../../mirror/check/sampling.ts';
 import type { Difference } from '../../../mirror/check/types.ts';
 import { checkpointKey, readCheckpoint } from '../../../mirror/writer/checkpoint.ts';
 import { keepsForeign } from '../../../mirror/writer/on-nonempty.ts';
-import type { HeldKey } from '../../../mirror/writer/planner/page-cursor.ts';
+import type { KeyContent } from '../../../mirror/writer/planner/page-cursor.ts';
 import type { ClientNode, ZooKeeperClient } from '../client.ts';
-import { isBelow, isEmptyRoot, leaseOf, pathOf } from '../keys.ts';
-import { nameEnsemble } from '../open-zookeeper.ts';
+import { isAtOrBelow, isEmptyRoot, leaseOf, pathOf } from '../keys.ts';
+import { identifyEnsemble } from '../open-zookeeper.ts';
 import { readNodes } from '../read-nodes.ts';
 import { type Scope, scopeOf } from '../scope.ts';
 import { isTtl } from '../transaction.ts';
 import { openEnsembleAccess } from './ensemble-access.ts';
 
 /** Maximum number of times a differing key is rechecked while it keeps changing. */
-const LOOKS = 5;
-const LOOK_MS = 200;
+const MAX_RECHECKS = 5;
+const RECHECK_MS = 200;
 const LOG_EVERY_MS = 10_000;
-const WIDTH = 16;
+const CONCURRENCY = 16;
 const NO_VALUE = '' as ByteString;
 
 export interface EnsembleCheckOptions
@@ -48,13 +48,13 @@ export interface EnsembleCheckOptions
 }
 
 /** The expected lease and content of a node's key at the destination. */
-interface Wanted {
+interface ExpectedKey {
   readonly lease: bigint;
-  /** See contentText; '' = the value is not compared. */
+  /** See describeValue; '' = the value is not compared. */
   readonly content: ByteString;
 }
 
-interface Held extends HeldKey {
+interface ActualKey extends KeyContent {
   /** The destination's revision at which the key was written. */
   readonly revision: number;
 }
@@ -69,7 +69,7 @@ interface Held extends HeldKey {
  */
 export class EnsembleCheck {
   readonly #options: EnsembleCheckOptions;
-  readonly #patience: Patience;
+  readonly #retryBudget: RetryBudget;
   readonly #findings: Findings;
   readonly #unsettled: Findings;
   readonly #pairs: AlignedPairs;
@@ -79,7 +79,7 @@ export class EnsembleCheck {
   readonly #sessions = new Set<bigint>();
   #client: ZooKeeperClient | undefined;
   #keepsForeign = false;
-  #read = 0;
+  #nodesRead = 0;
   #compared = 0;
   #values = 0;
   #foreign = 0;
@@ -88,7 +88,7 @@ export class EnsembleCheck {
   constructor(options: EnsembleCheckOptions) {
     const { destination, checkpointPrefix, clusterId, waitMs, logger, signal, limit } = options;
     this.#options = options;
-    this.#patience = new Patience(logger, signal, PATIENCE_MS);
+    this.#retryBudget = new RetryBudget(logger, signal, RETRY_BUDGET_MS);
     this.#findings = new Findings(limit);
     this.#unsettled = new Findings(limit);
     this.#checkpointKey = checkpointKey(checkpointPrefix, clusterId);
@@ -96,7 +96,7 @@ export class EnsembleCheck {
       destination,
       checkpointKey: this.#checkpointKey,
       waitMs,
-      patience: this.#patience,
+      retryBudget: this.#retryBudget,
       confirmedIndex: async () => {
         const { header } = await destination.range({ key: fromByteString(this.#checkpointKey) });
         return await options.confirmedIndex(clusterId, toId(header?.cluster_id));
@@ -106,7 +106,7 @@ export class EnsembleCheck {
 
   /** Number of nodes read so far. */
   get progress(): { readonly done: number; readonly seconds: number } {
-    return { done: this.#read, seconds: this.#seconds };
+    return { done: this.#nodesRead, seconds: this.#seconds };
   }
 
   /**
@@ -115,7 +115,7 @@ export class EnsembleCheck {
    */
   async run(): Promise<CheckReport> {
     const { destination, clusterId, onNonempty } = this.#options;
-    const { checkpoint: found } = await this.#patience.with('read the checkpoint', () =>
+    const { checkpoint: found } = await this.#retryBudget.run('read the checkpoint', () =>
       readCheckpoint(destination, this.#checkpointKey),
     );
     if (found?.diverged !== undefined) {
@@ -124,12 +124,12 @@ export class EnsembleCheck {
     this.#keepsForeign = keepsForeign(found, onNonempty);
     try {
       const { nodes, zxid } = await this.#readAll();
-      const stand = { index: zxid, revision: Number.POSITIVE_INFINITY };
-      const goesOn = await this.#pairs.goesOn(found?.index ?? 0, stand);
+      const position = { index: zxid, revision: Number.POSITIVE_INFINITY };
+      const isAdvancing = await this.#pairs.isAdvancing(found?.index ?? 0, position);
       const { destinationRevision } = await this.#pairs.take();
       const suspects = await this.#compareAll(nodes);
-      const sourceRevision = await this.#settle(suspects, goesOn);
-      return reportOf(
+      const sourceRevision = await this.#recheck(suspects, isAdvancing);
+      return buildCheckReport(
         {
           compared: this.#compared,
           values: this.#values,
@@ -143,7 +143,7 @@ export class EnsembleCheck {
           kind: 'zookeeper',
           clusterId,
           sourceRevision: Math.max(zxid, sourceRevision),
-          isStale: !goesOn,
+          isStale: !isAdvancing,
           leases: this.#sessions.size,
           unsettled: this.#unsettled.total,
           firstUnsettled: this.#unsettled.first,
@@ -163,20 +163,20 @@ export class EnsembleCheck {
    * Reads all replicated nodes, indexed by destination key, and returns them with the last zxid
    * that they reflect.
    */
-  async #readAll(): Promise<{ readonly nodes: Map<ByteString, Wanted>; readonly zxid: number }> {
+  async #readAll(): Promise<{ readonly nodes: Map<ByteString, ExpectedKey>; readonly zxid: number }> {
     const { filter, maxRate } = this.#options;
     const pace = paceOf(this.#options);
-    return await this.#ask('read all nodes', async client => {
-      const nodes = new Map<ByteString, Wanted>();
-      this.#read = 0;
+    return await this.#withClient('read all nodes', async client => {
+      const nodes = new Map<ByteString, ExpectedKey>();
+      this.#nodesRead = 0;
       this.#sessions.clear();
       await client.sync();
       await readNodes(client, this.#scope, async (path, node) => {
-        this.#read += 1;
+        this.#nodesRead += 1;
         const key = filter.map(path);
-        const wanted = this.#wantedOf(path, node);
-        if (key !== undefined && wanted !== undefined && this.#isAskedFor(path)) {
-          nodes.set(key, wanted);
+        const expected = this.#expectedOf(path, node);
+        if (key !== undefined && expected !== undefined && this.#isSelected(path)) {
+          nodes.set(key, expected);
         }
         if (maxRate > 0) await pace.take(1, 0);
       });
@@ -189,20 +189,20 @@ export class EnsembleCheck {
     const { scope, onlyPrefix } = this.#options;
     const only = pathOf(onlyPrefix);
     const narrowed = scope.roots.flatMap(root =>
-      isBelow(only, root) ? only : isBelow(root, only) ? root : [],
+      isAtOrBelow(only, root) ? only : isAtOrBelow(root, only) ? root : [],
     );
     return { ...scope, roots: [...new Set(narrowed)] };
   }
 
-  #isAskedFor(path: ByteString): boolean {
-    return isBelow(path, pathOf(this.#options.onlyPrefix));
+  #isSelected(path: ByteString): boolean {
+    return isAtOrBelow(path, pathOf(this.#options.onlyPrefix));
   }
 
-  #wantedOf(path: ByteString, { data, owner }: ClientNode): Wanted | undefined {
+  #expectedOf(path: ByteString, { data, owner }: ClientNode): ExpectedKey | undefined {
     if (isEmptyRoot(path, data)) return undefined;
     const lease = isTtl(owner) ? 0n : leaseOf(owner);
     if (lease !== 0n) this.#sessions.add(lease);
-    return { lease, content: this.#isCompared(path) ? contentText(data) : NO_VALUE };
+    return { lease, content: this.#isCompared(path) ? describeValue(data) : NO_VALUE };
   }
 
   #isCompared(path: ByteString): boolean {
@@ -211,7 +211,7 @@ export class EnsembleCheck {
   }
 
   /** Returns the keys that differ, including those whose change may only be in flight. */
-  async #compareAll(nodes: Map<ByteString, Wanted>): Promise<readonly ByteString[]> {
+  async #compareAll(nodes: Map<ByteString, ExpectedKey>): Promise<readonly ByteString[]> {
     const { destination, filter } = this.#options;
     const suspects: ByteString[] = [];
     const pages = pagesAt({
@@ -221,26 +221,26 @@ export class EnsembleCheck {
       // Read the latest revision of each page: differences are rechecked anyway.
       revision: 0,
       keysOnly: !this.#options.withValues,
-      map: key => (filter.isTarget(key) && this.#isAskedFor(filter.unmap(key)) ? key : undefined),
+      map: key => (filter.isTarget(key) && this.#isSelected(filter.unmap(key)) ? key : undefined),
       pace: paceOf(this.#options),
-      patience: this.#patience,
+      retryBudget: this.#retryBudget,
     });
     for await (const page of pages) {
       for (const [key, { value, lease }] of page) {
-        const wanted = nodes.get(key);
+        const expected = nodes.get(key);
         nodes.delete(key);
         this.#compared += 1;
-        if (wanted === undefined) {
+        if (expected === undefined) {
           if (lease === 0n && this.#keepsForeign) this.#foreign += 1;
           else suspects.push(key);
           continue;
         }
-        const { content } = wanted;
+        const { content } = expected;
         if (content !== NO_VALUE) this.#values += 1;
-        const isEqual = content === NO_VALUE || content === contentText(value);
-        if (!isEqual || wanted.lease !== lease) suspects.push(key);
+        const isEqual = content === NO_VALUE || content === describeValue(value);
+        if (!isEqual || expected.lease !== lease) suspects.push(key);
       }
-      this.#patience.signal.throwIfAborted();
+      this.#retryBudget.signal.throwIfAborted();
     }
     this.#compared += nodes.size;
     return [...suspects, ...nodes.keys()];
@@ -250,46 +250,46 @@ export class EnsembleCheck {
    * Separates real differences from changes that were in flight. Returns the last zxid that the
    * ensemble reported.
    */
-  async #settle(suspects: readonly ByteString[], goesOn: boolean): Promise<number> {
-    let left = suspects;
+  async #recheck(suspects: readonly ByteString[], isAdvancing: boolean): Promise<number> {
+    let remaining = suspects;
     let zxid = 0;
-    let seen = new Map<ByteString, number>();
-    for (let look = 0; left.length > 0 && look < LOOKS; look += 1) {
-      const before = await this.#nodesOf(left);
+    let previousRevisions = new Map<ByteString, number>();
+    for (let round = 0; remaining.length > 0 && round < MAX_RECHECKS; round += 1) {
+      const before = await this.#readSourceNodes(remaining);
       zxid = before.zxid;
-      const hasArrived = goesOn && (await this.#pairs.reaches(zxid));
-      const held = await this.#heldOf(left);
-      const after = hasArrived ? await this.#nodesOf(left) : before;
+      const hasArrived = isAdvancing && (await this.#pairs.reaches(zxid));
+      const actualKeys = await this.#readDestinationKeys(remaining);
+      const after = hasArrived ? await this.#readSourceNodes(remaining) : before;
       const changing = new Map<ByteString, number>();
-      for (const key of left) {
-        const [was, there, is] = [before.nodes.get(key), held.get(key), after.nodes.get(key)];
-        const differences = this.#differencesOf(key, was, there);
-        if (differences.length === 0 || this.#differencesOf(key, is, there).length === 0) continue;
+      for (const key of remaining) {
+        const [nodeBefore, actual, nodeAfter] = [before.nodes.get(key), actualKeys.get(key), after.nodes.get(key)];
+        const differences = this.#differencesOf(key, nodeBefore, actual);
+        if (differences.length === 0 || this.#differencesOf(key, nodeAfter, actual).length === 0) continue;
         // A key that was not rewritten since the previous round already reflects all transactions
         // before that round.
-        const isSettled =
-          isSame(was, is) || (there !== undefined && there.revision === seen.get(key));
+        const isStable =
+          isSame(nodeBefore, nodeAfter) || (actual !== undefined && actual.revision === previousRevisions.get(key));
         if (!hasArrived) this.#unsettled.add(differences);
-        else if (isSettled) await this.#judge(differences, was, there);
-        else changing.set(key, there?.revision ?? 0);
+        else if (isStable) await this.#recordDifferences(differences, nodeBefore, actual);
+        else changing.set(key, actual?.revision ?? 0);
       }
-      seen = changing;
-      left = [...changing.keys()];
-      if (left.length > 0) await pause(LOOK_MS, this.#patience.signal);
+      previousRevisions = changing;
+      remaining = [...changing.keys()];
+      if (remaining.length > 0) await pause(RECHECK_MS, this.#retryBudget.signal);
     }
-    this.#unknown += left.length;
+    this.#unknown += remaining.length;
     return zxid;
   }
 
   /** Reads the nodes for these destination keys. */
-  async #nodesOf(
+  async #readSourceNodes(
     keys: readonly ByteString[],
   ): Promise<{ readonly nodes: ReadonlyMap<ByteString, ClientNode>; readonly zxid: number }> {
     const { filter } = this.#options;
-    return await this.#ask('read nodes again', async client => {
+    return await this.#withClient('read nodes again', async client => {
       const nodes = new Map<ByteString, ClientNode>();
       await client.sync();
-      await inParallel(keys, WIDTH, async key => {
+      await inParallel(keys, CONCURRENCY, async key => {
         const node = await client.read(filter.unmap(key));
         if (node !== undefined) nodes.set(key, node);
       });
@@ -297,47 +297,47 @@ export class EnsembleCheck {
     });
   }
 
-  async #heldOf(keys: readonly ByteString[]): Promise<ReadonlyMap<ByteString, Held>> {
+  async #readDestinationKeys(keys: readonly ByteString[]): Promise<ReadonlyMap<ByteString, ActualKey>> {
     const { destination } = this.#options;
-    const held = new Map<ByteString, Held>();
-    await inParallel(keys, WIDTH, async key => {
-      const { kvs } = await this.#patience.with('read a key', () =>
+    const actualKeys = new Map<ByteString, ActualKey>();
+    await inParallel(keys, CONCURRENCY, async key => {
+      const { kvs } = await this.#retryBudget.run('read a key', () =>
         destination.range({ key: fromByteString(key) }),
       );
       const found = kvs?.[0];
       if (found === undefined) return;
       const { value = EMPTY_BYTES, lease, mod_revision } = found;
-      held.set(key, {
+      actualKeys.set(key, {
         value: value ?? EMPTY_BYTES,
         lease: toBigInt(lease),
         revision: toNumber(mod_revision),
       });
     });
-    return held;
+    return actualKeys;
   }
 
   #differencesOf(
     key: ByteString,
     node: ClientNode | undefined,
-    destination: Held | undefined,
+    destination: ActualKey | undefined,
   ): readonly Difference[] {
     const path = this.#options.filter.unmap(key);
-    const wanted = node && this.#wantedOf(path, node);
-    if (wanted === undefined || node === undefined) {
+    const expected = node && this.#expectedOf(path, node);
+    if (expected === undefined || node === undefined) {
       return destination === undefined
         ? []
-        : [presence('key-extra', { key, source: undefined, destination })];
+        : [presenceDifference('key-extra', { key, source: undefined, destination })];
     }
-    const source = { value: node.data, lease: wanted.lease };
+    const source = { value: node.data, lease: expected.lease };
     const row = { key, source, destination };
-    if (destination === undefined) return [presence('key-missing', row)];
+    if (destination === undefined) return [presenceDifference('key-missing', row)];
     // A session of server 255 looks like a TTL.
-    const isBound = [wanted.lease, leaseOf(node.owner)].includes(destination.lease);
+    const isBound = [expected.lease, leaseOf(node.owner)].includes(destination.lease);
     const isEqual =
-      wanted.content === NO_VALUE || Buffer.compare(node.data, destination.value) === 0;
+      expected.content === NO_VALUE || Buffer.compare(node.data, destination.value) === 0;
     return [
-      ...(isBound ? [] : [bindingOf(row)]),
-      ...(isEqual ? [] : [contentOf(key, node.data, destination.value)]),
+      ...(isBound ? [] : [bindingDifference(row)]),
+      ...(isEqual ? [] : [valueDifference(key, node.data, destination.value)]),
     ];
   }
 
@@ -345,15 +345,15 @@ export class EnsembleCheck {
    * Records the differences, unless the key is foreign: a key that another writer has attached to
    * its own lease is kept.
    */
-  async #judge(
+  async #recordDifferences(
     differences: readonly Difference[],
     node: ClientNode | undefined,
-    there: Held | undefined,
+    actual: ActualKey | undefined,
   ): Promise<void> {
-    const isShared = there !== undefined && there.lease !== 0n && !this.#sessions.has(there.lease);
-    const isOurs = isShared ? await this.#isOurs(there) : true;
-    if (isOurs === undefined) this.#unknown += 1;
-    else if (!isOurs || (node === undefined && there?.lease === 0n && this.#keepsForeign)) {
+    const isShared = actual !== undefined && actual.lease !== 0n && !this.#sessions.has(actual.lease);
+    const isReplicated = isShared ? await this.#isReplicated(actual) : true;
+    if (isReplicated === undefined) this.#unknown += 1;
+    else if (!isReplicated || (node === undefined && actual?.lease === 0n && this.#keepsForeign)) {
       this.#foreign += 1;
     } else this.#findings.add(differences);
   }
@@ -362,14 +362,14 @@ export class EnsembleCheck {
    * Returns true when etcd-syncer wrote the key, that is, in the same revision as its checkpoint.
    * Returns undefined if that revision is compacted.
    */
-  async #isOurs({ revision }: Held): Promise<boolean | undefined> {
+  async #isReplicated({ revision }: ActualKey): Promise<boolean | undefined> {
     const { destination } = this.#options;
     const request = {
       key: fromByteString(this.#checkpointKey),
       revision,
     };
     try {
-      const { kvs } = await this.#patience.with('read the checkpoint', () =>
+      const { kvs } = await this.#retryBudget.run('read the checkpoint', () =>
         destination.range(request),
       );
       return toNumber(kvs?.[0]?.mod_revision) === revision;
@@ -383,12 +383,12 @@ export class EnsembleCheck {
    * Runs requests against ZooKeeper, and starts over if the connection breaks, so that a partial
    * result is never used.
    */
-  async #ask<T>(what: string, question: (client: ZooKeeperClient) => Promise<T>): Promise<T> {
-    return await this.#patience.with(what, async () => {
+  async #withClient<T>(what: string, work: (client: ZooKeeperClient) => Promise<T>): Promise<T> {
+    return await this.#retryBudget.run(what, async () => {
       this.#client ??= await this.#options.connect();
       const client = this.#client;
       try {
-        return await question(client);
+        return await work(client);
       } catch (error) {
         this.#client = undefined;
         await client.close();
@@ -411,7 +411,7 @@ export async function checkWithEnsemble(
   options: Omit<CheckOptions, 'source'>,
 ): Promise<CheckReport> {
   const { logger, signal } = options;
-  const { clusterId } = await nameEnsemble(contextOf(config, logger));
+  const { clusterId } = await identifyEnsemble(contextOf(config, logger));
   using access = await openEnsembleAccess(config, logger, signal);
   const check = new EnsembleCheck({
     ...options,
@@ -419,13 +419,13 @@ export async function checkWithEnsemble(
     scope: scopeOf(config),
     connect: access.connect,
   });
-  const lines = setInterval(() => {
+  const progressTimer = setInterval(() => {
     const { done, seconds } = check.progress;
     logger.info({ done, seconds: Math.round(seconds) }, 'checking');
   }, LOG_EVERY_MS);
   try {
     return await check.run();
   } finally {
-    clearInterval(lines);
+    clearInterval(progressTimer);
   }
 }

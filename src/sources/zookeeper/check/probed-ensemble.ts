@@ -3,7 +3,7 @@ import { inParallel } from '../../../base/util/in-parallel.ts';
 import type { ProbedSource } from '../../../mirror/check/probed-source.ts';
 import type { ZooKeeperClient } from '../client.ts';
 
-const WIDTH = 64;
+const CONCURRENCY = 64;
 
 /**
  * Writes the probe's keys as ephemeral nodes of one session, under a container. A killed probe
@@ -40,7 +40,7 @@ export class ProbedEnsemble implements ProbedSource {
     if (this.#session === undefined) return;
     const { client, container } = this.#session;
     try {
-      await inParallel(this.#nodes, WIDTH, path => client.remove(path));
+      await inParallel(this.#nodes, CONCURRENCY, path => client.remove(path));
       await client.remove(container);
     } finally {
       await client.close();

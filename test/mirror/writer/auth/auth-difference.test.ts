@@ -135,9 +135,9 @@ function textOf({ enabled, users, roles }: AuthState): unknown {
 test("the changes produce the wanted state under etcd's rules, after which no difference remains", () => {
   fc.assert(
     fc.property(authState, authState, (before, after) => {
-      const there = applied(before, authDifference(before, after, before));
-      expect(textOf(there)).toEqual(textOf(after));
-      expect(authDifference(there, after, there)).toEqual([]);
+      const actual = applied(before, authDifference(before, after, before));
+      expect(textOf(actual)).toEqual(textOf(after));
+      expect(authDifference(actual, after, actual)).toEqual([]);
     }),
     { numRuns: 2_000 },
   );
@@ -146,14 +146,14 @@ test("the changes produce the wanted state under etcd's rules, after which no di
 test('without removals, keeps extra users and roles and corrects the rest', () => {
   fc.assert(
     fc.property(authState, authState, (before, after) => {
-      const there = applied(before, authDifference(before, after, NEW_AUTH_STATE));
+      const actual = applied(before, authDifference(before, after, NEW_AUTH_STATE));
       for (const [user, wanted] of after.users) {
-        const found = there.users.get(user);
+        const found = actual.users.get(user);
         expect(passwordText(found)).toBe(passwordText(wanted));
         expect(found?.roles).toEqual(wanted.roles);
       }
-      for (const user of before.users.keys()) expect(there.users.has(user)).toBe(true);
-      for (const role of before.roles.keys()) expect(there.roles.has(role)).toBe(true);
+      for (const user of before.users.keys()) expect(actual.users.has(user)).toBe(true);
+      for (const role of before.roles.keys()) expect(actual.roles.has(role)).toBe(true);
     }),
     { numRuns: 500 },
   );

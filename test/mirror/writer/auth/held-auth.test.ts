@@ -8,7 +8,7 @@ import type { Permission } from '../../../../src/base/model/changes.ts';
 import { HeldAuthFiles } from '../../../../src/mirror/writer/auth/held-auth.ts';
 import {
   areEqual,
-  grantTheSame,
+  grantSameAccess,
   hasRepeatedKeys,
   permissionChanges,
 } from '../../../../src/mirror/writer/auth/role-permissions.ts';
@@ -82,8 +82,8 @@ describe('permission lists', () => {
           entry =>
             !revokes.some(({ key, rangeEnd }) => key === entry.key && rangeEnd === entry.rangeEnd),
         );
-        expect(grantTheSame([...kept, ...grants], wanted)).toBe(true);
-        if (grantTheSame(found, wanted)) expect([...revokes, ...grants]).toEqual([]);
+        expect(grantSameAccess([...kept, ...grants], wanted)).toBe(true);
+        if (grantSameAccess(found, wanted)) expect([...revokes, ...grants]).toEqual([]);
       }),
     );
   });
@@ -96,7 +96,7 @@ describe('permission lists', () => {
     if (first === undefined || second === undefined) throw new Error('expected two permissions');
     expect(areEqual([first, second], [first, second])).toBe(true);
     expect(areEqual([first, second], [second, first])).toBe(false);
-    expect(grantTheSame([first, second, second], [second, first])).toBe(true);
+    expect(grantSameAccess([first, second, second], [second, first])).toBe(true);
     expect(hasRepeatedKeys([first, second])).toBe(true);
     expect(hasRepeatedKeys([first, { ...second, key: bytes('b') }])).toBe(false);
   });

@@ -73,23 +73,23 @@ async function heldAfter(
   return held.items.map(({ what }) => what);
 }
 
-const saying = (...texts: string[]) => texts.map(text => expect.stringContaining(text));
+const containing = (...texts: string[]) => texts.map(text => expect.stringContaining(text));
 
 test('releases a held list once it matches again', async () => {
-  expect(await heldAfter([[short, short.toReversed()]])).toEqual(saying(ORDER));
+  expect(await heldAfter([[short, short.toReversed()]])).toEqual(containing(ORDER));
   expect(await heldAfter([[short, short]])).toEqual([]);
 });
 
 test('holds one mismatch per list at a time, plus a warning that a long list is uncertain', async () => {
-  const [, ...less] = long;
-  expect(await heldAfter([[long, less]])).toHaveLength(2);
+  const [, ...shorter] = long;
+  expect(await heldAfter([[long, shorter]])).toHaveLength(2);
   expect(await heldAfter([[long, long.toReversed()]])).toEqual(
-    expect.arrayContaining(saying(ORDER, UNSURE)),
+    expect.arrayContaining(containing(ORDER, UNSURE)),
   );
   expect(await heldAfter([[long, long.toReversed()]])).not.toEqual(
-    expect.arrayContaining(saying(DIFFERENT)),
+    expect.arrayContaining(containing(DIFFERENT)),
   );
-  expect(await heldAfter([[long, long]])).toEqual(saying(UNSURE));
+  expect(await heldAfter([[long, long]])).toEqual(containing(UNSURE));
 });
 
 test.each(['grant', 'revoke'] as const)(

@@ -14,13 +14,13 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { endWithUs } from '../../../kit/at-end.ts';
-import { watchOver } from '../../../kit/fallen.ts';
+import { killOnExit } from '../../../kit/at-end.ts';
+import { monitorForCrash } from '../../../kit/fallen.ts';
 import { freePort } from '../../../kit/ports.ts';
 import { until } from '../../../kit/until.ts';
 import { clientClasses, JAVA, NEWEST_ZOOKEEPER, zooKeeperJars } from './jars.ts';
 
-export type Way = 'observer' | 'client';
+export type FollowAs = 'observer' | 'client';
 
 export interface EnsembleOptions {
   readonly version?: string;
@@ -49,7 +49,7 @@ export class ZooKeeperServer {
   readonly #args: readonly string[];
   readonly #configuration: string;
   #child: ChildProcess | undefined;
-  #mayEnd: () => void = () => undefined;
+  #allowExit: () => void = () => undefined;
 
   constructor(
     dir: string,
@@ -78,15 +78,15 @@ export class ZooKeeperServer {
       stdio: ['ignore', log, log],
     });
     closeSync(log);
-    endWithUs(child);
+    killOnExit(child);
     this.#child = child;
-    this.#mayEnd = watchOver(() =>
+    this.#allowExit = monitorForCrash(() =>
       this.isRunning ? undefined : `a ZooKeeper server exited unexpectedly:\n${this.log().slice(-2_000)}`,
     );
   }
 
   async stop(signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
-    this.#mayEnd();
+    this.#allowExit();
     const child = this.#child;
     if (child === undefined || !this.isRunning) return;
     const gone = once(child, 'exit');
@@ -169,19 +169,19 @@ export class Ensemble {
       ...['-cp', join(jars, '*'), 'org.apache.zookeeper.server.quorum.QuorumPeerMain'],
     ];
     const servers = ports.map(([client, quorum, election, observer], i) => {
-      const own = join(dir, String(i + 1));
-      mkdirSync(own);
-      writeFileSync(join(own, 'myid'), String(i + 1));
+      const serverDir = join(dir, String(i + 1));
+      mkdirSync(serverDir);
+      writeFileSync(join(serverDir, 'myid'), String(i + 1));
       const configuration = [
         `tickTime=${options.tickTime ?? 2_000}`,
-        ...['initLimit=10', 'syncLimit=5', `dataDir=${own}`, `clientPort=${client}`],
+        ...['initLimit=10', 'syncLimit=5', `dataDir=${serverDir}`, `clientPort=${client}`],
         ...['clientPortAddress=127.0.0.1', 'admin.enableServer=false', 'standaloneEnabled=false'],
         ...['4lw.commands.whitelist=*', 'maxClientCnxns=0'],
         ...(options.followersServe === true ? [`observerMasterPort=${observer}`] : []),
         ...lines,
         ...ports.map(([, other, voting], at) => `server.${at + 1}=127.0.0.1:${other}:${voting}`),
       ].join('\n');
-      return new ZooKeeperServer(own, [client, quorum, election, observer], args, configuration);
+      return new ZooKeeperServer(serverDir, [client, quorum, election, observer], args, configuration);
     });
     const ensemble = new Ensemble(dir, jars, await clientClasses(jars), servers);
     for (const server of servers) server.start();
@@ -200,7 +200,7 @@ export class Ensemble {
   }
 
   /** The etcd-syncer flags for following this ensemble. */
-  flags(way: Way = 'observer'): string[] {
+  flags(way: FollowAs = 'observer'): string[] {
     const ports =
       way === 'client'
         ? `--source-client-endpoints=${this.clients}`

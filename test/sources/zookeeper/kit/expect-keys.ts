@@ -13,7 +13,7 @@ export async function shellWith(ensemble: Ensemble, ...paths: readonly string[])
 }
 
 /** Waits until the destination has exactly these keys. */
-export async function holds(pair: RegistryPair, ...keys: readonly string[]): Promise<void> {
+export async function waitForKeys(pair: RegistryPair, ...keys: readonly string[]): Promise<void> {
   await until(async () => {
     expect([...(await pair.keys()).keys()], pair.syncer.output).toEqual(keys);
     return true;

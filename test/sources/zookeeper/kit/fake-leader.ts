@@ -24,7 +24,7 @@ export function recorded(release: string): Buffer {
 export class FakeLeader {
   readonly #server: Server;
   readonly #sockets: Socket[] = [];
-  readonly #heard: Buffer[][] = [];
+  readonly #received: Buffer[][] = [];
 
   private constructor(server: Server) {
     this.#server = server;
@@ -39,11 +39,11 @@ export class FakeLeader {
   ): Promise<FakeLeader> {
     const { pieces = bytes.length, stays = false } = options;
     const server = createServer(socket => {
-      const heard: Buffer[] = [];
-      leader.#heard.push(heard);
+      const chunks: Buffer[] = [];
+      leader.#received.push(chunks);
       leader.#sockets.push(socket);
       socket.on('error', () => undefined);
-      socket.on('data', chunk => heard.push(chunk));
+      socket.on('data', chunk => chunks.push(chunk));
       for (let at = 0; at < bytes.length; at += pieces)
         socket.write(bytes.subarray(at, at + pieces));
       if (!stays) socket.end();
@@ -60,12 +60,12 @@ export class FakeLeader {
   }
 
   get connections(): number {
-    return this.#heard.length;
+    return this.#received.length;
   }
 
   /** The packets received on a connection, decoded independently of the production code. */
   packets(connection = 0): readonly SentPacket[] {
-    const bytes = Buffer.concat(this.#heard[connection] ?? []);
+    const bytes = Buffer.concat(this.#received[connection] ?? []);
     const packets: SentPacket[] = [];
     for (let at = 0; at < bytes.length; ) {
       const length = bytes.readInt32BE(at + 12);

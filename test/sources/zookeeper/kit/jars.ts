@@ -15,7 +15,7 @@ export const NEWEST_ZOOKEEPER = '3.9.6';
 export const JAVA = findProgram('JAVA_BIN', ['java']);
 
 /** The server's extra dependencies. Without the first two it exits with NoClassDefFoundError. */
-const BESIDE = [
+const SERVER_DEPENDENCIES = [
   ['io.dropwizard.metrics', 'metrics-core', '4.1.12.1'],
   ['org.xerial.snappy', 'snappy-java', '1.1.10.5'],
   ['org.slf4j', 'slf4j-api', '2.0.13'],
@@ -56,7 +56,7 @@ export function whyNoZooKeeper(version: string): string | undefined {
 export async function zooKeeperJars(version: string): Promise<string> {
   return await jarsIn(folderOf(version), [
     ['org.apache.zookeeper', 'zookeeper', version],
-    ...BESIDE,
+    ...SERVER_DEPENDENCIES,
   ]);
 }
 
@@ -73,18 +73,18 @@ export async function clientClasses(jars: string): Promise<string> {
   if (existsSync(folder)) return folder;
   return await withBuildLock(`${folder}.lock`, async () => {
     if (existsSync(folder)) return folder;
-    const making = await mkdtemp(`${folder}-making-`);
+    const workDir = await mkdtemp(`${folder}-making-`);
     const compiler = ['-m', 'jdk.compiler/com.sun.tools.javac.Main', '-proc:none'];
     const path = (await readdir(jars)).map(name => join(jars, name)).join(delimiter);
-    await runCommand(JAVA ?? 'java', [...compiler, '-cp', path, '-d', making, CLIENT]);
-    await rename(making, folder);
+    await runCommand(JAVA ?? 'java', [...compiler, '-cp', path, '-d', workDir, CLIENT]);
+    await rename(workDir, folder);
     return folder;
   });
 }
 
 const DUBBO = '2.7.23';
 /** The versions that Dubbo was built with. Later ones lack methods that it calls. */
-const HELD = [
+const PINNED = [
   ...['api', 'context', 'core', 'grpclb', 'netty', 'protobuf', 'protobuf-lite', 'stub'].map(
     name => ['io.grpc', `grpc-${name}`, '1.41.0'] as const,
   ),
@@ -100,7 +100,7 @@ export async function dubboJars(): Promise<string> {
   const dependencies = parts.map(name => ['org.apache.dubbo', `dubbo-${name}`, DUBBO] as const);
   const zooKeeper = ['org.apache.zookeeper', 'zookeeper', '3.6.4'] as const;
   const folder = join(dirname(cacheFolder()), 'dubbo', DUBBO);
-  return await jarsIn(folder, [zooKeeper, ...BESIDE, ...dependencies], HELD);
+  return await jarsIn(folder, [zooKeeper, ...SERVER_DEPENDENCIES, ...dependencies], PINNED);
 }
 
 /** Group, name, version. */
@@ -109,21 +109,21 @@ type Artifact = readonly string[];
 async function jarsIn(
   folder: string,
   dependencies: readonly Artifact[],
-  held: readonly Artifact[] = [],
+  pinned: readonly Artifact[] = [],
 ): Promise<string> {
   if (existsSync(folder)) return folder;
   return await withBuildLock(`${folder}.lock`, async () => {
     if (existsSync(folder)) return folder;
     await mkdir(dirname(folder), { recursive: true });
-    const making = await mkdtemp(`${folder}-making-`);
+    const workDir = await mkdtemp(`${folder}-making-`);
     try {
-      await writeFile(join(making, 'pom.xml'), pomOf(dependencies, held));
-      const args = [`-DoutputDirectory=${join(making, 'jars')}`, 'dependency:copy-dependencies'];
+      await writeFile(join(workDir, 'pom.xml'), pomOf(dependencies, pinned));
+      const args = [`-DoutputDirectory=${join(workDir, 'jars')}`, 'dependency:copy-dependencies'];
       const maven = findProgram('MVN_BIN', ['mvn']) ?? 'mvn';
-      await runCommand(maven, ['-q', '-B', ...args], { cwd: making });
-      await rename(join(making, 'jars'), folder);
+      await runCommand(maven, ['-q', '-B', ...args], { cwd: workDir });
+      await rename(join(workDir, 'jars'), folder);
     } finally {
-      await rm(making, { recursive: true, force: true });
+      await rm(workDir, { recursive: true, force: true });
     }
     return folder;
   });
@@ -137,7 +137,7 @@ function folderOf(version: string): string {
 const NO_LOGBACK =
   '<exclusions><exclusion><groupId>ch.qos.logback</groupId><artifactId>*</artifactId></exclusion></exclusions>';
 
-function pomOf(dependencies: readonly Artifact[], held: readonly Artifact[]): string {
+function pomOf(dependencies: readonly Artifact[], pinned: readonly Artifact[]): string {
   const listed = (artifacts: readonly Artifact[]): string =>
     artifacts
       .map(
@@ -147,6 +147,6 @@ function pomOf(dependencies: readonly Artifact[], held: readonly Artifact[]): st
       .join('\n');
   return `<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.0.0</modelVersion>
 <groupId>test</groupId><artifactId>test</artifactId><version>1</version><packaging>pom</packaging>
-<dependencyManagement><dependencies>${listed(held)}</dependencies></dependencyManagement>
+<dependencyManagement><dependencies>${listed(pinned)}</dependencies></dependencyManagement>
 <dependencies>${listed(dependencies)}</dependencies></project>`;
 }

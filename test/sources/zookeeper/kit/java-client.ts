@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { delimiter, join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { endWithUs } from '../../../kit/at-end.ts';
+import { killOnExit } from '../../../kit/at-end.ts';
 import { runCommand } from '../../../kit/run-command.ts';
 import { until } from '../../../kit/until.ts';
 import type { Ensemble } from './ensemble.ts';
@@ -65,7 +65,7 @@ export class Shell implements AsyncDisposable {
     const child = spawn(JAVA ?? 'java', argsOf(ensemble, ['shell', ensemble.clients]), {
       stdio: ['pipe', 'pipe', 'inherit'],
     });
-    endWithUs(child);
+    killOnExit(child);
     this.#child = child;
     this.#ended = once(child, 'close');
     this.#lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
@@ -104,7 +104,7 @@ export class Churn implements AsyncDisposable {
     this.#child = spawn(JAVA ?? 'java', argsOf(ensemble, args), {
       stdio: ['pipe', 'pipe', 'inherit'],
     });
-    endWithUs(this.#child);
+    killOnExit(this.#child);
     this.#child.stdout?.on('data', (chunk: Buffer) => {
       const text = chunk.toString('utf8');
       this.#output += text;
@@ -114,11 +114,11 @@ export class Churn implements AsyncDisposable {
   }
 
   /** Waits until `count` more writes are acknowledged. */
-  async wrote(count: number): Promise<void> {
-    const enough = this.#writes + count;
+  async waitForWrites(count: number): Promise<void> {
+    const target = this.#writes + count;
     await until(() => {
       if (this.#child.exitCode !== null) throw new Error('the load generator has exited');
-      return this.#writes >= enough;
+      return this.#writes >= target;
     }, `${count} writes`);
   }
 
@@ -143,6 +143,6 @@ export async function write(
   options?: ChurnOptions,
 ): Promise<void> {
   await using churn = new Churn(ensemble, options);
-  await churn.wrote(count);
+  await churn.waitForWrites(count);
   await churn.end();
 }

@@ -8,7 +8,7 @@ const ALL = 31;
 
 export interface ManySessionsOptions {
   readonly sessions: number;
-  readonly nodesOfEach: number;
+  readonly nodesPerSession: number;
   readonly pathOf: (session: number, node: number) => string;
 }
 
@@ -25,7 +25,7 @@ export class ManySessions {
 
   static async open(
     { servers }: Ensemble,
-    { sessions, nodesOfEach, pathOf }: ManySessionsOptions,
+    { sessions, nodesPerSession, pathOf }: ManySessionsOptions,
   ): Promise<ManySessions> {
     const sockets: Socket[] = [];
     for (let session = 0; session < sessions; session += 1) {
@@ -41,7 +41,7 @@ export class ManySessions {
         .bool(false);
       socket.write(framed(hello.finish()));
       await answers.next();
-      for (let node = 0; node < nodesOfEach; node += 1) {
+      for (let node = 0; node < nodesPerSession; node += 1) {
         const request = new JuteWriter()
           .int(node + 1)
           .int(CREATE)
@@ -54,7 +54,7 @@ export class ManySessions {
           .int(EPHEMERAL);
         socket.write(framed(request.finish()));
       }
-      for (let node = 0; node < nodesOfEach; node += 1) {
+      for (let node = 0; node < nodesPerSession; node += 1) {
         const { value } = await answers.next();
         const code = (value as Buffer).readInt32BE(12);
         if (code !== 0) throw new Error(`ZooKeeper rejected a create with error ${code}`);

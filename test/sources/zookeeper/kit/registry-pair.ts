@@ -2,11 +2,11 @@ import { binariesFor } from '../../../kit/binaries.ts';
 import { EtcdCluster } from '../../../kit/cluster.ts';
 import { Syncer, type SyncerOptions } from '../../../kit/syncer.ts';
 import { until } from '../../../kit/until.ts';
-import { Ensemble, type EnsembleOptions, type Way } from './ensemble.ts';
+import { Ensemble, type EnsembleOptions, type FollowAs } from './ensemble.ts';
 import { type ClientNode, readNodes } from './java-client.ts';
 
 export interface RegistryPairOptions extends EnsembleOptions {
-  readonly way?: Way;
+  readonly way?: FollowAs;
   readonly args?: readonly string[];
   readonly syncerOptions?: SyncerOptions;
   readonly destinationFlags?: readonly string[];
@@ -93,11 +93,11 @@ export class RegistryPair {
     const found = await this.keys();
     const differences: string[] = [];
     for (const [path, node] of nodes) {
-      const key = isOurs(path, node) ? target(path) : undefined;
+      const key = isReplicated(path, node) ? target(path) : undefined;
       if (key === undefined) continue;
-      const [wanted, there] = [rowOf(node), found.get(key)];
-      if (there?.value !== wanted.value || there.lease !== wanted.lease) {
-        differences.push(`${key}: expected ${JSON.stringify(wanted)}, found ${JSON.stringify(there)}`);
+      const [expected, actual] = [rowOf(node), found.get(key)];
+      if (actual?.value !== expected.value || actual.lease !== expected.lease) {
+        differences.push(`${key}: expected ${JSON.stringify(expected)}, found ${JSON.stringify(actual)}`);
       }
       found.delete(key);
     }
@@ -108,7 +108,7 @@ export class RegistryPair {
    * Waits until there are no differences. One comparison is not enough, because the server may
    * delete empty containers between the two reads.
    */
-  async equal(): Promise<void> {
+  async waitUntilEqual(): Promise<void> {
     await until(async () => {
       const found = await this.differences();
       if (found.length > 0) throw new Error(found.join('\n'));
@@ -123,7 +123,7 @@ export class RegistryPair {
   }
 }
 
-function isOurs(path: string, { data }: ClientNode): boolean {
+function isReplicated(path: string, { data }: ClientNode): boolean {
   if (path === '/') return data.length > 0;
   return path !== '/zookeeper' && !path.startsWith('/zookeeper/');
 }

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import type { Owner, Registry } from '../../../mirror/source/registries.ts';
-import { Ensemble, type Way } from './ensemble.ts';
+import { Ensemble, type FollowAs } from './ensemble.ts';
 import { Shell } from './java-client.ts';
 
 /** A `Registry` backed by a ZooKeeper ensemble and written through the Java client. */
@@ -10,13 +10,13 @@ export class ZooKeeperRegistry implements Registry {
   #shell: Shell;
   #sessions = 0;
 
-  private constructor(ensemble: Ensemble, shell: Shell, way: Way) {
+  private constructor(ensemble: Ensemble, shell: Shell, way: FollowAs) {
     this.#ensemble = ensemble;
     this.#shell = shell;
     this.flags = ensemble.flags(way);
   }
 
-  static async start(way: Way): Promise<ZooKeeperRegistry> {
+  static async start(way: FollowAs): Promise<ZooKeeperRegistry> {
     const ensemble = await Ensemble.start({ tickTime: 500 });
     const registry = new ZooKeeperRegistry(ensemble, new Shell(ensemble), way);
     await registry.#open();
