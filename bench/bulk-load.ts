@@ -66,7 +66,10 @@ export async function expectCopied(
   try {
     for (let from = 0; from < keys; from += Math.max(PAGE_KEYS, Math.ceil(keys / PAGES))) {
       const to = from + PAGE_KEYS;
-      const [expected, actual] = await Promise.all([original.digest(from, to), copy.digest(from, to)]);
+      const [expected, actual] = await Promise.all([
+        original.digest(from, to),
+        copy.digest(from, to),
+      ]);
       if (expected !== actual) throw new Error(`the destination differs in keys ${from} to ${to}`);
     }
     const count = await copy.count();

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { EtcdBinaries } from '../test/kit/binaries-types.ts';
 import { type EtcdCluster, EtcdMember } from '../test/kit/cluster.ts';
-import { monitorForCrash } from '../test/kit/fallen.ts';
+import { monitorForCrash } from '../test/kit/crashes.ts';
 import type { FaultLink } from '../test/kit/fault-link.ts';
 import { freePort } from '../test/kit/ports.ts';
 import { ReplicaPair } from '../test/kit/replica-pair.ts';
@@ -79,17 +79,26 @@ export async function startSyncer(
 }
 
 /** Starts etcd-syncer with --source=watch, which needs no learner. */
-export function startWatcher(source: EtcdCluster, destination: EtcdCluster): Promise<SyncerReplica> {
+export function startWatcher(
+  source: EtcdCluster,
+  destination: EtcdCluster,
+): Promise<SyncerReplica> {
   const from = ['--source=watch', `--source-endpoints=${source.endpoints.join(',')}`];
   return startWithoutLearner(from, destination);
 }
 
 /** Starts etcd-syncer as an observer of a ZooKeeper ensemble. */
-export function startObserver(ensemble: Ensemble, destination: EtcdCluster): Promise<SyncerReplica> {
+export function startObserver(
+  ensemble: Ensemble,
+  destination: EtcdCluster,
+): Promise<SyncerReplica> {
   return startWithoutLearner([...ensemble.flags(), '--prefix=/dubbo'], destination);
 }
 
-async function startWithoutLearner(args: readonly string[], to: EtcdCluster): Promise<SyncerReplica> {
+async function startWithoutLearner(
+  args: readonly string[],
+  to: EtcdCluster,
+): Promise<SyncerReplica> {
   const syncer = await Syncer.create([...args, `--dest-endpoints=${to.endpoints.join(',')}`]);
   const stopMonitoring = startMonitored(syncer);
   return {
@@ -109,7 +118,9 @@ async function startWithoutLearner(args: readonly string[], to: EtcdCluster): Pr
 function startMonitored(syncer: Syncer): () => void {
   syncer.start();
   return monitorForCrash(() =>
-    syncer.isRunning ? undefined : `etcd-syncer has exited:\n${syncer.output.slice(-OUTPUT_TAIL_LENGTH)}`,
+    syncer.isRunning
+      ? undefined
+      : `etcd-syncer has exited:\n${syncer.output.slice(-OUTPUT_TAIL_LENGTH)}`,
   );
 }
 
@@ -143,7 +154,8 @@ export async function startReplicaMode(
       const { source: sourceStatus } = await syncer.status();
       await syncer.kill('SIGTERM');
       await pair[Symbol.asyncDispose]();
-      if (sourceStatus.member_id !== undefined) await source.etcdctl(['member', 'remove', sourceStatus.member_id]);
+      if (sourceStatus.member_id !== undefined)
+        await source.etcdctl(['member', 'remove', sourceStatus.member_id]);
     },
   };
 }
@@ -251,7 +263,8 @@ async function addLearner(source: EtcdCluster, peerUrl: string): Promise<string>
     try {
       return (await source.addLearner(peerUrl)).toString(16);
     } catch (error) {
-      if (attempt === ADD_LEARNER_RETRIES || !String(error).includes('unhealthy cluster')) throw error;
+      if (attempt === ADD_LEARNER_RETRIES || !String(error).includes('unhealthy cluster'))
+        throw error;
       await sleep(500);
     }
   }

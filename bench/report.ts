@@ -69,7 +69,9 @@ function summary(samples: readonly Sample[], name: string): Summary {
 function cell(value: Summary | undefined): string {
   if (value === undefined) return '-';
   const text = formatNumber(value.median);
-  return value.min === value.max ? text : `${text} (${formatNumber(value.min)}-${formatNumber(value.max)})`;
+  return value.min === value.max
+    ? text
+    : `${text} (${formatNumber(value.min)}-${formatNumber(value.max)})`;
 }
 
 function formatNumber(value: number): string {

@@ -1,6 +1,6 @@
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { throwIfCrashed } from '../test/kit/fallen.ts';
+import { throwIfCrashed } from '../test/kit/crashes.ts';
 
 const POLL_MS = 10;
 const TIMEOUT_MS = 600_000;

@@ -6,8 +6,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
 import { decodePayload } from '../src/etcd/wire/internal-raft-request.ts';
 import { EntryType, MessageType } from '../src/etcd/wire/types.ts';
+import { CaptureLearner } from '../test/etcd/wire/capture-learner.ts';
 import { CaptureLoad } from '../test/etcd/wire/capture-load.ts';
-import { CaptureLearner } from '../test/etcd/wire/capture-seat.ts';
 import { availableReleases } from '../test/kit/binaries.ts';
 import type { EtcdBinaries } from '../test/kit/binaries-types.ts';
 import { EtcdCluster, type EtcdMember } from '../test/kit/cluster.ts';
@@ -33,7 +33,8 @@ const UNWANTED_HEADERS = new Set(['host', 'date']);
 
 function checkpointFlags(minorVersion: string): string[] {
   // With its default logger, 3.4 panics when it warns about this flag.
-  if (minorVersion === '3.4') return ['--experimental-enable-lease-checkpoint=true', '--logger=zap'];
+  if (minorVersion === '3.4')
+    return ['--experimental-enable-lease-checkpoint=true', '--logger=zap'];
   if (minorVersion === '3.5') return ['--experimental-enable-lease-checkpoint=true'];
   return ['--feature-gates=LeaseCheckpoint=true'];
 }
@@ -100,7 +101,12 @@ function hasLeaseCheckpoint(learner: CaptureLearner, minorVersion: string): bool
   );
 }
 
-function saveDialed(recording: Recording, member: EtcdMember, id: bigint, learner: CaptureLearner): void {
+function saveDialed(
+  recording: Recording,
+  member: EtcdMember,
+  id: bigint,
+  learner: CaptureLearner,
+): void {
   const counts = new Map<string, number>();
   const seen = new Set<string>();
   for (const { sent, answered } of learner.outbound.get(member)?.recorded ?? []) {
@@ -178,7 +184,11 @@ async function captureStreams({ line, ...programs }: EtcdBinaries, recording: Re
  * Triggers a leadership transfer, the learner's promotion to voter, membership changes, and an
  * election that requests its vote.
  */
-async function triggerLeaderChanges(learner: CaptureLearner, load: CaptureLoad, m1: bigint): Promise<void> {
+async function triggerLeaderChanges(
+  learner: CaptureLearner,
+  load: CaptureLoad,
+  m1: bigint,
+): Promise<void> {
   const { cluster, follower } = learner;
   const appendsFrom = (id: bigint) => () =>
     follower.messages.some(({ type, from }) => type === MessageType.App && from === id);
@@ -220,7 +230,9 @@ async function captureSnapshot({ line, ...programs }: EtcdBinaries, recording: R
   await using learner = await CaptureLearner.join(cluster);
   await until(() => learner.inbound.hasSent('POST /raft/snapshot HTTP/1.1'), 'a snapshot');
   await sleep(1_000);
-  const requests = learner.inbound.recorded.flatMap(({ sent }) => readMessages(Buffer.concat(sent)));
+  const requests = learner.inbound.recorded.flatMap(({ sent }) =>
+    readMessages(Buffer.concat(sent)),
+  );
   const request = requests.find(({ start }) => start === 'POST /raft/snapshot HTTP/1.1');
   if (request === undefined) throw new Error('the snapshot was not recorded');
   const messageEnd = 8 + Number(request.body.readBigUInt64BE(0));

@@ -63,7 +63,9 @@ export async function demoReplica(print: Print): Promise<number> {
   await printHashes(pair, print);
 
   const url = pair.members[0]?.clientUrl ?? '';
-  print(`waiting: promotion requires ${RECENT_WRITE_MS / 1_000} s without direct writes to the source`);
+  print(
+    `waiting: promotion requires ${RECENT_WRITE_MS / 1_000} s without direct writes to the source`,
+  );
   await sourceIsQuiet;
   print('moving clients to the standby first: it forwards their writes to the source');
   await using writers = new Writers(url, 4);

@@ -27,14 +27,18 @@ async function main(): Promise<number> {
   if (release === undefined) return 3;
   print(`etcd ${release.version}: starting a source of three members and a destination`);
   await using pair = await Pair.start({ source: release, destination: release, sourceSize: 3 });
-  print(`added the learner: etcdctl member add etcd-syncer --learner --peer-urls=${pair.syncer.peerUrl}`);
+  print(
+    `added the learner: etcdctl member add etcd-syncer --learner --peer-urls=${pair.syncer.peerUrl}`,
+  );
   pair.syncer.start();
   await pair.syncer.caughtUp();
   print('etcd-syncer run: caught up');
   print(`status page: http://${pair.syncer.httpAddress}/`);
 
   const load = new Load({ endpoints: pair.source.endpoints, seed: 42 });
-  print('load: registrations with leases, updates on mod revisions, deletes by prefix, transactions');
+  print(
+    'load: registrations with leases, updates on mod revisions, deletes by prefix, transactions',
+  );
   print('      and nested transactions, all through the etcd3 client');
   await sleep(4_000);
   await printLag(pair);

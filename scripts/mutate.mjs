@@ -98,7 +98,8 @@ function firstFailure(tests) {
     { cwd: copy, encoding: 'utf8' },
   );
   if (run.status === 0) return undefined;
-  if (!existsSync(output)) throw new Error(`vitest produced no result file:\n${run.stdout}${run.stderr}`);
+  if (!existsSync(output))
+    throw new Error(`vitest produced no result file:\n${run.stdout}${run.stderr}`);
   const { testResults } = JSON.parse(readFileSync(output, 'utf8'));
   for (const { name, assertionResults, message } of testResults) {
     const file = relative(copy, name);

@@ -61,7 +61,8 @@ const folder = join(SAMPLES, commit.trim());
 mkdirSync(folder, { recursive: true });
 for (const name of selected.length > 0 ? selected : Object.keys(RECIPES)) {
   const recipe = RECIPES[name];
-  if (recipe === undefined) throw new Error(`unknown sample ${name}; available samples: ${Object.keys(RECIPES).join()}`);
+  if (recipe === undefined)
+    throw new Error(`unknown sample ${name}; available samples: ${Object.keys(RECIPES).join()}`);
   const { configuration, flags = [], record } = recipe;
   const firstPort = FIRST_PORT + PORTS_APART * Object.keys(RECIPES).indexOf(name);
   await using sample = await Sample.create(

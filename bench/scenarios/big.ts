@@ -88,49 +88,53 @@ function prefixDelete(options: ScenarioOptions, keys: number): Promise<Figures> 
 
 /** Grants leases with one key each, only keeps them alive for a while, then revokes them all. */
 function manyLeases(options: ScenarioOptions, count: number): Promise<Figures> {
-  return measureReplication(options, 0, async ({ sourceEndpoints, source, destination, replicaPid }) => {
-    await using owner = await LeaseOwner.start(sourceEndpoints, LEASE_TTL);
-    const started = performance.now();
-    await forEachNumber(0, count, IN_FLIGHT, async number => {
-      const id = BigInt(number + 1);
-      const ttl = BigInt(LEASE_TTL);
-      await source.call(
-        'Lease/LeaseGrant',
-        new Writer().int64Field(1, ttl).int64Field(2, id).finish(),
-      );
-      owner.own(String(id));
-      const put = new Writer()
-        .byteStringField(1, benchKey(number))
-        .bytesField(2, benchValue(number));
-      await source.call('KV/Put', put.int64Field(3, id).finish());
-    });
-    await until(async () => (await destination.count()) === (await source.count()));
-    const grantSeconds = (performance.now() - started) / 1_000;
-    const before = cpuSeconds(replicaPid);
-    await sleep(IDLE_SECONDS * 1_000);
-    const idleCpu = cpuSeconds(replicaPid) - before;
-    const revoked = performance.now();
-    let ran_out = 0;
-    await forEachNumber(0, count, IN_FLIGHT, async number => {
-      const id = BigInt(number + 1);
-      owner.disown(String(id));
-      try {
-        await source.call('Lease/LeaseRevoke', new Writer().int64Field(1, id).finish());
-      } catch (error) {
-        // A keepalive can be late, because one machine runs all the processes.
-        if ((error as ServiceError).code !== status.NOT_FOUND) throw error;
-        ran_out += 1;
-      }
-    });
-    await until(async () => (await destination.count()) === 0);
-    return {
-      leases: count,
-      ran_out,
-      grants_per_s: count / grantSeconds,
-      rest_cpu_share: idleCpu / IDLE_SECONDS,
-      revokes_per_s: (1_000 * (count - ran_out)) / (performance.now() - revoked),
-    };
-  });
+  return measureReplication(
+    options,
+    0,
+    async ({ sourceEndpoints, source, destination, replicaPid }) => {
+      await using owner = await LeaseOwner.start(sourceEndpoints, LEASE_TTL);
+      const started = performance.now();
+      await forEachNumber(0, count, IN_FLIGHT, async number => {
+        const id = BigInt(number + 1);
+        const ttl = BigInt(LEASE_TTL);
+        await source.call(
+          'Lease/LeaseGrant',
+          new Writer().int64Field(1, ttl).int64Field(2, id).finish(),
+        );
+        owner.own(String(id));
+        const put = new Writer()
+          .byteStringField(1, benchKey(number))
+          .bytesField(2, benchValue(number));
+        await source.call('KV/Put', put.int64Field(3, id).finish());
+      });
+      await until(async () => (await destination.count()) === (await source.count()));
+      const grantSeconds = (performance.now() - started) / 1_000;
+      const before = cpuSeconds(replicaPid);
+      await sleep(IDLE_SECONDS * 1_000);
+      const idleCpu = cpuSeconds(replicaPid) - before;
+      const revoked = performance.now();
+      let ran_out = 0;
+      await forEachNumber(0, count, IN_FLIGHT, async number => {
+        const id = BigInt(number + 1);
+        owner.disown(String(id));
+        try {
+          await source.call('Lease/LeaseRevoke', new Writer().int64Field(1, id).finish());
+        } catch (error) {
+          // A keepalive can be late, because one machine runs all the processes.
+          if ((error as ServiceError).code !== status.NOT_FOUND) throw error;
+          ran_out += 1;
+        }
+      });
+      await until(async () => (await destination.count()) === 0);
+      return {
+        leases: count,
+        ran_out,
+        grants_per_s: count / grantSeconds,
+        rest_cpu_share: idleCpu / IDLE_SECONDS,
+        revokes_per_s: (1_000 * (count - ran_out)) / (performance.now() - revoked),
+      };
+    },
+  );
 }
 
 async function measureReplication(

@@ -10,7 +10,7 @@ import { startRestoredStandby } from '../../test/kit/new-standby.ts';
 import { Program } from '../../test/kit/program.ts';
 import { putsOnly } from '../backlog.ts';
 import { expectCopied, loadInBulk } from '../bulk-load.ts';
-import { pidsOf, LARGE_QUOTA, startDestination, startSource } from '../clusters.ts';
+import { LARGE_QUOTA, pidsOf, startDestination, startSource } from '../clusters.ts';
 import { Meter } from '../measure.ts';
 import { rounds } from '../rounds.ts';
 import type { Figures, Scenario, ScenarioOptions } from '../types.ts';

@@ -11,7 +11,13 @@ import { pidsOf, startDestination, startSource } from '../clusters.ts';
 import { Http2Puts } from '../http2-puts.ts';
 import { Meter, type Metered } from '../measure.ts';
 import { forEachNumber, RawClient } from '../raw-client.ts';
-import { type Proxies, type Replica, startLearner, startMakeMirror, startSyncer } from '../replicas.ts';
+import {
+  type Proxies,
+  type Replica,
+  startLearner,
+  startMakeMirror,
+  startSyncer,
+} from '../replicas.ts';
 import { rounds } from '../rounds.ts';
 import { runWorker } from '../run-worker.ts';
 import type { Build, Figures, Scenario, ScenarioOptions } from '../types.ts';

@@ -53,37 +53,42 @@ async function run(options: ScenarioOptions): Promise<void> {
  */
 function measureEntries(options: ScenarioOptions, entries: number): Promise<Figures> {
   const keys = Math.min(ENTRY_KEYS, entries);
-  return measureReplication(options, keys, entries, async ({ endpoint, replicaPid, client, putAndWait }) => {
-    const puts = new Http2Puts(endpoint);
-    const put = async (number: number): Promise<void> => {
-      const key = (number * STRIDE) % keys;
-      await puts.put(benchKey(key), benchValue(number, VALUE_BYTES));
-      if (number % COMPACT_EVERY !== COMPACT_EVERY - 1) return;
-      // Each put has created one revision.
-      const revision = BigInt(number - ENTRIES_IN_FLIGHT);
-      await client.call('KV/Compact', new Writer().int64Field(1, revision).finish());
-    };
-    const tenths: number[] = [];
-    try {
-      for (let part = 0; part < 10; part += 1) {
-        const [from, to] = [part, part + 1].map(n => Math.round((n * entries) / 10)) as [
-          number,
-          number,
-        ];
-        const before = cpuSeconds(replicaPid);
-        await forEachNumber(from, to, ENTRIES_IN_FLIGHT, put);
-        await putAndWait(keys + part);
-        tenths.push((1e6 * (cpuSeconds(replicaPid) - before)) / (to - from));
-        options.progress(`${to} entries: ${tenths.at(-1)?.toFixed(1)} us each`);
+  return measureReplication(
+    options,
+    keys,
+    entries,
+    async ({ endpoint, replicaPid, client, putAndWait }) => {
+      const puts = new Http2Puts(endpoint);
+      const put = async (number: number): Promise<void> => {
+        const key = (number * STRIDE) % keys;
+        await puts.put(benchKey(key), benchValue(number, VALUE_BYTES));
+        if (number % COMPACT_EVERY !== COMPACT_EVERY - 1) return;
+        // Each put has created one revision.
+        const revision = BigInt(number - ENTRIES_IN_FLIGHT);
+        await client.call('KV/Compact', new Writer().int64Field(1, revision).finish());
+      };
+      const tenths: number[] = [];
+      try {
+        for (let part = 0; part < 10; part += 1) {
+          const [from, to] = [part, part + 1].map(n => Math.round((n * entries) / 10)) as [
+            number,
+            number,
+          ];
+          const before = cpuSeconds(replicaPid);
+          await forEachNumber(from, to, ENTRIES_IN_FLIGHT, put);
+          await putAndWait(keys + part);
+          tenths.push((1e6 * (cpuSeconds(replicaPid) - before)) / (to - from));
+          options.progress(`${to} entries: ${tenths.at(-1)?.toFixed(1)} us each`);
+        }
+      } finally {
+        puts.close();
       }
-    } finally {
-      puts.close();
-    }
-    return {
-      first_tenth_us: tenths[0] ?? Number.NaN,
-      last_tenth_us: tenths.at(-1) ?? Number.NaN,
-    };
-  });
+      return {
+        first_tenth_us: tenths[0] ?? Number.NaN,
+        last_tenth_us: tenths.at(-1) ?? Number.NaN,
+      };
+    },
+  );
 }
 
 function measure(options: ScenarioOptions, keys: number, puts: number): Promise<Figures> {

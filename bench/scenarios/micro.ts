@@ -129,7 +129,8 @@ function planWith(state: State): (applied: readonly Applied[]) => Batch {
   return applied => {
     const effects = applied.map((each, i) => effectsOf({ index: i, term: 1 }, each, FILTER, state));
     const result = planBatch(effects, LIMITS);
-    if (result === undefined || !('batch' in result)) throw new Error('the puts did not produce a batch');
+    if (result === undefined || !('batch' in result))
+      throw new Error('the puts did not produce a batch');
     return result.batch;
   };
 }

@@ -8,7 +8,7 @@ import { startLearner, startMakeMirror, startReplicaMode, startSyncer } from '..
 import { rounds } from '../rounds.ts';
 import type { Figures, Scenario, ScenarioOptions } from '../types.ts';
 import { until } from '../until.ts';
-import { measureCatchUp, fill, WHOLE_LOG } from './catch-up.ts';
+import { fill, measureCatchUp, WHOLE_LOG } from './catch-up.ts';
 import { measure, NATIVE_WARM_UP, type Start } from './steady.ts';
 
 const BACKLOG = 300_000;

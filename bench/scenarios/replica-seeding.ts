@@ -52,8 +52,12 @@ export const replicaSeeding: Scenario = {
 
 async function run(options: ScenarioOptions): Promise<void> {
   for (const setting of SETTINGS) {
-    const [replicaVariant, nativeVariant] = [`${setting.name}: replica mode`, `${setting.name}: native learner`];
-    if (options.variants?.some(name => name === replicaVariant || name === nativeVariant) === false) continue;
+    const [replicaVariant, nativeVariant] = [
+      `${setting.name}: replica mode`,
+      `${setting.name}: native learner`,
+    ];
+    if (options.variants?.some(name => name === replicaVariant || name === nativeVariant) === false)
+      continue;
     await using peer = await FaultLink.start();
     await using client = await FaultLink.start();
     await using learner = await FaultLink.start();

@@ -1,6 +1,10 @@
 import { performance } from 'node:perf_hooks';
 import type { EtcdCluster } from '../../test/kit/cluster.ts';
-import { DESTINATION_PROCESSOR, pinToProcessor, SOURCE_PROCESSOR } from '../../test/kit/processor.ts';
+import {
+  DESTINATION_PROCESSOR,
+  pinToProcessor,
+  SOURCE_PROCESSOR,
+} from '../../test/kit/processor.ts';
 import { pidsOf, startDestination, startSource } from '../clusters.ts';
 import { Meter, quantile } from '../measure.ts';
 import { benchKey, benchValue, forEachNumber, RawClient } from '../raw-client.ts';

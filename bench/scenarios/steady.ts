@@ -1,12 +1,12 @@
 import { fileURLToPath } from 'node:url';
 import type { EtcdCluster } from '../../test/kit/cluster.ts';
 import { pidsOf, startDestination, startSource } from '../clusters.ts';
+import { type KeyArrivals, pollRevision, watchKeys } from '../key-arrivals.ts';
 import { Meter, quantile } from '../measure.ts';
 import { benchKey, benchValue, forEachNumber, RawClient } from '../raw-client.ts';
 import { type Replica, startLearner, startMakeMirror, startSyncer } from '../replicas.ts';
 import { rounds } from '../rounds.ts';
 import { runWorker } from '../run-worker.ts';
-import { pollRevision, type KeyArrivals, watchKeys } from '../sight.ts';
 import type { Build, Figures, Scenario, ScenarioOptions } from '../types.ts';
 import { until } from '../until.ts';
 

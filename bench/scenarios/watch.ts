@@ -62,7 +62,8 @@ async function firstCopy(
     const ended = performance.now();
     const figures = meter.read();
     const count = await client.count();
-    if (count !== keys) throw new Error(`the last key has arrived, but the destination has ${count} of ${keys} keys`);
+    if (count !== keys)
+      throw new Error(`the last key has arrived, but the destination has ${count} of ${keys} keys`);
     await replica.syncer.caughtUp();
     await expectCopied(source, destination, keys);
     const rate_per_s = (1_000 * keys) / (ended - started);

@@ -58,7 +58,9 @@ export function applyRequest(
   minLeaseTtl: number,
 ): Applied {
   const request =
-    original.kind === 'txn' && semantics.stripTopLevelRanges ? withoutTopLevelRanges(original) : original;
+    original.kind === 'txn' && semantics.stripTopLevelRanges
+      ? withoutTopLevelRanges(original)
+      : original;
   const authOn = isApplierActive('auth', state, semantics);
   if (authOn && needsAdmin(request, semantics)) checkAdmin(state.auth, caller);
   if (isApplierActive('corrupt', state, semantics)) refuseWhenCorrupt(request);

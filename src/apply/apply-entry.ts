@@ -3,7 +3,7 @@ import type { Applied, StateReader } from '../base/model/changes.ts';
 import { WireError } from '../etcd/wire/cursor.ts';
 import { decodePayload } from '../etcd/wire/internal-raft-request.ts';
 import { type Entry, EntryType, type Payload } from '../etcd/wire/types.ts';
-import { toApplied, applyRequest, catchRefusal, NO_OP } from './applier-stack.ts';
+import { applyRequest, catchRefusal, NO_OP, toApplied } from './applier-stack.ts';
 import { applyConfChange, applyV2, isV2Write } from './membership.ts';
 import { CONF_CHANGE_SWITCHES, evaluateReadings, relevantSwitches } from './readings.ts';
 import type { SourceProfile } from './types.ts';

@@ -119,7 +119,10 @@ function putInTxn(request: PutRequest, txn: WriteTxn): void {
  */
 function checkCopiedLease(lease: bigint, state: StateReader): void {
   if (lease === 0n || state.getLease(lease) !== undefined) return;
-  throw new SyncerError('POISON_TXN', 'a put with ignore_lease keeps a lease that no longer exists');
+  throw new SyncerError(
+    'POISON_TXN',
+    'a put with ignore_lease keeps a lease that no longer exists',
+  );
 }
 
 function deleteRange(request: DeleteRangeRequest, txn: WriteTxn): void {

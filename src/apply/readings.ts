@@ -89,7 +89,8 @@ export const CONF_CHANGE_SWITCHES: readonly Switch[] = ['updateNodeKeepsLearner'
 
 /** Returns the default reading. */
 export function defaultReading([first]: readonly Reading[]): Reading {
-  if (first === undefined) throw new SyncerError('INTERNAL', 'no reading is available to apply entries');
+  if (first === undefined)
+    throw new SyncerError('INTERNAL', 'no reading is available to apply entries');
   return first;
 }
 
@@ -143,7 +144,10 @@ export function evaluateReadings(
 const DISTINCT_READINGS = new WeakMap<readonly Reading[], Map<string, readonly Reading[]>>();
 
 /** Returns the first reading for each distinct setting of the switches. */
-function distinctReadings(readings: readonly Reading[], switches: readonly Switch[]): readonly Reading[] {
+function distinctReadings(
+  readings: readonly Reading[],
+  switches: readonly Switch[],
+): readonly Reading[] {
   const cache = DISTINCT_READINGS.get(readings) ?? new Map<string, readonly Reading[]>();
   DISTINCT_READINGS.set(readings, cache);
   const cacheKey = switches.join();

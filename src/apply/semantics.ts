@@ -41,7 +41,8 @@ const UNTIL = {
  */
 export function semanticsOf(version: string): Semantics {
   const { minorVersion, patch } = parseVersion(version);
-  const reached = ({ [minorVersion]: first }: Patches): boolean => first !== undefined && patch >= first;
+  const reached = ({ [minorVersion]: first }: Patches): boolean =>
+    first !== undefined && patch >= first;
   return {
     stripTopLevelRanges: !reached(UNTIL.stripTopLevelRanges),
     alarmDropsAuth: !reached(UNTIL.alarmDropsAuth),
@@ -67,7 +68,9 @@ export function semanticsOf(version: string): Semantics {
  * same semantics.
  */
 export function representativeReleases(versions: readonly string[]): string[] {
-  const minorVersions = MINOR_VERSIONS.filter(minorVersion => versions.some(version => version.startsWith(`${minorVersion}.`)));
+  const minorVersions = MINOR_VERSIONS.filter(minorVersion =>
+    versions.some(version => version.startsWith(`${minorVersion}.`)),
+  );
   const changes: readonly Patches[] = [...Object.values(SINCE), ...Object.values(UNTIL)];
   return minorVersions.flatMap(minorVersion => {
     const patches = new Set([0, ...changes.map(first => first[minorVersion] ?? 0)]);

@@ -4,7 +4,11 @@ import { APPLIES, type Configuration } from './model/configuration.ts';
  * Row constructors for the Prometheus metric types. Each takes the help text, followed by the label
  * names.
  */
-const [gauge, counter, histogram] = [metricOfKind('gauge'), metricOfKind('counter'), metricOfKind('histogram')];
+const [gauge, counter, histogram] = [
+  metricOfKind('gauge'),
+  metricOfKind('counter'),
+  metricOfKind('histogram'),
+];
 
 function metricOfKind<Kind extends string>(kind: Kind) {
   return (help: string, ...labels: readonly string[]) => ({ kind, help, labels });
@@ -43,8 +47,12 @@ export const METRICS = {
     etcd_syncer_destination_revision: gauge(
       "The destination's revision after the last batch. It should be far above the source's if clients remember revisions across a promotion: see `etcd-syncer explain DEST_REVISION_LOW`.",
     ),
-    etcd_syncer_lag_entries: gauge('Entries that the source has committed and the destination has not yet confirmed.'),
-    etcd_syncer_lag_bytes: gauge('Approximate size in the local log of the committed entries that are not yet confirmed.'),
+    etcd_syncer_lag_entries: gauge(
+      'Entries that the source has committed and the destination has not yet confirmed.',
+    ),
+    etcd_syncer_lag_bytes: gauge(
+      'Approximate size in the local log of the committed entries that are not yet confirmed.',
+    ),
     etcd_syncer_lag_seconds: gauge(
       'Age of the oldest committed entry that is not yet confirmed; 0 if there is none, as with an idle source.',
     ),
@@ -68,7 +76,7 @@ export const METRICS = {
       '1 while there is a connection to the source on which changes can arrive.',
     ),
     etcd_syncer_source_silent_seconds: gauge(
-      "Time since the last message from the source, which responds regularly even when idle. Applies to every kind of source; 0 while this instance is not following one.",
+      'Time since the last message from the source, which responds regularly even when idle. Applies to every kind of source; 0 while this instance is not following one.',
     ),
     etcd_syncer_peer_streams: gauge(
       'Open raft streams to members of the source. With a watch or ZooKeeper it equals etcd_syncer_source_connected, for compatibility with alert rules.',
@@ -97,8 +105,12 @@ export const METRICS = {
       'outcome',
     ),
     etcd_syncer_batches_total: counter('Transactions that the destination confirmed.'),
-    etcd_syncer_batch_operations_total: counter('Puts and deletes in the transactions that the destination confirmed.'),
-    etcd_syncer_batch_bytes_total: counter('Request bytes of the transactions that the destination confirmed.'),
+    etcd_syncer_batch_operations_total: counter(
+      'Puts and deletes in the transactions that the destination confirmed.',
+    ),
+    etcd_syncer_batch_bytes_total: counter(
+      'Request bytes of the transactions that the destination confirmed.',
+    ),
     etcd_syncer_batch_seconds: histogram(
       'Time from sending a batch until the destination confirms it, including lease requests.',
     ),
@@ -106,15 +118,24 @@ export const METRICS = {
       'Transactions that found an unexpected checkpoint, because of a lost response or another writer.',
     ),
     etcd_syncer_destination_retries_total: counter('Retried requests to the destination.'),
-    etcd_syncer_split_entries_total: counter('Source transactions that were split into several destination transactions.'),
-    etcd_syncer_consistent: gauge('0 while a split transaction is only partly written to the destination; otherwise 1.'),
+    etcd_syncer_split_entries_total: counter(
+      'Source transactions that were split into several destination transactions.',
+    ),
+    etcd_syncer_consistent: gauge(
+      '0 while a split transaction is only partly written to the destination; otherwise 1.',
+    ),
     etcd_syncer_bootstrap_done: gauge(
       'Rows read or keys compared so far while a snapshot is written to the destination; otherwise 0.',
       'step',
     ),
-    etcd_syncer_bootstrap_expected: gauge('The total that etcd_syncer_bootstrap_done will reach; 0 if not yet known.', 'step'),
+    etcd_syncer_bootstrap_expected: gauge(
+      'The total that etcd_syncer_bootstrap_done will reach; 0 if not yet known.',
+      'step',
+    ),
     etcd_syncer_bootstrap_total: gauge('Alias of etcd_syncer_bootstrap_expected.', 'step'),
-    etcd_syncer_bootstrap_writes: gauge('Puts and deletes sent so far to bring the destination in line with the snapshot.'),
+    etcd_syncer_bootstrap_writes: gauge(
+      'Puts and deletes sent so far to bring the destination in line with the snapshot.',
+    ),
     etcd_syncer_lease_keepalives_total: counter('Lease keepalives sent to the destination.'),
     etcd_syncer_leases_lost_total: counter(
       'Leases that the destination lost and that were granted again.',
@@ -148,7 +169,9 @@ export const METRICS = {
       'Leases that still had a raised TTL after a promotion, by outcome: waiting, alive, revoked, gone, unknown.',
       'outcome',
     ),
-    etcd_syncer_overlay_bytes: gauge('Approximate memory used by changes that the destination has not yet confirmed.'),
+    etcd_syncer_overlay_bytes: gauge(
+      'Approximate memory used by changes that the destination has not yet confirmed.',
+    ),
   }),
   ...appliesTo(APPLIES.etcdSource, {
     etcd_syncer_source_revision: gauge(
@@ -160,7 +183,9 @@ export const METRICS = {
     ),
   }),
   ...appliesTo(APPLIES.etcdMirror, {
-    etcd_syncer_auth_held: gauge('Changes to users and roles that are held instead of being applied at the destination.'),
+    etcd_syncer_auth_held: gauge(
+      'Changes to users and roles that are held instead of being applied at the destination.',
+    ),
   }),
   ...appliesTo(APPLIES.learner, {
     etcd_syncer_peer_received_messages_total: counter('Raft messages received from members.'),
@@ -169,9 +194,7 @@ export const METRICS = {
       'Raft messages that could not be delivered to a member.',
     ),
     etcd_syncer_peer_lost_streams_total: counter('Raft streams that were disconnected.'),
-    etcd_syncer_peer_refused_requests_total: counter(
-      'Requests that the peer port rejected.',
-    ),
+    etcd_syncer_peer_refused_requests_total: counter('Requests that the peer port rejected.'),
     etcd_syncer_votes_total: counter(
       'Vote requests answered. A learner rarely receives one.',
       'granted',

@@ -8,7 +8,9 @@ type NameOf<Kind> = {
 }[MetricName];
 
 /** Bucket boundaries of all histograms, in seconds. */
-const BUCKET_SECONDS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
+const BUCKET_SECONDS = [
+  0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10,
+];
 
 export type CounterName = NameOf<'counter'>;
 
@@ -84,7 +86,10 @@ export class Metrics {
   /** Runs the collectors and renders all metrics in the Prometheus text format. */
   async text(): Promise<string> {
     this.set('etcd_syncer_event_loop_stall_seconds', this.#eventLoopDelay.max / 1e9);
-    this.set('etcd_syncer_event_loop_stall_p999_seconds', this.#eventLoopDelay.percentile(99.9) / 1e9);
+    this.set(
+      'etcd_syncer_event_loop_stall_p999_seconds',
+      this.#eventLoopDelay.percentile(99.9) / 1e9,
+    );
     this.#eventLoopDelay.reset();
     for (const collector of this.#collectors) collector();
     return await this.#registry.metrics();

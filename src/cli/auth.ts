@@ -27,9 +27,7 @@ export function authCommand(parent: Command): void {
       for (const item of items) process.stdout.write(`${describe(item)}\n`);
     });
   addOptions(auth.command('settle'), 'auth')
-    .description(
-      'mark a held change as resolved after making it manually at the destination',
-    )
+    .description('mark a held change as resolved after making it manually at the destination')
     .argument('<subject>', 'a user name, `role:NAME` or `auth`, as printed by `auth held`')
     .action(async (subject: string, options) => {
       const held = await openHeld(options);
@@ -41,7 +39,10 @@ export function authCommand(parent: Command): void {
           : (subjects.find(raw => printable(raw) === subject) ?? subject),
       );
       if (count === 0) {
-        throw new SyncerError('AUTH_NOT_HELD', `there are no held changes for ${JSON.stringify(subject)}; \`etcd-syncer auth held\` lists them all`);
+        throw new SyncerError(
+          'AUTH_NOT_HELD',
+          `there are no held changes for ${JSON.stringify(subject)}; \`etcd-syncer auth held\` lists them all`,
+        );
       }
       process.stdout.write(`${printable(subject)}: ${count} settled.\n`);
     });

@@ -9,13 +9,13 @@ import { Bootstrap, type BootstrapReport } from '../mirror/bootstrap/bootstrap.t
 import { MirrorMode } from '../mirror/mirror-mode.ts';
 import { Server } from '../server/server.ts';
 import { requireCreatable } from '../storage/snapshot/new-file.ts';
-import { printResult, stderrLogger, stopOnSignal } from './answering.ts';
+import { printResult, stderrLogger, stopOnSignal } from './command-io.ts';
 import { addOptions, parseClusterId, parseCount } from './command-options.ts';
 import { loadKeyConfig, requireMirror } from './load-config.ts';
 import { logPreflight } from './log-preflight.ts';
 import { buildNewStandby, type StandbyFlags } from './new-standby.ts';
-import { parseMembers } from './next-commands.ts';
 import { ProgressBar } from './progress-bar.ts';
+import { parseMembers } from './shell-commands.ts';
 import { sourceOf } from './sources.ts';
 
 const POLL_MS = 100;
@@ -58,7 +58,11 @@ export function bootstrapCommand(parent: Command): void {
       '--snapshot-out <file>',
       "with --from-source: save the leader's snapshot, if it sends one, as a backup file",
     )
-    .option('--cluster-id <hex>', "the source's cluster ID, if the source is unreachable", parseClusterId)
+    .option(
+      '--cluster-id <hex>',
+      "the source's cluster ID, if the source is unreachable",
+      parseClusterId,
+    )
     .option(
       '--dry-run',
       'with --snapshot: show what would change without writing to the destination',
@@ -165,9 +169,14 @@ async function fromSource(config: Config, flags: BootstrapFlags, logger: Logger)
     await preflight;
   }
   if (caughtUpIndex === undefined)
-    throw new SyncerError('INTERRUPTED', 'interrupted before the destination had caught up: run the same command again to resume');
+    throw new SyncerError(
+      'INTERRUPTED',
+      'interrupted before the destination had caught up: run the same command again to resume',
+    );
   if (flags.snapshotOut !== undefined && !existsSync(flags.snapshotOut)) {
-    logger.warn(`the leader sent its log instead of a snapshot, so ${flags.snapshotOut} was not written`);
+    logger.warn(
+      `the leader sent its log instead of a snapshot, so ${flags.snapshotOut} was not written`,
+    );
   }
   process.stdout.write(
     flags.json === true

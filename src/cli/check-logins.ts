@@ -5,7 +5,10 @@ import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import type { Authenticate, Login } from '../mirror/check/logins.ts';
 
 const MAX_FILE_BYTES = 1024 * 1024;
-const LOGIN_REJECTED: ReadonlySet<ErrorCode> = new Set(['SOURCE_UNAUTHORISED', 'DEST_UNAUTHORISED']);
+const LOGIN_REJECTED: ReadonlySet<ErrorCode> = new Set([
+  'SOURCE_UNAUTHORISED',
+  'DEST_UNAUTHORISED',
+]);
 
 /**
  * Reads one `user:password` per line, skipping empty lines and lines that start with #. Throws
@@ -24,7 +27,10 @@ export async function readLogins(path: string): Promise<readonly Login[]> {
     if (line === '' || line.startsWith('#')) continue;
     const colon = line.indexOf(':');
     if (colon < 1)
-      throw new SyncerError('CONFIG_FILE', `${path}: line ${i + 1} is not in the form user:password`);
+      throw new SyncerError(
+        'CONFIG_FILE',
+        `${path}: line ${i + 1} is not in the form user:password`,
+      );
     logins.push({ user: line.slice(0, colon), password: line.slice(colon + 1) });
   }
   return logins;

@@ -5,8 +5,8 @@ import { chunksOf, type RepairStep } from '../mirror/check/repair-plan.ts';
 import {
   MAX_REPAIRS,
   REPAIR_PATH,
-  type RepairResponse,
   type RepairBody,
+  type RepairResponse,
 } from '../mirror/check/repair-route.ts';
 import type { RunningSyncer } from '../server/admin-client.ts';
 import { fetchStatus } from './status.ts';
@@ -32,7 +32,9 @@ export async function requireRepairAccess(running: RunningSyncer): Promise<void>
   const { ha, source } = await fetchStatus(running);
   if (ha !== undefined && ha.role !== 'writer') {
     const active =
-      ha.writer === undefined ? 'no instance is active' : `the active one is ${ha.writer.name} at ${ha.writer.url}`;
+      ha.writer === undefined
+        ? 'no instance is active'
+        : `the active one is ${ha.writer.name} at ${ha.writer.url}`;
     throw new SyncerError('REPAIR_NOT_NOW', `${running.url} is not the active instance; ${active}`);
   }
   await post(running, {

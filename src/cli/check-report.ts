@@ -79,7 +79,12 @@ function countByAction(plan: readonly RepairStep[]): [string, number][] {
   ]).filter(([, count]) => count > 0);
 }
 
-function escapeDifference({ kind, subject, source, destination }: Difference): Record<string, string> {
+function escapeDifference({
+  kind,
+  subject,
+  source,
+  destination,
+}: Difference): Record<string, string> {
   return {
     kind,
     subject: escaped(subject),
@@ -131,7 +136,10 @@ function doneLines(done: RepairResponse): string[] {
     `Repaired: ${puts} puts, ${deletes} deletes, leases: ${leases_granted} granted, ${leases_renewed} renewed, ${leases_revoked} revoked; ${auth} user and role changes.`,
   ];
   if (right > 0) lines.push(`${right} were already correct.`);
-  if (kept > 0) lines.push(`${kept} were left unchanged, because etcd-syncer does not own them or cannot safely change them.`);
+  if (kept > 0)
+    lines.push(
+      `${kept} were left unchanged, because etcd-syncer does not own them or cannot safely change them.`,
+    );
   return lines;
 }
 
@@ -182,7 +190,9 @@ function reportLines(report: CheckReport, limit: number): string[] {
     );
   }
   if (report.isStale)
-    lines.push(`The destination is not up to date: ${STALE_MESSAGE}. Check that \`etcd-syncer run\` is still replicating.`);
+    lines.push(
+      `The destination is not up to date: ${STALE_MESSAGE}. Check that \`etcd-syncer run\` is still replicating.`,
+    );
   return lines;
 }
 

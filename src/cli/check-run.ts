@@ -11,7 +11,7 @@ import type { RunningSyncer } from '../server/admin-client.ts';
 import { checkWithEnsemble } from '../sources/zookeeper/check/ensemble-check.ts';
 import type { CheckFlags } from './check-flags.ts';
 import { authenticateAt } from './check-logins.ts';
-import type { CheckResumeFile } from './check-mark.ts';
+import type { CheckResumeFile } from './check-resume-file.ts';
 import { ProgressBar } from './progress-bar.ts';
 import { fetchStatus } from './status.ts';
 
@@ -19,7 +19,10 @@ const LOG_EVERY_MS = 10_000;
 const LAG_POLL_MS = 1_000;
 
 /** The check options that do not depend on the source or on the running etcd-syncer. */
-export type CommonCheckOptions = Omit<CheckOptions, 'source' | 'confirmedIndex' | 'logins' | 'from'>;
+export type CommonCheckOptions = Omit<
+  CheckOptions,
+  'source' | 'confirmedIndex' | 'logins' | 'from'
+>;
 
 /** The inputs for one comparison with a running source. */
 interface SourceCheck {
@@ -35,7 +38,10 @@ interface SourceCheck {
  * Compares the destination with the running source, showing progress as a bar on a terminal and as
  * log lines otherwise.
  */
-export async function checkSource(inputs: SourceCheck, common: CommonCheckOptions): Promise<CheckReport> {
+export async function checkSource(
+  inputs: SourceCheck,
+  common: CommonCheckOptions,
+): Promise<CheckReport> {
   const { config, flags, running, logins, resumeFile } = inputs;
   const probes = {
     isBehind: lagProbe(running, flags.maxLag),
@@ -45,14 +51,20 @@ export async function checkSource(inputs: SourceCheck, common: CommonCheckOption
     return await checkWithEnsemble(config, { ...common, ...probes });
   const from = await resumeFile?.read();
   using source = await openSourceClient(contextOf(config, common.logger), { usesHttp2: true });
-  const [sourceLogin, destinationLogin] = [authenticateAt(source), authenticateAt(common.destination)];
+  const [sourceLogin, destinationLogin] = [
+    authenticateAt(source),
+    authenticateAt(common.destination),
+  ];
   const run = new Check({
     ...common,
     ...probes,
     withTotal: true,
     source,
     from,
-    logins: logins.length === 0 ? undefined : { list: logins, source: sourceLogin, destination: destinationLogin },
+    logins:
+      logins.length === 0
+        ? undefined
+        : { list: logins, source: sourceLogin, destination: destinationLogin },
   });
   const report = await withProgress(run, common.logger, async () => {
     await using _ = resumeFile?.autosave(
@@ -127,7 +139,11 @@ export function confirmedIndexProbe(
     } catch (error) {
       if (!(error instanceof SyncerError)) throw error;
       const { code, message } = error;
-      if (!hasWarned) logger.warn({ code, reason: message }, 'could not get the status of the running etcd-syncer');
+      if (!hasWarned)
+        logger.warn(
+          { code, reason: message },
+          'could not get the status of the running etcd-syncer',
+        );
       hasWarned = true;
       return undefined;
     }

@@ -8,14 +8,20 @@ import { scopeOf } from '../mirror/check/scope.ts';
 import { compareWithSnapshot } from '../mirror/check/snapshot-check.ts';
 import { alignEqualRevisions } from '../replica/equal-revisions.ts';
 import { openRunning } from '../server/admin-client.ts';
-import { stderrLogger, interruptSignal } from './answering.ts';
-import { type CheckFlags, standaloneFlag, checkOptionsFromFlags, parsePercent, validateCheckFlags } from './check-flags.ts';
+import {
+  type CheckFlags,
+  checkOptionsFromFlags,
+  parsePercent,
+  standaloneFlag,
+  validateCheckFlags,
+} from './check-flags.ts';
 import { readLogins } from './check-logins.ts';
-import { CheckResumeFile } from './check-mark.ts';
 import { applyRepair, requireRepairAccess } from './check-repair.ts';
 import { checkJson, checkText, exitCodeOf, type RepairOutcome } from './check-report.ts';
+import { CheckResumeFile } from './check-resume-file.ts';
 import { type CommonCheckOptions, checkSource } from './check-run.ts';
 import { withSnapshot } from './check-snapshot.ts';
+import { interruptSignal, stderrLogger } from './command-io.ts';
 import { addOptions, parseClusterId, parseCount } from './command-options.ts';
 import { openDestination } from './destination.ts';
 import { loadKeyConfig } from './load-config.ts';
@@ -46,9 +52,19 @@ export function checkCommand(parent: Command): void {
     .description('compare the destination with the source at corresponding revisions')
     .option('--only-prefix <prefix>', 'compare only the source keys under this prefix', '')
     .option('--keys-only', 'compare key names and their leases, but not values')
-    .option('--sample <percent>', 'compare only this percentage of the values and TTLs', parsePercent, 100)
+    .option(
+      '--sample <percent>',
+      'compare only this percentage of the values and TTLs',
+      parsePercent,
+      100,
+    )
     .option('--seed <n>', 'seed for --sample; the same seed selects the same keys', parseCount, 1)
-    .option('--max-rate <n>', 'maximum keys per second to read from each side; 0 = no limit', parseCount, 0)
+    .option(
+      '--max-rate <n>',
+      'maximum keys per second to read from each side; 0 = no limit',
+      parseCount,
+      0,
+    )
     .option(
       '--max-load <percent>',
       'maximum percentage of time spent reading each side; slower responses mean longer pauses',
@@ -62,7 +78,10 @@ export function checkCommand(parent: Command): void {
       0,
     )
     .option('--logins <file>', 'test each `user:password` line of this file on both sides')
-    .option('--resume <file>', 'save progress to this file, and resume from it after an interruption')
+    .option(
+      '--resume <file>',
+      'save progress to this file, and resume from it after an interruption',
+    )
     .option('--limit <n>', 'maximum number of differences to list; all are counted', parseCount, 20)
     .option(
       '--wait <seconds>',
@@ -70,11 +89,23 @@ export function checkCommand(parent: Command): void {
       parseCount,
       WAIT_SECONDS,
     )
-    .addOption(standaloneFlag('--no-leases', 'noLeases', 'skip leases; the lease ID of each key is still compared'))
+    .addOption(
+      standaloneFlag(
+        '--no-leases',
+        'noLeases',
+        'skip leases; the lease ID of each key is still compared',
+      ),
+    )
     .addOption(standaloneFlag('--no-auth', 'noAuth', 'skip users and roles, as --auth=skip does'))
     .option('--repair', 'show a plan for repairing the differences')
-    .option('--yes', 'with --repair: apply the plan through the running etcd-syncer, then check again')
-    .option('--snapshot <file>', 'compare with this snapshot of the source instead of the running source')
+    .option(
+      '--yes',
+      'with --repair: apply the plan through the running etcd-syncer, then check again',
+    )
+    .option(
+      '--snapshot <file>',
+      'compare with this snapshot of the source instead of the running source',
+    )
     .option('--cluster-id <hex>', "with --snapshot: the source's cluster ID", parseClusterId)
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
@@ -124,12 +155,17 @@ async function check(config: Config, flags: CheckFlags): Promise<CheckOutcome> {
 /**
  * Compares, repairs if requested, and compares again. The last comparison determines the result.
  */
-async function checkAndRepair(config: Config, flags: CheckFlags, common: CommonCheckOptions): Promise<CheckOutcome> {
+async function checkAndRepair(
+  config: Config,
+  flags: CheckFlags,
+  common: CommonCheckOptions,
+): Promise<CheckOutcome> {
   using running = await openRunning(config, common.logger);
   // Fail now rather than after reading both clusters.
   if (flags.yes === true) await requireRepairAccess(running);
   const logins = flags.logins === undefined ? [] : await readLogins(flags.logins);
-  const resumeFile = flags.resume === undefined ? undefined : new CheckResumeFile(flags.resume, config, flags);
+  const resumeFile =
+    flags.resume === undefined ? undefined : new CheckResumeFile(flags.resume, config, flags);
   const inputs = { config, flags, running, logins };
   const found = await checkSource({ ...inputs, resumeFile }, common);
   if (flags.repair !== true) return { report: found };

@@ -31,7 +31,10 @@ function addTable(commander: Commander, isUsed: IsUsed): void {
     const flags = `--${option.flag}${option.placeholder === undefined ? '' : ` ${option.placeholder}`}`;
     const flagOption = new CommanderOption(flags, describe(option));
     if (option.kind === 'list') {
-      flagOption.argParser((value: string, previous: readonly string[] = []) => [...previous, value]);
+      flagOption.argParser((value: string, previous: readonly string[] = []) => [
+        ...previous,
+        value,
+      ]);
     }
     // Commander treats --no-x as the negation of --x, but in the option table it is a separate
     // option.

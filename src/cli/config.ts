@@ -9,8 +9,8 @@ import { type ReportedSetting, reportSettings } from '../config/report.ts';
 import { requireClientFiles } from '../config/required.ts';
 import { configWarnings, optionWarnings } from '../config/warnings.ts';
 import { httpOptionsOf } from '../server/admin-client.ts';
-import { readToken } from '../server/http/operators.ts';
-import { printResult } from './answering.ts';
+import { readToken } from '../server/http/admin-auth.ts';
+import { printResult } from './command-io.ts';
 import { addOptions, settingsOf } from './command-options.ts';
 import { modeOf } from './modes.ts';
 

@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { createLogger } from '../base/logger.ts';
 import { contextOf } from '../config/context.ts';
 import { removeStoredLearner } from '../sources/raft/remove-learner.ts';
-import { recordLeft } from '../storage/data-dir/learner-notes.ts';
+import { recordLeft } from '../storage/data-dir/left-learner.ts';
 import { addOptions, configOf } from './command-options.ts';
 
 export function leaveCommand(parent: Command): void {

@@ -8,12 +8,12 @@ import { requireEndpoints } from '../config/required.ts';
 import { openSourceClient } from '../config/source-client.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { readClusterCheckpoints } from '../mirror/guards/refuse-reversed.ts';
-import { firstRevision, compareRevisions, readRevisions } from '../mirror/guards/revisions.ts';
+import { compareRevisions, firstRevision, readRevisions } from '../mirror/guards/revisions.ts';
 import { learnerRecordKey } from '../mirror/ha/leader-key.ts';
 import { withoutDestination } from '../mirror/ha/learner-record.ts';
-import { printResult, stderrLogger } from './answering.ts';
+import { printResult, stderrLogger } from './command-io.ts';
 import { addOptions, configOf } from './command-options.ts';
-import { shellQuote, restoreCommands, type StandbyMember } from './next-commands.ts';
+import { restoreCommands, type StandbyMember, shellQuote } from './shell-commands.ts';
 
 const EXAMPLES = `
 Examples:
@@ -61,7 +61,8 @@ export function liftCommand(parent: Command): void {
         state === 'high'
           ? { save: [], restore: [] }
           : await commandsFor(config, destination, target, target - revisions.destination);
-      const instructions = state === 'high' ? `Nothing to do: ${text}.\n` : formatInstructions(commands);
+      const instructions =
+        state === 'high' ? `Nothing to do: ${text}.\n` : formatInstructions(commands);
       printResult(options, { state, commands }, () => instructions);
     });
 }

@@ -1,7 +1,7 @@
 import { SyncerError } from '../base/errors/errors.ts';
 import { contextOf } from '../config/context.ts';
 import type { Config } from '../config/options.ts';
-import { stderrLogger } from './answering.ts';
+import { stderrLogger } from './command-io.ts';
 import { configOf } from './command-options.ts';
 import { sourceOf } from './sources.ts';
 

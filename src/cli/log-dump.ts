@@ -32,7 +32,8 @@ export function logDumpCommand(parent: Command): void {
       }
       const { dataDir } = configOf(options);
       const clusterId = await dataDir.clusterId();
-      if (clusterId === undefined) throw new SyncerError('DATA_DIR', `${dataDir} contains no log: check --data-dir`);
+      if (clusterId === undefined)
+        throw new SyncerError('DATA_DIR', `${dataDir} contains no log: check --data-dir`);
       await using _ = await lockDirectory(dataDir.path);
       const localLog = await SegmentedLog.open({ dir: dataDir.log, clusterId });
       await dump(localLog, options.from, options.to, options.json === true);

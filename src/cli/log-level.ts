@@ -1,6 +1,6 @@
 import { Argument, type Command } from 'commander';
 import { LOG_LEVELS } from '../server/http/log-level-routes.ts';
-import { findRunning } from './answering.ts';
+import { findRunning } from './command-io.ts';
 import { addOptions, configOf } from './command-options.ts';
 
 const EXAMPLES = `

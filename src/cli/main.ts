@@ -4,8 +4,8 @@ import { ERROR_CODES } from '../base/errors/error-codes.ts';
 import { toSyncerError } from '../base/errors/errors.ts';
 import { printable } from '../base/util/printable.ts';
 import { VERSION } from '../base/version.ts';
-import { normalizeArgs } from './command-words.ts';
 import { COMMANDS } from './commands.ts';
+import { normalizeArgs } from './normalize-args.ts';
 
 /*
  * The program's entry point. Each command parses its options, calls into the other folders, and
@@ -28,7 +28,10 @@ const EXIT_FAILED = 3;
 const MIN_NODE_VERSION = { major: 20, minor: 19 } as const;
 
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
-if (major < MIN_NODE_VERSION.major || (major === MIN_NODE_VERSION.major && minor < MIN_NODE_VERSION.minor)) {
+if (
+  major < MIN_NODE_VERSION.major ||
+  (major === MIN_NODE_VERSION.major && minor < MIN_NODE_VERSION.minor)
+) {
   const wanted = `${MIN_NODE_VERSION.major}.${MIN_NODE_VERSION.minor}`;
   process.stderr.write(
     `etcd-syncer needs Node.js ${wanted} or newer, but is running on ${process.versions.node} (${process.execPath})\n`,
@@ -55,7 +58,8 @@ if (VERSION_FLAGS.includes(first)) {
 const loadsOneCommand = first !== 'completion' && Object.hasOwn(COMMANDS, first);
 const requested = loadsOneCommand ? COMMANDS[first] : undefined;
 // A sub-command inherits exitOverride() when it is added, so commands are loaded after that call.
-for (const load of requested === undefined ? Object.values(COMMANDS) : [requested]) (await load())(program);
+for (const load of requested === undefined ? Object.values(COMMANDS) : [requested])
+  (await load())(program);
 
 // A reader that closes the pipe early (`| head`) is not an error, and does not change the exit
 // code.

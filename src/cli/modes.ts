@@ -2,7 +2,11 @@ import type { Finding } from '../base/errors/finding.ts';
 import { loadTlsFiles } from '../base/tls/tls-files.ts';
 import { standbyFilesOf } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
-import { requireClientFiles, requireMirrorOptions, requireReplicaOptions } from '../config/required.ts';
+import {
+  requireClientFiles,
+  requireMirrorOptions,
+  requireReplicaOptions,
+} from '../config/required.ts';
 import { MirrorMode } from '../mirror/mirror-mode.ts';
 import { mirrorPreflight } from '../mirror/preflight/preflight.ts';
 import type { SourcePreflightOptions } from '../mirror/source/source.ts';

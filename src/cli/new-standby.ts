@@ -2,9 +2,9 @@ import type { Logger } from '../base/logger.ts';
 import { printable } from '../base/util/printable.ts';
 import type { Config } from '../config/options.ts';
 import { NewStandby, type NewStandbyReport } from '../mirror/bootstrap/new-standby.ts';
-import { printResult, stopOnSignal } from './answering.ts';
-import { restoreCommands, runCommandOf, type StandbyMember } from './next-commands.ts';
+import { printResult, stopOnSignal } from './command-io.ts';
 import { ProgressBar } from './progress-bar.ts';
+import { restoreCommands, runCommandOf, type StandbyMember } from './shell-commands.ts';
 import { sourceOf } from './sources.ts';
 
 export interface StandbyFlags {

@@ -4,7 +4,7 @@ import { printable } from '../base/util/printable.ts';
 import { refuseUnsafeOptions } from '../config/applicability.ts';
 import type { Config } from '../config/options.ts';
 import { configWarnings } from '../config/warnings.ts';
-import { stderrLogger, interruptSignal } from './answering.ts';
+import { interruptSignal, stderrLogger } from './command-io.ts';
 import { addOptions, settingsOf } from './command-options.ts';
 import { completeConfig } from './load-config.ts';
 import { modeOf } from './modes.ts';
@@ -54,7 +54,10 @@ export function preflightCommand(parent: Command): void {
     });
 }
 
-async function runChecks(config: Config, onFinding: (finding: Finding) => void): Promise<Finding[]> {
+async function runChecks(
+  config: Config,
+  onFinding: (finding: Finding) => void,
+): Promise<Finding[]> {
   const logger = stderrLogger(config);
   const signal = interruptSignal('interrupted before all checks had run');
   const findings: Finding[] = [];

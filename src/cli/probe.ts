@@ -12,7 +12,7 @@ import { type ProbeReport, runProbe } from '../mirror/check/probe.ts';
 import { ProbedEtcd, type ProbedSource } from '../mirror/check/probed-source.ts';
 import { openEnsembleAccess } from '../sources/zookeeper/check/ensemble-access.ts';
 import { ProbedEnsemble } from '../sources/zookeeper/check/probed-ensemble.ts';
-import { printResult, stderrLogger } from './answering.ts';
+import { printResult, stderrLogger } from './command-io.ts';
 import { addOptions } from './command-options.ts';
 import { openDestination } from './destination.ts';
 import { loadKeyConfig } from './load-config.ts';
@@ -136,7 +136,9 @@ function probeText(report: ProbeReport): string {
     `sent ${sent}, visible ${visible}, not yet visible ${sent - visible}`,
     `latency until visible at the destination  ${percentilesText(lag)}`,
     `of which the write to the source          ${percentilesText(write)}`,
-    ...(isClean ? [] : ['some probe keys are still at the destination; they will expire with their lease']),
+    ...(isClean
+      ? []
+      : ['some probe keys are still at the destination; they will expire with their lease']),
   ];
   return `${lines.join('\n')}\n`;
 }
@@ -150,7 +152,8 @@ function percentilesText(percentiles: Percentiles | undefined): string {
 function probeJson(report: ProbeReport) {
   const { sent, visible, lag, write, isClean } = report;
   const seconds = (percentiles: Percentiles | undefined) =>
-    percentiles && Object.fromEntries(Object.entries(percentiles).map(([name, ms]) => [name, ms / 1_000]));
+    percentiles &&
+    Object.fromEntries(Object.entries(percentiles).map(([name, ms]) => [name, ms / 1_000]));
   return {
     sent,
     visible,

@@ -1,6 +1,6 @@
 import { printable } from '../base/util/printable.ts';
 import { formatEntries } from '../base/util/units.ts';
-import type { PromotionStatus, PromotionIssue } from '../server/promotion/types.ts';
+import type { PromotionIssue, PromotionStatus } from '../server/promotion/types.ts';
 
 type Row = readonly [name: string, value: string | undefined];
 
@@ -19,10 +19,15 @@ export function statusToReport(
 ): PromotionStatus {
   // If a dry run sees a real promotion complete, that promotion was started by an earlier process.
   const isEarlierPromotion = isDryRun && status.dry_run === false && status.complete !== undefined;
-  if (status.promoted_before !== true && initial.complete === undefined && !isEarlierPromotion) return status;
+  if (status.promoted_before !== true && initial.complete === undefined && !isEarlierPromotion)
+    return status;
   const promotedBefore = { ...status, promoted_before: true };
   if (!isDryRun) return promotedBefore;
-  return { ...promotedBefore, ready: false, hindrances: [{ code: 'DEST_PROMOTED', text: REPLICATION_ENDED }] };
+  return {
+    ...promotedBefore,
+    ready: false,
+    hindrances: [{ code: 'DEST_PROMOTED', text: REPLICATION_ENDED }],
+  };
 }
 
 /**
@@ -44,7 +49,9 @@ export function promotionText(status: PromotionStatus, url?: string): string {
     ['confirmed', `${status.confirmed}, at the destination${revision}`],
     [
       'not applied',
-      status.unapplied === 0 ? 'nothing' : `${formatEntries(status.unapplied)}, not known to be committed or received after replication ended`,
+      status.unapplied === 0
+        ? 'nothing'
+        : `${formatEntries(status.unapplied)}, not known to be committed or received after replication ended`,
     ],
     [
       'revisions',
@@ -102,7 +109,8 @@ function headline(status: PromotionStatus, isOffline: boolean): string {
     const time = seconds === undefined ? '' : `; ready for clients after ${seconds.toFixed(1)} s`;
     return `Promoted at ${promoted_at}: ${loss}${time}.${rest}`;
   }
-  if (error?.code === 'INTERRUPTED') return 'Interrupted: the destination may or may not have been promoted.';
+  if (error?.code === 'INTERRUPTED')
+    return 'Interrupted: the destination may or may not have been promoted.';
   if (!ready || error !== undefined) {
     if (dry_run) return 'not ready';
     return isOffline

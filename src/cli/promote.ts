@@ -9,26 +9,26 @@ import { contextOf } from '../config/context.ts';
 import { openDestinationClient } from '../config/destination-client.ts';
 import type { Config } from '../config/options.ts';
 import { requireMirrorConfig } from '../config/required.ts';
-import { tryEachEndpoint } from '../etcd/client/each-endpoint.ts';
 import { toId } from '../etcd/client/int64.ts';
+import { tryEachEndpoint } from '../etcd/client/try-each-endpoint.ts';
 import { MirrorMode } from '../mirror/mirror-mode.ts';
 import { openRunning, type RunningSyncer } from '../server/admin-client.ts';
 import { CANCEL_PROMOTION_PATH, PROMOTE_PATH, promotionBody } from '../server/promotion/routes.ts';
 import {
-  EXPLICIT_BUMP_LIMIT_SECONDS,
   BUMP_LIMIT_SECONDS,
   defaultBumpLimit,
+  EXPLICIT_BUMP_LIMIT_SECONDS,
   LEASE_LIMIT_SECONDS,
   type PromotionRequest,
   type PromotionStatus,
 } from '../server/promotion/types.ts';
 import { Server } from '../server/server.ts';
 import type { Status } from '../server/status/status.ts';
-import { printResult, stderrLogger, stopOnSignal, interruptSignal } from './answering.ts';
+import { interruptSignal, printResult, stderrLogger, stopOnSignal } from './command-io.ts';
 import { addOptions, parseCount, settingsOf } from './command-options.ts';
 import { loadKeyConfig } from './load-config.ts';
-import { statusToReport, promotionText } from './promote-report.ts';
-import { PromotionPrinter } from './promotion-steps.ts';
+import { promotionText, statusToReport } from './promote-report.ts';
+import { PromotionPrinter } from './promotion-printer.ts';
 import { sourceOf } from './sources.ts';
 import { fetchStatus } from './status.ts';
 
@@ -41,7 +41,8 @@ const RESPONSE_TIMEOUT_MS = 30_000;
 /** Timeout for reading the cluster ID from one destination endpoint. */
 const IDENTIFY_TIMEOUT_MS = 2_000;
 const EXIT_NOT_READY = 3;
-const STATUS_HINT = 'run `etcd-syncer status` to see its state, or repeat this command to follow it';
+const STATUS_HINT =
+  'run `etcd-syncer status` to see its state, or repeat this command to follow it';
 
 const EXAMPLES = `
 Examples:
@@ -72,7 +73,10 @@ interface PromoteFlags {
 export function promoteCommand(parent: Command): void {
   addOptions(parent.command('promote'), 'promote')
     .description('make the destination ready for clients, and end replication permanently')
-    .option('--dry-run', 'report whether a promotion is possible and what would be lost, without changing anything')
+    .option(
+      '--dry-run',
+      'report whether a promotion is possible and what would be lost, without changing anything',
+    )
     .option(
       '--accept-loss',
       'promote even if the source is unreachable or still receiving writes; its last writes may be lost',
@@ -183,7 +187,8 @@ async function requireSameDestination(
   const { cluster_id, endpoint } = destination;
   const actual = `replicates cluster ${source.cluster_id} to cluster ${cluster_id} (${endpoint})`;
   const text = `the etcd-syncer at ${url} ${actual}, but --dest-endpoints is cluster ${expectedId}`;
-  const action = 'select the right etcd-syncer with --http-url, or pass an empty --dest-endpoints= to skip this check';
+  const action =
+    'select the right etcd-syncer with --http-url, or pass an empty --dest-endpoints= to skip this check';
   throw new SyncerError('CONFIG_INVALID', `${text}: ${action}`);
 }
 
@@ -203,7 +208,8 @@ async function fetchDestinationId(config: Config, logger: Logger): Promise<strin
     return toId(header?.cluster_id).toString(16);
   } catch (error) {
     const { code, message } = toSyncerError(error);
-    const text = 'could not verify that the running etcd-syncer writes to --dest-endpoints; continuing';
+    const text =
+      'could not verify that the running etcd-syncer writes to --dest-endpoints; continuing';
     logger.warn({ code, reason: message }, text);
     return undefined;
   }
@@ -224,7 +230,11 @@ async function promoteThroughRunning(
   try {
     const call = { method: 'POST', path: PROMOTE_PATH, body, asOperator: true } as const;
     const initial = (await running.call(call)) as Partial<PromotionStatus>;
-    return statusToReport(await followPromotion(running, flags, logger, stopped), initial, request.dryRun);
+    return statusToReport(
+      await followPromotion(running, flags, logger, stopped),
+      initial,
+      request.dryRun,
+    );
   } catch (error) {
     if (!stopped.aborted) throw error;
     return await cancelPromotion(running, body);
@@ -239,7 +249,13 @@ async function cancelPromotion(running: RunningSyncer, body: unknown): Promise<P
   const path = CANCEL_PROMOTION_PATH;
   let promotion: Partial<PromotionStatus>;
   try {
-    const call = { method: 'POST', path, body, asOperator: true, timeoutMs: RESPONSE_TIMEOUT_MS } as const;
+    const call = {
+      method: 'POST',
+      path,
+      body,
+      asOperator: true,
+      timeoutMs: RESPONSE_TIMEOUT_MS,
+    } as const;
     promotion = (await running.call(call)) as Partial<PromotionStatus>;
   } catch (error) {
     const text = `could not confirm that the promotion was cancelled (${errorText(error)}): ${STATUS_HINT}`;
@@ -269,7 +285,10 @@ async function followPromotion(
     const { promotion } = await fetchStatusWithRetry(running, stopped);
     printer.show(promotion);
     if (promotion === undefined && isSeen) {
-      throw new SyncerError('INTERRUPTED', 'etcd-syncer restarted during the promotion: run the same command again');
+      throw new SyncerError(
+        'INTERRUPTED',
+        'etcd-syncer restarted during the promotion: run the same command again',
+      );
     }
     if (promotion !== undefined) {
       isSeen = true;
@@ -320,8 +339,7 @@ async function promoteInProcess(
     const { promotion, ha } = server.status();
     printer.show(promotion);
     if (ha?.role === 'standby') activeHint = describeActiveInstance(ha);
-    if (activeHint !== undefined || (promotion !== undefined && hasEnded(promotion)))
-      server.stop();
+    if (activeHint !== undefined || (promotion !== undefined && hasEnded(promotion))) server.stop();
   }, POLL_MS);
   try {
     await server.run();
@@ -335,7 +353,10 @@ async function promoteInProcess(
   if (activeHint !== undefined) throw new SyncerError('PROMOTE_STANDBY', activeHint);
   const { promotion } = server.status();
   if (promotion === undefined || !hasEnded(promotion)) {
-    throw new SyncerError('INTERRUPTED', 'interrupted before the promotion had finished: run the same command again');
+    throw new SyncerError(
+      'INTERRUPTED',
+      'interrupted before the promotion had finished: run the same command again',
+    );
   }
   return promotion;
 }

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { requireEndpoints } from '../config/required.ts';
 import { type ResyncReport, resync } from '../mirror/check/resync.ts';
-import { printResult, stderrLogger } from './answering.ts';
+import { printResult, stderrLogger } from './command-io.ts';
 import { addOptions } from './command-options.ts';
 import { loadKeyConfig, requireMirror } from './load-config.ts';
 import { sourceOf } from './sources.ts';
@@ -25,7 +25,9 @@ interface ResyncFlags {
 
 export function resyncCommand(parent: Command): void {
   addOptions(parent.command('resync'), 'run')
-    .description('resynchronize the destination after the source was restored from a backup or rebuilt')
+    .description(
+      'resynchronize the destination after the source was restored from a backup or rebuilt',
+    )
     .option('--dry-run', 'show the findings and the plan without changing anything')
     .option('--force', 'resynchronize even if there is no sign that it is needed')
     .option('--json', 'print the result as a JSON object')
@@ -72,7 +74,8 @@ function resyncText(report: ResyncReport, dryRun: boolean): string {
     `Found:    ${reason}`,
     '',
   ];
-  if (next === undefined) lines.push('Nothing was changed: a resync has already been requested and is still pending.');
+  if (next === undefined)
+    lines.push('Nothing was changed: a resync has already been requested and is still pending.');
   else if (dryRun) lines.push('Nothing was changed. Without --dry-run:');
   const isInitialCopy = before === undefined && next !== undefined;
   lines.push(
@@ -80,13 +83,19 @@ function resyncText(report: ResyncReport, dryRun: boolean): string {
     'The active instance compares the standby with the current source and rewrites what differs. Matching data is kept.',
     ...(isInitialCopy
       ? []
-      : ['Until that finishes, the standby holds a mix of old and new data, and cannot be promoted.']),
+      : [
+          'Until that finishes, the standby holds a mix of old and new data, and cannot be promoted.',
+        ]),
     'Follow the progress with `etcd-syncer status --watch`. When the phase is `replicating`, run `etcd-syncer check`.',
   );
   return `${lines.join('\n')}\n`;
 }
 
-function describeCheckpoint({ clusterId, index, revision }: NonNullable<ResyncReport['before']>): string {
+function describeCheckpoint({
+  clusterId,
+  index,
+  revision,
+}: NonNullable<ResyncReport['before']>): string {
   const of = `of cluster ${clusterId.toString(16)}`;
   return index === 0 ? `waiting to be compared with the data ${of}` : `revision ${revision} ${of}`;
 }

@@ -7,7 +7,7 @@ import { exportSnapshot } from '../storage/snapshot/export.ts';
 import { RECEIVING_PREFIX } from '../storage/snapshot/pending-snapshots.ts';
 import { SnapshotFile } from '../storage/snapshot/snapshot-file.ts';
 import { survey } from '../storage/snapshot/survey.ts';
-import { printResult } from './answering.ts';
+import { printResult } from './command-io.ts';
 import { acceptOptions, addOptions, configOf } from './command-options.ts';
 import { formatReport, snapshotReport } from './snapshot-report.ts';
 
@@ -31,9 +31,16 @@ export function snapshotCommand(parent: Command): void {
 function addInspect(snapshot: Command): void {
   acceptOptions(snapshot.command('inspect'))
     .argument('<file>', 'a snapshot, or the database of a stopped member')
-    .description('verify a database file and summarize its contents; values and password hashes are not shown')
+    .description(
+      'verify a database file and summarize its contents; values and password hashes are not shown',
+    )
     .option('--json', 'print a JSON object')
-    .option('--prefix-depth <n>', 'number of path components by which keys are grouped', parseDepth, 1)
+    .option(
+      '--prefix-depth <n>',
+      'number of path components by which keys are grouped',
+      parseDepth,
+      1,
+    )
     .addHelpText('after', '\nExample:\n  etcd-syncer snapshot inspect backup.db --prefix-depth=2')
     .action(async (path: string, options: { json?: boolean; prefixDepth: number }) => {
       await using file = await SnapshotFile.open(path);

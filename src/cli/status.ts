@@ -5,7 +5,7 @@ import { printable, printableData } from '../base/util/printable.ts';
 import type { RunningSyncer } from '../server/admin-client.ts';
 import type { Status } from '../server/status/status.ts';
 import { formatStatus, formatStatusLine, type Terminal } from '../server/status/status-text.ts';
-import { printResult, findRunning } from './answering.ts';
+import { findRunning, printResult } from './command-io.ts';
 import { addOptions, configOf } from './command-options.ts';
 import { drawPage } from './screen.ts';
 
@@ -36,7 +36,11 @@ export function statusCommand(parent: Command): void {
       using running = await findRunning(config);
       if (options.watch === true) return await watch(running, options);
       const status = await fetchStatus(running);
-      printResult(options, status, () => `${formatStatus(printableData(status), stdoutTerminal())}\n`);
+      printResult(
+        options,
+        status,
+        () => `${formatStatus(printableData(status), stdoutTerminal())}\n`,
+      );
     });
 }
 
@@ -60,12 +64,17 @@ async function watch(running: RunningSyncer, flags: StatusFlags): Promise<void> 
   }
 }
 
-async function renderUpdate(running: RunningSyncer, flags: StatusFlags, isDrawn: boolean): Promise<string> {
+async function renderUpdate(
+  running: RunningSyncer,
+  flags: StatusFlags,
+  isDrawn: boolean,
+): Promise<string> {
   const at = new Date().toISOString();
   try {
     const status = await fetchStatus(running);
     if (flags.json === true) return JSON.stringify(status);
-    if (isDrawn) return `${running.url}  ${at}\n\n${formatStatus(printableData(status), stdoutTerminal())}`;
+    if (isDrawn)
+      return `${running.url}  ${at}\n\n${formatStatus(printableData(status), stdoutTerminal())}`;
     return `${at}  ${printable(formatStatusLine(status))}`;
   } catch (error) {
     if (!(error instanceof SyncerError)) throw error;

@@ -48,11 +48,17 @@ export function readConfigFile(path: string): Map<string, RawSetting> {
   });
   const [syntaxError] = document.errors;
   if (syntaxError !== undefined) {
-    throw new SyncerError('CONFIG_FILE', `${locationOf(syntaxError.pos[0])}: ${describeSyntaxError(syntaxError)}`);
+    throw new SyncerError(
+      'CONFIG_FILE',
+      `${locationOf(syntaxError.pos[0])}: ${describeSyntaxError(syntaxError)}`,
+    );
   }
   const values = valuesOf(document, path);
   if (typeof values !== 'object' || values === null || Array.isArray(values)) {
-    throw new SyncerError('CONFIG_FILE', `${path}: must contain options in the form \`name: value\``);
+    throw new SyncerError(
+      'CONFIG_FILE',
+      `${path}: must contain options in the form \`name: value\``,
+    );
   }
   const given = new Map<string, RawSetting>();
   for (const [name, value] of Object.entries(values)) {

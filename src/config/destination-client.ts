@@ -19,6 +19,9 @@ export async function openDestinationClient(
   });
 }
 
-type DestinationClientOptions = Pick<EtcdClientOptions, 'gate' | 'deadlineMs' | 'preopensTxnStream'> & {
+type DestinationClientOptions = Pick<
+  EtcdClientOptions,
+  'gate' | 'deadlineMs' | 'preopensTxnStream'
+> & {
   readonly onTlsError?: TlsErrorHandler;
 };

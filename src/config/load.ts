@@ -13,7 +13,8 @@ import { isZooKeeperFlag, normalizeZooKeeperEndpoints } from './zookeeper-endpoi
  * Suffixes of the variables that Kubernetes injects for each Service. For a Service named
  * etcd-syncer, they start with ETCD_SYNCER_ too.
  */
-const KUBERNETES_SERVICE_SUFFIX = /_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT(_\d+_[A-Z]+(_(PROTO|PORT|ADDR))?)?)$/;
+const KUBERNETES_SERVICE_SUFFIX =
+  /_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT(_\d+_[A-Z]+(_(PROTO|PORT|ADDR))?)?)$/;
 
 /**
  * Settings that exist only as environment variables. Each overrides the matching `...-file` option
@@ -94,7 +95,10 @@ export function unknownVariables(environment: NodeJS.ProcessEnv): readonly strin
   const flags = Object.values(OPTIONS).map(option => option.flag);
   const known = new Set([...flags, ...PASSWORDS].map(environmentName));
   return Object.keys(environment).filter(
-    name => name.startsWith(environmentName('')) && !known.has(name) && !KUBERNETES_SERVICE_SUFFIX.test(name),
+    name =>
+      name.startsWith(environmentName('')) &&
+      !known.has(name) &&
+      !KUBERNETES_SERVICE_SUFFIX.test(name),
   );
 }
 

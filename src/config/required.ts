@@ -87,7 +87,10 @@ function findPeerPortProblem(config: Config): string | undefined {
   return findWildcardProblem(config) ?? findAllowedPeersProblem(config);
 }
 
-function findWildcardProblem({ initialAdvertisePeerUrls, listenPeerUrls }: Config): string | undefined {
+function findWildcardProblem({
+  initialAdvertisePeerUrls,
+  listenPeerUrls,
+}: Config): string | undefined {
   const wildcard = listenPeerUrls.find(isWildcard);
   if (wildcard === undefined || initialAdvertisePeerUrls.length > 0) return undefined;
   return `members cannot connect to ${wildcard}: set --initial-advertise-peer-urls to an address of this host that they can reach`;

@@ -1,11 +1,10 @@
 import { toSyncerError } from '../base/errors/errors.ts';
 import { type TlsErrorHandler, TlsSource } from '../base/tls/tls.ts';
 import type { EtcdClientOptions } from '../etcd/client/connection.ts';
-import { tryEachEndpoint } from '../etcd/client/each-endpoint.ts';
 import { EtcdClient } from '../etcd/client/etcd-client.ts';
+import { tryEachEndpoint } from '../etcd/client/try-each-endpoint.ts';
 import type { Context } from './context.ts';
 import { loadLogin, tlsFilesOf } from './load.ts';
-
 
 /**
  * Creates a client for --source-endpoints, or for specific members, with the configured credentials

@@ -60,7 +60,10 @@ export const text = z.string();
  */
 export const path = text
   .min(1)
-  .refine(value => !/^~[^/]/.test(value) || existsSync(value), 'must be a full path (~user is not expanded)')
+  .refine(
+    value => !/^~[^/]/.test(value) || existsSync(value),
+    'must be a full path (~user is not expanded)',
+  )
   .refine(
     value => !/\$\{?\w/.test(value) || existsSync(value),
     'must be a literal path (variables are not expanded)',
@@ -127,7 +130,10 @@ export const timer = duration.pipe(z.number().max((2 ** 31 - 1) / 1_000, 'must b
  * copied from it would mean over an hour here.
  */
 export const electionTimeout = duration.pipe(
-  z.number().positive().max(50, 'must be 50s or less (write milliseconds with their unit, as in 5000ms)'),
+  z
+    .number()
+    .positive()
+    .max(50, 'must be 50s or less (write milliseconds with their unit, as in 5000ms)'),
 );
 
 /** A lease TTL. etcd does not support fractions of a second. */

@@ -3,7 +3,7 @@ import { toSyncerError } from '../base/errors/errors.ts';
 import type { RunContext } from '../config/context.ts';
 import { openDestinationClient } from '../config/destination-client.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
-import { followUnlessDiverged } from '../storage/data-dir/one-history.ts';
+import { followUnlessDiverged } from '../storage/data-dir/divergence.ts';
 import { ScheduledCheck } from './check/scheduled-check.ts';
 import { markDiverged } from './guards/mark-diverged.ts';
 import { readCheckpointEarly } from './guards/read-checkpoint.ts';
@@ -14,7 +14,7 @@ import type { MirrorPromotion } from './promote/promotion.ts';
 import type { OpenedSource, SourceDriver, SourceSession, Term } from './source/driver.ts';
 import { findClusterId } from './source/find-cluster-id.ts';
 import type { Source } from './source/source.ts';
-import { validateHistory, refusePromoted } from './writer/validate-checkpoint.ts';
+import { refusePromoted, validateHistory } from './writer/validate-checkpoint.ts';
 
 export interface ReplicationOptions {
   readonly source: Source;

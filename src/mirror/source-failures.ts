@@ -43,7 +43,8 @@ export class SourceFailures {
   async handle(failure: SyncerError): Promise<boolean> {
     const { config, errors, logger, signal } = this.#context;
     // After `leave`, replication has ended on purpose.
-    if (signal.aborted || !isAboutSource(failure.code) || failure.code === 'SEAT_LEFT') return false;
+    if (signal.aborted || !isAboutSource(failure.code) || failure.code === 'SEAT_LEFT')
+      return false;
     const hold = await this.#readLeases();
     if (hold === undefined) return false;
     if (config.source !== 'zookeeper' || !hold.protectsKeys) {

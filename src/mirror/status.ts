@@ -1,7 +1,7 @@
 import type { Metrics } from '../base/metrics.ts';
 import { countEntriesBetween } from '../base/model/position.ts';
+import type { ModeStatus } from '../server/status/build-status.ts';
 import type { Traffic } from '../server/status/history.ts';
-import type { ModeStatus } from '../server/status/status-of.ts';
 import { revisionVerdictOf } from './guards/revisions.ts';
 import type { Pipeline } from './pipeline/pipeline.ts';
 

@@ -3,15 +3,21 @@ import { message as raftMessage } from '../etcd/wire/raft-message.ts';
 import type { Entry, Message } from '../etcd/wire/types.ts';
 import { MessageType } from '../etcd/wire/types.ts';
 import type { HardState } from '../storage/log/records.ts';
-import { preVoteResponse, voteResponse, canVote, isLeadershipTransfer, isUpToDate } from './ballot.ts';
-import { PendingResponses } from './durable-answers.ts';
-import { validateAppend, validateMessage, includesMember } from './flaws.ts';
-import { HeartbeatThrottle } from './heartbeat-answers.ts';
-import { ReorderBuffer } from './held-appends.ts';
-import { HistoryCheck } from './history-proof.ts';
+import { HeartbeatThrottle } from './heartbeat-throttle.ts';
+import { HistoryCheck } from './history-check.ts';
+import { PendingResponses } from './pending-responses.ts';
 import { Proposals } from './proposals.ts';
 import { RejectThrottle } from './reject-throttle.ts';
+import { ReorderBuffer } from './reorder-buffer.ts';
 import type { RaftEvent, Ready } from './types.ts';
+import { includesMember, validateAppend, validateMessage } from './validate.ts';
+import {
+  canVote,
+  isLeadershipTransfer,
+  isUpToDate,
+  preVoteResponse,
+  voteResponse,
+} from './vote.ts';
 
 /*
  * The learner's raft state machine, a function of messages and time. It has no sockets, files or
@@ -228,7 +234,12 @@ export class Learner {
     if (term >= (this.#terms.termAt(this.#commit) ?? 0)) return;
     const context = entries[0]?.data;
     if (type === MessageType.Heartbeat) {
-      this.#events.push({ kind: 'behind', leaderIndex: commit, commit: this.#commit, staleLeader: from });
+      this.#events.push({
+        kind: 'behind',
+        leaderIndex: commit,
+        commit: this.#commit,
+        staleLeader: from,
+      });
     } else if (type === MessageType.ReadIndexResp && context !== undefined) {
       // Ignore entries that this leader has written in place of the last committed local entry.
       this.#events.push({ kind: 'read-index', context, index: Math.min(index, this.#commit - 1) });
@@ -303,7 +314,11 @@ export class Learner {
     }
     this.#heartbeatThrottle.observeLeaderIndex(received.commit);
     if (this.#installing) return;
-    if (this.#historyCheck !== undefined && !this.#checkHistory(this.#historyCheck, received, nowMs)) return;
+    if (
+      this.#historyCheck !== undefined &&
+      !this.#checkHistory(this.#historyCheck, received, nowMs)
+    )
+      return;
     if (received.index > this.#terms.lastIndex) {
       // Appends can arrive out of order. Buffer this one until the preceding entries arrive.
       this.#reorderBuffer.hold(received, nowMs);
@@ -312,7 +327,8 @@ export class Learner {
     }
     const before = this.#terms.lastIndex;
     this.#appendOrReject(received, nowMs);
-    if (this.#historyCheck === undefined) this.#drainReorderBuffer(this.#terms.lastIndex > before, nowMs);
+    if (this.#historyCheck === undefined)
+      this.#drainReorderBuffer(this.#terms.lastIndex > before, nowMs);
   }
 
   /** Processes the buffered appends whose gap has closed. */
@@ -333,7 +349,8 @@ export class Learner {
   #checkHistory(check: HistoryCheck, received: Message, nowMs: number): boolean {
     const { index: previous } = received;
     // If even the terms differ, there is nothing to compare. The normal rules reject the append.
-    if (previous <= this.#terms.lastIndex && !this.#hasEntry(previous, received.logTerm)) return true;
+    if (previous <= this.#terms.lastIndex && !this.#hasEntry(previous, received.logTerm))
+      return true;
     const result = check.compare(received);
     if (result.kind === 'earlier') {
       this.#reject(received, nowMs);
@@ -387,7 +404,8 @@ export class Learner {
     // cannot back up past an acknowledged index.
     const isVerified = this.#historyCheck === undefined;
     const leaderIndex = isVerified ? Math.max(last, Math.min(received.commit, this.#commit)) : last;
-    if (leaderIndex < this.#commit) this.#events.push({ kind: 'behind', leaderIndex, commit: this.#commit });
+    if (leaderIndex < this.#commit)
+      this.#events.push({ kind: 'behind', leaderIndex, commit: this.#commit });
     this.#responses.acknowledge(leaderIndex);
   }
 
@@ -456,7 +474,8 @@ export class Learner {
     // have been committed.
     if (received.commit > this.#terms.lastIndex) this.#reportLostLog(received.commit);
     else this.#commitTo(received.commit);
-    if (this.#responses.hasPendingAcknowledgement) this.#heartbeatThrottle.markAppendInFlight(nowMs);
+    if (this.#responses.hasPendingAcknowledgement)
+      this.#heartbeatThrottle.markAppendInFlight(nowMs);
     if (!this.#isPromoted && !this.#heartbeatThrottle.allow(nowMs, this.#terms.lastIndex)) return;
     // This response waits for an fsync. Any others queued with it would each trigger a copy of the
     // leader's append.
@@ -482,8 +501,12 @@ export class Learner {
       this.#responses.acknowledge(snapshot.index);
       // If the snapshot is past the verified entries, the leader has discarded the entries that the
       // check needs.
-      if (snapshot.index > (this.#historyCheck?.verifiedIndex ?? snapshot.index)) this.#historyCheck = undefined;
-    } else if (this.#terms.termAt(snapshot.index) === snapshot.term && this.#historyCheck === undefined) {
+      if (snapshot.index > (this.#historyCheck?.verifiedIndex ?? snapshot.index))
+        this.#historyCheck = undefined;
+    } else if (
+      this.#terms.termAt(snapshot.index) === snapshot.term &&
+      this.#historyCheck === undefined
+    ) {
       this.#commitTo(snapshot.index);
       this.#responses.acknowledge(this.#commit);
     } else {

@@ -38,10 +38,15 @@ export async function discoverStandby(
   const results = await Promise.allSettled(peers.map(url => fetchMembers(http, url)));
   const views = results.flatMap(result => (result.status === 'fulfilled' ? [result.value] : []));
   // Use the most common list: a member that was disconnected may have a stale one.
-  const [view] = views.toSorted((a, b) => countMatchingViews(views, b) - countMatchingViews(views, a));
+  const [view] = views.toSorted(
+    (a, b) => countMatchingViews(views, b) - countMatchingViews(views, a),
+  );
   if (view === undefined) {
     const reasons = results.map(result => ('reason' in result ? errorText(result.reason) : ''));
-    throw new SyncerError('STANDBY_UNREACHABLE', `no standby member is reachable: ${reasons.join('; ')}`);
+    throw new SyncerError(
+      'STANDBY_UNREACHABLE',
+      `no standby member is reachable: ${reasons.join('; ')}`,
+    );
   }
   if (views.some(({ clusterId }) => clusterId !== view.clusterId)) {
     throw membershipError('--standby-peers lists members of different clusters');
@@ -71,17 +76,23 @@ export function classifyMembers(
   const missing = hasVirtualNames
     ? undefined
     : peers.find(url => !real.some(({ peerUrls }) => peerUrls.includes(url)));
-  if (missing !== undefined) throw membershipError(`no member has the peer URL ${missing} from --standby-peers`);
+  if (missing !== undefined)
+    throw membershipError(`no member has the peer URL ${missing} from --standby-peers`);
   if (leader === undefined && hasEnded) {
-    throw new SyncerError('STANDBY_REMOVED', 'the standby has been promoted and has its own leader');
+    throw new SyncerError(
+      'STANDBY_REMOVED',
+      'the standby has been promoted and has its own leader',
+    );
   }
-  if (leader === undefined) throw membershipError('it has no virtual members for etcd-syncer in its --initial-cluster');
+  if (leader === undefined)
+    throw membershipError('it has no virtual members for etcd-syncer in its --initial-cluster');
   const virtual = [leader, ...others] as const;
   const started = virtual.find(({ clientUrls }) => clientUrls.length > 0);
   if (started !== undefined) {
     throw membershipError(`${started.name} is a real member, but is missing from --standby-peers`);
   }
-  if (members.some(({ isLearner }) => isLearner)) throw membershipError('one of its members is a learner');
+  if (members.some(({ isLearner }) => isLearner))
+    throw membershipError('one of its members is a learner');
   const [other] = followedSources(virtual.map(({ name }) => name));
   if (other !== undefined && source !== undefined && other !== source.toString(16)) {
     const text = `the standby holds the data of cluster ${other}, but the source is cluster ${source.toString(16)}`;
@@ -109,7 +120,9 @@ export function isSeeded({ virtual }: StandbyCluster): boolean {
  */
 export function requireMajority({ real, virtual }: StandbyCluster): void {
   if (virtual.length > real.length) return;
-  throw membershipError(`the virtual members must outnumber the real ones, but it has ${virtual.length} virtual and ${real.length} real`);
+  throw membershipError(
+    `the virtual members must outnumber the real ones, but it has ${virtual.length} virtual and ${real.length} real`,
+  );
 }
 
 /**
@@ -117,7 +130,10 @@ export function requireMajority({ real, virtual }: StandbyCluster): void {
  * IDs. etcd builds request IDs from those bits, so a client whose write is forwarded could receive
  * the response to another client's request.
  */
-export function requireDistinctIdSuffixes({ real }: StandbyCluster, source: readonly Member[]): void {
+export function requireDistinctIdSuffixes(
+  { real }: StandbyCluster,
+  source: readonly Member[],
+): void {
   const low = (id: bigint): bigint => BigInt.asUintN(16, id);
   const found = real.find(({ id }) => source.some(other => low(other.id) === low(id)));
   if (found === undefined) return;
@@ -129,7 +145,10 @@ export function requireDistinctIdSuffixes({ real }: StandbyCluster, source: read
  * Returns the member list to store in the standby's snapshots, with the virtual members named after
  * the source.
  */
-export function snapshotMembers({ real, virtual }: StandbyCluster, source: bigint): readonly Member[] {
+export function snapshotMembers(
+  { real, virtual }: StandbyCluster,
+  source: bigint,
+): readonly Member[] {
   const named = virtual.map((member, i) => ({
     ...member,
     name: `etcd-syncer-of-${source.toString(16)}-${i}`,
@@ -152,5 +171,8 @@ export function hasSameMembers(some: readonly Member[], others: readonly Member[
 }
 
 function membershipError(text: string): SyncerError {
-  return new SyncerError('STANDBY_MEMBERS', `the standby's membership is not valid for replica mode: ${text}`);
+  return new SyncerError(
+    'STANDBY_MEMBERS',
+    `the standby's membership is not valid for replica mode: ${text}`,
+  );
 }

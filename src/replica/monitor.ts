@@ -9,9 +9,9 @@ import type { Stall, StallSample } from '../server/status/stall.ts';
 import { StallMonitor } from '../server/status/stall-monitor.ts';
 import type { SourceLink } from '../sources/raft/source-link.ts';
 import type { SegmentedLog } from '../storage/log/segmented-log.ts';
+import { KeyspacePoller, type KeyspaceStats } from './keyspace-poller.ts';
 import type { Seeder } from './seeding/seeder.ts';
 import type { SnapshotSender } from './seeding/snapshot-sender.ts';
-import { type KeyspaceStats, KeyspacePoller } from './source-figures.ts';
 import type { StandbyNode } from './standby-node.ts';
 
 const READ_INDEX_TIMEOUT_MS = 5_000;
@@ -142,7 +142,8 @@ export class ReplicaMonitor {
     const isBehind = !hasEnded && this.sourceCommitted > confirmed;
     // The leader cannot campaign until it has the source's commit index, so that wait is attributed
     // to the source.
-    const isWaitingForStandby = !needsSourceCommit && (link.node.commit > confirmed || this.isBlocked);
+    const isWaitingForStandby =
+      !needsSourceCommit && (link.node.commit > confirmed || this.isBlocked);
     const side = isWaitingForStandby ? 'destination' : 'source';
     const snapshot = this.#snapshotProgress();
     return { waitingFor: isBehind ? side : undefined, confirmed, work: 0, snapshot };

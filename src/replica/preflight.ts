@@ -1,4 +1,4 @@
-import { type Finding, collectFindings, ok, unknown, warning } from '../base/errors/finding.ts';
+import { collectFindings, type Finding, ok, unknown, warning } from '../base/errors/finding.ts';
 import type { Member } from '../base/model/changes.ts';
 import { TlsSource } from '../base/tls/tls.ts';
 import { formatBytes } from '../base/util/units.ts';
@@ -18,8 +18,8 @@ import { openSource, type SourceAccess } from '../sources/raft/source-access.ts'
 import { PeerHttp } from '../transport/peer-http.ts';
 import { VersionCache } from '../transport/version-cache.ts';
 import {
-  isSeeded,
   discoverStandby,
+  isSeeded,
   requireDistinctIdSuffixes,
   requireMajority,
   type StandbyCluster,
@@ -53,7 +53,9 @@ async function* checkStandby(
   signal.addEventListener('abort', close);
   try {
     const { standbyPeers: urls } = config;
-    yield* await collectFindings('standby members', () => checkMembers('standby', urls, tls, signal));
+    yield* await collectFindings('standby members', () =>
+      checkMembers('standby', urls, tls, signal),
+    );
     yield* await collectFindings('standby certificates', () =>
       checkServerCertificates('standby', serversOfStandby(config)),
     );
@@ -89,7 +91,9 @@ async function* checkStandby(
 function describe(cluster: StandbyCluster): Finding {
   const { real, virtual } = cluster;
   const members = `${real.length} real and ${virtual.length} virtual members`;
-  const contents = isSeeded(cluster) ? 'already seeded from this source' : 'new, and will be seeded from the source';
+  const contents = isSeeded(cluster)
+    ? 'already seeded from this source'
+    : 'new, and will be seeded from the source';
   return ok('standby', `${members}; ${contents}`);
 }
 
@@ -110,10 +114,12 @@ async function checkVersions(
     await versionsOf(source.http, members),
     await versionsOf(http, cluster.real),
   ];
-  if (sourceVersions.length === 0 || standbyVersions.length === 0) return unknown(check, 'could not read the etcd versions of both clusters');
+  if (sourceVersions.length === 0 || standbyVersions.length === 0)
+    return unknown(check, 'could not read the etcd versions of both clusters');
   requireCompatibleVersions(sourceVersions, standbyVersions);
   const text = `the source runs ${sourceVersions.join(', ')} and the standby runs ${standbyVersions.join(', ')}`;
-  if (mayDiffer(sourceVersions, standbyVersions)) return warning(check, 'STANDBY_RELEASE_DIFFERS', text);
+  if (mayDiffer(sourceVersions, standbyVersions))
+    return warning(check, 'STANDBY_RELEASE_DIFFERS', text);
   return ok(check, text);
 }
 

@@ -73,7 +73,8 @@ export async function readRecord(
   scope: Pick<RecordScope, 'source' | 'standby'>,
 ): Promise<LeaderRecord | undefined> {
   const { format, rules, source, standby, record } = (await readJson(path)) ?? {};
-  const isSameClusters = source === scope.source.toString(16) && standby === scope.standby.toString(16);
+  const isSameClusters =
+    source === scope.source.toString(16) && standby === scope.standby.toString(16);
   const isUsable = format === FORMAT && rules === REWRITE_RULES_VERSION && isSameClusters;
   return isUsable && isRecord(record) ? record : undefined;
 }
@@ -97,7 +98,11 @@ async function readJson(path: string): Promise<Record<string, unknown> | undefin
 }
 
 /** Writes the record durably. Throws DATA_DIR on failure. */
-export async function writeRecord(path: string, scope: RecordScope, record: LeaderRecord): Promise<void> {
+export async function writeRecord(
+  path: string,
+  scope: RecordScope,
+  record: LeaderRecord,
+): Promise<void> {
   const text = JSON.stringify(
     {
       format: FORMAT,

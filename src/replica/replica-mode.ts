@@ -7,23 +7,23 @@ import { standbyFilesOf } from '../config/load.ts';
 import { findClusterId } from '../mirror/source/find-cluster-id.ts';
 import type { Mode, ModeContext } from '../server/mode.ts';
 import type { PromotionRequest } from '../server/promotion/types.ts';
+import type { ModeStatus } from '../server/status/build-status.ts';
 import { NO_TRAFFIC, type Traffic } from '../server/status/history.ts';
 import type { Phase } from '../server/status/phase.ts';
-import type { ModeStatus } from '../server/status/status-of.ts';
 import { acquireLearner } from '../sources/raft/acquire-learner.ts';
 import { openLearnerStorage } from '../sources/raft/driver.ts';
 import { verifyFormerLearner } from '../sources/raft/former-learner.ts';
 import type { LearnerMembership } from '../sources/raft/learner-member.ts';
 import { removeStoredLearner } from '../sources/raft/remove-learner.ts';
 import { identifyRaftSource, openSource } from '../sources/raft/source-access.ts';
+import { followUnlessDiverged } from '../storage/data-dir/divergence.ts';
 import type { Identity } from '../storage/data-dir/identity.ts';
-import { followUnlessDiverged } from '../storage/data-dir/one-history.ts';
 import { closeStorage, runThenClose } from '../storage/data-dir/storage.ts';
 import { ALL_PEERS } from '../transport/allowed-peers.ts';
 import { PeerHttp } from '../transport/peer-http.ts';
 import { PeerServer } from '../transport/server.ts';
 import { discoverStandby, type StandbyCluster } from './cluster.ts';
-import { markStandbyPromoted, requireNoEndMarker } from './end-notes.ts';
+import { markStandbyPromoted, requireNoEndMarker } from './end-markers.ts';
 import { Promoter } from './promote/promoter.ts';
 import type { Promotable } from './promote/promotion.ts';
 import { type RecordHead, readRecordHead } from './record-file.ts';
@@ -158,12 +158,15 @@ export class ReplicaMode implements Mode {
     if (formerId !== undefined) {
       // Standby indexes are derived from source indexes, so the source must still have the same
       // history.
-      await retry(() => verifyFormerLearner({ http, sourcePeers, membership: learner, formerId, signal }), {
-        logger: this.#context.logger,
-        signal,
-        what: 'check whether the source knows the previous learner',
-        onRetry: this.#noteError,
-      });
+      await retry(
+        () => verifyFormerLearner({ http, sourcePeers, membership: learner, formerId, signal }),
+        {
+          logger: this.#context.logger,
+          signal,
+          what: 'check whether the source knows the previous learner',
+          onRetry: this.#noteError,
+        },
+      );
     }
     await this.#runSessions({ ...parts, learner, isOffline: false, signal });
   }
@@ -176,7 +179,10 @@ export class ReplicaMode implements Mode {
    * @param known the previous learner; undefined if there was none, or there is no record of the
    *   standby
    */
-  async #joinSource(parts: Parts, known: LearnerMembership | undefined): Promise<LearnerMembership | undefined> {
+  async #joinSource(
+    parts: Parts,
+    known: LearnerMembership | undefined,
+  ): Promise<LearnerMembership | undefined> {
     const joining = new AbortController();
     const offlineAbort = new AbortController();
     const startedMs = performance.now();
@@ -228,7 +234,10 @@ export class ReplicaMode implements Mode {
     const { signal } = parts;
     let next: StandbyCluster | undefined = parts.cluster;
     while (next !== undefined && !signal.aborted) {
-      const session: ReplicaSession = await ReplicaSession.open(this.#context, { ...parts, cluster: next });
+      const session: ReplicaSession = await ReplicaSession.open(this.#context, {
+        ...parts,
+        cluster: next,
+      });
       this.#session = session;
       // A promotion that started before the session connected would mistake a live source for a
       // dead one.
@@ -248,7 +257,10 @@ export class ReplicaMode implements Mode {
       next = session.nextCluster;
       const names = next?.real.map(({ peerUrls }) => peerUrls.join());
       if (names !== undefined)
-        this.#context.logger.info({ names }, "the standby's membership has changed; starting a new session");
+        this.#context.logger.info(
+          { names },
+          "the standby's membership has changed; starting a new session",
+        );
     }
   }
 
@@ -298,7 +310,10 @@ export class ReplicaMode implements Mode {
 }
 
 /** Rebuilds the seat as it was at the last contact with the source. */
-function previousLearner({ clusterId, memberId, peerUrls }: Identity, members: readonly bigint[]): LearnerMembership {
+function previousLearner(
+  { clusterId, memberId, peerUrls }: Identity,
+  members: readonly bigint[],
+): LearnerMembership {
   const others = members.map(id => ({
     id,
     name: '',

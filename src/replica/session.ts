@@ -11,12 +11,17 @@ import { SourceLink } from '../sources/raft/source-link.ts';
 import type { Storage } from '../storage/data-dir/storage.ts';
 import type { SegmentedLog } from '../storage/log/segmented-log.ts';
 import { PeerHttp, peerHeaders, peerUrl } from '../transport/peer-http.ts';
-import { snapshotMembers, requireDistinctIdSuffixes, requireMajority, type StandbyCluster } from './cluster.ts';
+import {
+  requireDistinctIdSuffixes,
+  requireMajority,
+  type StandbyCluster,
+  snapshotMembers,
+} from './cluster.ts';
 import { withReadsGuarded } from './core/rewrite.ts';
 import type { LeaderRecord } from './core/types.ts';
-import { markStandbyDiverged } from './end-notes.ts';
-import { HashChecker } from './hash-watch.ts';
-import { MembershipPoller } from './members-watch.ts';
+import { markStandbyDiverged } from './end-markers.ts';
+import { HashChecker } from './hash-checker.ts';
+import { MembershipPoller } from './membership-poller.ts';
 import { ReplicaMonitor } from './monitor.ts';
 import type { LeaseResponse } from './peer/routes.ts';
 import { StandbyLink } from './peer/standby-link.ts';
@@ -24,10 +29,10 @@ import { DirectWrites } from './promote/direct-writes.ts';
 import { PromotableStandby } from './promote/promotable-standby.ts';
 import { WatchReset } from './promote/watch-reset.ts';
 import { readRecord, writeRecord } from './record-file.ts';
-import { VersionChecker } from './release-watch.ts';
 import { Seeder } from './seeding/seeder.ts';
 import { SnapshotSender } from './seeding/snapshot-sender.ts';
 import { StandbyNode } from './standby-node.ts';
+import { VersionChecker } from './version-checker.ts';
 import { allCheckNested, clusterVersionRequest } from './versions.ts';
 
 /** Interval between version checks. Members of either cluster may be upgraded at any time. */
@@ -100,7 +105,8 @@ export class ReplicaSession {
     const { config, logger, errors } = context;
     const { source, storage, learner, cluster, signal } = options;
     const { client } = source;
-    if (client === undefined) throw new SyncerError('INTERNAL', 'no client is configured for the source');
+    if (client === undefined)
+      throw new SyncerError('INTERNAL', 'no client is configured for the source');
     this.#context = context;
     this.#options = options;
     const until = AbortSignal.any([signal, this.#end.signal]);
@@ -186,7 +192,11 @@ export class ReplicaSession {
       onFailed: fail,
     });
     const identity = { clusterId: cluster.clusterId, memberId: id, peerUrls };
-    const scope = { source: learner.clusterId, standby: cluster.clusterId, learner: learner.memberId };
+    const scope = {
+      source: learner.clusterId,
+      standby: cluster.clusterId,
+      learner: learner.memberId,
+    };
     const { dir } = storage.snapshots;
     const headers = (): Record<string, string> => peerHeaders(identity, this.#version);
     const senderOptions = { dir, http, from: id, headers, signal: until };
@@ -396,7 +406,12 @@ export class ReplicaSession {
 
   async #pollMembership(): Promise<void> {
     const sinceMs = performance.now() - this.#polledMs;
-    if (this.#isPolling || this.hasEnded || (sinceMs < MEMBERSHIP_POLL_MS && !this.node.isChangingMembers)) return;
+    if (
+      this.#isPolling ||
+      this.hasEnded ||
+      (sinceMs < MEMBERSHIP_POLL_MS && !this.node.isChangingMembers)
+    )
+      return;
     this.#isPolling = true;
     const changed = await this.#membership.poll();
     this.#isPolling = false;
@@ -417,7 +432,10 @@ export class ReplicaSession {
 
   #onRemoved(): void {
     if (this.hasEnded) this.#removed.abort();
-    else this.#fail(new SyncerError('STANDBY_REMOVED', "the standby has removed etcd-syncer's virtual members"));
+    else
+      this.#fail(
+        new SyncerError('STANDBY_REMOVED', "the standby has removed etcd-syncer's virtual members"),
+      );
   }
 
   #propose(data: Uint8Array): boolean {

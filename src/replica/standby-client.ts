@@ -7,7 +7,7 @@ import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { readHeader } from '../etcd/client/header.ts';
 import { PeerHttp } from '../transport/peer-http.ts';
 import { discoverStandby } from './cluster.ts';
-import { tryEachPort, ClientPorts } from './promote/client-ports.ts';
+import { ClientPorts, tryEachPort } from './promote/client-ports.ts';
 
 export interface DestinationAccess extends Disposable {
   readonly client: EtcdClient;

@@ -3,13 +3,17 @@ import { Condition } from '../base/util/condition.ts';
 import { type Entry, EntryType, type Message } from '../etcd/wire/types.ts';
 import { Leader } from './core/leader.ts';
 import { LeadershipTransfer } from './core/leadership-transfer.ts';
-import { validateMemberChange, encodeChangeRejection } from './core/member-change.ts';
+import { encodeChangeRejection, validateMemberChange } from './core/member-change.ts';
 import { classifyProposal, publishedBy } from './core/proposal.ts';
-import { WriteRejections } from './core/refusals.ts';
 import type { LeaderEvent, LeaderReady, LeaderRecord } from './core/types.ts';
+import { WriteRejections } from './core/write-rejections.ts';
 import { LeaderSteps } from './promote/leader-steps.ts';
 import { RunReader, type RunReaderOptions } from './run-reader.ts';
-import { SnapshotSupply, type SnapshotSupplyOptions, READ_INDEX_TIMEOUT_MS } from './seeding/snapshot-supply.ts';
+import {
+  READ_INDEX_TIMEOUT_MS,
+  SnapshotSupply,
+  type SnapshotSupplyOptions,
+} from './seeding/snapshot-supply.ts';
 
 const TICK_MS = 50;
 const CLEANUP_MS = 5_000;
@@ -211,11 +215,21 @@ export class StandbyNode {
     // The term of a failed campaign may be higher than the real leader's term, whose messages would
     // then be ignored.
     const term = isLeading ? this.leader.term : 0;
-    this.#leadershipTransfer = new LeadershipTransfer({ id, others, end, term, successor, requestId });
+    this.#leadershipTransfer = new LeadershipTransfer({
+      id,
+      others,
+      end,
+      term,
+      successor,
+      requestId,
+    });
     const held = this.#held ?? [];
     this.#held = undefined;
     this.#leadershipTransfer.hold(held);
-    logger.info({ successor: successor?.toString(16) }, 'transferring leadership to a standby member');
+    logger.info(
+      { successor: successor?.toString(16) },
+      'transferring leadership to a standby member',
+    );
     this.#tick();
   }
 
@@ -276,7 +290,8 @@ export class StandbyNode {
 
   #handleEvent(event: LeaderEvent): void {
     const { logger, report } = this.#options;
-    if (event.kind === 'leading') logger.info({ term: event.term }, 'elected leader of the standby');
+    if (event.kind === 'leading')
+      logger.info({ term: event.term }, 'elected leader of the standby');
     else if (event.kind === 'stepped-down') {
       logger.warn(
         { term: event.term },
@@ -284,9 +299,13 @@ export class StandbyNode {
       );
     } else if (event.kind === 'led-elsewhere') {
       if (this.leader.hasEnded) this.#startLeadershipTransfer(undefined);
-      else report(new SyncerError('STANDBY_LED', "the standby's members are following another leader"));
+      else
+        report(
+          new SyncerError('STANDBY_LED', "the standby's members are following another leader"),
+        );
     } else if (event.kind === 'unknown-history') {
-      const holder = event.member === undefined ? 'a majority of its members' : event.member.toString(16);
+      const holder =
+        event.member === undefined ? 'a majority of its members' : event.member.toString(16);
       const text = `the standby has entries that are unknown to this data directory (on ${holder}), so all members will be reseeded`;
       report(new SyncerError('STANDBY_BEGINS_ANEW', text));
     } else if (event.kind === 'read-index') {
@@ -314,7 +333,11 @@ export class StandbyNode {
       else if (kind === 'write') this.#handleWrite({ ...entry, data });
       else if (kind === 'no-space') this.#reportOverQuota(from);
       else if (kind === 'alarm') this.#rejections.add(data);
-      else this.#options.logger.debug({ member: from.toString(16) }, 'dropped an invalid proposal from a standby member');
+      else
+        this.#options.logger.debug(
+          { member: from.toString(16) },
+          'dropped an invalid proposal from a standby member',
+        );
     }
     if (own.length > 0) this.#handleReady(this.leader.add(own));
   }
@@ -343,12 +366,15 @@ export class StandbyNode {
       virtual: [id, ...others],
     });
     const canChange = this.#isSettled && !this.isChangingMembers && !this.leader.hasEnded;
-    const busy = canChange ? undefined : 'another membership change or a snapshot transfer is in progress; try again later';
+    const busy = canChange
+      ? undefined
+      : 'another membership change or a snapshot transfer is in progress; try again later';
     const reason = violation ?? busy;
     if (reason !== undefined) {
       report(new SyncerError('STANDBY_CHANGE_REFUSED', `membership change rejected: ${reason}`));
       const rejection = this.leader.hasEnded ? undefined : encodeChangeRejection(data, id);
-      if (rejection !== undefined) this.#handleReady(this.leader.add([rejection], EntryType.ConfChange));
+      if (rejection !== undefined)
+        this.#handleReady(this.leader.add([rejection], EntryType.ConfChange));
       return;
     }
     logger.info('proposing a membership change requested at the standby');
@@ -363,7 +389,8 @@ export class StandbyNode {
   #handleWrite(entry: Entry, sinceMs = performance.now()): void {
     // A write must not get a revision that the source has already issued.
     const { revisionsToSkip, isResetDue } = this.leader;
-    if ((revisionsToSkip > 0 || isResetDue) && this.#leadershipTransfer === undefined) this.holdWrites();
+    if ((revisionsToSkip > 0 || isResetDue) && this.#leadershipTransfer === undefined)
+      this.holdWrites();
     if (this.#held !== undefined) this.#held.push(entry);
     else if (this.#leadershipTransfer !== undefined) this.#leadershipTransfer.hold([entry]);
     else if (this.leader.hasEnded) this.#handleReady(this.leader.add([entry.data]));

@@ -32,12 +32,16 @@ export function oldestMinorVersion(versions: readonly string[]): string {
  *
  * @param source the versions of the source's members; empty while they are unknown
  */
-export function requireCompatibleVersions(source: readonly string[], standby: readonly string[]): void {
-  const [sourceMinors, standbyMinors] = [source, standby].map(versions => versions.map(minorOf)) as [
-    number[],
-    number[],
-  ];
-  const isSupported = [...sourceMinors, ...standbyMinors].every(minor => minor >= FIRST_MINOR && minor <= LAST_MINOR);
+export function requireCompatibleVersions(
+  source: readonly string[],
+  standby: readonly string[],
+): void {
+  const [sourceMinors, standbyMinors] = [source, standby].map(versions =>
+    versions.map(minorOf),
+  ) as [number[], number[]];
+  const isSupported = [...sourceMinors, ...standbyMinors].every(
+    minor => minor >= FIRST_MINOR && minor <= LAST_MINOR,
+  );
   const isNotOlder = Math.min(...standbyMinors) >= Math.max(...sourceMinors);
   const isWithinOneMinor = Math.max(...standbyMinors) <= Math.min(...sourceMinors) + 1;
   if (isSupported && isNotOlder && isWithinOneMinor) return;
@@ -51,7 +55,9 @@ export function requireCompatibleVersions(source: readonly string[], standby: re
  */
 export function mayDiffer(source: readonly string[], standby: readonly string[]): boolean {
   const behaviours = [...source, ...standby].map(version =>
-    JSON.stringify(Object.entries(semanticsOf(version)).filter(([name]) => !IRRELEVANT_SEMANTICS.has(name))),
+    JSON.stringify(
+      Object.entries(semanticsOf(version)).filter(([name]) => !IRRELEVANT_SEMANTICS.has(name)),
+    ),
   );
   return new Set(behaviours).size > 1;
 }

@@ -8,8 +8,8 @@ import { socketPath } from '../base/util/socket-path.ts';
 import { HTTP_OPTIONS, type HttpConfig } from '../config/options/http.ts';
 import { PROGRAM_OPTIONS, type ProgramConfig } from '../config/options/program.ts';
 import { ADMIN_SOCKET, type DataDir } from '../storage/data-dir/data-dir.ts';
+import { readToken } from './http/admin-auth.ts';
 import { HTTP_LISTEN_PATH } from './http/admin-socket.ts';
-import { readToken } from './http/operators.ts';
 import type { HttpOptions } from './http/server.ts';
 
 /**

@@ -2,8 +2,8 @@ import type { RunContext } from '../config/context.ts';
 import type { Route } from './http/routes.ts';
 import type { PromotionQueue } from './promotion/queue.ts';
 import type { PromotionRequest } from './promotion/types.ts';
+import type { ModeStatus } from './status/build-status.ts';
 import type { Traffic } from './status/history.ts';
-import type { ModeStatus } from './status/status-of.ts';
 
 /** What the server provides to a mode. */
 export interface ModeContext extends RunContext {

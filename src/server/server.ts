@@ -11,11 +11,11 @@ import { HttpServer } from './http/server.ts';
 import type { Mode, ModeContext } from './mode.ts';
 import { PromotionQueue } from './promotion/queue.ts';
 import { promotionRoutes } from './promotion/routes.ts';
+import { buildStatus, withConfiguration } from './status/build-status.ts';
 import { CertificateWatch } from './status/certificate-watch.ts';
 import { exportMetrics } from './status/export-metrics.ts';
 import { Recorder } from './status/recorder.ts';
 import type { Status } from './status/status.ts';
-import { buildStatus, withConfiguration } from './status/status-of.ts';
 import { VerdictTracker } from './status/verdict.ts';
 
 /*
@@ -100,7 +100,13 @@ export class Server<M extends Mode = Mode> {
     const phase = promotions.current?.phase ?? (this.#hasStopped ? 'stopped' : modeStatus.phase);
     const uptimeSeconds = Math.floor((performance.now() - this.#startedMs) / 1_000);
     const promotion = promotions.current?.status;
-    const common = buildStatus(phase, uptimeSeconds, errors.recent, modeStatus, this.#recorder.throughput);
+    const common = buildStatus(
+      phase,
+      uptimeSeconds,
+      errors.recent,
+      modeStatus,
+      this.#recorder.throughput,
+    );
     const status = { ...withConfiguration(common, config), ...(promotion && { promotion }) };
     return { verdict: this.#verdicts.verdictOf(status, Date.now()), ...status };
   }

@@ -2,7 +2,7 @@ import { ERROR_CODES } from '../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import type { Member } from '../base/model/changes.ts';
 import type { PeerHttp } from './peer-http.ts';
-import { formatId, peerUrl, peerErrorCode } from './peer-http.ts';
+import { formatId, peerErrorCode, peerUrl } from './peer-http.ts';
 
 /** One peer's view of the cluster. */
 export interface ClusterView {
@@ -85,7 +85,9 @@ function quoteIds(text: string): string {
 function parseMember(item: unknown, url: string): Member {
   const fields = (typeof item === 'object' && item !== null ? item : {}) as Record<string, unknown>;
   if (typeof fields.id !== 'string' || !/^\d{1,20}$/.test(fields.id)) {
-    throw new SyncerError('PEER_UNREACHABLE', `${url}/members lists a member without an ID`, { url });
+    throw new SyncerError('PEER_UNREACHABLE', `${url}/members lists a member without an ID`, {
+      url,
+    });
   }
   return {
     id: BigInt.asUintN(64, BigInt(fields.id)),

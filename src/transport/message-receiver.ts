@@ -52,7 +52,10 @@ export class MessageReceiver {
     const chunks: Buffer[] = [];
     let bytes = 0;
     let kept = 0;
-    const timer = setTimeout(() => request.destroy(new Error('timed out reading the request body')), BODY_MS);
+    const timer = setTimeout(
+      () => request.destroy(new Error('timed out reading the request body')),
+      BODY_MS,
+    );
     // Save the socket now: `request.socket` may be unset once the request is aborted.
     const { socket } = request;
     socket.setTimeout(IDLE_MS);

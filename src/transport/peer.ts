@@ -2,8 +2,8 @@ import type { ServerResponse } from 'node:http';
 import { errorText } from '../base/errors/errors.ts';
 import { encodeMessage } from '../etcd/wire/raft-message.ts';
 import type { Message } from '../etcd/wire/types.ts';
-import { AckLossDetector } from './ack-watch.ts';
-import { formatId, peerHeaders, peerUrl, peerErrorCode } from './peer-http.ts';
+import { AckLossDetector } from './ack-loss-detector.ts';
+import { formatId, peerErrorCode, peerHeaders, peerUrl } from './peer-http.ts';
 import { ServedStream } from './served-stream.ts';
 import type { StreamReaderOptions } from './stream-reader.ts';
 import { StreamReader } from './stream-reader.ts';
@@ -39,7 +39,10 @@ export class Peer {
   constructor(options: PeerOptions) {
     this.#options = options;
     this.member = options.member;
-    this.#readers = { msgapp: this.#createReader('msgapp'), message: this.#createReader('message') };
+    this.#readers = {
+      msgapp: this.#createReader('msgapp'),
+      message: this.#createReader('message'),
+    };
   }
 
   start(): void {
@@ -136,7 +139,11 @@ export class Peer {
     } catch (error) {
       stats.droppedMessages += 1;
       this.#urlIndex += 1;
-      if (!this.#stopped) logger.debug({ peer: base, reason: errorText(error) }, 'could not send a message to a member');
+      if (!this.#stopped)
+        logger.debug(
+          { peer: base, reason: errorText(error) },
+          'could not send a message to a member',
+        );
     }
   }
 

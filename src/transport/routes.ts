@@ -6,11 +6,11 @@ import type { Logger } from '../base/logger.ts';
 import { WireError } from '../etcd/wire/cursor.ts';
 import type { Message } from '../etcd/wire/types.ts';
 import { hasPeerCertificate } from './allowed-peers.ts';
-import type { TermVerifier } from './heard-terms.ts';
 import { MessageReceiver } from './message-receiver.ts';
 import { formatId } from './peer-http.ts';
 import { SNAPSHOT_PATH } from './server.ts';
 import { SnapshotRoute } from './snapshot-route.ts';
+import type { TermVerifier } from './term-verifier.ts';
 import type {
   StreamKind,
   TransportEvents,
@@ -77,10 +77,13 @@ export class Routes {
   handle(request: IncomingMessage, response: ServerResponse): void {
     const { logger } = this.#options;
     request.on('error', error => logger.debug({ reason: errorText(error) }, 'request interrupted'));
-    response.on('error', error => logger.debug({ reason: errorText(error) }, 'response interrupted'));
+    response.on('error', error =>
+      logger.debug({ reason: errorText(error) }, 'response interrupted'),
+    );
     const path = pathOf(request);
     const stream = STREAM_PATH.exec(path);
-    if (stream !== null) this.#handleStream(request, response, stream[1] as StreamKind, stream[2] ?? '');
+    if (stream !== null)
+      this.#handleStream(request, response, stream[1] as StreamKind, stream[2] ?? '');
     else if (path === '/raft') this.#handleMessage(request, response);
     else if (path === SNAPSHOT_PATH) this.#handleSnapshot(request, response);
     else if (request.method !== 'GET') this.#refuse(response, 405, 'Method Not Allowed');
@@ -109,7 +112,12 @@ export class Routes {
    * Makes the same checks, in the same order, as streamHandler.ServeHTTP (etcd rafthttp/http.go),
    * except for the 410.
    */
-  #handleStream(request: IncomingMessage, response: ServerResponse, kind: StreamKind, hex: string): void {
+  #handleStream(
+    request: IncomingMessage,
+    response: ServerResponse,
+    kind: StreamKind,
+    hex: string,
+  ): void {
     const { identity, isPeer, onStream, versions } = this.#options;
     const id = BigInt(`0x${hex}`);
     const version = versions.serverVersion;

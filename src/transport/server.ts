@@ -3,7 +3,7 @@ import { createServer as createSecureServer } from 'node:https';
 import type { TLSSocket } from 'node:tls';
 import type { ErrorCode } from '../base/errors/error-codes.ts';
 import { errorText, SyncerError, systemCode } from '../base/errors/errors.ts';
-import { WarningThrottle } from '../base/errors/refusals.ts';
+import { WarningThrottle } from '../base/errors/warning-throttle.ts';
 import type { Connections } from '../base/http/connections.ts';
 import { SERVER_OPTIONS } from '../base/http/limits.ts';
 import { type RequestHandler, serveRequests } from '../base/http/requests.ts';
@@ -86,7 +86,9 @@ export class PeerServer {
       });
       server.listen(port, host, resolve);
     });
-    server.on('error', error => this.#logger.error({ code: 'LISTEN_FAILED', error }, 'error on the peer port'));
+    server.on('error', error =>
+      this.#logger.error({ code: 'LISTEN_FAILED', error }, 'error on the peer port'),
+    );
     this.#servers.push(server);
   }
 
@@ -102,10 +104,20 @@ export class PeerServer {
 
   /** Deduplicated, because a member with an untrusted certificate dials ten times a second. */
   #reportRefused(reason: string, address: string | undefined): void {
-    this.#reportUntrusted('TLS_PEER_REFUSED', 'refused a TLS connection on the peer port', reason, address);
+    this.#reportUntrusted(
+      'TLS_PEER_REFUSED',
+      'refused a TLS connection on the peer port',
+      reason,
+      address,
+    );
   }
 
-  #reportUntrusted(code: ErrorCode, text: string, reason: string, address: string | undefined): void {
+  #reportUntrusted(
+    code: ErrorCode,
+    text: string,
+    reason: string,
+    address: string | undefined,
+  ): void {
     const details = { code, reason, address };
     if (!this.#refusals.shouldWarn(`${address} ${reason}`)) {
       this.#logger.debug(details, text);
@@ -126,7 +138,8 @@ export class PeerServer {
       this.#reportUntrusted('TLS_REFUSED', text, this.#tls.certificateDescription, remoteAddress);
     }
     // Do not report resets, which come from probes that only check whether the port is open.
-    else if (systemCode(error) !== 'ECONNRESET') this.#reportRefused(errorText(error), remoteAddress);
+    else if (systemCode(error) !== 'ECONNRESET')
+      this.#reportRefused(errorText(error), remoteAddress);
     socket.destroy();
   }
 
@@ -134,7 +147,10 @@ export class PeerServer {
     const certificate = socket.getPeerX509Certificate();
     if (isAllowedPeer(this.#allowed, certificate)) return;
     const name = certificate === undefined ? '' : commonNameOf(certificate);
-    this.#reportRefused(`the certificate of ${name} does not match the allowed names`, socket.remoteAddress);
+    this.#reportRefused(
+      `the certificate of ${name} does not match the allowed names`,
+      socket.remoteAddress,
+    );
     socket.destroy();
   }
 

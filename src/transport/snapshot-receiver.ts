@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { errorText } from '../base/errors/errors.ts';
 import { diskSpaceShortage } from '../base/util/files.ts';
 import { WireError } from '../etcd/wire/cursor.ts';
-import { SnapshotMessageParser } from '../etcd/wire/snapshot-front.ts';
+import { SnapshotMessageParser } from '../etcd/wire/snapshot-message-parser.ts';
 import { type Message, MessageType } from '../etcd/wire/types.ts';
 import { RECEIVING_PREFIX } from '../storage/snapshot/pending-snapshots.ts';
 
@@ -150,7 +150,8 @@ class SnapshotBody {
     if (message.type !== MessageType.Snap || message.snapshot === undefined) {
       throw new WireError('not a snapshot message', 0);
     }
-    if (!this.#options.isPeer(message.from)) throw new WireError('snapshot from an unknown member', 0);
+    if (!this.#options.isPeer(message.from))
+      throw new WireError('snapshot from an unknown member', 0);
     return message;
   }
 
@@ -166,7 +167,8 @@ class SnapshotBody {
 
   async #checkDiskSpace(): Promise<void> {
     const shortage = await diskSpaceShortage(this.#options.dir, SPACE_CHECK_BYTES);
-    if (shortage !== undefined) throw new Error(`not enough disk space for the snapshot: ${shortage}`);
+    if (shortage !== undefined)
+      throw new Error(`not enough disk space for the snapshot: ${shortage}`);
     this.#spaceCheckedBytes = this.#bytes + SPACE_CHECK_BYTES;
   }
 

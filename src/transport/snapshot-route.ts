@@ -5,13 +5,13 @@ import { errorText } from '../base/errors/errors.ts';
 import type { Logger } from '../base/logger.ts';
 import { WireError } from '../etcd/wire/cursor.ts';
 import type { Message } from '../etcd/wire/types.ts';
-import type { TermVerifier } from './heard-terms.ts';
 import {
-  SnapshotWriteError,
   type ReceivedSnapshot,
   receiveSnapshot,
   type SnapshotReceiverOptions,
+  SnapshotWriteError,
 } from './snapshot-receiver.ts';
+import type { TermVerifier } from './term-verifier.ts';
 import type { SnapshotTransfer, TransportEvents, TransportStats } from './types.ts';
 
 const MAX_REFUSAL_DOUBLINGS = 3;

@@ -7,7 +7,7 @@ import { repeat } from '../base/util/pause.ts';
 import { MessageParser } from '../etcd/wire/message-stream.ts';
 import { MsgAppParser, type StreamSink } from '../etcd/wire/msgapp-stream.ts';
 import type { Message } from '../etcd/wire/types.ts';
-import { formatId, type PeerHttp, peerHeaders, peerUrl, peerErrorCode } from './peer-http.ts';
+import { formatId, type PeerHttp, peerErrorCode, peerHeaders, peerUrl } from './peer-http.ts';
 import type { PeerMember, StreamKind, TransportIdentity, TransportStats } from './types.ts';
 
 /** The same redial interval as rafthttp. */

@@ -5,13 +5,13 @@ import type { TlsSource } from '../base/tls/tls.ts';
 import { retry } from '../base/util/retry.ts';
 import type { Message } from '../etcd/wire/types.ts';
 import { ALL_PEERS, type AllowedPeers } from './allowed-peers.ts';
-import { TermVerifier } from './heard-terms.ts';
+import { DuplicateIdDetector } from './duplicate-id-detector.ts';
 import { MembersPoll } from './members-poll.ts';
 import { Peer } from './peer.ts';
 import type { PeerHttp } from './peer-http.ts';
 import { Routes } from './routes.ts';
 import { PeerServer } from './server.ts';
-import { DuplicateIdDetector } from './stolen-id.ts';
+import { TermVerifier } from './term-verifier.ts';
 import {
   DEFAULT_LIMITS,
   type PeerMember,

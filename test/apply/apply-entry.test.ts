@@ -286,13 +286,21 @@ describe('attachmentChanges', () => {
     value: new Uint8Array(),
   });
   const cases: readonly (readonly [string, Change, readonly unknown[]])[] = [
-    ['a put without a lease changes no attachment', { kind: 'put', key: K, record: record(0n), previousLease: 0n }, []],
+    [
+      'a put without a lease changes no attachment',
+      { kind: 'put', key: K, record: record(0n), previousLease: 0n },
+      [],
+    ],
     [
       'binding',
       { kind: 'put', key: K, record: record(5n), previousLease: 0n },
       [{ lease: 5n, key: 'k', attached: true }],
     ],
-    ['a put with the same lease changes no attachment', { kind: 'put', key: K, record: record(5n), previousLease: 5n }, []],
+    [
+      'a put with the same lease changes no attachment',
+      { kind: 'put', key: K, record: record(5n), previousLease: 5n },
+      [],
+    ],
     [
       'a put with another lease moves the key to that lease',
       { kind: 'put', key: K, record: record(6n), previousLease: 5n },
@@ -306,7 +314,11 @@ describe('attachmentChanges', () => {
       { kind: 'delete', key: K, previousLease: 5n },
       [{ lease: 5n, key: 'k', attached: false }],
     ],
-    ['a delete of a key without a lease changes no attachment', { kind: 'delete', key: K, previousLease: 0n }, []],
+    [
+      'a delete of a key without a lease changes no attachment',
+      { kind: 'delete', key: K, previousLease: 0n },
+      [],
+    ],
     ['other changes affect no attachment', { kind: 'lease-revoke', id: 5n }, []],
   ];
   test.each(cases)('%s', (_, change, expected) => {

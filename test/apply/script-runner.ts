@@ -8,7 +8,7 @@ import { ConfChangeType, encodeConfChange } from '../../src/etcd/wire/conf-chang
 import { EntryType, type Request, type RequestHeader } from '../../src/etcd/wire/types.ts';
 import { describeApplied, describePermission } from './describe.ts';
 import { MemoryState } from './memory-state.ts';
-import { parseRequest, type ParsedLine, parseLine } from './script-requests.ts';
+import { type ParsedLine, parseLine, parseRequest } from './script-requests.ts';
 
 /** Simulates a source: applies the commands of a script to one in-memory state. */
 export class ScriptRunner {

@@ -50,7 +50,9 @@ export function runTxn(before: Model, txn: TxnRequest): ModelResult {
 }
 
 function selectOperations(before: Model, txn: TxnRequest): RequestOp[] {
-  const branch = txn.compare.every(compare => evaluateCompare(before, compare)) ? txn.success : txn.failure;
+  const branch = txn.compare.every(compare => evaluateCompare(before, compare))
+    ? txn.success
+    : txn.failure;
   return branch.flatMap(op => (op.kind === 'txn' ? selectOperations(before, op) : [op]));
 }
 

@@ -116,5 +116,7 @@ test('any sequence of transactions leads to the same state as a naive model', ()
     }),
     { numRuns: 3000 },
   );
-  expect(Math.min(outcomeCounts.moved, outcomeCounts.refused, outcomeCounts.poison)).toBeGreaterThan(0);
+  expect(
+    Math.min(outcomeCounts.moved, outcomeCounts.refused, outcomeCounts.poison),
+  ).toBeGreaterThan(0);
 });

@@ -29,7 +29,13 @@ async function httpPort(handle: RequestHandler): Promise<number> {
 async function peerPort(handle: RequestHandler): Promise<number> {
   const tls = await TlsSource.open({}, logger);
   const connections = new Connections();
-  const options = { tls, logger, connections, allowed: ALL_PEERS, onUntrustedPeer: () => undefined };
+  const options = {
+    tls,
+    logger,
+    connections,
+    allowed: ALL_PEERS,
+    onUntrustedPeer: () => undefined,
+  };
   const server = new PeerServer(options, handle);
   const port = await freePort();
   await server.listen([`http://127.0.0.1:${port}`]);
@@ -127,7 +133,9 @@ test('every port closes idle connections and stalled bodies, but not a slow resp
     response.end('late');
   });
   const standby = (await standbyPort()).port;
-  const slowResponse = received(send(http, post('/x', 'Connection: close\r\nContent-Length: 1', 'a')));
+  const slowResponse = received(
+    send(http, post('/x', 'Connection: close\r\nContent-Length: 1', 'a')),
+  );
   const stalled = [
     send(http, ''),
     send(standby, ''),

@@ -21,7 +21,10 @@ async function runToExit(...args: string[]): Promise<CommandResult> {
 
 test('status and log-level work over HTTPS with a token or a client certificate', async () => {
   using folder = new CertificateFolder();
-  const [serverAuthority, clients] = [await Authority.create('own'), await Authority.create('clients')];
+  const [serverAuthority, clients] = [
+    await Authority.create('own'),
+    await Authority.create('clients'),
+  ];
   const ca = folder.write('ca.crt', serverAuthority.pem);
   const server = await folder.issue(serverAuthority, 'server', { name: 'server' });
   const operator = await folder.issue(clients, 'operator', { name: 'operator' });
@@ -45,13 +48,16 @@ test('status and log-level work over HTTPS with a token or a client certificate'
     `--http-client-ca-file=${clientCa}`,
   ]);
   const url = `--http-url=https://127.0.0.1:${port}`;
-  const runOverHttps = (...args: string[]) => runToExit(...args, url, `--http-server-ca-file=${ca}`);
+  const runOverHttps = (...args: string[]) =>
+    runToExit(...args, url, `--http-server-ca-file=${ca}`);
   await expect
     .poll(async () => (await runOverHttps('log-level')).stdout, { timeout: 60_000 })
     .toBe('info\n');
 
   const asOperator = [`--http-token-file=${token}`];
-  expect(await runOverHttps('log-level', 'debug', ...asOperator)).toMatchObject({ stdout: 'debug\n' });
+  expect(await runOverHttps('log-level', 'debug', ...asOperator)).toMatchObject({
+    stdout: 'debug\n',
+  });
   expect((await runOverHttps('log-level')).stdout).toBe('debug\n');
   const refused = await runOverHttps('log-level', 'info', `--http-token-file=${wrong}`);
   expect(refused.code).toBe(3);
@@ -68,7 +74,10 @@ test('status and log-level work over HTTPS with a token or a client certificate'
   const untrusted = await runToExit('status', url, `--http-server-ca-file=${clientCa}`);
   expect(untrusted.stderr).toMatch(/^TLS_UNTRUSTED/);
 
-  const status = JSON.parse((await runOverHttps('status', '--json')).stdout) as Record<string, unknown>;
+  const status = JSON.parse((await runOverHttps('status', '--json')).stdout) as Record<
+    string,
+    unknown
+  >;
   expect(status).toMatchObject({ lag: { entries: 0, bytes: 0, seconds: 0 } });
   await using watching = new Program([
     'status',

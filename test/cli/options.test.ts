@@ -39,22 +39,19 @@ test.each([
   ['--source=watch', 'prefix', 'join'],
   ['--source=zookeeper', 'source-name', 'auth'],
   ['--mode=replica', 'forward-writes', 'prefix'],
-])(
-  'run --help %s shows a valid example and --%s, but not --%s',
-  async (choice, shown, hidden) => {
-    const help = await helpOf('--help', choice);
-    expect(flagsIn(help)).toContain(shown);
-    expect(flagsIn(help)).not.toContain(hidden);
-    const [, example = ''] =
-      /^Examples:\n {2}etcd-syncer run (.*)/.exec(help.replaceAll('\\\n', '')) ?? [];
-    const { stdout } = await execute(configCommand, 'config', '--json', ...example.split(/ +/));
-    expect(JSON.parse(stdout)).toMatchObject({
-      configuration: choice.split('=')[1],
-      warnings: [],
-      error: null,
-    });
-  },
-);
+])('run --help %s shows a valid example and --%s, but not --%s', async (choice, shown, hidden) => {
+  const help = await helpOf('--help', choice);
+  expect(flagsIn(help)).toContain(shown);
+  expect(flagsIn(help)).not.toContain(hidden);
+  const [, example = ''] =
+    /^Examples:\n {2}etcd-syncer run (.*)/.exec(help.replaceAll('\\\n', '')) ?? [];
+  const { stdout } = await execute(configCommand, 'config', '--json', ...example.split(/ +/));
+  expect(JSON.parse(stdout)).toMatchObject({
+    configuration: choice.split('=')[1],
+    warnings: [],
+    error: null,
+  });
+});
 
 test('the help follows the configuration file and the environment, and works with a broken file', async () => {
   using folder = new CertificateFolder();

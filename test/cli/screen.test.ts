@@ -23,8 +23,11 @@ test('truncates a page to the terminal height and width, so that no line wraps',
   expect(screen.text).toBe('\u001b[Hphase  repl\u001b[K\nlag    0\u001b[K\n\u001b[J');
 });
 
-test.each([{}, { columns: 0, rows: 0 }])('truncates nothing when the terminal size is unknown: %j', size => {
-  const screen = screenOf(size);
-  drawPage(screen, 'a\nb');
-  expect(screen.text).toBe('\u001b[Ha\u001b[K\nb\u001b[K\n\u001b[J');
-});
+test.each([{}, { columns: 0, rows: 0 }])(
+  'truncates nothing when the terminal size is unknown: %j',
+  size => {
+    const screen = screenOf(size);
+    drawPage(screen, 'a\nb');
+    expect(screen.text).toBe('\u001b[Ha\u001b[K\nb\u001b[K\n\u001b[J');
+  },
+);

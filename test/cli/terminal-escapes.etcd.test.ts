@@ -6,14 +6,14 @@ import { expect, onTestFinished, test } from 'vitest';
 import { replyJson } from '../../src/base/http/reply.ts';
 import { createLogger } from '../../src/base/logger.ts';
 import { printable } from '../../src/base/util/printable.ts';
-import { shellQuote } from '../../src/cli/next-commands.ts';
 import { promotionText } from '../../src/cli/promote-report.ts';
+import { shellQuote } from '../../src/cli/shell-commands.ts';
 import { HeldAuthFiles } from '../../src/mirror/writer/auth/held-auth.ts';
 import { WaitingPromotion } from '../../src/replica/promote/waiting-promotion.ts';
 import { HttpServer } from '../../src/server/http/server.ts';
 import { FINISH_REQUEST } from '../../src/server/promotion/queue.ts';
 import type { PromotionStatus } from '../../src/server/promotion/types.ts';
-import { buildStatus } from '../../src/server/status/status-of.ts';
+import { buildStatus } from '../../src/server/status/build-status.ts';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { Program } from '../kit/program.ts';
 

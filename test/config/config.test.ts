@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { keyFilterOf } from '../../src/config/key-filter.ts';
 import { type GivenFlags, loadConfig, loadLogin, loadPassword } from '../../src/config/load.ts';
 import { advertiseUrls } from '../../src/config/own-urls.ts';
-import { requireReplicaOptions, requireMirrorConfig } from '../../src/config/required.ts';
+import { requireMirrorConfig, requireReplicaOptions } from '../../src/config/required.ts';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 
 function withFile(text: string, use: (path: string) => void): void {
@@ -125,7 +125,9 @@ test('refuses to advertise a wildcard address, at which members would dial thems
     const listening = { ...RUNNABLE, listenPeerUrls: [url] };
     await expect(validateFlags(listening)).rejects.toMatchObject(refusal);
     const replica = { mode: 'replica', sourceEndpoints: 'a:1', listenPeerUrls: [url] };
-    expect(() => requireReplicaOptions(loadConfig(replica, {}))).toThrow('--initial-advertise-peer-urls');
+    expect(() => requireReplicaOptions(loadConfig(replica, {}))).toThrow(
+      '--initial-advertise-peer-urls',
+    );
     const advertising = { ...RUNNABLE, initialAdvertisePeerUrls: [url] };
     await expect(validateFlags(advertising)).rejects.toMatchObject(refusal);
     const initialAdvertisePeerUrls = ['http://10.0.0.9:2390'];
@@ -230,11 +232,14 @@ test.each([
   ['sourceEndpoints: a:1\n', /:1:18: there is no option sourceEndpoints: it is called source-endp/],
   ['name: a\n---\nname: b\n', /:2:.*take out the line ---/],
   ['My standby\nname: a\n', /:1:.*is not `name: value`/],
-])('rejects a file that does not mean what it appears to, and reports the line: %j', (text, message) => {
-  withFile(text, path => {
-    expect(() => loadConfig({ config: path }, {})).toThrow(message);
-  });
-});
+])(
+  'rejects a file that does not mean what it appears to, and reports the line: %j',
+  (text, message) => {
+    withFile(text, path => {
+      expect(() => loadConfig({ config: path }, {})).toThrow(message);
+    });
+  },
+);
 
 test('reports the line of an unknown option, and rejects invalid YAML', () => {
   withFile('name: x\nnane: y\n', path => {

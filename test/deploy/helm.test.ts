@@ -90,7 +90,9 @@ describe.runIf(HELM !== undefined)('the rendered chart', () => {
         kind === 'Certificate' ? [spec.secretName as string] : [],
       );
       const mounted = volumes.flatMap(({ secret }) => secret?.secretName ?? []);
-      expect(mounted.toSorted()).toEqual([...namesOfKind('Secret'), ...issued, ...secrets].toSorted());
+      expect(mounted.toSorted()).toEqual(
+        [...namesOfKind('Secret'), ...issued, ...secrets].toSorted(),
+      );
       for (const { configMap } of volumes) {
         if (configMap !== undefined) expect(namesOfKind('ConfigMap')).toContain(configMap.name);
       }

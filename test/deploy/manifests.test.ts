@@ -191,12 +191,12 @@ describe('kubernetes', () => {
       ];
       for (const path of named)
         expect(existsSync(join(ROOT, 'deploy/kubernetes', name, path))).toBe(true);
-      const present = DEPLOY_FILES.filter(path => path.startsWith(`deploy/kubernetes/${name}/`)).map(
-        path => basename(path),
-      );
-      expect(present.filter(path => path !== 'kustomization.yaml' && !named.includes(path))).toEqual(
-        [],
-      );
+      const present = DEPLOY_FILES.filter(path =>
+        path.startsWith(`deploy/kubernetes/${name}/`),
+      ).map(path => basename(path));
+      expect(
+        present.filter(path => path !== 'kustomization.yaml' && !named.includes(path)),
+      ).toEqual([]);
     }
   });
 

@@ -105,7 +105,8 @@ if (isInstalled) {
       try {
         for (const { title, expr } of expressions) {
           const usesUnexported = UNEXPORTED_METRICS.some(name => expr.includes(name));
-          if (EMPTY_PANELS.includes(title) || OUTAGE_QUERY.test(expr) || usesUnexported) await prometheus.query(expr);
+          if (EMPTY_PANELS.includes(title) || OUTAGE_QUERY.test(expr) || usesUnexported)
+            await prometheus.query(expr);
           else await until(async () => (await prometheus.query(expr)) > 0, `${title}: ${expr}`);
         }
         await until(

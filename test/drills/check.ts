@@ -24,8 +24,7 @@ const MIB = 1024 * 1024;
  */
 export const check: Drill = {
   name: 'check',
-  about:
-    'check under load: 100 planted differences, no false positives, repair, and cost',
+  about: 'check under load: 100 planted differences, no false positives, repair, and cost',
   async run(options, findings) {
     using token = new OperatorToken();
     // Long enough that no keepalive is due, since one would recreate a lease that the drill

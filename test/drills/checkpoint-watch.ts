@@ -80,7 +80,8 @@ export class CheckpointWatch {
         found.push(`index ${now.index} after ${before.index}`);
       }
       if (before !== undefined && now.writer !== before.writer) superseded.add(before.writer);
-      if (superseded.has(now.writer)) found.push(`writer ${now.writer} at ${now.index} after another`);
+      if (superseded.has(now.writer))
+        found.push(`writer ${now.writer} at ${now.index} after another`);
       before = now;
     }
     return found;

@@ -13,7 +13,8 @@ export async function equalContents(a: EtcdCluster, b: EtcdCluster): Promise<str
   let [one, other] = [await left.next(), await right.next()];
   while (found.length < MAX_DIFFERENCES && (one.done !== true || other.done !== true)) {
     const [expected, actual] = [one.value, other.value];
-    const order = expected === undefined ? 1 : actual === undefined ? -1 : expected.key.compare(actual.key);
+    const order =
+      expected === undefined ? 1 : actual === undefined ? -1 : expected.key.compare(actual.key);
     if (order < 0) found.push(`${expected?.key} is missing`);
     else if (order > 0) found.push(`${actual?.key} is extra`);
     else if (expected?.text !== actual?.text) found.push(`${expected?.key} differs`);

@@ -27,7 +27,10 @@ export const etcdctl: Drill = {
     const clients = await availableReleases();
     await using plain = await EtcdCluster.start({ programs: options.source, size: 3 });
     const peerUrl = `http://127.0.0.1:${await freePort()}`;
-    await until(async () => (await plain.addLearner(peerUrl)) > 0n, 'the source to accept a learner');
+    await until(
+      async () => (await plain.addLearner(peerUrl)) > 0n,
+      'the source to accept a learner',
+    );
     const withLearner = new Map<string, CommandResult>();
     for (const { version, etcdctl: program } of clients) {
       for (const command of COMMANDS) {

@@ -36,7 +36,8 @@ export const kills: Drill = {
       const phase = (await syncer.status().catch(() => undefined))?.phase ?? 'starting';
       phases.set(phase, (phases.get(phase) ?? 0) + 1);
       const code = await syncer.kill('SIGKILL');
-      if (code !== null) unexpectedExits.push(`exited by itself with code ${code}: ${syncer.output.slice(-300)}`);
+      if (code !== null)
+        unexpectedExits.push(`exited by itself with code ${code}: ${syncer.output.slice(-300)}`);
       syncer.start();
     }
     await load.stop();
@@ -47,10 +48,7 @@ export const kills: Drill = {
     findings.figure(`phases at the ${options.kills} kills`, counts(phases));
     findings.none('unexpected exits', unexpectedExits);
     findings.figure('successful requests', load.done + singles.done);
-    findings.figure(
-      'failed requests',
-      `${load.failed + singles.failed} ${load.lastFailure}`,
-    );
+    findings.figure('failed requests', `${load.failed + singles.failed} ${load.lastFailure}`);
     findings.figure('mixed load by request type', counts(load.doneByKind));
     findings.figure('keys, leases compared', `${keys.size}, ${leases.size}`);
     await checkSingleWrites(pair, findings);

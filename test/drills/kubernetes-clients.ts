@@ -84,7 +84,8 @@ export class KubernetesClients {
 
   get now(): KubernetesReport {
     const last = this.#reports.at(-1);
-    if (last === undefined) throw new Error(`the Kubernetes clients have not reported yet: ${this.#log}`);
+    if (last === undefined)
+      throw new Error(`the Kubernetes clients have not reported yet: ${this.#log}`);
     return last.report;
   }
 

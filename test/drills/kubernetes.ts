@@ -32,7 +32,9 @@ export const kubernetes: Drill = {
     for (const standby of STANDBYS) {
       for (const isPlanned of [true, false]) {
         const name = `${standby.name}, ${isPlanned ? 'planned' : 'unplanned'}`;
-        await findings.part(name, () => runScenario(program, options, standby, isPlanned, name, findings));
+        await findings.part(name, () =>
+          runScenario(program, options, standby, isPlanned, name, findings),
+        );
       }
     }
   },
@@ -80,7 +82,10 @@ async function runScenario(
   const { written } = clients.now;
   const wait = (condition: (report: KubernetesReport) => boolean, what: string): Promise<number> =>
     clients.secondsUntil(condition, openMs, what);
-  figure('further seconds until the first write', await wait(report => report.written > written, 'a write'));
+  figure(
+    'further seconds until the first write',
+    await wait(report => report.written > written, 'a write'),
+  );
   const seconds = await wait(
     report => report.written > written && isFresh(report),
     'fresh caches',

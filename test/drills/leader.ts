@@ -53,10 +53,7 @@ export const leader: Drill = {
     findings.figure("seconds until the new leader's first write was replicated", spread(pauses, 1));
     findings.figure('longest gap between checkpoints, in seconds', watch.longestPause().toFixed(1));
     findings.figure('successful requests', load.done + singles.done);
-    findings.figure(
-      'failed requests',
-      `${load.failed + singles.failed} ${load.lastFailure}`,
-    );
+    findings.figure('failed requests', `${load.failed + singles.failed} ${load.lastFailure}`);
     findings.figure('keys, leases compared', `${keys.size}, ${leases.size}`);
     await checkSingleWrites(pair, findings);
     findings.none('checkpoints that went backwards or were missed', watch.faults());

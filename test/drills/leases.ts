@@ -26,8 +26,7 @@ const MEMORY_LIMIT = 300 * 1024 * 1024;
  */
 export const leases: Drill = {
   name: 'leases',
-  about:
-    "100,000 leases: idle cost, loss of the destination's leader, a full outage, revocation",
+  about: "100,000 leases: idle cost, loss of the destination's leader, a full outage, revocation",
   async run(options, findings) {
     await using source = await EtcdCluster.start({ programs: options.source });
     await using destination = await EtcdCluster.start({ programs: options.destination, size: 3 });
@@ -104,7 +103,11 @@ export const leases: Drill = {
     findings.figure('seconds to revoke, until equal', sec(revokedMs));
     findings.figure('leases already gone when revoked', gone);
     const isSeen = ({ keys }: Deletes): boolean => keys.length >= options.leases;
-    await until(() => isSeen(sourceDeletes) && isSeen(destinationDeletes), 'all deletes to be seen', SETTLE_MS);
+    await until(
+      () => isSeen(sourceDeletes) && isSeen(destinationDeletes),
+      'all deletes to be seen',
+      SETTLE_MS,
+    );
     findings.none(
       'leases left',
       (await reader.leaseClient.leaseLeases()).leases.map(l => l.ID),

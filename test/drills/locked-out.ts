@@ -71,7 +71,10 @@ async function measurePromotion(
   findings.figure(`${name}: seconds`, `${seconds.toFixed(1)} (${stepsOf(syncer.output)})`);
   const lowRevisionWarnings = warnings.filter(({ code }) => code === 'DEST_REVISION_LOW').length;
   const raised = warnings.find(({ text }) => text.includes('live longer'))?.text ?? 'none';
-  findings.figure(`${name}: revision, leases with a raised TTL`, `${lowRevisionWarnings === 0 ? 'high' : 'low'}, ${raised}`);
+  findings.figure(
+    `${name}: revision, leases with a raised TTL`,
+    `${lowRevisionWarnings === 0 ? 'high' : 'low'}, ${raised}`,
+  );
 }
 
 /** Lists the promotion steps that took at least half a second, according to the log. */

@@ -9,6 +9,7 @@ import { type Drill, type DrillOptions, Findings } from './findings.ts';
 import { kills } from './kills.ts';
 import { kubernetes } from './kubernetes.ts';
 import { leader } from './leader.ts';
+import { learner } from './learner.ts';
 import { leases } from './leases.ts';
 import { lockedOut } from './locked-out.ts';
 import { outage } from './outage.ts';
@@ -16,7 +17,6 @@ import { passwords } from './passwords.ts';
 import { patroni } from './patroni.ts';
 import { promote } from './promote.ts';
 import { robustness } from './robustness/robustness.ts';
-import { learner } from './seat.ts';
 import { snapshotDamage } from './snapshot-damage.ts';
 import { snapshotFile } from './snapshot-file.ts';
 import { snapshotKills } from './snapshot-kills.ts';
@@ -203,7 +203,8 @@ function asJson({ source, destination, ...options }: DrillOptions, results: read
 
 function count(text: string, name: string): number {
   const value = Number(text);
-  if (!Number.isInteger(value) || value < 1) throw new Error(`--${name} must be a positive integer, not ${text}`);
+  if (!Number.isInteger(value) || value < 1)
+    throw new Error(`--${name} must be a positive integer, not ${text}`);
   return value;
 }
 

@@ -54,7 +54,8 @@ export const outage: Drill = {
       valueBytes: VALUE_BYTES,
     });
     if (options.apart) {
-      for (const { pid } of [process, ...source.members]) await pinToProcessor(SOURCE_PROCESSOR, pid);
+      for (const { pid } of [process, ...source.members])
+        await pinToProcessor(SOURCE_PROCESSOR, pid);
     }
     await sleep(SETTLING_MS);
     const idle = memory.max;
@@ -87,8 +88,14 @@ export const outage: Drill = {
     findings.none('differences at the end', found);
     findings.figure('seconds of destination outage', seconds(backMs - startedMs));
     findings.figure('of which uninterrupted, with etcd-syncer running', options.outage);
-    findings.figure('requests per second, etcd-syncer running', `${spread(attached)} of ${attached.length}`);
-    findings.figure('requests per second, etcd-syncer stopped', `${spread(stopped)} of ${stopped.length}`);
+    findings.figure(
+      'requests per second, etcd-syncer running',
+      `${spread(attached)} of ${attached.length}`,
+    );
+    findings.figure(
+      'requests per second, etcd-syncer stopped',
+      `${spread(stopped)} of ${stopped.length}`,
+    );
     const ratio = median(attached) / median(stopped);
     if (options.windows < MIN_WINDOWS) findings.figure('ratio of the medians', ratio.toFixed(3));
     else {

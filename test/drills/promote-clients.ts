@@ -34,7 +34,11 @@ export class LeaseOwners {
     }, BEAT_MS);
   }
 
-  static async start(endpoints: readonly string[], count: number, TTL: number): Promise<LeaseOwners> {
+  static async start(
+    endpoints: readonly string[],
+    count: number,
+    TTL: number,
+  ): Promise<LeaseOwners> {
     const client = new Etcd3({ hosts: [...endpoints] });
     const ids = Array.from({ length: count }, (_, i) => String(FIRST_ID + i));
     const stream = await client.leaseClient.leaseKeepAlive();
@@ -83,7 +87,8 @@ export class LeaseOwners {
       const found: string[] = [];
       for (const id of this.#ids) {
         const isAlive = this.#living.includes(id);
-        if (present.has(id) !== isAlive) found.push(`lease ${id} is ${isAlive ? 'missing' : 'still present'}`);
+        if (present.has(id) !== isAlive)
+          found.push(`lease ${id} is ${isAlive ? 'missing' : 'still present'}`);
         if (keys.has(`owned/${id}`) !== isAlive) {
           found.push(`key of ${id} is ${isAlive ? 'missing' : 'still present'}`);
         }
@@ -118,7 +123,10 @@ export async function makeUsers(source: EtcdCluster): Promise<void> {
  * failure.
  * @param sourceRevision a source revision that a client still remembers
  */
-export async function checkClients(cluster: EtcdCluster, sourceRevision: number): Promise<string[]> {
+export async function checkClients(
+  cluster: EtcdCluster,
+  sourceRevision: number,
+): Promise<string[]> {
   const found: string[] = [];
   const attempt = async (what: string, work: (client: Etcd3) => Promise<string>): Promise<void> => {
     const client = new Etcd3({ hosts: cluster.endpoints });

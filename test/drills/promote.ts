@@ -6,7 +6,7 @@ import { until } from '../kit/until.ts';
 import type { Drill, DrillOptions, Findings } from './findings.ts';
 import { spread } from './findings.ts';
 import { keysAt } from './keys-at.ts';
-import { checkClients, makeUsers, LeaseOwners, WRITTEN_LAST } from './promote-clients.ts';
+import { checkClients, LeaseOwners, makeUsers, WRITTEN_LAST } from './promote-clients.ts';
 import { SingleWrites } from './single-writes.ts';
 
 const LONGEST_LOAD_MS = 4_000;
@@ -57,7 +57,11 @@ async function planned(options: DrillOptions, findings: Findings): Promise<void>
     String(promotion?.complete),
   );
   const last = await destination.etcdctl(['get', WRITTEN_LAST, '--print-value-only']);
-  findings.check('planned: the last write was replicated', last.trim() === 'the last write', last.trim());
+  findings.check(
+    'planned: the last write was replicated',
+    last.trim() === 'the last write',
+    last.trim(),
+  );
   const expected = await keysAt(source.endpoints, promotion?.revision);
   const actual = await keysAt(destination.endpoints);
   findings.none('planned: differences', expected.differencesTo(actual));
@@ -74,10 +78,7 @@ async function planned(options: DrillOptions, findings: Findings): Promise<void>
   const { leases } = (await syncer.status()).promotion ?? {};
   findings.check('planned: exit code', code === 0, String(code));
   findings.figure('planned: leases', JSON.stringify(leases));
-  findings.none(
-    'planned: leases in the wrong state',
-    await owners.faults(destination.endpoints),
-  );
+  findings.none('planned: leases in the wrong state', await owners.faults(destination.endpoints));
   findings.none('planned: client failures', await checkClients(destination, highest));
 }
 
@@ -138,7 +139,11 @@ interface Round {
 /**
  * @param isAlone also kill etcd-syncer, so that `promote` has only the data directory to work from
  */
-async function failoverRound(options: DrillOptions, random: () => number, isAlone: boolean): Promise<Round> {
+async function failoverRound(
+  options: DrillOptions,
+  random: () => number,
+  isAlone: boolean,
+): Promise<Round> {
   await using setup = await PromotePair.start(options);
   const { source, destination, syncer } = setup.pair;
   const [member] = source.members;
@@ -175,7 +180,8 @@ async function failoverRound(options: DrillOptions, random: () => number, isAlon
   if (status.confirmed < confirmed)
     wrong.push(`index ${confirmed} was confirmed earlier, but promote reports ${status.confirmed}`);
   for (const key of arrived.keys()) {
-    if (WRITTEN_ONCE.test(key) && !actual.has(key)) wrong.push(`${key} was replicated and is now missing`);
+    if (WRITTEN_ONCE.test(key) && !actual.has(key))
+      wrong.push(`${key} was replicated and is now missing`);
   }
   wrong.push(...(await owners.faults(destination.endpoints)));
 

@@ -66,7 +66,8 @@ export async function checkSingleWrites(pair: Pair, findings: Findings): Promise
   for (const [key, { version }] of source) {
     const atDestination = destination.get(key)?.version;
     if (atDestination === undefined) missing.push(key);
-    else if (atDestination > version) twice.push(`${key}: version ${atDestination} instead of ${version}`);
+    else if (atDestination > version)
+      twice.push(`${key}: version ${atDestination} instead of ${version}`);
     else if (version === 1) onlyOnce += 1;
   }
   findings.figure('single-write keys', source.size);
@@ -88,7 +89,8 @@ function outOfOrder(
   let last = 0;
   for (const [key] of [...source].sort(([, a], [, b]) => a.modified - b.modified)) {
     const atDestination = destination.get(key)?.modified ?? last;
-    if (atDestination < last) found.push(`${key} at revision ${atDestination} follows revision ${last}`);
+    if (atDestination < last)
+      found.push(`${key} at revision ${atDestination} follows revision ${last}`);
     last = atDestination;
   }
   return found;

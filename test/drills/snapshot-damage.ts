@@ -5,7 +5,7 @@ import { EtcdCluster } from '../kit/cluster.ts';
 import { seededRandom } from '../kit/load.ts';
 import { CommandError, runCommand } from '../kit/run-command.ts';
 import { stateOfFile } from '../storage/snapshot/compare.ts';
-import { type ParsedSnapshot, Folder, outcome, withTrailer } from '../storage/snapshot/file.ts';
+import { Folder, outcome, type ParsedSnapshot, withTrailer } from '../storage/snapshot/file.ts';
 import { History, ROOT_PASSWORD } from '../storage/snapshot/history.ts';
 import { snapshotTool, toolEnvironment } from '../storage/snapshot/restored.ts';
 import type { Drill, DrillOptions, Findings } from './findings.ts';
@@ -49,7 +49,12 @@ export const snapshotDamage: Drill = {
       saved,
       whole,
     });
-    await compareWithTool(options, findings, folder, { what: 'a truncated file', damage: truncated, saved, whole });
+    await compareWithTool(options, findings, folder, {
+      what: 'a truncated file',
+      damage: truncated,
+      saved,
+      whole,
+    });
     await checkWithHash(options, findings, folder, saved);
   },
 };
@@ -91,7 +96,8 @@ async function compareWithTool(
       count[tool ? 'both' : 'usAlone'] += 1;
     } else {
       const isSame = isDeepStrictEqual(contents(loaded), contents(whole));
-      if (tool && !isSame) faults.push(`${what} ${round}: loaded a different state from a file that the tool rejects`);
+      if (tool && !isSame)
+        faults.push(`${what} ${round}: loaded a different state from a file that the tool rejects`);
       count[tool ? 'toolAlone' : isSame ? 'neitherSame' : 'neitherOther'] += 1;
     }
   }
@@ -103,7 +109,10 @@ async function compareWithTool(
     `${what}: accepted by both, with the correct state; with a changed value`,
     `${count.neitherSame}; ${count.neitherOther}`,
   );
-  findings.none(`${what}: no error code, or a wrong state from a file that the tool rejects`, faults);
+  findings.none(
+    `${what}: no error code, or a wrong state from a file that the tool rejects`,
+    faults,
+  );
 }
 
 /** With the trailing hash, every flipped bit must be detected. */

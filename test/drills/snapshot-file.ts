@@ -37,7 +37,12 @@ export const snapshotFile: Drill = {
         return await load(destination, options.keys, fastest);
       })();
       await using destination = await largeCluster(options, 'destination');
-      const bootstrapOptions = { source, destination, file, dataDir: join(folder.path, `data-${round}`) };
+      const bootstrapOptions = {
+        source,
+        destination,
+        file,
+        dataDir: join(folder.path, `data-${round}`),
+      };
       const run = await bootstrap(bootstrapOptions);
       const rate = Math.round(options.keys / run.seconds);
       shares.push(rate / plain.rate);

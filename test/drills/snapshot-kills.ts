@@ -28,10 +28,7 @@ export const snapshotKills: Drill = {
       const bootstrapOptions = { source, destination, file, dataDir: join(folder.path, 'whole') };
       return (await bootstrap(bootstrapOptions)).seconds;
     })();
-    findings.figure(
-      'keys, seconds for an uninterrupted run',
-      `${options.keys}, ${wholeSeconds}`,
-    );
+    findings.figure('keys, seconds for an uninterrupted run', `${options.keys}, ${wholeSeconds}`);
     const random = seededRandom(options.seed);
     const moments: string[] = [];
     const faults: string[] = [];
@@ -40,7 +37,12 @@ export const snapshotKills: Drill = {
     // destination.
     while (kills < options.kills) {
       await using destination = await largeCluster(options, 'destination');
-      const bootstrapOptions = { source, destination, file, dataDir: join(folder.path, `killed-${completed}`) };
+      const bootstrapOptions = {
+        source,
+        destination,
+        file,
+        dataDir: join(folder.path, `killed-${completed}`),
+      };
       for (let hasEnded = false; !hasEnded; ) {
         const startedMs = performance.now();
         await using program = await startBootstrap(bootstrapOptions);
@@ -82,7 +84,8 @@ export const snapshotKills: Drill = {
 /** The last step in the log, without its numbers. */
 function lastStep(log: string): string {
   const messages = [...log.matchAll(/"msg":"([^"]*)"/g)].map(([, text = '']) => text);
-  const last = messages.findLast(text => !text.startsWith('bootstrapping: ')) ?? 'nothing logged yet';
+  const last =
+    messages.findLast(text => !text.startsWith('bootstrapping: ')) ?? 'nothing logged yet';
   const step = messages.findLast(text => text.startsWith('bootstrapping: '));
   return step === undefined ? last : `${last}, ${step.split(' ')[1]}`;
 }

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
-import { isWarm, isActive, HaPair } from '../kit/replicas.ts';
+import { HaPair, isActive, isWarm } from '../kit/ha-pair.ts';
 import type { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
 import { CheckpointWatch } from './checkpoint-watch.ts';
@@ -47,7 +47,10 @@ export const takeover: Drill = {
     timing(findings, 'SIGSTOP', frozen);
     timing(findings, 'SIGTERM, measured from exit', stopped);
     findings.none('differences after each takeover', runner.differences);
-    findings.none('checkpoints that were missed or written by a superseded instance', watch.faults());
+    findings.none(
+      'checkpoints that were missed or written by a superseded instance',
+      watch.faults(),
+    );
     findings.none("learners at the source other than the active instance's", runner.learners);
     findings.none('takeovers that were cold or needed a snapshot', runner.cold);
     findings.figure('takeovers without an injected fault', runner.spontaneous);
@@ -127,9 +130,12 @@ class TakeoverRunner {
     const hitMs = performance.now();
     const before = this.#watch.seen.at(-1);
     const first = await this.#firstBatch(before?.writer).catch((cause: unknown) => {
-      throw new Error(`no takeover happened; the passive instance logged:\n${next.output.slice(logged)}`, {
-        cause,
-      });
+      throw new Error(
+        `no takeover happened; the passive instance logged:\n${next.output.slice(logged)}`,
+        {
+          cause,
+        },
+      );
     });
     await next.until(isActive, 60_000);
     restore();

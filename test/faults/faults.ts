@@ -8,7 +8,7 @@ import type { EtcdMember } from '../kit/cluster.ts';
 import type { LinkFaults } from '../kit/fault-link.ts';
 import { until } from '../kit/until.ts';
 import { CLOCK_JUMPED, CLOCK_SIGNAL } from './clock-jump.ts';
-import type { LinkedInstance, FaultTarget } from './linked-replica.ts';
+import type { FaultTarget, LinkedInstance } from './linked-instance.ts';
 import type { FaultRig, LinkedCluster } from './rig.ts';
 
 /** A temporary fault that can be injected into the rig. */

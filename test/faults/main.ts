@@ -6,7 +6,7 @@ import { seededRandom } from '../kit/load.ts';
 import { FAULTS, type Fault, SNAPSHOT_FAULTS } from './faults.ts';
 import { faultsFound, faultTable, mergedTable } from './report.ts';
 import { FaultRig } from './rig.ts';
-import { roundPassed, type RoundResult, runRound } from './round.ts';
+import { type RoundResult, roundPassed, runRound } from './round.ts';
 import { SourceHistory } from './source-history.ts';
 
 const OPTIONS = {
@@ -63,7 +63,10 @@ async function main(): Promise<number> {
   for (const fault of faultsFound(results)) console.log(`\nFAILED: ${fault}`);
   if (values.report !== '') {
     const names = possible.map(({ name }) => name);
-    writeReport(values, previous => `${headline(values)}\n\n${mergedTable(previous, results, names)}`);
+    writeReport(
+      values,
+      previous => `${headline(values)}\n\n${mergedTable(previous, results, names)}`,
+    );
   }
   return results.every(roundPassed) ? 0 : 1;
 }
@@ -151,7 +154,8 @@ function writeReport(
 
 function count(text: string, name: string): number {
   const value = Number(text);
-  if (!Number.isInteger(value) || value < 1) throw new Error(`--${name} must be a positive integer, not ${text}`);
+  if (!Number.isInteger(value) || value < 1)
+    throw new Error(`--${name} must be a positive integer, not ${text}`);
   return value;
 }
 

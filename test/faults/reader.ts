@@ -102,7 +102,9 @@ export class Reader {
       try {
         const { kvs, header } = await within(READ_MS, this.#client.kv.range(ALL));
         this.#reads += 1;
-        const marks = kvs.filter(({ key }) => isSyncerKey(key)).map(({ value }) => value.toString());
+        const marks = kvs
+          .filter(({ key }) => isSyncerKey(key))
+          .map(({ value }) => value.toString());
         for (const text of marks) this.#noteCheckpoint(JSON.parse(text));
         const isPartial = marks.some(text => /"seeding":|"parts_done":[1-9]/.test(text));
         if (isPartial) this.#seeding += 1;

@@ -1,4 +1,4 @@
-import { roundPassed, type RoundResult } from './round.ts';
+import { type RoundResult, roundPassed } from './round.ts';
 
 const HEAD = [
   'Fault',

@@ -8,12 +8,12 @@ import { CheckpointWatch } from '../drills/checkpoint-watch.ts';
 import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import { EtcdCluster, type EtcdMember } from '../kit/cluster.ts';
 import { type Contents, differences, readContents } from '../kit/compare.ts';
-import { FaultLink, type AffectedMembers } from '../kit/fault-link.ts';
-import { isWarm } from '../kit/replicas.ts';
+import { type AffectedMembers, FaultLink } from '../kit/fault-link.ts';
+import { isWarm } from '../kit/ha-pair.ts';
 import { until } from '../kit/until.ts';
 import { within } from '../kit/within.ts';
 import { runCheck } from '../mirror/check/run-check.ts';
-import { LinkedInstance } from './linked-replica.ts';
+import { LinkedInstance } from './linked-instance.ts';
 import type { Login } from './source-history.ts';
 
 export interface RigOptions {

@@ -24,7 +24,9 @@ export async function buildWithGo(wanted: WantedRelease, target: string): Promis
   try {
     goVersion = (await runCommand('go', ['env', 'GOVERSION'], { env })).trim();
   } catch (error) {
-    throw new Error(`Go is not available: ${error instanceof Error ? error.message : String(error)}`);
+    throw new Error(
+      `Go is not available: ${error instanceof Error ? error.message : String(error)}`,
+    );
   }
   const folder = await mkdtemp(join(tmpdir(), 'etcd-syncer-go-'));
   const started = performance.now();

@@ -205,7 +205,8 @@ async function inspectFolder(folder: string, origin: string): Promise<EtcdBinari
   if (!existsSync(etcd) || !existsSync(etcdctl)) return undefined;
   const output = await runCommand(etcd, ['--version']);
   const version = /etcd Version: (\d+\.\d+\.\d+)/.exec(output)?.[1];
-  if (version === undefined) throw new Error(`unexpected output from ${etcd} --version: ${output.trim()}`);
+  if (version === undefined)
+    throw new Error(`unexpected output from ${etcd} --version: ${output.trim()}`);
   const etcdutl = join(folder, 'etcdutl');
   return {
     line: minorVersionOf(version),

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { killOnExit } from './at-end.ts';
-import { throwIfCrashed, monitorForCrash } from './fallen.ts';
+import { monitorForCrash, throwIfCrashed } from './crashes.ts';
 import { freePort } from './ports.ts';
 
 const run = promisify(execFile);

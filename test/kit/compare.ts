@@ -41,7 +41,10 @@ export async function readContents(
       keys.set(key.toString('hex'), `${value.toString('hex')} lease ${lease}`);
     }
     const { leases } = await client.leaseClient.leaseLeases();
-    return { keys, leases: new Set(leases.map(({ ID }) => ID).filter(id => !internalLeases.has(id))) };
+    return {
+      keys,
+      leases: new Set(leases.map(({ ID }) => ID).filter(id => !internalLeases.has(id))),
+    };
   } finally {
     client.close();
   }

@@ -22,7 +22,9 @@ export class CoreFolder {
   static get unavailableReason(): string | undefined {
     if (process.platform !== 'linux') return `core dumps are not supported on ${process.platform}`;
     const pattern = readFileSync('/proc/sys/kernel/core_pattern', 'utf8').trim();
-    return /[|/]/.test(pattern) ? `core dumps are written elsewhere: core_pattern is ${pattern}` : undefined;
+    return /[|/]/.test(pattern)
+      ? `core dumps are written elsewhere: core_pattern is ${pattern}`
+      : undefined;
   }
 
   /** A command prefix that runs the command in this directory, with no limit on the core size. */
@@ -31,7 +33,10 @@ export class CoreFolder {
   }
 
   /** Searches the directory's only core dump for the texts, then removes it. */
-  searchAndRemove(texts: readonly string[]): { readonly bytes: number; readonly places: readonly TextMatch[] } {
+  searchAndRemove(texts: readonly string[]): {
+    readonly bytes: number;
+    readonly places: readonly TextMatch[];
+  } {
     const [name, ...more] = readdirSync(this.#dir);
     if (name === undefined) throw new Error('the process left no core dump');
     if (more.length > 0) throw new Error(`more than one core dump: ${[name, ...more].join(', ')}`);

@@ -263,9 +263,7 @@ class Connection {
     this.#head += chunk.toString('latin1');
     // A stream request without X-Raft-To only probes a learner's membership. It carries that
     // learner's ID but can come from any process, so it is not attributed to the member.
-    const isProbe = /^GET \/raft\/stream\/.*(?:\r\n(?!X-Raft-To:).+)*\r\n\r\n/im.test(
-      this.#head,
-    );
+    const isProbe = /^GET \/raft\/stream\/.*(?:\r\n(?!X-Raft-To:).+)*\r\n\r\n/im.test(this.#head);
     const from = /^X-Server-From: ([0-9a-f]+)\r$/im.exec(this.#head)?.[1] ?? '';
     this.#from = isProbe ? '' : from;
   }

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { killOnExit } from './at-end.ts';
 import { cleanEnvironment, type EtcdPrograms } from './cluster.ts';
-import { monitorForCrash } from './fallen.ts';
+import { monitorForCrash } from './crashes.ts';
 import { freePort } from './ports.ts';
 import { until } from './until.ts';
 

@@ -18,9 +18,7 @@ export default async function printVersions(): Promise<void> {
   console.log(`etcd ${available.join(', ')}: run`);
   const missing = await findZooKeeper();
   const outcome =
-    missing === undefined
-      ? 'run'
-      : `NOT RUN except on recorded streams, unavailable: ${missing}`;
+    missing === undefined ? 'run' : `NOT RUN except on recorded streams, unavailable: ${missing}`;
   console.log(`ZooKeeper ${NEWEST_ZOOKEEPER}: ${outcome}`);
   if (RUNS_ALL_VERSIONS) return;
   const few = (await releasesForLongSuites(3)).map(({ version }) => version);

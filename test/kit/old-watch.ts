@@ -22,7 +22,10 @@ export async function watchFromOldRevision(client: Etcd3, revision: number): Pro
     create_request: { key: everything, range_end: everything, start_revision: String(revision) },
   });
   try {
-    return await Promise.race([outcome, sleep(TIMEOUT_MS).then(() => 'the watch received no compaction notice')]);
+    return await Promise.race([
+      outcome,
+      sleep(TIMEOUT_MS).then(() => 'the watch received no compaction notice'),
+    ]);
   } finally {
     stream.cancel();
   }

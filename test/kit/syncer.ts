@@ -177,7 +177,9 @@ export class Syncer {
       await sleep(pollMs(started));
     }
     const exitNote = this.#hasExited ? `the process exited (${this.#child?.exitCode}), ` : '';
-    throw new Error(`the expected status was not reached: ${exitNote}${last}\n${this.output.slice(-3_000)}`);
+    throw new Error(
+      `the expected status was not reached: ${exitNote}${last}\n${this.output.slice(-3_000)}`,
+    );
   }
 
   get #hasExited(): boolean {

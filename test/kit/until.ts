@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { throwIfCrashed } from './fallen.ts';
+import { throwIfCrashed } from './crashes.ts';
 
 /** Each poll costs the program and the test a few milliseconds of the CPU that all tests share. */
 const POLL_MS = { first: 20, last: 100 };

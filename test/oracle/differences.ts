@@ -5,7 +5,13 @@ export function differences(etcd: unknown, predicted: unknown, limit = 40): stri
   return found;
 }
 
-function compare(path: string, etcd: unknown, predicted: unknown, found: string[], limit: number): void {
+function compare(
+  path: string,
+  etcd: unknown,
+  predicted: unknown,
+  found: string[],
+  limit: number,
+): void {
   if (found.length >= limit) return;
   const [a, b] = [entriesOf(etcd), entriesOf(predicted)];
   if (a === undefined || b === undefined) {

@@ -101,7 +101,8 @@ if (values['end-to-end']) {
 
 async function replay(dataDir: string): Promise<number> {
   const version = values.line ?? '';
-  if (!/^\d+\.\d+\.\d+$/.test(version)) throw new Error('--line must name a release, such as 3.5.30');
+  if (!/^\d+\.\d+\.\d+$/.test(version))
+    throw new Error('--line must name a release, such as 3.5.30');
   const outcome = await replayMember({ dataDir, version, voters: Number(values.members) });
   const { entries, expected, failures, model } = outcome;
   console.log(`${entries.length} entries, ${model.ambiguous} of them ambiguous from the log alone`);
@@ -131,7 +132,8 @@ async function endToEnd(source: EtcdBinaries, destination: EtcdBinaries): Promis
   }
   const { requests, things, isAuthOn, held, differences } = result;
   console.log(
-    `${what}: ${requests} requests, ${kills} SIGKILLs, ${things} items compared${isAuthOn ? ', including logins and permissions' : ''}; ` + `held: ${held.join(', ') || 'nothing'}; ${differences.length} differences`,
+    `${what}: ${requests} requests, ${kills} SIGKILLs, ${things} items compared${isAuthOn ? ', including logins and permissions' : ''}; ` +
+      `held: ${held.join(', ') || 'nothing'}; ${differences.length} differences`,
   );
   for (const difference of differences) console.log(`DIFFERENCE ${difference}`);
   if (differences.length > 0) process.exitCode = 1;

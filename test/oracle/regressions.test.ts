@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { contentsOfModel } from './judge.ts';
+import { contentsOfModel } from './compare-model.ts';
 import { MemberModel } from './member-model.ts';
 import { loadRegressions, plainJson } from './regression.ts';
 
@@ -15,7 +15,9 @@ describe('stored runs of real members', () => {
     const model = new MemberModel(BigInt(`0x${memberId}`), version, voters);
     for (const entry of entries) model.apply(entry);
     // Round-trip through JSON, like the stored contents, to drop undefined fields.
-    const predicted: unknown = JSON.parse(JSON.stringify(plainJson(contentsOfModel(model, version))));
+    const predicted: unknown = JSON.parse(
+      JSON.stringify(plainJson(contentsOfModel(model, version))),
+    );
     expect(predicted).toEqual(expected.contents);
     expect(model.unflagged).toEqual([]);
   });

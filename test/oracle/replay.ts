@@ -3,7 +3,7 @@ import { WalDirectory } from '../../src/etcd/wal/wal-directory.ts';
 import { redactEntries } from '../../src/etcd/wire/redact-passwords.ts';
 import type { Entry } from '../../src/etcd/wire/types.ts';
 import { readAll } from '../storage/snapshot/file.ts';
-import { contentsOfFile, contentsOfModel, compareWithModel } from './judge.ts';
+import { compareWithModel, contentsOfFile, contentsOfModel } from './compare-model.ts';
 import { MemberModel } from './member-model.ts';
 import { type Expected, plainJson } from './regression.ts';
 

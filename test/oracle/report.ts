@@ -9,7 +9,8 @@ export function printResult(options: RunOptions, result: RunResult, seconds: num
   const { walEntries } = result;
   const print = (text: string): void => void process.stdout.write(`${text}\n`);
   print(
-    `\netcd ${programs.version}, ${members} member(s), seed ${seed}: ${load.answers.total()} requests, ` + `${entries.length} entries, ${comparisons} comparisons, ${rows} rows, ${walEntries} WAL entries, ${restarts} restarts, ${moves} leader transfers, ${seconds.toFixed(0)} s`,
+    `\netcd ${programs.version}, ${members} member(s), seed ${seed}: ${load.answers.total()} requests, ` +
+      `${entries.length} entries, ${comparisons} comparisons, ${rows} rows, ${walEntries} WAL entries, ${restarts} restarts, ${moves} leader transfers, ${seconds.toFixed(0)} s`,
   );
   print(
     `${'kind'.padEnd(28)}${['sent', 'ok', 'failed', ...OUTCOMES].map(name => name.padStart(9)).join('')}`,
@@ -29,7 +30,8 @@ export function printResult(options: RunOptions, result: RunResult, seconds: num
   }
   for (const { id, ambiguous, diverged } of models) {
     print(
-      `member ${id.toString(16)}: ${ambiguous} entries are ambiguous from the log alone; ` + `the member applied ${diverged.length} of them differently than assumed`,
+      `member ${id.toString(16)}: ${ambiguous} entries are ambiguous from the log alone; ` +
+        `the member applied ${diverged.length} of them differently than assumed`,
     );
   }
   if (load.unanswered > 0) print(`${load.unanswered} requests had an unknown outcome`);

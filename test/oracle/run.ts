@@ -13,11 +13,16 @@ import { until } from '../kit/until.ts';
 import { type ParsedSnapshot, readAll } from '../storage/snapshot/file.ts';
 import { type Follower, joinAsLearner } from '../transport/follower.ts';
 import { refusalOf } from './client.ts';
+import {
+  compareWithModel,
+  contentsOfFile,
+  contentsOfModel,
+  countDifferences,
+} from './compare-model.ts';
 import { Dice } from './dice.ts';
 import { differences } from './differences.ts';
 import { leaderOf, moveLeader, untilRestarted } from './disturbances.ts';
 import { Generator } from './generate.ts';
-import { contentsOfFile, contentsOfModel, countDifferences, compareWithModel } from './judge.ts';
 import { OracleLoad } from './load.ts';
 import { MemberModel, MIN_LEASE_TTL } from './member-model.ts';
 import type { Operation } from './operations.ts';
@@ -174,7 +179,10 @@ class OracleRun {
       // the learner first. A delete is used because it is accepted even if the database already
       // exceeds its quota.
       await load.callAsRoot(0, 'delete-range', 'KV/DeleteRange', { key: Buffer.from('first') });
-      await until(async () => (await this.#follower.count('first')) > 0, 'the learner to receive the log');
+      await until(
+        async () => (await this.#follower.count('first')) > 0,
+        'the learner to receive the log',
+      );
       if (script === undefined) await load.run(random.preparations, 1);
       for (let done = 0; done < operations && this.#failures.length === 0; done += every) {
         await this.#runLoad(load, Math.min(every, operations - done), ids);
@@ -276,7 +284,10 @@ class OracleRun {
     const signal = this.#isEtcd34 || this.#dice.chance(0.3) ? 'SIGTERM' : 'SIGKILL';
     const { applied } = await leaderOf(load, at);
     await member.stop(signal);
-    await until(() => this.#follower.log.lastIndex >= applied, `the learner to receive entry ${applied}`);
+    await until(
+      () => this.#follower.log.lastIndex >= applied,
+      `the learner to receive entry ${applied}`,
+    );
     const everything = await readAll(join(member.dataDir, 'member', 'snap', 'db'));
     await this.#compareDatabase(model, everything);
     if (this.#isEtcd34) model.goBackTo(everything.meta.index);

@@ -86,7 +86,11 @@ describe('the form of an attributes entry', () => {
   test("is refused if a member's version is unknown, unsupported or malformed", () => {
     for (const invalid of INVALID_VERSIONS) {
       for (const minorVersion of MINOR_VERSIONS) {
-        for (const versions of [[invalid], [invalid, `${minorVersion}.1`], [`${minorVersion}.1`, `${minorVersion}.2`, invalid]]) {
+        for (const versions of [
+          [invalid],
+          [invalid, `${minorVersion}.1`],
+          [`${minorVersion}.1`, `${minorVersion}.2`, invalid],
+        ]) {
           expect(publishForm(versions, `${minorVersion}.0`)).toHaveProperty('refused');
         }
       }
@@ -94,7 +98,12 @@ describe('the form of an attributes entry', () => {
   });
 
   test('is refused if the cluster version is unsupported or malformed', () => {
-    for (const version of [...INVALID_VERSIONS.filter(invalid => invalid !== undefined), '3.5.1', '3.6.14', '3.5.0.0']) {
+    for (const version of [
+      ...INVALID_VERSIONS.filter(invalid => invalid !== undefined),
+      '3.5.1',
+      '3.6.14',
+      '3.5.0.0',
+    ]) {
       for (const minorVersion of MINOR_VERSIONS) {
         expect(publishForm([`${minorVersion}.1`], version)).toHaveProperty('refused');
       }

@@ -63,7 +63,8 @@ export class RaftScript {
     const { name, words, options } = line;
     const [word = ''] = words;
     const type = TYPES.get(name);
-    if (type !== undefined) return this.#handleReady(this.#learner.step(messageOf(type, line), this.#now));
+    if (type !== undefined)
+      return this.#handleReady(this.#learner.step(messageOf(type, line), this.#now));
     switch (name) {
       case 'learner':
         return this.#reset(options);

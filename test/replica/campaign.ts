@@ -4,7 +4,7 @@ import { KubernetesProgram } from '../drills/kubernetes-clients.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import bundleProgram from '../kit/joined-program.ts';
 import { runHostile } from './hostile-run.ts';
-import { runSwitchover, runFailover } from './moves.ts';
+import { runFailover, runSwitchover } from './promotion-runs.ts';
 
 /*
  * Long-running tests of replica mode: see "Campaigns" in docs/internals/standby.md. Prints one line
@@ -49,7 +49,8 @@ async function runPromotions(count: number): Promise<void> {
     pauses.push(planned.pauseMs);
     const { lost, missed, twice, miscounted, wrongInKubernetes } = planned;
     const isCorrect = lost + missed + twice + miscounted + wrongInKubernetes === 0;
-    if (!isCorrect || unplanned.next <= unplanned.known || !unplanned.isRefused) process.exitCode = 1;
+    if (!isCorrect || unplanned.next <= unplanned.known || !unplanned.isRefused)
+      process.exitCode = 1;
   }
   print({
     moves: count,

@@ -2,11 +2,15 @@ import { describe, expect, test } from 'vitest';
 import type { Member } from '../../src/base/model/changes.ts';
 import {
   classifyMembers,
-  snapshotMembers,
   requireDistinctIdSuffixes,
   requireMajority,
+  snapshotMembers,
 } from '../../src/replica/cluster.ts';
-import { mayDiffer, newClusterVersion, requireCompatibleVersions } from '../../src/replica/versions.ts';
+import {
+  mayDiffer,
+  newClusterVersion,
+  requireCompatibleVersions,
+} from '../../src/replica/versions.ts';
 
 const SOURCE = 0xabcn;
 const REAL = 'http://10.1.0.1:2380';
@@ -57,14 +61,18 @@ describe('the members of a standby', () => {
     const cluster = classify([real, ...own]);
     requireDistinctIdSuffixes(cluster, [member(0x1_0002n, 'http://b:1')]);
     const refused = expect.objectContaining({ code: 'STANDBY_MEMBERS' });
-    expect(() => requireDistinctIdSuffixes(cluster, [member(0x1_0001n, 'http://b:1')])).toThrow(refused);
+    expect(() => requireDistinctIdSuffixes(cluster, [member(0x1_0001n, 'http://b:1')])).toThrow(
+      refused,
+    );
   });
 
   test('are not overwritten if they were seeded from another source', () => {
     const seeded = snapshotMembers(classify([real, ...own]), SOURCE);
     expect(classify(seeded).virtual.map(({ id }) => id)).toEqual([2n, 3n]);
     const seededByOther = snapshotMembers(classify([real, ...own]), 0xdefn);
-    expect(() => classify(seededByOther)).toThrow(expect.objectContaining({ code: 'STANDBY_OTHER_SOURCE' }));
+    expect(() => classify(seededByOther)).toThrow(
+      expect.objectContaining({ code: 'STANDBY_OTHER_SOURCE' }),
+    );
   });
 });
 

@@ -31,7 +31,9 @@ export function compareCompactions(
       if (sourceHash === undefined) continue;
       compared.add(revisions);
       if (hash === sourceHash) continue;
-      differences.push(`${member.name} has ${hash} for ${revisions}, but the source has ${sourceHash}`);
+      differences.push(
+        `${member.name} has ${hash} for ${revisions}, but the source has ${sourceHash}`,
+      );
     }
   }
   return { compared: compared.size, differences };

@@ -170,27 +170,30 @@ test('a hung member blocks neither the other members nor a promotion', async () 
 
 const noDisk = SmallDisk.unavailableReason();
 
-test.skipIf(noDisk !== undefined)('recovers from a full disk, at start-up and during replication', async () => {
-  using disk = SmallDisk.mount(100);
-  const syncerOptions = { dataDir: disk.dataDir };
-  await using pair = await ReplicaPair.start({ programs, syncerOptions });
-  const { syncer, source } = pair;
-  syncer.start();
-  await syncer.until(({ last_errors }) =>
-    last_errors.some(({ code }) => code === 'SNAPSHOT_WRITE'),
-  );
-  disk.resize(400);
-  await syncer.caughtUp();
-  await pair.untilEqual();
-  // Another process fills the disk.
-  const filler = `${disk.dataDir}.others`;
-  disk.resize(100);
-  expect(() => writeFileSync(filler, Buffer.alloc(100 * 1024 ** 2))).toThrow('ENOSPC');
-  while (syncer.isRunning) await source.etcdctl(['put', 'a'], 'x'.repeat(100_000));
-  expect(await syncer.exited()).toBe(3);
-  rmSync(filler);
-  syncer.start();
-  await syncer.caughtUp();
-  await pair.untilEqual();
-  expect(syncer.output.split('the standby begins with a database')).toHaveLength(2);
-});
+test.skipIf(noDisk !== undefined)(
+  'recovers from a full disk, at start-up and during replication',
+  async () => {
+    using disk = SmallDisk.mount(100);
+    const syncerOptions = { dataDir: disk.dataDir };
+    await using pair = await ReplicaPair.start({ programs, syncerOptions });
+    const { syncer, source } = pair;
+    syncer.start();
+    await syncer.until(({ last_errors }) =>
+      last_errors.some(({ code }) => code === 'SNAPSHOT_WRITE'),
+    );
+    disk.resize(400);
+    await syncer.caughtUp();
+    await pair.untilEqual();
+    // Another process fills the disk.
+    const filler = `${disk.dataDir}.others`;
+    disk.resize(100);
+    expect(() => writeFileSync(filler, Buffer.alloc(100 * 1024 ** 2))).toThrow('ENOSPC');
+    while (syncer.isRunning) await source.etcdctl(['put', 'a'], 'x'.repeat(100_000));
+    expect(await syncer.exited()).toBe(3);
+    rmSync(filler);
+    syncer.start();
+    await syncer.caughtUp();
+    await pair.untilEqual();
+    expect(syncer.output.split('the standby begins with a database')).toHaveLength(2);
+  },
+);

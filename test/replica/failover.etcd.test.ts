@@ -82,18 +82,21 @@ test.concurrent.each([1, 3])('watches that were open at %i members are cancelled
   await expectServing(pair);
 });
 
-test.concurrent.each(['isResetDue', 'resetIndex'])('watches are cancelled although etcd-syncer is killed at %s', async field => {
-  await using pair = await startReplicating(1);
-  using watches = await watchAll(pair);
-  const promoting = failOver(pair);
-  const record = join(pair.syncer.dataDir, 'standby.json');
-  while (!readFileSync(record, 'utf8').includes(field)) await sleep(1);
-  await pair.syncer.kill();
-  pair.syncer.start();
-  await watches.cancelled();
-  await promoting;
-  await expectServing(pair);
-});
+test.concurrent.each(['isResetDue', 'resetIndex'])(
+  'watches are cancelled although etcd-syncer is killed at %s',
+  async field => {
+    await using pair = await startReplicating(1);
+    using watches = await watchAll(pair);
+    const promoting = failOver(pair);
+    const record = join(pair.syncer.dataDir, 'standby.json');
+    while (!readFileSync(record, 'utf8').includes(field)) await sleep(1);
+    await pair.syncer.kill();
+    pair.syncer.start();
+    await watches.cancelled();
+    await promoting;
+    await expectServing(pair);
+  },
+);
 
 test.concurrent('a standby without watches gets no snapshot', async () => {
   await using pair = await startReplicating(1);

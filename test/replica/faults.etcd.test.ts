@@ -28,23 +28,26 @@ function countSeedings({ syncer }: ReplicaPair): number {
 }
 
 describe.concurrent('SIGKILL at any time', () => {
-  test.each([1, 3])('with %i members, replication resumes and all members match the source', async size => {
-    const { pair, load, more } = await underLoad(size);
-    await using _ = pair;
-    for (let round = 0; round < 3; round += 1) {
-      await pair.syncer.kill();
-      await more();
-      pair.syncer.start();
-      const member = pair.members[round % size];
-      await member?.stop('SIGKILL');
-      await more();
-      member?.start();
-      await pair.syncer.caughtUp();
-    }
-    await load.stop();
-    await pair.untilEqual();
-    expect(countSeedings(pair)).toBe(1);
-  });
+  test.each([1, 3])(
+    'with %i members, replication resumes and all members match the source',
+    async size => {
+      const { pair, load, more } = await underLoad(size);
+      await using _ = pair;
+      for (let round = 0; round < 3; round += 1) {
+        await pair.syncer.kill();
+        await more();
+        pair.syncer.start();
+        const member = pair.members[round % size];
+        await member?.stop('SIGKILL');
+        await more();
+        member?.start();
+        await pair.syncer.caughtUp();
+      }
+      await load.stop();
+      await pair.untilEqual();
+      expect(countSeedings(pair)).toBe(1);
+    },
+  );
 });
 
 test('a second process exits without adding a learner to the source', async () => {

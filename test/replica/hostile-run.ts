@@ -169,7 +169,10 @@ export async function runHostile(options: HostileOptions): Promise<HostileResult
   try {
     await load.run(generator.preparations, 1);
     await load.callAsRoot(0, 'our user', 'Auth/UserAdd', SYNCER_USER);
-    await load.callAsRoot(0, 'our role', 'Auth/UserGrantRole', { user: SYNCER_USER.name, role: 'root' });
+    await load.callAsRoot(0, 'our role', 'Auth/UserGrantRole', {
+      user: SYNCER_USER.name,
+      role: 'root',
+    });
     const killers = [killSyncer, killMember, ...(sourceSize > 1 ? [killLeader] : [])];
     for (let part = 0; part <= kills; part += 1) {
       const running = load.run(Math.ceil(operations / (kills + 1)));
@@ -193,7 +196,12 @@ export async function runHostile(options: HostileOptions): Promise<HostileResult
         if (leader === voters[0]) return true;
         const request = { targetID: String(voters[0]) };
         const at = voters.indexOf(leader);
-        await admin.callAsRoot(at, 'move leader (not in the log)', 'Maintenance/MoveLeader', request);
+        await admin.callAsRoot(
+          at,
+          'move leader (not in the log)',
+          'Maintenance/MoveLeader',
+          request,
+        );
         return false;
       }, 'the member under load to become leader');
       for (const member of source.members.slice(1)) await member.stop('SIGTERM');

@@ -31,13 +31,22 @@ function normalEvents(standby: ModelStandby, dice: Dice): readonly WeightedEvent
     [20, () => standby.write(dice.roll(4))],
     [20, onInstance(instance => instance.hold(standby.source - dice.roll(4)))],
     [20, onInstance(instance => instance.install(standby.source, dice.chance(0.2)))],
-    [10, onInstance(instance => instance.links.get(member.id)?.isUp || standby.connect(instance, member.id))],
+    [
+      10,
+      onInstance(
+        instance => instance.links.get(member.id)?.isUp || standby.connect(instance, member.id),
+      ),
+    ],
     [8, onInstance(instance => instance.add())],
     [2, onInstance(instance => standby.connect(instance, member.id))],
     [2, onInstance(instance => instance.cut(member.id))],
     [1, onInstance(instance => instance.trim())],
     [1, onInstance(instance => standby.kill(instance))],
-    [3, () => instances.length > 0 || standby.start(dice.pick(directories), dice.roll(standby.source))],
+    [
+      3,
+      () =>
+        instances.length > 0 || standby.start(dice.pick(directories), dice.roll(standby.source)),
+    ],
     [1, () => standby.stopMember(member)],
     [4, () => standby.startMember(member)],
   ];
@@ -109,7 +118,10 @@ describe.each([
       try {
         expect(standby.settles(standby.start(directory))).toBe(true);
         for (let step = 0; step < STEPS / 3; step += 1) {
-          dice.weighted([...normalEvents(standby, dice), [2, () => standby.instances[0]?.close()]])();
+          dice.weighted([
+            ...normalEvents(standby, dice),
+            [2, () => standby.instances[0]?.close()],
+          ])();
         }
         const instance = standby.instances[0] ?? standby.start(directory);
         const ended = directory.record?.ended;
@@ -313,7 +325,11 @@ describe('after a failover, the log restarts with a snapshot of the standby', ()
     instance.take(instance.leader.decideReset(true));
     standby.instances = [];
     const { leader } = standby.start(directory);
-    expect([leader.revisionsToSkip, leader.isResetDue, leader.beginsWithReset]).toEqual([0, true, false]);
+    expect([leader.revisionsToSkip, leader.isResetDue, leader.beginsWithReset]).toEqual([
+      0,
+      true,
+      false,
+    ]);
   });
 });
 

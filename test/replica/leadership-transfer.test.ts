@@ -48,7 +48,12 @@ describe('the last virtual member during a promotion', () => {
       const data = nextProposal();
       expect(decodeConfChange(data)).toMatchObject({ nodeId });
       const entry = { type: EntryType.ConfChange, term: 8, index: 52 + index, data };
-      const appendFields = { type: MessageType.App, index: 51 + index, logTerm: 8, entries: [entry] };
+      const appendFields = {
+        type: MessageType.App,
+        index: 51 + index,
+        logTerm: 8,
+        entries: [entry],
+      };
       last.step(from(1n, { ...appendFields, commit: 51 + index }), nowMs);
       // The entry is not committed, so it may still be overwritten.
       expect(decodeConfChange(nextProposal())).toMatchObject({ nodeId });

@@ -1,7 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { LogMap } from '../../src/replica/core/log-map.ts';
-import { leadershipOf, nextLeadership, TERMS_PER_LEADERSHIP } from '../../src/replica/core/terms.ts';
+import {
+  leadershipOf,
+  nextLeadership,
+  TERMS_PER_LEADERSHIP,
+} from '../../src/replica/core/terms.ts';
 
 interface Entry {
   readonly term: number;

@@ -31,7 +31,12 @@ describe('a membership change at the standby', () => {
     ['an addition that would end the virtual majority', change(AddNode, NEW), complete, 'replace'],
     ['removing a virtual member', change(RemoveNode, 11n, ''), complete, 'etcd-syncer'],
     ['updating a virtual member', change(UpdateNode, 11n), complete, 'etcd-syncer'],
-    ['removing the last real member', change(RemoveNode, 1n, ''), { ...complete, real: [1n] }, 'only'],
+    [
+      'removing the last real member',
+      change(RemoveNode, 1n, ''),
+      { ...complete, real: [1n] },
+      'only',
+    ],
     ['adding a learner', change(AddLearnerNode, NEW), lacksOne, 'learner'],
     [
       'adding a learner as if it were a voter',
@@ -40,7 +45,12 @@ describe('a membership change at the standby', () => {
       'voting',
     ],
     // These would crash the members.
-    ['a change with two different member IDs', change(AddNode, NEW, contextOf(NEW + 1n)), lacksOne, 'names no'],
+    [
+      'a change with two different member IDs',
+      change(AddNode, NEW, contextOf(NEW + 1n)),
+      lacksOne,
+      'names no',
+    ],
     ['a change without a member ID', change(AddNode, NEW, '{}'), lacksOne, 'names no'],
     [
       'a change without a peer URL',

@@ -44,7 +44,10 @@ test('a machine is replaced by removing its member and adding a new one', async 
   });
   await pair.source.etcdctl(['put', 'a', '2']);
   const expected = await pair.hashOf(pair.source.endpoints[0] ?? '');
-  await until(async () => (await pair.hashOf(replacement.clientUrl)).hash === expected.hash, 'equality');
+  await until(
+    async () => (await pair.hashOf(replacement.clientUrl)).hash === expected.hash,
+    'equality',
+  );
 
   // --standby-peers still names the removed member.
   await pair.syncer.kill();

@@ -112,8 +112,9 @@ export class ModelInstance {
     const data =
       run.kind === 'own'
         ? run.data
-        : Array.from({ length: Math.min(run.count, maxEntries, this.held - run.from + 1) }, (_, i) =>
-            sourceData(run.from + i),
+        : Array.from(
+            { length: Math.min(run.count, maxEntries, this.held - run.from + 1) },
+            (_, i) => sourceData(run.from + i),
           );
     if (data.length === 0) return;
     const head = this.leader.prepareAppend(id, batch, data.length, 100 * data.length);
@@ -275,7 +276,11 @@ export class ModelStandby {
   }
 
   /** Runs rounds in which every message is delivered and every running member reconnects. */
-  runRounds(instance: ModelInstance, rounds: number, { losesDatabases: dropsSnapshots = false } = {}): void {
+  runRounds(
+    instance: ModelInstance,
+    rounds: number,
+    { losesDatabases: dropsSnapshots = false } = {},
+  ): void {
     for (let round = 0; round < rounds; round += 1) {
       this.advance(50);
       instance.hold(this.source);
@@ -294,7 +299,9 @@ export class ModelStandby {
    * source.
    */
   settles(instance: ModelInstance): boolean {
-    return this.#runUntil(instance, () => this.members.every(({ source }) => source === this.source));
+    return this.#runUntil(instance, () =>
+      this.members.every(({ source }) => source === this.source),
+    );
   }
 
   /**
@@ -304,7 +311,9 @@ export class ModelStandby {
   endsAt(instance: ModelInstance, ended: number): boolean {
     const hasReachedEnd = (): boolean =>
       this.members.filter(({ source }) => source === ended).length > this.members.length / 2;
-    return this.#runUntil(instance, hasReachedEnd) && this.members.every(({ source }) => source <= ended);
+    return (
+      this.#runUntil(instance, hasReachedEnd) && this.members.every(({ source }) => source <= ended)
+    );
   }
 
   #runUntil(instance: ModelInstance, condition: () => boolean): boolean {

@@ -240,7 +240,9 @@ test('a waiting promotion that was cancelled does not start with the session', a
   const { queue, promoter } = promoterOf(undefined);
   const standby = new CaughtUpStandby(0);
   queue.begin({ ...FINISH_REQUEST });
-  expect(await queue.cancel(FINISH_REQUEST)).toMatchObject({ error: { code: 'PROMOTE_CALLED_OFF' } });
+  expect(await queue.cancel(FINISH_REQUEST)).toMatchObject({
+    error: { code: 'PROMOTE_CALLED_OFF' },
+  });
   promoter.onSession(standby);
   await queue.idle();
   expect(standby.done).toEqual([]);

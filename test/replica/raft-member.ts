@@ -161,7 +161,8 @@ export class RaftMember {
     }
     for (const entry of entries) {
       if (this.#termAt(entry.index) === entry.term && entry.index <= this.last) continue;
-      if (entry.index <= this.#committed) throw new Error(`conflict at committed index ${entry.index}`);
+      if (entry.index <= this.#committed)
+        throw new Error(`conflict at committed index ${entry.index}`);
       if (entry.index > this.last + 1) throw new Error(`gap before ${entry.index}`);
       this.#entries.length = entry.index - this.#base.index - 1;
       this.#entries.push({ term: entry.term, what: classifyEntry(entry) });
@@ -182,7 +183,8 @@ export class RaftMember {
         this.#committed = index;
         this.#applied = index;
         const source = Number(Buffer.from(context).toString());
-        if (source < this.source) throw new Error(`snapshot rolls back from source index ${this.source} to ${source}`);
+        if (source < this.source)
+          throw new Error(`snapshot rolls back from source index ${this.source} to ${source}`);
         this.source = source;
       }
     }
@@ -191,12 +193,14 @@ export class RaftMember {
 
   #commitTo(index: number): void {
     if (index <= this.#committed) return;
-    if (index > this.last) throw new Error(`commit index ${index} is beyond last index ${this.last}`);
+    if (index > this.last)
+      throw new Error(`commit index ${index} is beyond last index ${this.last}`);
     this.#committed = index;
     for (; this.#applied < index; this.#applied += 1) {
       const { what } = this.#entries[this.#applied - this.#base.index] as ModelEntry;
       if (typeof what !== 'number') continue;
-      if (what !== this.source + 1) throw new Error(`source entry ${what} is applied after ${this.source}`);
+      if (what !== this.source + 1)
+        throw new Error(`source entry ${what} is applied after ${this.source}`);
       this.source = what;
     }
   }
@@ -224,5 +228,7 @@ export class RaftMember {
 }
 
 function classifyEntry({ data }: Entry): 'own' | number {
-  return data.length === 0 || data[0] === INJECTED_MARK ? 'own' : Number(Buffer.from(data).toString());
+  return data.length === 0 || data[0] === INJECTED_MARK
+    ? 'own'
+    : Number(Buffer.from(data).toString());
 }

@@ -37,7 +37,13 @@ test('login tokens are not stored', async () => {
 });
 
 test('reads a record in the older format, which has no learner ID', async () => {
-  const before = { format: 1, rules: REWRITE_RULES_VERSION, source: '1', standby: '2', record: recordWith() };
+  const before = {
+    format: 1,
+    rules: REWRITE_RULES_VERSION,
+    source: '1',
+    standby: '2',
+    record: recordWith(),
+  };
   writeFileSync(path, JSON.stringify(before));
   expect(await readRecord(path, of)).toEqual(before.record);
   expect(await readRecordHead(path)).toEqual({ learner: undefined, members: [], hasEnded: false });

@@ -22,7 +22,10 @@ test('both sides are upgraded one minor version at a time, the standby first', a
       await member.stop();
       member.setProgram(etcd);
       member.start();
-      await until(async () => (await pair.ctl(['get', 'a'], member)) !== '', 'the member to restart');
+      await until(
+        async () => (await pair.ctl(['get', 'a'], member)) !== '',
+        'the member to restart',
+      );
     }
     const cluster = version.replace(/\d+$/, '0');
     await until(async () => {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { availableReleases } from '../kit/binaries.ts';
 import { Pair } from '../kit/pair.ts';
-import { enableAuth, SYNCER_PASSWORD, ROOT_PASSWORD } from './auth-helpers.ts';
+import { enableAuth, ROOT_PASSWORD, SYNCER_PASSWORD } from './auth-helpers.ts';
 
 const release = (await availableReleases()).at(-1);
 if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');

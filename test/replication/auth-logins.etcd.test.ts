@@ -10,10 +10,10 @@ import {
   canLogIn,
   clientOf,
   enableAuth,
-  SYNCER_PASSWORD,
   outgrowLog,
   ROOT_PASSWORD,
   releasePairs,
+  SYNCER_PASSWORD,
   shortLogFlags,
   startAuthPair,
 } from './auth-helpers.ts';
@@ -92,16 +92,25 @@ describe.each(known)('passwords, %s', (_, source, destination) => {
     await pair.syncer.caughtUp();
     const root = await enableAuth(pair);
     const destinationClient = new Etcd3({ hosts: pair.destination.endpoints });
-    await until(() => canLogIn(destinationClient, 'root', ROOT_PASSWORD).catch(() => false), 'auth to be enabled');
+    await until(
+      () => canLogIn(destinationClient, 'root', ROOT_PASSWORD).catch(() => false),
+      'auth to be enabled',
+    );
     const intruder = new Intruder(pair, USERS);
     for (const name of USERS) await root.auth.userAdd({ name, password: passwordOf(name) });
     for (const name of USERS) {
-      await until(() => canLogIn(destinationClient, name, passwordOf(name)), `${name} to be able to log in`);
+      await until(
+        () => canLogIn(destinationClient, name, passwordOf(name)),
+        `${name} to be able to log in`,
+      );
     }
     // Not ASCII. With 3.4, which allows it, also longer than the 72 bytes that bcrypt uses.
     const odd = `pässwörd-${'x'.repeat(source.line === '3.4' ? 90 : 50)}`;
     await root.auth.userAdd({ name: 'odd', password: odd });
-    await until(() => canLogIn(destinationClient, 'odd', odd), 'the user with the unusual password to be able to log in');
+    await until(
+      () => canLogIn(destinationClient, 'odd', odd),
+      'the user with the unusual password to be able to log in',
+    );
     expect(await canLogIn(destinationClient, 'odd', odd.slice(0, 40))).toBe(false);
     // While a password changes repeatedly, no older one may work once a newer one was accepted.
     const name = USERS[0] ?? '';
@@ -118,7 +127,8 @@ describe.each(known)('passwords, %s', (_, source, destination) => {
         newest = n;
         break;
       }
-      if (newest > 0) expect(await canLogIn(destinationClient, name, passwordOf(name, newest - 1))).toBe(false);
+      if (newest > 0)
+        expect(await canLogIn(destinationClient, name, passwordOf(name, newest - 1))).toBe(false);
     }
     await changing;
     await intruder.stop();
@@ -160,7 +170,10 @@ describe.each(known)('passwords, %s', (_, source, destination) => {
     expect(pair.syncer.output).toContain('"msg":"seeded"');
     const destinationClient = new Etcd3({ hosts: pair.destination.endpoints });
     for (const name of USERS) {
-      expect([name, await canLogIn(destinationClient, name, passwordOf(name))]).toEqual([name, true]);
+      expect([name, await canLogIn(destinationClient, name, passwordOf(name))]).toEqual([
+        name,
+        true,
+      ]);
     }
     expect(await canLogIn(destinationClient, 'root', ROOT_PASSWORD)).toBe(true);
     expect(await canLogIn(destinationClient, 'root', 'another-root')).toBe(false);
@@ -185,7 +198,8 @@ describe.each(old)('passwords whose hashes the destination drops, %s', (_, sourc
     await pair.syncer.until(({ auth_held }) => auth_held.length === USERS.length + 1);
     await pair.syncer.caughtUp();
     const intruder = new Intruder(pair, USERS);
-    for (const name of USERS) expect(await canLogIn(destinationClient, name, passwordOf(name))).toBe(false);
+    for (const name of USERS)
+      expect(await canLogIn(destinationClient, name, passwordOf(name))).toBe(false);
 
     await pair.syncer.kill('SIGKILL');
     pair.syncer.start();

@@ -8,11 +8,11 @@ import {
   canLogIn,
   clientOf,
   enableAuth,
-  SYNCER_PASSWORD,
   outgrowLog,
   ROOT_PASSWORD,
   readUsers,
   releasePairs,
+  SYNCER_PASSWORD,
   shortLogFlags,
   startAuthPair,
 } from './auth-helpers.ts';
@@ -170,7 +170,10 @@ describe.each(pairs)('rights, %s', (_, source, destination) => {
     const unsure = source.line === '3.4' ? held.filter(subject => subject.startsWith('role:')) : [];
     const isSure = (line: string) =>
       !unsure.some(role => line.startsWith(`${role.replace(':', ' ')}:`));
-    const [expectedLists, lists] = [await readUsers(root), await readUsers(syncerClient, ['syncer'])];
+    const [expectedLists, lists] = [
+      await readUsers(root),
+      await readUsers(syncerClient, ['syncer']),
+    ];
     expect(lists.filter(isSure)).toEqual(expectedLists.filter(isSure));
     expect(expectedLists.filter(isSure).length).toBeGreaterThan(8);
     await pair.syncer.kill('SIGTERM');
@@ -216,7 +219,8 @@ describe.each(same)('changes of users and roles under faults, %s', (_, source, d
     const { auth_held: held } = await pair.syncer.status();
     expect(held.filter(({ what }) => !what.includes('more than 12'))).toEqual([]);
     for (const name of (await root.auth.userList()).users) {
-      if (USERS.includes(name)) expect(await canLogIn(syncerClient, name, passwordOf(name))).toBe(true);
+      if (USERS.includes(name))
+        expect(await canLogIn(syncerClient, name, passwordOf(name))).toBe(true);
     }
     syncerClient.close();
     root.close();
@@ -249,7 +253,9 @@ describe.each(same)('changes of users and roles under faults, %s', (_, source, d
     const syncerClient = clientOf(pair.destination.endpoints, 'syncer', SYNCER_PASSWORD);
     const distinct = (lines: readonly string[]) =>
       lines.map(line => [...new Set(line.split(', '))].sort().join(', '));
-    expect(distinct(await readUsers(syncerClient, ['syncer']))).toEqual(distinct(await readUsers(again)));
+    expect(distinct(await readUsers(syncerClient, ['syncer']))).toEqual(
+      distinct(await readUsers(again)),
+    );
     for (const client of [syncerClient, root, again]) client.close();
   });
 });

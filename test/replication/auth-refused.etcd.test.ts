@@ -152,12 +152,18 @@ describe.each(pairs)('a request that the source rejected, %s', (_, source, desti
       put: () => withNewClient(client => client.put('/n/x').value('refused').exec()),
       transaction: () => withNewClient(client => client.kv.txn({ success: [put('/n/t')] })),
       'transaction that would not put': () =>
-        withNewClient(client => client.kv.txn({ success: [remove('/a/mine')], failure: [put('/n/t')] })),
+        withNewClient(client =>
+          client.kv.txn({ success: [remove('/a/mine')], failure: [put('/n/t')] }),
+        ),
       // Releases without the fix ignore puts in nested transactions.
       ...(semanticsOf(source.version).nospaceCountsNestedPuts
-        ? { 'nested transaction': () => withNewClient(c => c.kv.txn({ success: [nested(put('/n/t'))] })) }
+        ? {
+            'nested transaction': () =>
+              withNewClient(c => c.kv.txn({ success: [nested(put('/n/t'))] })),
+          }
         : {}),
-      'lease grant': () => withNewClient(client => client.leaseClient.leaseGrant({ ID: '815', TTL: 600 })),
+      'lease grant': () =>
+        withNewClient(client => client.leaseClient.leaseGrant({ ID: '815', TTL: 600 })),
     });
     // A delete is still allowed. This is the last write.
     await withNewClient(client => client.delete().key('/fill').exec());

@@ -43,7 +43,11 @@ export async function expectReported(syncer: Syncer, code: ErrorCode): Promise<v
 }
 
 /** Waits until a key has this value at the cluster. */
-export async function waitForValue(cluster: EtcdCluster, key: string, value: string): Promise<void> {
+export async function waitForValue(
+  cluster: EtcdCluster,
+  key: string,
+  value: string,
+): Promise<void> {
   await until(
     async () => (await cluster.etcdctl(['get', key, '--print-value-only'])).trim() === value,
     `${key} to arrive`,
@@ -68,7 +72,9 @@ export async function expectNoSecrets(syncer: Syncer, secrets: readonly string[]
   const text = await exposedText(syncer);
   for (const secret of secrets) {
     expect(secret.length).toBeGreaterThan(5);
-    expect(text.includes(secret), `a secret of ${secret.length} characters was exposed`).toBe(false);
+    expect(text.includes(secret), `a secret of ${secret.length} characters was exposed`).toBe(
+      false,
+    );
     expect(text.includes(Buffer.from(secret).toString('base64'))).toBe(false);
   }
 }

@@ -10,7 +10,7 @@ import { longTest } from '../kit/long.ts';
 import { Pair } from '../kit/pair.ts';
 import { freePort } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
-import { memberId } from '../kit/promoted-seat.ts';
+import { memberId } from '../kit/promoted-learner.ts';
 import { SmallDisk } from '../kit/small-disk.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
@@ -207,7 +207,8 @@ describe('damage', () => {
 describe('running out of space', () => {
   const mountFault = SmallDisk.unavailableReason();
   if (mountFault !== undefined) {
-    test(`not run: a full disk (${mountFault})`, () => expect(SmallDisk.unavailableReason()).toBe(mountFault));
+    test(`not run: a full disk (${mountFault})`, () =>
+      expect(SmallDisk.unavailableReason()).toBe(mountFault));
   } else {
     test('a full disk stops with LOG_WRITE, and replication resumes without loss once there is space', async () => {
       using disk = SmallDisk.mount(8);
@@ -268,7 +269,8 @@ describe('running out of space', () => {
     // The leader does not resend them with every heartbeat either.
     const dropped = await metric(pair, 'log_dropped_appends_total');
     const received = await metric(pair, 'peer_received_bytes_total');
-    const hasMoreAppends = async () => (await metric(pair, 'log_dropped_appends_total')) >= dropped + 20;
+    const hasMoreAppends = async () =>
+      (await metric(pair, 'log_dropped_appends_total')) >= dropped + 20;
     await until(hasMoreAppends, 'twenty more appends');
     expect((await metric(pair, 'peer_received_bytes_total')) - received).toBeLessThan(1024 * 1024);
     pair.destination.members[0]?.start();

@@ -15,8 +15,8 @@ import {
   expectNoSecrets,
   expectReported,
   expectStop,
-  release,
   learnerIdAt,
+  release,
   waitForValue,
 } from './bad-input-helpers.ts';
 
@@ -164,7 +164,11 @@ describe('the learner', () => {
     await pair.source.etcdctl(['put', 'a', 'b']);
     await waitForValue(pair.destination, 'a', 'b');
     expect(await pair.syncer.kill('SIGTERM')).toBe(0);
-    await pair.source.etcdctl(['member', 'remove', await learnerIdAt(pair.source, pair.syncer.peerUrl)]);
+    await pair.source.etcdctl([
+      'member',
+      'remove',
+      await learnerIdAt(pair.source, pair.syncer.peerUrl),
+    ]);
     pair.syncer.start();
     await expectStop(pair.syncer, 'SEAT_MISSING');
     await pair.addLearner();

@@ -14,11 +14,11 @@ import { until } from '../kit/until.ts';
 import { RestoredMember } from '../storage/snapshot/restored.ts';
 import { both, release } from './bad-input-helpers.ts';
 import {
+  countInLastRun,
   DeleteWatch,
   leaseIdOf,
   outgrowLog,
   restartSource,
-  countInLastRun,
   shortLog,
 } from './snapshot-helpers.ts';
 
@@ -115,8 +115,14 @@ describe.each(releases.map(programs => [programs.version, programs] as const))(
       expect(preview.code, preview.output).toBe(0);
       expect(preview.output).toContain('; 0 puts and deletes were made.');
       // A new data directory would not roll the destination back to the file either.
-      const withNewDataDir = [`--snapshot=${file}`, '--dry-run', `--data-dir=${folder.file('anew')}`];
-      expect((await bootstrap(pair, ...withNewDataDir)).output).toContain('; 0 puts and deletes were made.');
+      const withNewDataDir = [
+        `--snapshot=${file}`,
+        '--dry-run',
+        `--data-dir=${folder.file('anew')}`,
+      ];
+      expect((await bootstrap(pair, ...withNewDataDir)).output).toContain(
+        '; 0 puts and deletes were made.',
+      );
 
       // The source discards the entries that the learner needs, so it has to send a snapshot.
       await restartSource(pair.source);
@@ -295,7 +301,10 @@ describe('bootstrap from a file', () => {
     const file = folder.file('backup.db');
     await pair.source.etcdctl(['snapshot', 'save', file]);
     const http = `127.0.0.1:${await freePort()}`;
-    await using program = await startBootstrap(pair, [`--snapshot=${file}`, `--http-listen=${http}`]);
+    await using program = await startBootstrap(pair, [
+      `--snapshot=${file}`,
+      `--http-listen=${http}`,
+    ]);
     const get = async (path: string): Promise<string> =>
       (await fetch(`http://${http}${path}`)).text();
     let loading: { total: number; writes: number; done: number } | undefined;

@@ -60,7 +60,13 @@ test('a reverse pair is refused before it writes, and a chain is allowed unless 
     for (const reverse of [
       await createSyncer(west, east, '--prefix=west/'),
       await createSyncer(west, east, '--on-nonempty=merge'),
-      await createSyncer(west, east, '--on-nonempty=prune', '--ha', `--http-token-file=${tokenFile}`),
+      await createSyncer(
+        west,
+        east,
+        '--on-nonempty=prune',
+        '--ha',
+        `--http-token-file=${tokenFile}`,
+      ),
       await createSyncer(...proxies, '--prefix=west/', ...peers),
     ]) {
       await using syncer = reverse;
@@ -107,9 +113,17 @@ test('a reverse pair with a different --checkpoint-prefix is detected from the l
   await using forward = await createSyncer(east, west, '--prefix=east/');
   forward.start();
   await forward.caughtUp();
-  await using reverse = await createSyncer(west, east, '--prefix=west/', '--checkpoint-prefix=other/');
+  await using reverse = await createSyncer(
+    west,
+    east,
+    '--prefix=west/',
+    '--checkpoint-prefix=other/',
+  );
   reverse.start();
-  await until(async () => (await east.etcdctl(['get', 'other/', '--prefix'])) !== '', 'the reverse pair to claim its checkpoint');
+  await until(
+    async () => (await east.etcdctl(['get', 'other/', '--prefix'])) !== '',
+    'the reverse pair to claim its checkpoint',
+  );
   await east.etcdctl(['put', 'east/a', '1']);
   expect(await reverse.exited(), reverse.output).toBe(3);
   expect(reverse.output).toContain('PAIR_REVERSED');

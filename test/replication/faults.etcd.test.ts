@@ -5,7 +5,7 @@ import { forEachKey } from '../kit/bulk.ts';
 import { readVersions } from '../kit/compare.ts';
 import { Load, PAUSE_MS, seededRandom } from '../kit/load.ts';
 import { Pair } from '../kit/pair.ts';
-import { memberId, promoteLearnerAndKill } from '../kit/promoted-seat.ts';
+import { memberId, promoteLearnerAndKill } from '../kit/promoted-learner.ts';
 import { RUNS_ALL_VERSIONS } from '../kit/releases.ts';
 import { expectReported, expectStop } from './bad-input-helpers.ts';
 
@@ -85,14 +85,17 @@ describe('faults under load', () => {
 });
 
 describe('a learner that is removed or promoted', () => {
-  test.each([1, 3])('removed from a source of %i: exits with 3 and SEAT_REMOVED', async sourceSize => {
-    await using pair = await Pair.start({ ...both, sourceSize });
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-    await pair.source.etcdctl(['member', 'remove', await memberId(pair)]);
-    expect(await pair.syncer.exited()).toBe(3);
-    expect(pair.syncer.output).toContain('SEAT_REMOVED');
-  });
+  test.each([1, 3])(
+    'removed from a source of %i: exits with 3 and SEAT_REMOVED',
+    async sourceSize => {
+      await using pair = await Pair.start({ ...both, sourceSize });
+      pair.syncer.start();
+      await pair.syncer.caughtUp();
+      await pair.source.etcdctl(['member', 'remove', await memberId(pair)]);
+      expect(await pair.syncer.exited()).toBe(3);
+      expect(pair.syncer.output).toContain('SEAT_REMOVED');
+    },
+  );
 
   test.each([1, 3])(
     'promoted in a source of %i: removes itself, and the source stays available',

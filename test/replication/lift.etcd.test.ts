@@ -1,10 +1,10 @@
 import { describe, expect, test, vi } from 'vitest';
 import type { EtcdCluster } from '../kit/cluster.ts';
+import { HaPair, isActive, isWarm } from '../kit/ha-pair.ts';
 import { lift } from '../kit/lift.ts';
 import { MAIN } from '../kit/main-file.ts';
 import { PromotePair } from '../kit/promote-pair.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
-import { isWarm, isActive, HaPair } from '../kit/replicas.ts';
 import { runCommand } from '../kit/run-command.ts';
 import { checkPair, endpointsOf } from '../mirror/check/run-check.ts';
 import { both, waitForValue } from './bad-input-helpers.ts';

@@ -105,7 +105,12 @@ test.each(cases)(
     if (!isPlanned) await source.members[0]?.stop('SIGKILL');
 
     const promoteFlags = [`--http-url=${syncer.httpAddress}`, '--leases-in-background', '--json'];
-    await using program = new Program(['promote', ...flags, ...promoteFlags, ...(isPlanned ? [] : LOSS)]);
+    await using program = new Program([
+      'promote',
+      ...flags,
+      ...promoteFlags,
+      ...(isPlanned ? [] : LOSS),
+    ]);
     const status = reportOf(program, await program.exited());
     expect(status, program.stdout).toMatchObject({ complete: isPlanned, hindrances: [] });
     expect(program.stderr).toContain('Clients may come now.');

@@ -10,7 +10,7 @@ import { startRestoredStandby } from '../kit/new-standby.ts';
 import { Program } from '../kit/program.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
-import { SYNCER_PASSWORD, ROOT_PASSWORD } from './auth-helpers.ts';
+import { ROOT_PASSWORD, SYNCER_PASSWORD } from './auth-helpers.ts';
 import { release, waitForValue } from './bad-input-helpers.ts';
 import { leaseIdOf, outgrowLog, shortLog } from './snapshot-helpers.ts';
 

@@ -3,13 +3,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
 import type { EtcdCluster, EtcdMember } from '../kit/cluster.ts';
 import { readContents } from '../kit/compare.ts';
+import { HaPair, isWarm } from '../kit/ha-pair.ts';
 import { Pair } from '../kit/pair.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
-import { isWarm, HaPair } from '../kit/replicas.ts';
 import type { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
-import { recoveriesOf, backUp } from './accidents.ts';
 import { both, expectStop } from './bad-input-helpers.ts';
+import { backUp, recoveriesOf } from './recoveries.ts';
 import { outgrowLog, shortLog } from './snapshot-helpers.ts';
 
 const TIMEOUT_MS = 120_000;

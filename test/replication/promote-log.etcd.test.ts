@@ -34,52 +34,55 @@ test.each([
   ['ends before the checkpoint', 0],
   ['ends before the checkpoint, in uncommitted entries', 5],
   ['extends past the checkpoint, in uncommitted entries', 100],
-])("with a log that %s, promotes from the destination's position without waiting", async (_, uncommitted) => {
-  await using setup = await PromotePair.start({ source: release, destination: release });
-  const { source, destination, syncer } = setup.pair;
-  const [member] = source.members;
-  if (member === undefined) throw new Error('no member');
-  syncer.start();
-  await syncer.caughtUp();
-  await destination.members[0]?.stop('SIGKILL');
-  await source.etcdctl(['put', 'key/early', 'v']);
-  // The entry is in the local log, but not at the destination.
-  await syncer.until(({ positions }) => positions.durable > positions.confirmed);
-  await syncer.kill('SIGKILL');
-  destination.members[0]?.start();
-  await destination.ready();
-  const earlier = `${syncer.dataDir}-earlier`;
-  // The killed process has left its sockets, which cannot be copied.
-  const filter = (file: string): boolean => !/(lock|\.sock)$/.test(file);
-  cpSync(syncer.dataDir, earlier, { recursive: true, filter });
-  try {
-    if (uncommitted > 0) {
-      // The member elects itself again, in the next term.
-      await member.stop('SIGKILL');
-      member.start();
-      await source.ready();
-    }
+])(
+  "with a log that %s, promotes from the destination's position without waiting",
+  async (_, uncommitted) => {
+    await using setup = await PromotePair.start({ source: release, destination: release });
+    const { source, destination, syncer } = setup.pair;
+    const [member] = source.members;
+    if (member === undefined) throw new Error('no member');
     syncer.start();
     await syncer.caughtUp();
-    for (let i = 0; i < 20; i += 1) await source.etcdctl(['put', `key/${i}`, `v${i}`]);
-    await syncer.caughtUp();
-    const before = await syncer.status();
+    await destination.members[0]?.stop('SIGKILL');
+    await source.etcdctl(['put', 'key/early', 'v']);
+    // The entry is in the local log, but not at the destination.
+    await syncer.until(({ positions }) => positions.durable > positions.confirmed);
     await syncer.kill('SIGKILL');
-    await member.stop('SIGKILL');
-    // As if another instance had been active since the copy was made.
-    rmSync(syncer.dataDir, { recursive: true });
-    cpSync(earlier, syncer.dataDir, { recursive: true });
-    await appendUncommitted(syncer.dataDir, before.source.cluster_id, uncommitted);
-    const { code, status } = await setup.promote(['--accept-loss']);
-    expect({ code, status }).toMatchObject({
-      code: 0,
-      status: { step: 'done', complete: false },
-    });
-    expect(status.confirmed).toBeGreaterThanOrEqual(before.positions.confirmed);
-    expect(await destination.etcdctl(['get', 'key/', '--prefix', '--keys-only'])).toContain(
-      'key/19',
-    );
-  } finally {
-    rmSync(earlier, { recursive: true, force: true });
-  }
-});
+    destination.members[0]?.start();
+    await destination.ready();
+    const earlier = `${syncer.dataDir}-earlier`;
+    // The killed process has left its sockets, which cannot be copied.
+    const filter = (file: string): boolean => !/(lock|\.sock)$/.test(file);
+    cpSync(syncer.dataDir, earlier, { recursive: true, filter });
+    try {
+      if (uncommitted > 0) {
+        // The member elects itself again, in the next term.
+        await member.stop('SIGKILL');
+        member.start();
+        await source.ready();
+      }
+      syncer.start();
+      await syncer.caughtUp();
+      for (let i = 0; i < 20; i += 1) await source.etcdctl(['put', `key/${i}`, `v${i}`]);
+      await syncer.caughtUp();
+      const before = await syncer.status();
+      await syncer.kill('SIGKILL');
+      await member.stop('SIGKILL');
+      // As if another instance had been active since the copy was made.
+      rmSync(syncer.dataDir, { recursive: true });
+      cpSync(earlier, syncer.dataDir, { recursive: true });
+      await appendUncommitted(syncer.dataDir, before.source.cluster_id, uncommitted);
+      const { code, status } = await setup.promote(['--accept-loss']);
+      expect({ code, status }).toMatchObject({
+        code: 0,
+        status: { step: 'done', complete: false },
+      });
+      expect(status.confirmed).toBeGreaterThanOrEqual(before.positions.confirmed);
+      expect(await destination.etcdctl(['get', 'key/', '--prefix', '--keys-only'])).toContain(
+        'key/19',
+      );
+    } finally {
+      rmSync(earlier, { recursive: true, force: true });
+    }
+  },
+);

@@ -6,10 +6,10 @@ import { Etcd3 } from 'etcd3';
 import { describe, expect, test } from 'vitest';
 import { availableReleases } from '../kit/binaries.ts';
 import { fill } from '../kit/bulk.ts';
+import { HaPair, isWarm } from '../kit/ha-pair.ts';
 import { freePort } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
 import { PromotePair, reportOf } from '../kit/promote-pair.ts';
-import { isWarm, HaPair } from '../kit/replicas.ts';
 import { until } from '../kit/until.ts';
 
 const releases = await availableReleases();
@@ -34,7 +34,10 @@ describe.concurrent('promote', () => {
     await owner.leaseClient.leaseGrant({ ID: '71', TTL: 10 });
     await owner.leaseClient.leaseGrant({ ID: '72', TTL: 10 });
     const keepalives = await owner.leaseClient.leaseKeepAlive();
-    const keepaliveTimer = setInterval(() => ['71', '72'].map(ID => keepalives.write({ ID })), 1_000);
+    const keepaliveTimer = setInterval(
+      () => ['71', '72'].map(ID => keepalives.write({ ID })),
+      1_000,
+    );
     await owner.put('alive').value('v').lease('71');
     await owner.put('dead').value('v').lease('72');
     for (let i = 0; i < 50; i += 1) await owner.put(`key/${i}`).value(`v${i}`);
@@ -44,7 +47,11 @@ describe.concurrent('promote', () => {
       status: { ready: true, dry_run: true, source_answers: true },
     });
     const wrongDestination = `--dest-endpoints=${source.endpoints.join(',')}`;
-    await using other = new Program(['promote', `--http-listen=${syncer.httpAddress}`, wrongDestination]);
+    await using other = new Program([
+      'promote',
+      `--http-listen=${syncer.httpAddress}`,
+      wrongDestination,
+    ]);
     expect(await other.exited()).toBe(2);
     expect(other.stderr).toContain('but --dest-endpoints is cluster');
     expect((await syncer.status()).phase).toBe('replicating');
@@ -339,37 +346,40 @@ describe.concurrent('promote', () => {
   test.each([
     ['is down', true],
     ['was never reached', false],
-  ])('a promotion that is cancelled while the destination %s does not run when it is back', async (_, wasReached) => {
-    await using setup = await PromotePair.start(common);
-    const { source, destination, syncer } = setup.pair;
-    if (wasReached) {
-      syncer.start();
-      await syncer.caughtUp();
-    }
-    await destination.members[0]?.stop('SIGKILL');
-    if (!wasReached) syncer.start();
-    await syncer.until(status => status.source.leader !== '0');
-    const program = setup.startPromote(['--accept-loss']);
-    // Otherwise the request without --accept-loss could arrive first, and wait.
-    if (wasReached) await syncer.until(({ promotion }) => promotion !== undefined);
-    // A later request joins a running promotion only if it has the same options.
-    await until(async () => {
-      const withoutLoss = setup.startPromote();
-      await withoutLoss.exited();
-      return /PROMOTE_UNDER_WAY.* promote --accept-loss$/m.test(withoutLoss.stderr);
-    }, 'the promotion to be in progress');
-    const code = await program.kill('SIGINT');
-    expect({ code, status: reportOf(program, code) }).toMatchObject({
-      code: 3,
-      status: { step: 'refused', error: { code: 'PROMOTE_CALLED_OFF' } },
-    });
-    destination.members[0]?.start();
-    await destination.ready();
-    await source.etcdctl(['put', 'late', 'v']);
-    const late = ['get', 'late', '--print-value-only'];
-    await until(async () => (await destination.etcdctl(late)) === 'v\n', 'replication to resume');
-    expect((await syncer.status()).phase).toBe('replicating');
-  });
+  ])(
+    'a promotion that is cancelled while the destination %s does not run when it is back',
+    async (_, wasReached) => {
+      await using setup = await PromotePair.start(common);
+      const { source, destination, syncer } = setup.pair;
+      if (wasReached) {
+        syncer.start();
+        await syncer.caughtUp();
+      }
+      await destination.members[0]?.stop('SIGKILL');
+      if (!wasReached) syncer.start();
+      await syncer.until(status => status.source.leader !== '0');
+      const program = setup.startPromote(['--accept-loss']);
+      // Otherwise the request without --accept-loss could arrive first, and wait.
+      if (wasReached) await syncer.until(({ promotion }) => promotion !== undefined);
+      // A later request joins a running promotion only if it has the same options.
+      await until(async () => {
+        const withoutLoss = setup.startPromote();
+        await withoutLoss.exited();
+        return /PROMOTE_UNDER_WAY.* promote --accept-loss$/m.test(withoutLoss.stderr);
+      }, 'the promotion to be in progress');
+      const code = await program.kill('SIGINT');
+      expect({ code, status: reportOf(program, code) }).toMatchObject({
+        code: 3,
+        status: { step: 'refused', error: { code: 'PROMOTE_CALLED_OFF' } },
+      });
+      destination.members[0]?.start();
+      await destination.ready();
+      await source.etcdctl(['put', 'late', 'v']);
+      const late = ['get', 'late', '--print-value-only'];
+      await until(async () => (await destination.etcdctl(late)) === 'v\n', 'replication to resume');
+      expect((await syncer.status()).phase).toBe('replicating');
+    },
+  );
 
   test('is refused despite --accept-loss if the source comes back and receives writes before the destination does', async () => {
     await using setup = await PromotePair.start(common);

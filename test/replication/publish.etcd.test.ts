@@ -70,28 +70,31 @@ async function waitUntilHealthy(cluster: EtcdCluster, member: EtcdMember): Promi
 // These tests run concurrently because they mostly wait, for polls that are seconds apart and for
 // members to restart.
 describe.concurrent.each(few)('--publish-name (etcd $version)', source => {
-  test.each(RUNS_ALL_VERSIONS ? [1, 3] : [3])('publishes the name once in a source of %i', async sourceSize => {
-    await using pair = await Pair.start({
-      source,
-      destination: source,
-      sourceSize,
-      syncerArgs: ARGS,
-    });
-    expect((await learnerRow(pair)).slice(1, 3)).toEqual(['unstarted', '']);
-    pair.syncer.start();
-    await expectPublished(pair);
-    await pair.source.etcdctl(['endpoint', 'health', '--cluster']);
-    await restartAll(pair.source);
-    expect((await learnerRow(pair)).slice(1, 3)).toEqual(['started', NAME]);
+  test.each(RUNS_ALL_VERSIONS ? [1, 3] : [3])(
+    'publishes the name once in a source of %i',
+    async sourceSize => {
+      await using pair = await Pair.start({
+        source,
+        destination: source,
+        sourceSize,
+        syncerArgs: ARGS,
+      });
+      expect((await learnerRow(pair)).slice(1, 3)).toEqual(['unstarted', '']);
+      pair.syncer.start();
+      await expectPublished(pair);
+      await pair.source.etcdctl(['endpoint', 'health', '--cluster']);
+      await restartAll(pair.source);
+      expect((await learnerRow(pair)).slice(1, 3)).toEqual(['started', NAME]);
 
-    // The name is published once per learner, so a restart finds it already set.
-    await pair.syncer.kill('SIGTERM');
-    pair.syncer.output = '';
-    pair.syncer.start();
-    await expectPublished(pair);
-    expect(pair.syncer.output).not.toContain('proposed our name');
-    expect(await pair.settledDifferences()).toEqual([]);
-  });
+      // The name is published once per learner, so a restart finds it already set.
+      await pair.syncer.kill('SIGTERM');
+      pair.syncer.output = '';
+      pair.syncer.start();
+      await expectPublished(pair);
+      expect(pair.syncer.output).not.toContain('proposed our name');
+      expect(await pair.settledDifferences()).toEqual([]);
+    },
+  );
 
   // No check can rule out this race: the removal is already in the log when the proposal arrives.
   test("attributes that follow the learner's removal in the log crash no member", async () => {
@@ -144,52 +147,58 @@ describe.concurrent('in a source that is being upgraded', () => {
     return older === undefined || newer === undefined ? [] : [{ from, to, form, older, newer }];
   });
 
-  longTest.each(pairs)('from $from to $to, the name is published in the $form form', async ({ older, newer, form }) => {
-    await using pair = await Pair.start({
-      source: older,
-      destination: older,
-      sourceSize: 3,
-      syncerArgs: ARGS,
-    });
-    const [first] = pair.source.members;
-    if (first === undefined) throw new Error('no member');
-    await first.stop();
-    first.setProgram(newer.etcd);
-    first.start();
-    await waitUntilHealthy(pair.source, first);
-    pair.syncer.start();
-    await expectPublished(pair);
-    expect(pair.syncer.output).toContain(`"form":"${form}"`);
-    await restartAll(pair.source);
-    await restartAll(pair.source, newer.etcd);
-    await until(
-      async () => (await clusterVersion(first)) === `${newer.line}.0`,
-      'the upgrade to finish',
-    );
-    await restartAll(pair.source);
-    expect(await pair.settledDifferences()).toEqual([]);
-  });
+  longTest.each(pairs)(
+    'from $from to $to, the name is published in the $form form',
+    async ({ older, newer, form }) => {
+      await using pair = await Pair.start({
+        source: older,
+        destination: older,
+        sourceSize: 3,
+        syncerArgs: ARGS,
+      });
+      const [first] = pair.source.members;
+      if (first === undefined) throw new Error('no member');
+      await first.stop();
+      first.setProgram(newer.etcd);
+      first.start();
+      await waitUntilHealthy(pair.source, first);
+      pair.syncer.start();
+      await expectPublished(pair);
+      expect(pair.syncer.output).toContain(`"form":"${form}"`);
+      await restartAll(pair.source);
+      await restartAll(pair.source, newer.etcd);
+      await until(
+        async () => (await clusterVersion(first)) === `${newer.line}.0`,
+        'the upgrade to finish',
+      );
+      await restartAll(pair.source);
+      expect(await pair.settledDifferences()).toEqual([]);
+    },
+  );
 
-  longTest('publishing is refused while a member is down, and succeeds when it is back', async () => {
-    const source = newestOf('3.5') ?? releases[0];
-    if (source === undefined) throw new Error('no release');
-    await using pair = await Pair.start({
-      source,
-      destination: source,
-      sourceSize: 3,
-      syncerArgs: ARGS,
-    });
-    const stopped = pair.source.members.at(-1);
-    await stopped?.stop();
-    pair.syncer.start();
-    await pair.syncer.until(status => status.publish?.state === 'refused', 60_000);
-    const status = await pair.syncer.status();
-    expect(status.publish?.reason).toContain('does not answer');
-    expect(status.last_errors.map(({ code }) => code)).toContain('PUBLISH_REFUSED');
-    expect((await learnerRow(pair)).slice(1, 3)).toEqual(['unstarted', '']);
-    stopped?.start();
-    await expectPublished(pair);
-  });
+  longTest(
+    'publishing is refused while a member is down, and succeeds when it is back',
+    async () => {
+      const source = newestOf('3.5') ?? releases[0];
+      if (source === undefined) throw new Error('no release');
+      await using pair = await Pair.start({
+        source,
+        destination: source,
+        sourceSize: 3,
+        syncerArgs: ARGS,
+      });
+      const stopped = pair.source.members.at(-1);
+      await stopped?.stop();
+      pair.syncer.start();
+      await pair.syncer.until(status => status.publish?.state === 'refused', 60_000);
+      const status = await pair.syncer.status();
+      expect(status.publish?.reason).toContain('does not answer');
+      expect(status.last_errors.map(({ code }) => code)).toContain('PUBLISH_REFUSED');
+      expect((await learnerRow(pair)).slice(1, 3)).toEqual(['unstarted', '']);
+      stopped?.start();
+      await expectPublished(pair);
+    },
+  );
 });
 
 async function clusterVersion(member: EtcdMember): Promise<string> {

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import { differences, readContents } from '../kit/compare.ts';
+import { HaPair, isActive, isWarm } from '../kit/ha-pair.ts';
 import { Pair } from '../kit/pair.ts';
-import { isWarm, isActive, HaPair } from '../kit/replicas.ts';
 import { until } from '../kit/until.ts';
 import { MemberClient, refusalOf } from '../oracle/client.ts';
 

@@ -1,14 +1,14 @@
 import { describe, expect, test } from 'vitest';
 import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
+import { HaPair, isWarm } from '../kit/ha-pair.ts';
 import { longTest } from '../kit/long.ts';
 import { MAIN } from '../kit/main-file.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
-import { isWarm, HaPair } from '../kit/replicas.ts';
 import { runCommand } from '../kit/run-command.ts';
 import type { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
-import { recoveriesOf, backUp, type RecoveryCase, Supervisor } from './accidents.ts';
+import { backUp, type RecoveryCase, recoveriesOf, Supervisor } from './recoveries.ts';
 
 /**
  * Enough time for a busy machine to start several processes and to detect the loss of the source.
@@ -46,7 +46,11 @@ async function write(source: EtcdCluster, round: string): Promise<void> {
 async function expectEqual(haPair: HaPair): Promise<void> {
   const { source, destination } = haPair;
   const has = async (cluster: EtcdCluster) => await cluster.etcdctl(['get', 'changed']);
-  await until(async () => (await has(destination)) === (await has(source)), 'replication to resume', SETTLE_MS);
+  await until(
+    async () => (await has(destination)) === (await has(source)),
+    'replication to resume',
+    SETTLE_MS,
+  );
   expect(await haPair.settledDifferences(SETTLE_MS)).toEqual([]);
   await until(async () => (await command(haPair, 'check')).includes('Nothing differs'), 'check');
   expect(await destination.etcdctl(['role', 'list'])).toBe(await source.etcdctl(['role', 'list']));
@@ -71,7 +75,11 @@ async function loseSource(haPair: HaPair, { accident, isUnnoticed }: RecoveryCas
   // Restarts are refused too, however much the source has written since.
   const { length } = active.output;
   const again = /"code":"(SOURCE_HISTORY_DIVERGED|SOURCE_CLUSTER_MISMATCH)"/;
-  await until(() => again.test(active.output.slice(length)), 'the restart to be refused', SETTLE_MS);
+  await until(
+    () => again.test(active.output.slice(length)),
+    'the restart to be refused',
+    SETTLE_MS,
+  );
   expect(await destination.etcdctl(['get', '--prefix', 'leased/'])).toBe(before);
 }
 

@@ -6,8 +6,8 @@ import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
+import { isActive, isWarm } from '../kit/ha-pair.ts';
 import { Program } from '../kit/program.ts';
-import { isWarm, isActive } from '../kit/replicas.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
 

@@ -15,15 +15,15 @@ import { RUNS_ALL_VERSIONS } from '../kit/releases.ts';
 import { SmallDisk } from '../kit/small-disk.ts';
 import { until } from '../kit/until.ts';
 import { Folder } from '../storage/snapshot/file.ts';
-import { both, expectReported, expectStop, release, learnerIdAt } from './bad-input-helpers.ts';
+import { both, expectReported, expectStop, learnerIdAt, release } from './bad-input-helpers.ts';
 import {
+  countInLastRun,
   DeleteWatch,
   fillAndOutgrowLog,
   leaseIdOf,
   loseDataDir,
   outgrowLog,
   restartSource,
-  countInLastRun,
   shortLog,
 } from './snapshot-helpers.ts';
 
@@ -94,7 +94,11 @@ describe('faults during a snapshot', () => {
     await fillAndOutgrowLog(pair, release, 20_000);
     await using proxy = await FaultLink.start(pair.syncer.peerUrl);
     proxy.set({ cutsAfterBytes: 500_000 });
-    await pair.source.etcdctl(['member', 'remove', await learnerIdAt(pair.source, pair.syncer.peerUrl)]);
+    await pair.source.etcdctl([
+      'member',
+      'remove',
+      await learnerIdAt(pair.source, pair.syncer.peerUrl),
+    ]);
     await pair.source.addLearner(proxy.url);
     pair.syncer.start([`--initial-advertise-peer-urls=${proxy.url}`]);
     await until(async () => Promise.resolve(proxy.cuts >= 2), 'the transfer to be cut off twice');
@@ -225,7 +229,10 @@ describe('faults during a snapshot', () => {
       await fillAndOutgrowLog(pair, release, 20_000);
       pair.destination.members[0]?.signal('SIGSTOP');
       pair.syncer.start();
-      await until(async () => Promise.resolve(pair.syncer.output.includes(PENDING)), 'the snapshot to be received');
+      await until(
+        async () => Promise.resolve(pair.syncer.output.includes(PENDING)),
+        'the snapshot to be received',
+      );
       // Simulate another process filling the disk.
       disk.resize(2);
       pair.destination.members[0]?.signal('SIGCONT');

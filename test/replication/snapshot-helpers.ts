@@ -56,7 +56,11 @@ export async function fillAndOutgrowLog(
 /** Deletes the data directory, then removes the learner and adds it again. */
 export async function loseDataDir(pair: Pair): Promise<void> {
   rmSync(pair.syncer.dataDir, { recursive: true, force: true });
-  await pair.source.etcdctl(['member', 'remove', await learnerIdAt(pair.source, pair.syncer.peerUrl)]);
+  await pair.source.etcdctl([
+    'member',
+    'remove',
+    await learnerIdAt(pair.source, pair.syncer.peerUrl),
+  ]);
   await pair.addLearner();
 }
 

@@ -48,7 +48,10 @@ test('backs off after repeated snapshots, and needs only one more once the log g
   syncer.start();
   for (let round = 0; round < MAX_ROUNDS && !isPaused(); round += 1) {
     setLinks(SLOW);
-    await until(async () => isPaused() || (await isSending(source)), 'a snapshot transfer to start');
+    await until(
+      async () => isPaused() || (await isSending(source)),
+      'a snapshot transfer to start',
+    );
     // These entries follow the snapshot, and take longer to arrive than one check of the log.
     await fill({ endpoints, from: 0, to: 200 }, () => `${round} ${VALUE}`);
     await until(() => isPaused() || snapshotsReceived() > round, 'the snapshot to arrive');

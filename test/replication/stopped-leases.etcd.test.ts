@@ -3,8 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
+import { HaPair, isWarm } from '../kit/ha-pair.ts';
 import { Program } from '../kit/program.ts';
-import { isWarm, HaPair } from '../kit/replicas.ts';
 import { until } from '../kit/until.ts';
 
 const programs = await binariesFor('3.6');

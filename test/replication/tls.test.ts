@@ -152,7 +152,9 @@ describe('certificate files', () => {
     const files = await certs.issue(authority, 'a', { name: 'old', days: -1 });
     const lines: Logged[] = [];
     const reported: string[] = [];
-    const source = await TlsSource.open(files, logTo(lines), ({ message }) => reported.push(message));
+    const source = await TlsSource.open(files, logTo(lines), ({ message }) =>
+      reported.push(message),
+    );
     expect(lines).toMatchObject([{ code: 'TLS_EXPIRED', file: files.cert, subject: 'CN=old' }]);
     expect(reported).toEqual([expect.stringContaining(`${files.cert} (CN=old)`)]);
     source.close();

@@ -49,7 +49,10 @@ test.each(releases)(
     await waitForValue(destination, 'a', '3');
     const codes = async () => (await syncer.status()).last_errors.map(({ code }) => code);
     if (isRefused) {
-      await until(async () => (await codes()).includes('DEST_NOT_COMPACTED'), 'DEST_NOT_COMPACTED to be reported');
+      await until(
+        async () => (await codes()).includes('DEST_NOT_COMPACTED'),
+        'DEST_NOT_COMPACTED to be reported',
+      );
     }
 
     const flags = ['--dest-user=writer', '--auth=skip', '--bump-revision=50'];

@@ -93,7 +93,10 @@ async function failure(promise: Promise<unknown>): Promise<string> {
 async function certificates() {
   const folder = new CertificateFolder();
   onTestFinished(() => folder[Symbol.dispose]());
-  const [serverAuthority, clients] = [await Authority.create('own'), await Authority.create('clients')];
+  const [serverAuthority, clients] = [
+    await Authority.create('own'),
+    await Authority.create('clients'),
+  ];
   return {
     folder,
     clients,

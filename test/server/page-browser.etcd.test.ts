@@ -5,9 +5,9 @@ import { replyJson } from '../../src/base/http/reply.ts';
 import { createLogger } from '../../src/base/logger.ts';
 import { pageRoutes } from '../../src/server/http/page-routes.ts';
 import { HttpServer } from '../../src/server/http/server.ts';
+import { buildStatus, withConfiguration } from '../../src/server/status/build-status.ts';
 import type { HistoryResponse } from '../../src/server/status/history.ts';
 import type { Status } from '../../src/server/status/status.ts';
-import { buildStatus, withConfiguration } from '../../src/server/status/status-of.ts';
 import { VerdictTracker } from '../../src/server/status/verdict.ts';
 import { Browser, findChromium } from '../kit/browser.ts';
 import { Pair } from '../kit/pair.ts';
@@ -63,7 +63,9 @@ if (chromium === undefined) {
     await expect.poll(() => textOf(browser, 'verdict-text'), POLL_OPTIONS).toMatch(/No member/);
     expect(await textOf(browser, 'verdict-action')).toContain('promote --accept-loss --dry-run');
     await pair.syncer.kill('SIGKILL');
-    await expect.poll(() => textOf(browser, 'verdict-text'), POLL_OPTIONS).toMatch(/does not answer/);
+    await expect
+      .poll(() => textOf(browser, 'verdict-text'), POLL_OPTIONS)
+      .toMatch(/does not answer/);
     expect(await browser.evaluate('document.title')).toBe(
       '! etcd-syncer does not answer · etcd-syncer',
     );

@@ -111,12 +111,15 @@ describe('charts', () => {
     expect(scale.ticks(max, units)).toEqual(expected);
   });
 
-  test.each([1e-7, 0.02, 7, 99_999, 123_456_789, 1e17])('covers a maximum of %d with 2 to 6 ticks', max => {
-    const marks = scale.ticks(max, [1, 60, 3_600]);
-    expect(marks.at(-1)).toBeGreaterThanOrEqual(max);
-    expect(marks.length).toBeGreaterThanOrEqual(2);
-    expect(marks.length).toBeLessThanOrEqual(6);
-  });
+  test.each([1e-7, 0.02, 7, 99_999, 123_456_789, 1e17])(
+    'covers a maximum of %d with 2 to 6 ticks',
+    max => {
+      const marks = scale.ticks(max, [1, 60, 3_600]);
+      expect(marks.at(-1)).toBeGreaterThanOrEqual(max);
+      expect(marks.length).toBeGreaterThanOrEqual(2);
+      expect(marks.length).toBeLessThanOrEqual(6);
+    },
+  );
 
   test('widens the time window as the history grows', () => {
     const spans = [0, 299, 301, 1_700, 3_599, 3_601].map(each => scale.windowFor(each).span);

@@ -38,10 +38,13 @@ describe('the peer allowlist', () => {
     [[], ['127.0.0.2'], false],
     // The common name does not count as a hostname.
     [[], ['member'], false],
-  ])('with the common names %j and the hostnames %j, allows the certificate: %s', (commonNames, hostnames, expected) => {
-    const certificate = new X509Certificate(member.cert);
-    expect(isAllowedPeer({ commonNames, hostnames }, certificate)).toBe(expected);
-  });
+  ])(
+    'with the common names %j and the hostnames %j, allows the certificate: %s',
+    (commonNames, hostnames, expected) => {
+      const certificate = new X509Certificate(member.cert);
+      expect(isAllowedPeer({ commonNames, hostnames }, certificate)).toBe(expected);
+    },
+  );
 
   test('allows a peer without a certificate only when it is empty', () => {
     expect(isAllowedPeer(ALL_PEERS, undefined)).toBe(true);
@@ -61,13 +64,19 @@ describe('the peer port', () => {
 
   beforeAll(async () => {
     const serverFiles = await folder.issue(authority, 'own', { name: 'seat' });
-    tls = await TlsSource.open({ ca: folder.write('ca.crt', authority.pem), ...serverFiles }, logger);
+    tls = await TlsSource.open(
+      { ca: folder.write('ca.crt', authority.pem), ...serverFiles },
+      logger,
+    );
     const connections = new Connections(10);
     const allowed = { commonNames: ['member'], hostnames: [] };
-    server = new PeerServer({ tls, logger, connections, allowed, onUntrustedPeer }, (_, response) => {
-      handled();
-      response.end();
-    });
+    server = new PeerServer(
+      { tls, logger, connections, allowed, onUntrustedPeer },
+      (_, response) => {
+        handled();
+        response.end();
+      },
+    );
     url = `https://127.0.0.1:${await freePort()}`;
     await server.listen([url]);
   });

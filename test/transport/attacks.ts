@@ -105,7 +105,12 @@ function requestHead(attacker: FakePeer, path: string, method: string, extra: st
 }
 
 function snapshot(target: AttackTarget, database: Uint8Array, term = target.term): Buffer {
-  const front = snapshotMessage({ from: target.from, to: target.learnerId, term, index: target.index + 1_000 });
+  const front = snapshotMessage({
+    from: target.from,
+    to: target.learnerId,
+    term,
+    index: target.index + 1_000,
+  });
   return Buffer.concat([u64(front.length), front, database]);
 }
 
@@ -143,12 +148,20 @@ export const ATTACKS: Record<string, Attack> = {
       () => requestHead(attacker, '/raft', 'POST', 'Content-Length: 99999999999999999999'),
       0,
     );
-    await post(attacker, encodeMessage(forged(target, { type: MessageType.App, index: 2 ** 53 - 1 })));
+    await post(
+      attacker,
+      encodeMessage(forged(target, { type: MessageType.App, index: 2 ** 53 - 1 })),
+    );
   },
   'truncated bodies and frames': async (attacker, target) => {
     const whole = encodeMessage(forged(target, { type: MessageType.Heartbeat }));
     for (let end = 0; end < whole.length; end += 1) await post(attacker, whole.subarray(0, end));
-    await openMany(attacker, 20, () => `${requestHead(attacker, '/raft', 'POST', 'Content-Length: 100')}x`, 0);
+    await openMany(
+      attacker,
+      20,
+      () => `${requestHead(attacker, '/raft', 'POST', 'Content-Length: 100')}x`,
+      0,
+    );
     await openMany(
       attacker,
       20,
@@ -203,14 +216,29 @@ export const ATTACKS: Record<string, Attack> = {
     await post(attacker, snapshot(target, Buffer.alloc(0)), SNAPSHOT, '/raft/snapshot');
     const plausible = plausibleDatabase();
     await post(attacker, snapshot(target, plausible, HUGE_TERM), SNAPSHOT, '/raft/snapshot');
-    await post(attacker, snapshot(target, plausible.subarray(0, 5_000)), SNAPSHOT, '/raft/snapshot');
+    await post(
+      attacker,
+      snapshot(target, plausible.subarray(0, 5_000)),
+      SNAPSHOT,
+      '/raft/snapshot',
+    );
   },
   'a thousand idle connections': attacker => openMany(attacker, 1_000, () => '', 2_000),
   'slow senders': async attacker => {
     const chunked = 'Transfer-Encoding: chunked';
     await openMany(attacker, 100, () => 'GET /version HTTP/1.1\r\nX-', 1_000);
-    await openMany(attacker, 300, () => requestHead(attacker, '/raft', 'POST', 'Content-Length: 1000'), 1_500);
-    await openMany(attacker, 300, () => `${requestHead(attacker, '/raft/snapshot', 'POST', chunked)}1\r\n`, 1_500);
+    await openMany(
+      attacker,
+      300,
+      () => requestHead(attacker, '/raft', 'POST', 'Content-Length: 1000'),
+      1_500,
+    );
+    await openMany(
+      attacker,
+      300,
+      () => `${requestHead(attacker, '/raft/snapshot', 'POST', chunked)}1\r\n`,
+      1_500,
+    );
   },
   'streams dialed again and again': async attacker => {
     for (let i = 0; i < 30; i += 1) {

@@ -255,7 +255,10 @@ describe('a learner with a fake leader', () => {
     await until(() => acks().includes(3), 'three entries to be acknowledged');
     leader.messages.length = 0;
     leader.sendAppend({ ...append(1, 2), entries: entries(2, 2, TERM - 1), logTerm: 1 });
-    await until(() => follower.events.some(({ kind }) => kind === 'diverged'), 'the divergence to be reported');
+    await until(
+      () => follower.events.some(({ kind }) => kind === 'diverged'),
+      'the divergence to be reported',
+    );
     await heartbeatAnswered();
     expect(leader.messages.map(({ name }) => name)).toEqual(['MsgHeartbeatResp']);
     expect(follower.log.termAt(2)).toBe(TERM);

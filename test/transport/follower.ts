@@ -8,7 +8,7 @@ import { type TlsFiles, TlsSource } from '../../src/base/tls/tls.ts';
 import type { Message } from '../../src/etcd/wire/types.ts';
 import { Learner } from '../../src/raft/learner.ts';
 import type { RaftEvent } from '../../src/raft/types.ts';
-import { PeerTracker } from '../../src/sources/raft/membership.ts';
+import { PeerTracker } from '../../src/sources/raft/peer-tracker.ts';
 import { RaftNode } from '../../src/sources/raft/raft-node.ts';
 import { SegmentedLog } from '../../src/storage/log/segmented-log.ts';
 import { discover } from '../../src/transport/discovery.ts';

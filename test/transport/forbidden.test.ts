@@ -7,7 +7,12 @@ import { allForbidden, type ClusterFacts, FORBIDDEN } from './forbidden.ts';
 import type { Sent } from './wiretap.ts';
 
 const LEARNER = 5n;
-const FACTS: ClusterFacts = { learnerId: LEARNER, version: '3.5.30', lastIndex: 10, isPromoted: false };
+const FACTS: ClusterFacts = {
+  learnerId: LEARNER,
+  version: '3.5.30',
+  lastIndex: 10,
+  isPromoted: false,
+};
 const NOTHING: Sent = {
   answers: [],
   requests: [],

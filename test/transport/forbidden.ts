@@ -46,8 +46,14 @@ export const FORBIDDEN = {
   /** rafthttp/util.go serverVersion: semver.Must panics. */
   versionHeader: ({ answers, requests }: Sent, { version }: ClusterFacts) =>
     [
-      ...answers.map(({ path, answer }) => ({ path, reported: header(answer, 'x-server-version') })),
-      ...requests.map(({ path, request }) => ({ path, reported: header(request, 'x-server-version') })),
+      ...answers.map(({ path, answer }) => ({
+        path,
+        reported: header(answer, 'x-server-version'),
+      })),
+      ...requests.map(({ path, request }) => ({
+        path,
+        reported: header(request, 'x-server-version'),
+      })),
     ]
       .filter(({ reported }) => reported !== undefined && reported !== version)
       .map(({ path, reported }) => `X-Server-Version ${reported} with ${path}`),

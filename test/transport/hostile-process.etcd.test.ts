@@ -71,14 +71,17 @@ describe('the process under attack', () => {
    * Without mutual TLS, such a snapshot is indistinguishable from the leader's, so etcd-syncer may
    * stop or need a resync. The source must be unaffected.
    */
-  test.each(strict)('a forged snapshot does not affect the source (etcd $version)', async source => {
-    await using pair = await Pair.start({ source, destination: current });
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-    const before = await stateOf(pair);
-    await attack(pair, 'liar', [forgedSnapshot]);
-    await expectUnharmed(pair, before);
-    expect(pair.syncer.output).toContain('received a snapshot');
-    expect(pair.syncer.output).toMatch(/"code":"[A-Z_]*SNAPSHOT/);
-  });
+  test.each(strict)(
+    'a forged snapshot does not affect the source (etcd $version)',
+    async source => {
+      await using pair = await Pair.start({ source, destination: current });
+      pair.syncer.start();
+      await pair.syncer.caughtUp();
+      const before = await stateOf(pair);
+      await attack(pair, 'liar', [forgedSnapshot]);
+      await expectUnharmed(pair, before);
+      expect(pair.syncer.output).toContain('received a snapshot');
+      expect(pair.syncer.output).toMatch(/"code":"[A-Z_]*SNAPSHOT/);
+    },
+  );
 });

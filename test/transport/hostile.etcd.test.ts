@@ -70,11 +70,14 @@ describe.each(releases)('a learner under attack (etcd $version)', programs => {
     attacker.learner = { id: follower.memberId, url: tap.listenUrl };
     const { term, index } = before;
     let isDone = false;
-    const attacking = attack(attacker, { learnerId: follower.memberId, from: id, term, index }).finally(
-      () => {
-        isDone = true;
-      },
-    );
+    const attacking = attack(attacker, {
+      learnerId: follower.memberId,
+      from: id,
+      term,
+      index,
+    }).finally(() => {
+      isDone = true;
+    });
     while (!isDone) await putArrives();
     await attacking;
     await putArrives();

@@ -13,7 +13,7 @@ import { FaultLink } from '../kit/fault-link.ts';
 import { freePort } from '../kit/ports.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import { until } from '../kit/until.ts';
-import { addLearnerWithRetry, Follower, peersOf, joinAsLearner } from './follower.ts';
+import { addLearnerWithRetry, Follower, joinAsLearner, peersOf } from './follower.ts';
 
 const run = promisify(execFile);
 const releases = await availableReleases();
@@ -136,7 +136,10 @@ describe(`membership changes and other peers (${current.version})`, () => {
       listenUrl: `http://127.0.0.1:${await freePort()}`,
       advertiseUrl: await advertised(cluster, first.memberId),
     });
-    await until(() => first.stolen > 0 && second.stolen > 0, 'both processes to detect the conflict');
+    await until(
+      () => first.stolen > 0 && second.stolen > 0,
+      'both processes to detect the conflict',
+    );
     expect(cluster.members[0]?.isRunning).toBe(true);
   });
 

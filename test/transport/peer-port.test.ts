@@ -107,7 +107,9 @@ function sendRequest(
 describe('the peer port', () => {
   test("relays the members' /version response verbatim", async () => {
     expect((await sendRequest('GET', '/version')).body).toBe(VERSION);
-    expect(JSON.parse((await sendRequest('GET', '/raft/probing')).body)).toMatchObject({ OK: true });
+    expect(JSON.parse((await sendRequest('GET', '/raft/probing')).body)).toMatchObject({
+      OK: true,
+    });
   });
 
   test('serves no member list, because a joining member would trust a stale one', async () => {
@@ -149,13 +151,16 @@ describe('the peer port', () => {
     expect((await sendRequest('POST', '/raft', CLUSTER, body)).status).toBe(204);
   });
 
-  test.each(['/raft', '/raft/snapshot'])('refuses a POST to %s from another cluster', async path => {
-    for (const foreign of [{ 'X-Etcd-Cluster-ID': 'def' }, {}]) {
-      const headers = { ...foreign, 'X-Server-From': '1' };
-      expect((await sendRequest('POST', path, headers, Uint8Array.of(0))).status).toBe(412);
-    }
-    expect((await sendRequest('PUT', path, CLUSTER)).status).toBe(405);
-  });
+  test.each(['/raft', '/raft/snapshot'])(
+    'refuses a POST to %s from another cluster',
+    async path => {
+      for (const foreign of [{ 'X-Etcd-Cluster-ID': 'def' }, {}]) {
+        const headers = { ...foreign, 'X-Server-From': '1' };
+        expect((await sendRequest('POST', path, headers, Uint8Array.of(0))).status).toBe(412);
+      }
+      expect((await sendRequest('PUT', path, CLUSTER)).status).toBe(405);
+    },
+  );
 
   test('refuses an oversized message and keeps serving', async () => {
     const tooLong = new Uint8Array(65 * 1024 * 1024);
@@ -226,7 +231,12 @@ describe('the peer port', () => {
         fc.uint8Array({ maxLength: 100 }),
         async (method, requestPath, requestHeaders, body) => {
           const sent = method === 'GET' || method === 'HEAD' ? undefined : body;
-          const { status } = await sendRequest(method, requestPath.startsWith('/') ? requestPath : '/', requestHeaders, sent);
+          const { status } = await sendRequest(
+            method,
+            requestPath.startsWith('/') ? requestPath : '/',
+            requestHeaders,
+            sent,
+          );
           expect([403, 410]).not.toContain(status);
         },
       ),

@@ -3,8 +3,8 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { tmpdir } from 'node:os';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { createLogger } from '../../src/base/logger.ts';
-import { TermVerifier } from '../../src/transport/heard-terms.ts';
 import { SnapshotRoute, type SnapshotRouteOptions } from '../../src/transport/snapshot-route.ts';
+import { TermVerifier } from '../../src/transport/term-verifier.ts';
 import { requestOf } from './request-of.ts';
 
 const BUSY_MS = 5_000;

@@ -137,17 +137,26 @@ describe.each(releases)('a learner in a three-member source (etcd $version)', pr
   const rules: [string, keyof typeof FORBIDDEN][] = [
     ['never responds 410 to a stream GET (the voter would shut down)', 'gone'],
     ['never responds 403 to a POST (the voter would shut down)', 'forbidden'],
-    ["sends only the source's own N.N.N as X-Server-Version (the voter would panic)", 'versionHeader'],
+    [
+      "sends only the source's own N.N.N as X-Server-Version (the voter would panic)",
+      'versionHeader',
+    ],
     ['sends only 0x00 on a served msgapp stream (the voter would panic)', 'msgapp'],
     ['sends no MsgProp without entries (the leader would panic)', 'proposals'],
     ['sends no MsgProp with an invalid request (permanent damage)', 'proposals'],
     ['sends no MsgProp without an ID (permanent damage)', 'proposals'],
-    ['proposes no member attributes, and so none for an unknown ID (permanent damage)', 'proposals'],
+    [
+      'proposes no member attributes, and so none for an unknown ID (permanent damage)',
+      'proposals',
+    ],
     [
       `proposes no ClusterMemberAttrSet (${line === '3.4' ? 'permanent damage' : 'harmless in this version'})`,
       'proposals',
     ],
-    [`proposes no v2 PUT (${line === '3.7' ? 'permanent damage' : 'harmless in this version'})`, 'proposals'],
+    [
+      `proposes no v2 PUT (${line === '3.7' ? 'permanent damage' : 'harmless in this version'})`,
+      'proposals',
+    ],
     [
       `acknowledges nothing past the last index (${isOld ? 'the learner would miss entries' : 'the leader would panic'})`,
       'acknowledgements',

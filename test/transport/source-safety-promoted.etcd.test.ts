@@ -91,24 +91,27 @@ function varint(value: bigint): number[] {
 }
 
 describe.each(releases)('a learner that is promoted to a voter (etcd $version)', programs => {
-  test.each([1, 3])('proposes its own removal and nothing else when the source has %i member(s)', async size => {
-    await using recorded = await RecordedLearner.start(programs, size);
-    const { source, syncer, tap } = recorded;
-    syncer.start();
-    await syncer.caughtUp();
-    const before = await statesOf(source);
-    await recorded.promote();
-    expect(await syncer.exited()).toBe(3);
-    expect(syncer.output).toContain('SEAT_PROMOTED');
-    await source.etcdctl(['put', 'after', 'promotion']);
-    expect(await source.etcdctl(['member', 'list'])).not.toContain(tap.url);
-    const after = await statesOf(source);
-    expect(after.map(({ term, leader }) => ({ term, leader }))).toEqual(
-      before.map(({ term, leader }) => ({ term, leader })),
-    );
-    expect(source.members.every(member => member.isRunning)).toBe(true);
-    await recorded.expectOnlySelfRemoval(programs.version);
-  });
+  test.each([1, 3])(
+    'proposes its own removal and nothing else when the source has %i member(s)',
+    async size => {
+      await using recorded = await RecordedLearner.start(programs, size);
+      const { source, syncer, tap } = recorded;
+      syncer.start();
+      await syncer.caughtUp();
+      const before = await statesOf(source);
+      await recorded.promote();
+      expect(await syncer.exited()).toBe(3);
+      expect(syncer.output).toContain('SEAT_PROMOTED');
+      await source.etcdctl(['put', 'after', 'promotion']);
+      expect(await source.etcdctl(['member', 'list'])).not.toContain(tap.url);
+      const after = await statesOf(source);
+      expect(after.map(({ term, leader }) => ({ term, leader }))).toEqual(
+        before.map(({ term, leader }) => ({ term, leader })),
+      );
+      expect(source.members.every(member => member.isRunning)).toBe(true);
+      await recorded.expectOnlySelfRemoval(programs.version);
+    },
+  );
 
   // The quorum is now two of two, so without this vote the source would never elect a leader.
   test('votes and then leaves if a single-member source promoted it while it was down', async () => {

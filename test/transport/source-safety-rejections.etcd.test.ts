@@ -28,7 +28,11 @@ describe.each(releases)('rejections (etcd $version)', programs => {
     });
   }
 
-  async function expectUnharmed(cluster: EtcdCluster, tap: Wiretap, learnerId: bigint): Promise<void> {
+  async function expectUnharmed(
+    cluster: EtcdCluster,
+    tap: Wiretap,
+    learnerId: bigint,
+  ): Promise<void> {
     await cluster.etcdctl(['put', 'unharmed', 'v']);
     const [state] = await statesOf(cluster);
     expect(state?.leader).toBe(state?.id);
@@ -48,7 +52,10 @@ describe.each(releases)('rejections (etcd $version)', programs => {
     {
       await using first = await startFollower(cluster, tap);
       for (let i = 0; i < 20; i += 1) await cluster.etcdctl(['put', `before/${i}`, 'v']);
-      await until(async () => (await first.count('before/19')) > 0, 'the first log to receive all entries');
+      await until(
+        async () => (await first.count('before/19')) > 0,
+        'the first log to receive all entries',
+      );
     }
     const before = await statesOf(cluster);
     // The same member with an empty log.
@@ -102,7 +109,9 @@ describe.each(releases)('rejections (etcd $version)', programs => {
     await until(async () => (await follower.count('last')) > 0, 'all entries to arrive');
     expect(await follower.count('large/')).toBe(BURST_SIZE);
     // If the learner rejected out-of-order appends, 3.7 would send the burst more than 30 times.
-    expect(stats.receivedBytes - earlier.bytes).toBeLessThan(MAX_AMPLIFICATION * BURST_SIZE * VALUE_BYTES);
+    expect(stats.receivedBytes - earlier.bytes).toBeLessThan(
+      MAX_AMPLIFICATION * BURST_SIZE * VALUE_BYTES,
+    );
     expect(rejections(tap, follower.memberId) - earlier.count).toBeLessThan(BURST_SIZE / 10);
     await expectUnharmed(cluster, tap, follower.memberId);
   });

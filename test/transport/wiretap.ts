@@ -26,7 +26,11 @@ export class Wiretap {
   /** The URL that the learner must listen on. The source knows it by `url`. */
   readonly listenUrl: string;
 
-  private constructor(listenUrl: string, learnerProxy: FaultLink, memberProxies: readonly FaultLink[]) {
+  private constructor(
+    listenUrl: string,
+    learnerProxy: FaultLink,
+    memberProxies: readonly FaultLink[],
+  ) {
     this.listenUrl = listenUrl;
     this.#learnerProxy = learnerProxy;
     this.#memberProxies = memberProxies;
@@ -102,7 +106,8 @@ export class Wiretap {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const proxy of [this.#learnerProxy, ...this.#memberProxies]) await proxy[Symbol.asyncDispose]();
+    for (const proxy of [this.#learnerProxy, ...this.#memberProxies])
+      await proxy[Symbol.asyncDispose]();
   }
 }
 

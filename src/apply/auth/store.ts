@@ -132,7 +132,11 @@ function userGrantRole(name: ByteString, role: ByteString, auth: AuthState): Cha
   if (role !== ROOT && !auth.roles.has(role)) throw new Refusal('role name not found');
   if (user.roles.includes(role)) return [];
   const roles = [...user.roles, role].sort((a, b) => (a < b ? -1 : 1));
-  return toChanges(withUser(auth, { ...user, roles }), { kind: 'user-grant-role', user: name, role });
+  return toChanges(withUser(auth, { ...user, roles }), {
+    kind: 'user-grant-role',
+    user: name,
+    role,
+  });
 }
 
 function userRevokeRole(name: ByteString, role: ByteString, auth: AuthState): Change[] {

@@ -1,6 +1,6 @@
 import { CONFIGURATIONS, type Configuration, flagsOf } from '../model/configuration.ts';
 import { CONNECTION_ERRORS } from './codes/connection.ts';
-import type { ErrorDescription, ErrorSubject, ErrorSection } from './codes/description.ts';
+import type { ErrorDescription, ErrorSection, ErrorSubject } from './codes/description.ts';
 import { DESTINATION_ERRORS } from './codes/destination.ts';
 import { LEARNER_ERRORS } from './codes/learner.ts';
 import { LOCAL_ERRORS } from './codes/local.ts';

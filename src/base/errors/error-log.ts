@@ -30,7 +30,9 @@ export class ErrorLog {
   record(error: SyncerError): SyncerError {
     const { code, message } = error;
     this.#metrics.add('etcd_syncer_errors_total', 1, { code });
-    const existingIndex = this.#recent.findIndex(entry => entry.code === code && entry.message === message);
+    const existingIndex = this.#recent.findIndex(
+      entry => entry.code === code && entry.message === message,
+    );
     if (existingIndex >= 0) this.#recent.splice(existingIndex, 1);
     this.#recent.push({ at: new Date().toISOString(), code, message });
     if (this.#recent.length > MAX_RECENT) this.#recent.shift();

@@ -1,6 +1,5 @@
 import type { ErrorCode } from './error-codes.ts';
 
-
 /**
  * The type of every error that an operator can see. The catalogue in error-codes.ts explains each
  * code.

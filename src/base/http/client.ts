@@ -81,7 +81,11 @@ function send(url: string, options: CallOptions): Promise<IncomingMessage> {
   });
 }
 
-async function readError(url: string, path: string, response: IncomingMessage): Promise<SyncerError> {
+async function readError(
+  url: string,
+  path: string,
+  response: IncomingMessage,
+): Promise<SyncerError> {
   const status = `${response.statusCode} ${response.statusMessage}`;
   try {
     const { code, message } = JSON.parse(await readText(response)) as Record<string, unknown>;
@@ -97,7 +101,8 @@ async function readText(response: IncomingMessage): Promise<string> {
   let length = 0;
   for await (const chunk of response as AsyncIterable<Buffer>) {
     length += chunk.length;
-    if (length > MAX_RESPONSE_BYTES) throw new Error(`the response is larger than ${MAX_RESPONSE_BYTES} bytes`);
+    if (length > MAX_RESPONSE_BYTES)
+      throw new Error(`the response is larger than ${MAX_RESPONSE_BYTES} bytes`);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks).toString('utf8');

@@ -13,7 +13,11 @@ type AttachmentReader = Pick<StateReader, 'isAttached'>;
  * Returns the lease that the lessor's map attaches a live key to, or 0n if there is none (etcd mvcc
  * put: GetLease).
  */
-export function attachedLease(state: AttachmentReader, key: ByteString, record: KeyHead | undefined): bigint {
+export function attachedLease(
+  state: AttachmentReader,
+  key: ByteString,
+  record: KeyHead | undefined,
+): bigint {
   if (record === undefined || record.lease === 0n) return 0n;
   return state.isAttached(record.lease, key) ? record.lease : 0n;
 }

@@ -83,7 +83,8 @@ export class WriteTxn {
     const bound = previousLease === undefined ? {} : { previousLease };
     this.#changes.push({ kind: 'delete-keys', keys, ...bound });
     this.#bulkDeletes.push(keys);
-    for (const key of this.#written.keys()) if (includesSorted(keys, key)) this.#written.delete(key);
+    for (const key of this.#written.keys())
+      if (includesSorted(keys, key)) this.#written.delete(key);
   }
 
   #delete(key: ByteString): void {

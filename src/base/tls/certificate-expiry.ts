@@ -22,7 +22,9 @@ export interface CertificateExpiry {
  * Returns one expiry per certificate or CA file, even if several connections use the file. Throws
  * TLS_FILES.
  */
-export async function readFileExpiries(files: readonly TlsFiles[]): Promise<readonly CertificateExpiry[]> {
+export async function readFileExpiries(
+  files: readonly TlsFiles[],
+): Promise<readonly CertificateExpiry[]> {
   const cas = new Set(files.flatMap(({ ca }) => ca ?? []));
   const certs = new Set(files.flatMap(({ cert }) => cert ?? []));
   return await Promise.all(
@@ -55,7 +57,10 @@ export function expiresSoon({ expiresAtMs }: CertificateExpiry, nowMs: number): 
 }
 
 /** "the certificate in /tls/peer.crt (CN=etcd-syncer) expires in 6 days, on 2027-01-09" */
-export function describeExpiry({ location, isLocal, subject, expiresAtMs }: CertificateExpiry, nowMs: number): string {
+export function describeExpiry(
+  { location, isLocal, subject, expiresAtMs }: CertificateExpiry,
+  nowMs: number,
+): string {
   const label = isLocal
     ? `the certificate in ${location} (${subject}) `
     : `the certificate of ${location} (${subject}) `;
@@ -69,7 +74,11 @@ function sortByExpiry(certificates: readonly X509Certificate[]): X509Certificate
   return certificates.toSorted((a, b) => Date.parse(a.validTo) - Date.parse(b.validTo));
 }
 
-function expiryOf(certificate: X509Certificate, location: string, isLocal: boolean): CertificateExpiry {
+function expiryOf(
+  certificate: X509Certificate,
+  location: string,
+  isLocal: boolean,
+): CertificateExpiry {
   const expiresAtMs = Date.parse(certificate.validTo);
   return { location, isLocal, subject: subjectOf(certificate), expiresAtMs };
 }

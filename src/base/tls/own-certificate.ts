@@ -46,7 +46,10 @@ export function serverCertificateProblem(
  * client/pkg/transport/listener_tls.go). A certificate that lists any addresses or hosts must list
  * this address, or a host that resolves to it.
  */
-export async function isValidForClientAddress(certificate: X509Certificate, address: string): Promise<boolean> {
+export async function isValidForClientAddress(
+  certificate: X509Certificate,
+  address: string,
+): Promise<boolean> {
   const { hosts, addresses } = parseAltNames(certificate.subjectAltName);
   if (hosts.length === 0 && addresses.length === 0) return true;
   if (isValidForHost(certificate.subjectAltName, address)) return true;

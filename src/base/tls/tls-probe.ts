@@ -3,7 +3,7 @@ import { request } from 'node:http';
 import { isIP } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
 import { errorText, SyncerError, systemCode } from '../errors/errors.ts';
-import { isValidForClientAddress, describeUsageRestriction } from './own-certificate.ts';
+import { describeUsageRestriction, isValidForClientAddress } from './own-certificate.ts';
 import {
   certificatesOf,
   issuerOf,
@@ -100,7 +100,12 @@ export async function probeTls(
     });
   }
   if (!ALERT.test(result.error)) return undefined;
-  return await rejectionError(target, `${url} rejected the TLS handshake (${alertOf(result.error)})`, files, material);
+  return await rejectionError(
+    target,
+    `${url} rejected the TLS handshake (${alertOf(result.error)})`,
+    files,
+    material,
+  );
 }
 
 /**
@@ -115,15 +120,20 @@ async function rejectionError(
   from?: string,
 ): Promise<SyncerError> {
   const own = ownCertificate(files, material);
-  const lacksAddress = own !== undefined && from !== undefined && !(await isValidForClientAddress(own, from));
+  const lacksAddress =
+    own !== undefined && from !== undefined && !(await isValidForClientAddress(own, from));
   const names = own?.subjectAltName;
   const reason = lacksAddress
     ? `, which is for ${names} and does not name ${from}, the address that etcd-syncer connects from`
     : '';
-  return new SyncerError('TLS_REFUSED', `${text}: ${describeOwnCertificate(files, material)}${reason}`, {
-    url,
-    ...(own === undefined ? {} : { file: files.cert, own: subjectOf(own) }),
-  });
+  return new SyncerError(
+    'TLS_REFUSED',
+    `${text}: ${describeOwnCertificate(files, material)}${reason}`,
+    {
+      url,
+      ...(own === undefined ? {} : { file: files.cert, own: subjectOf(own) }),
+    },
+  );
 }
 
 interface HandshakeResult {

@@ -2,8 +2,13 @@ import { stat } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { errorText, SyncerError, toSyncerError } from '../errors/errors.ts';
 import type { Logger } from '../logger.ts';
-import { findExpiredCertificates, loadTlsFiles, type TlsFiles, type TlsMaterial } from './tls-files.ts';
-import { probeTls, describeOwnCertificate, targetOf } from './tls-probe.ts';
+import {
+  findExpiredCertificates,
+  loadTlsFiles,
+  type TlsFiles,
+  type TlsMaterial,
+} from './tls-files.ts';
+import { describeOwnCertificate, probeTls, targetOf } from './tls-probe.ts';
 
 export type { TlsFiles, TlsMaterial } from './tls-files.ts';
 
@@ -53,7 +58,11 @@ export class TlsSource {
   }
 
   /** Loads the files, and polls them for changes until `close`. Throws TLS_FILES. */
-  static async open(files: TlsFiles, logger: Logger, onError?: TlsErrorHandler): Promise<TlsSource> {
+  static async open(
+    files: TlsFiles,
+    logger: Logger,
+    onError?: TlsErrorHandler,
+  ): Promise<TlsSource> {
     const stamp = await stampOf(files);
     const source = new TlsSource(files, logger, onError, await loadWithRetry(files), stamp);
     source.#reportExpired();
@@ -96,7 +105,10 @@ export class TlsSource {
       this.#onError?.(error);
       if (error.message === this.#lastLoggedError) return;
       this.#lastLoggedError = error.message;
-      this.#logger.error({ code: error.code, error }, 'the new certificate files cannot be used, keeping the previous ones');
+      this.#logger.error(
+        { code: error.code, error },
+        'the new certificate files cannot be used, keeping the previous ones',
+      );
     }
   }
 
@@ -111,7 +123,8 @@ export class TlsSource {
     const { host } = new URL(url);
     const nowMs = performance.now();
     const cached = this.#probed.get(host);
-    if (cached !== undefined && nowMs - cached.atMs < PROBE_INTERVAL_MS) return await cached.finding;
+    if (cached !== undefined && nowMs - cached.atMs < PROBE_INTERVAL_MS)
+      return await cached.finding;
     if (this.#probed.size >= MAX_PROBED) this.#probed.clear();
     const finding = probeTls(targetOf(url), this.#files, this.#material);
     this.#probed.set(host, { atMs: nowMs, finding });

@@ -1,5 +1,5 @@
 import { APPLIES } from '../../base/model/configuration.ts';
-import { file, COMMANDS_USING, type OptionTable, secretFile, type ValuesOf } from '../option.ts';
+import { COMMANDS_USING, file, type OptionTable, secretFile, type ValuesOf } from '../option.ts';
 import { count, endpoint, flag, list, size, text, word } from '../values.ts';
 
 /** Options for the cluster that is written to. */

@@ -1,5 +1,5 @@
 import { APPLIES } from '../../base/model/configuration.ts';
-import { file, COMMANDS_USING, type OptionTable, secretFile, type ValuesOf } from '../option.ts';
+import { COMMANDS_USING, file, type OptionTable, secretFile, type ValuesOf } from '../option.ts';
 import { listenAddress, url } from '../values.ts';
 
 /** Options for the HTTP port of a running process, and for the commands that connect to it. */

@@ -1,5 +1,5 @@
 import { APPLIES } from '../../base/model/configuration.ts';
-import { file, COMMANDS_USING, type OptionTable, secretFile, type ValuesOf } from '../option.ts';
+import { COMMANDS_USING, file, type OptionTable, secretFile, type ValuesOf } from '../option.ts';
 import { dialedPeerUrl, flag, list, peerUrl, text } from '../values.ts';
 
 /** Options for etcd-syncer's learner in the source: its peer port, certificates and name. */
@@ -21,7 +21,9 @@ export const LEARNER_OPTIONS = {
     appliesTo: APPLIES.learner,
   },
   peerTrustedCaFile: {
-    ...file('CA bundle that verifies peers on inbound and outbound connections; if set, members must present a certificate'),
+    ...file(
+      'CA bundle that verifies peers on inbound and outbound connections; if set, members must present a certificate',
+    ),
     commands: COMMANDS_USING.peerTls,
     appliesTo: APPLIES.learner,
   },

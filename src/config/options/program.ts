@@ -1,6 +1,6 @@
 import { APPLIES } from '../../base/model/configuration.ts';
 import { DataDir } from '../../storage/data-dir/data-dir.ts';
-import { file, COMMANDS_USING, type OptionTable, type ValuesOf } from '../option.ts';
+import { COMMANDS_USING, file, type OptionTable, type ValuesOf } from '../option.ts';
 import { flag, logLevel, logSize, path, word } from '../values.ts';
 
 /** Options for the process itself: its data directory, configuration file and logging. */

@@ -1,5 +1,5 @@
 import { APPLIES } from '../../base/model/configuration.ts';
-import { file, COMMANDS_USING, type OptionTable, secretFile, type ValuesOf } from '../option.ts';
+import { COMMANDS_USING, file, type OptionTable, secretFile, type ValuesOf } from '../option.ts';
 import { flag, list, peerUrl, word } from '../values.ts';
 
 const NOT_FORWARDED =
@@ -11,7 +11,7 @@ export const REPLICA_OPTIONS = {
     schema: word('mirror', 'replica'),
     default: 'mirror',
     placeholder: '<mode>',
-    help: "mirror writes to any cluster through its client API; replica acts as the raft leader of a dedicated standby, which then has the same revisions as the source: see replica-mode.md",
+    help: 'mirror writes to any cluster through its client API; replica acts as the raft leader of a dedicated standby, which then has the same revisions as the source: see replica-mode.md',
     commands: COMMANDS_USING.destination,
     appliesTo: APPLIES.always,
   },
@@ -32,12 +32,16 @@ export const REPLICA_OPTIONS = {
     appliesTo: ['replica'],
   },
   standbyPeerTrustedCaFile: {
-    ...file("CA bundle that verifies the standby's members on inbound and outbound peer connections (default: --peer-trusted-ca-file)"),
+    ...file(
+      "CA bundle that verifies the standby's members on inbound and outbound peer connections (default: --peer-trusted-ca-file)",
+    ),
     commands: COMMANDS_USING.standby,
     appliesTo: ['replica'],
   },
   standbyPeerCertFile: {
-    ...file('certificate for inbound and outbound peer connections with the standby (default: --peer-cert-file)'),
+    ...file(
+      'certificate for inbound and outbound peer connections with the standby (default: --peer-cert-file)',
+    ),
     commands: COMMANDS_USING.standby,
     appliesTo: ['replica'],
   },

@@ -1,5 +1,5 @@
 import type { FileHandle } from 'node:fs/promises';
-import { snapshotDamaged, readFailed } from './faults.ts';
+import { readFailed, snapshotDamaged } from './errors.ts';
 
 /** A multiple of every page size, so that a page without overflow never spans two blocks. */
 export const BLOCK_BYTES = 64 * 1024;
@@ -102,7 +102,8 @@ export class BlockFile {
       } catch (error) {
         throw readFailed(this.path, error);
       }
-      if (bytesRead === 0) throw snapshotDamaged(this.path, undefined, `the file ends at byte ${position}`);
+      if (bytesRead === 0)
+        throw snapshotDamaged(this.path, undefined, `the file ends at byte ${position}`);
       position += bytesRead;
       rest = unfilledParts(rest, bytesRead);
     }

@@ -1,7 +1,7 @@
 import { type ByteString, toByteString } from '../../base/model/bytes.ts';
 import { MAX_FRAME_BYTES } from '../wire/msgapp-stream.ts';
 import type { BlockFile } from './block-file.ts';
-import { snapshotDamaged } from './faults.ts';
+import { snapshotDamaged } from './errors.ts';
 import type { Meta } from './meta.ts';
 import {
   type KeyBounds,
@@ -88,18 +88,26 @@ export class Database {
   bucketAt(leaf: Page, index: number): Bucket {
     const value = leaf.value(index);
     if (value.length < BUCKET_HEADER_BYTES) {
-      throw this.#damaged(leaf.id, `the header of bucket ${index} is truncated (${value.length} bytes)`);
+      throw this.#damaged(
+        leaf.id,
+        `the header of bucket ${index} is truncated (${value.length} bytes)`,
+      );
     }
     const root = value.readUInt32LE(0) + value.readUInt32LE(4) * 0x1_0000_0000;
     if (root !== 0) return { root, inline: undefined };
     const bytes = value.subarray(BUCKET_HEADER_BYTES);
     if (bytes.length < PAGE_HEADER_BYTES) {
-      throw this.#damaged(leaf.id, `the inline page of bucket ${index} is truncated (${bytes.length} bytes)`);
+      throw this.#damaged(
+        leaf.id,
+        `the inline page of bucket ${index} is truncated (${bytes.length} bytes)`,
+      );
     }
     const inline = Page.check(this.file.path, leaf.id, Buffer.from(bytes), NO_BOUNDS);
-    if (!inline.isLeaf) throw this.#damaged(leaf.id, `the inline page of bucket ${index} is a branch`);
+    if (!inline.isLeaf)
+      throw this.#damaged(leaf.id, `the inline page of bucket ${index} is a branch`);
     for (let i = 0; i < inline.count; i += 1) {
-      if (inline.isBucket(i)) throw this.#damaged(leaf.id, `inline bucket ${index} contains another bucket`);
+      if (inline.isBucket(i))
+        throw this.#damaged(leaf.id, `inline bucket ${index} contains another bucket`);
     }
     return { root, inline };
   }
@@ -176,9 +184,12 @@ export class Database {
     const header = await this.file.read(id * this.meta.pageSize, PAGE_HEADER_BYTES);
     const { id: headerId, flags, overflow } = readHeader(header);
     if (headerId !== id) throw this.#damaged(id, `its header has page ID ${headerId}`);
-    if (flags !== PageFlag.Freelist) throw this.#damaged(id, `not a freelist page (flags ${flags})`);
-    if (id + overflow >= this.meta.highWater) throw this.#damaged(id, 'the freelist extends past the last page');
-    if (!seen.add(id, overflow + 1)) throw this.#damaged(id, 'the freelist overlaps a page that is in use');
+    if (flags !== PageFlag.Freelist)
+      throw this.#damaged(id, `not a freelist page (flags ${flags})`);
+    if (id + overflow >= this.meta.highWater)
+      throw this.#damaged(id, 'the freelist extends past the last page');
+    if (!seen.add(id, overflow + 1))
+      throw this.#damaged(id, 'the freelist overlaps a page that is in use');
   }
 
   /** Returns the page if it lies entirely within one cached block. */
@@ -218,7 +229,10 @@ export class Database {
     }
     const limit = flags === PageFlag.Branch ? MAX_BRANCH_BYTES : MAX_LEAF_BYTES;
     if (pages * pageSize > limit) {
-      throw this.#damaged(id, `its size of ${pages * pageSize} bytes exceeds the limit of ${limit}`);
+      throw this.#damaged(
+        id,
+        `its size of ${pages * pageSize} bytes exceeds the limit of ${limit}`,
+      );
     }
     if (!seen.add(id, pages)) throw this.#damaged(id, 'it is referenced twice');
     return pages;

@@ -1,4 +1,4 @@
-import { snapshotDamaged, notBbolt } from './faults.ts';
+import { notBbolt, snapshotDamaged } from './errors.ts';
 
 /*
  * Layout of a bbolt meta page (bbolt db.go meta, page.go). Little endian, after the 16-byte page
@@ -118,7 +118,8 @@ function parseMeta(page: Buffer): RawMeta | undefined {
 /** Checks the page IDs against the file size, which a valid checksum does not vouch for. */
 function checkMeta(file: string, meta: RawMeta, bytes: number): Meta {
   const { pageSize, root, freelist, highWater, transaction } = meta;
-  if (!PAGE_SIZES.includes(pageSize)) throw snapshotDamaged(file, 0, `unsupported page size of ${pageSize} bytes`);
+  if (!PAGE_SIZES.includes(pageSize))
+    throw snapshotDamaged(file, 0, `unsupported page size of ${pageSize} bytes`);
   if (bytes % pageSize !== 0) {
     throw snapshotDamaged(
       file,
@@ -128,13 +129,22 @@ function checkMeta(file: string, meta: RawMeta, bytes: number): Meta {
   }
   const pages = BigInt(bytes / pageSize);
   if (highWater > pages || highWater < MIN_PAGES - 1) {
-    throw snapshotDamaged(file, 0, `the meta page claims ${highWater} pages in use, but the file has ${pages}`);
+    throw snapshotDamaged(
+      file,
+      0,
+      `the meta page claims ${highWater} pages in use, but the file has ${pages}`,
+    );
   }
   const isOutOfRange = (page: bigint): boolean => page < 2n || page >= highWater;
-  if (isOutOfRange(root)) throw snapshotDamaged(file, 0, `root page ${root} is out of range (${highWater} pages in use)`);
+  if (isOutOfRange(root))
+    throw snapshotDamaged(file, 0, `root page ${root} is out of range (${highWater} pages in use)`);
   const hasFreelist = freelist !== NO_FREELIST;
   if (hasFreelist && isOutOfRange(freelist)) {
-    throw snapshotDamaged(file, 0, `freelist page ${freelist} is out of range (${highWater} pages in use)`);
+    throw snapshotDamaged(
+      file,
+      0,
+      `freelist page ${freelist} is out of range (${highWater} pages in use)`,
+    );
   }
   return {
     pageSize,

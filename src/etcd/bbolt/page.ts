@@ -1,4 +1,4 @@
-import { snapshotDamaged } from './faults.ts';
+import { snapshotDamaged } from './errors.ts';
 
 /*
  * Layout of a bbolt page (bbolt page.go), little endian:
@@ -74,7 +74,8 @@ export class Page {
       throw snapshotDamaged(file, reportedId, `neither a branch nor a leaf (flags ${flags})`);
     }
     const page = new Page(id, flags === PageFlag.Leaf, count, bytes);
-    if (!page.isLeaf && count === 0) throw snapshotDamaged(file, reportedId, 'the branch has no children');
+    if (!page.isLeaf && count === 0)
+      throw snapshotDamaged(file, reportedId, 'the branch has no children');
     const problem = page.#findLayoutError() ?? page.#findOrderError(bounds);
     if (problem !== undefined) throw snapshotDamaged(file, reportedId, problem);
     return page;
@@ -131,7 +132,8 @@ export class Page {
     for (let i = 0; i < count; i += 1) {
       const start = this.keyStart(i);
       const end = start + this.keySize(i) + this.valueSize(i);
-      if (start !== expectedStart) return `element ${i} starts at byte ${start}, expected ${expectedStart}`;
+      if (start !== expectedStart)
+        return `element ${i} starts at byte ${start}, expected ${expectedStart}`;
       if (end > this.#bytes.length) return `element ${i} extends past the end of the page`;
       if (this.isLeaf) {
         if (this.keySize(i) === 0) return `element ${i} has no key`;
@@ -157,7 +159,8 @@ export class Page {
       }
       [start, end] = [nextStart, nextEnd];
     }
-    if (min !== undefined && this.key(0).compare(min) < 0) return "a key is below the lower bound set by the parent branch";
+    if (min !== undefined && this.key(0).compare(min) < 0)
+      return 'a key is below the lower bound set by the parent branch';
     if (max !== undefined && bytes.compare(max, 0, max.length, start, end) >= 0) {
       return 'a key belongs in a later page';
     }

@@ -8,15 +8,15 @@ import { Endpoints, MAX_RECEIVE_BYTES, urlOf } from './endpoints.ts';
 import {
   type ClientSide,
   fromGrpcError,
+  isDeadlineExceeded,
   isEndpointFailure,
   isEtcdError,
-  isDeadlineExceeded,
   sideCode,
 } from './grpc-errors.ts';
 import { Http2Calls } from './http2-calls.ts';
 import type { GrpcCall, GrpcListener } from './http2-connection.ts';
 import { toId } from './int64.ts';
-import { type UnaryCallback, asBuffer, PreopenedCalls } from './opened-call.ts';
+import { asBuffer, PreopenedCalls, type UnaryCallback } from './preopened-calls.ts';
 import { isRead, type WriteGate } from './write-gate.ts';
 
 const DEADLINE_MS = 5_000;
@@ -260,7 +260,8 @@ export class EtcdConnection {
       // applied that index. A server that was restored from a backup has a new log and may wait
       // forever. So request a new token after a timeout, and keep using the old one until it
       // arrives.
-      if (isDeadlineExceeded(error) && this.#token === token) this.#newToken().catch(() => undefined);
+      if (isDeadlineExceeded(error) && this.#token === token)
+        this.#newToken().catch(() => undefined);
       if (!this.#needsNewToken(error, token)) throw error;
       // Another call may have renewed it in the meantime.
       if (this.#token === token) this.#token = undefined;
@@ -421,7 +422,12 @@ export class EtcdConnection {
   async #authenticate(name: string, password: string): Promise<string> {
     const request = encode(pb.AuthenticateRequest, { name, password });
     try {
-      const { token } = await this.#callOnce('Auth/Authenticate', request, pb.AuthenticateResponse, '');
+      const { token } = await this.#callOnce(
+        'Auth/Authenticate',
+        request,
+        pb.AuthenticateResponse,
+        '',
+      );
       return token ?? '';
     } catch (error) {
       if (isEtcdError(error, 'authentication is not enabled')) return '';

@@ -14,7 +14,7 @@ import { MAX_RECEIVE_BYTES } from './endpoints.ts';
 import { isEtcdError } from './grpc-errors.ts';
 import type { GrpcCall } from './http2-connection.ts';
 import { toBigInt, toId, toLong, toNumber } from './int64.ts';
-import { asBuffer } from './opened-call.ts';
+import { asBuffer } from './preopened-calls.ts';
 
 /*
  * The v3 client, used for both the source and the destination. See connection.ts for how calls

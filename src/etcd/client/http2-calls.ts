@@ -7,7 +7,7 @@ import {
   type GrpcRequest,
   Http2Connection,
 } from './http2-connection.ts';
-import type { UnaryCallback } from './opened-call.ts';
+import type { UnaryCallback } from './preopened-calls.ts';
 
 /**
  * Servers and proxies limit the streams per connection (nginx to 128), and unary calls need some of

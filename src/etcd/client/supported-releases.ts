@@ -19,7 +19,9 @@ export function isSupported(version: string): boolean {
  * record, counts etcd-syncer as a second learner, and refuses to start.
  */
 export function checkPatchLevel(versions: readonly string[]): SyncerError | undefined {
-  const old = versions.find(version => Number(/^3\.5\.(\d+)/.exec(version)?.[1]) < MEMBERSHIP_FIX_PATCH);
+  const old = versions.find(
+    version => Number(/^3\.5\.(\d+)/.exec(version)?.[1]) < MEMBERSHIP_FIX_PATCH,
+  );
   if (old === undefined) return undefined;
   const text = `a member runs ${old}: before upgrading to 3.6, upgrade all members to 3.5.${MEMBERSHIP_FIX_PATCH} or a later 3.5 patch, or run \`leave\``;
   return new SyncerError('SOURCE_PATCH_FIRST', text);

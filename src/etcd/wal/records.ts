@@ -55,7 +55,8 @@ export function readRecord(bytes: Uint8Array): RawRecord {
     if (tag === 0x08) type = reader.uint();
     else if (tag === 0x10) crc = reader.uint();
     else if (tag === 0x1a) data = reader.slice();
-    else if (tag >>> 3 <= 3) throw new WireError('record field has the wrong wire type', reader.pos);
+    else if (tag >>> 3 <= 3)
+      throw new WireError('record field has the wrong wire type', reader.pos);
     else reader.skip(tag);
   }
   // Members write the checksum even when it is zero (proto2).

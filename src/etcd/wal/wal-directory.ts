@@ -2,7 +2,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
 import type { Entry } from '../wire/types.ts';
-import { walDamaged, readWalFile, rereadRecord } from './wal-file.ts';
+import { readWalFile, rereadRecord, walDamaged } from './wal-file.ts';
 
 /* Read-only access to an etcd member's WAL, for tools and tests. */
 
@@ -85,7 +85,8 @@ export class WalDirectory {
       if (file !== loadedFile) bytes = await read(path);
       loadedFile = file;
       const record = rereadRecord(path, bytes, at);
-      if (record.kind !== 'entry') throw walDamaged(path, at, 'the entry is no longer at this offset');
+      if (record.kind !== 'entry')
+        throw walDamaged(path, at, 'the entry is no longer at this offset');
       yield record.entry;
     }
   }

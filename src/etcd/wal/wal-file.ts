@@ -46,7 +46,8 @@ export function* readWalFile(options: WalFileOptions): Generator<LocatedRecord> 
     const frame = readFrame(bytes, at);
     if (frame === undefined) {
       const endsSector = (at + FRAME_HEADER_BYTES) % SECTOR_BYTES === 0;
-      if (!endsSector && hasWrongFrameLength(bytes, at, 0, crc)) throw walDamaged(path, at, 'a complete record has a frame length of zero');
+      if (!endsSector && hasWrongFrameLength(bytes, at, 0, crc))
+        throw walDamaged(path, at, 'a complete record has a frame length of zero');
       break;
     }
     const end = at + FRAME_HEADER_BYTES + frame.recordBytes + frame.paddingBytes;
@@ -56,7 +57,12 @@ export function* readWalFile(options: WalFileOptions): Generator<LocatedRecord> 
     }
     const result = recordAt(bytes, at, frame, crc);
     if (typeof result === 'string') {
-      if (isLast && isTorn(bytes, at, end) && !hasWrongFrameLength(bytes, at, frame.recordBytes, crc)) break;
+      if (
+        isLast &&
+        isTorn(bytes, at, end) &&
+        !hasWrongFrameLength(bytes, at, frame.recordBytes, crc)
+      )
+        break;
       throw walDamaged(path, at, result);
     }
     crc = result.crc;
@@ -71,7 +77,8 @@ export function* readWalFile(options: WalFileOptions): Generator<LocatedRecord> 
 export function rereadRecord(path: string, bytes: Buffer, at: number): WalRecord {
   const frame = at + FRAME_HEADER_BYTES <= bytes.length ? readFrame(bytes, at) : undefined;
   const end = at + FRAME_HEADER_BYTES + (frame?.recordBytes ?? 0);
-  if (frame === undefined || end > bytes.length) throw walDamaged(path, at, 'the record is no longer at this offset');
+  if (frame === undefined || end > bytes.length)
+    throw walDamaged(path, at, 'the record is no longer at this offset');
   try {
     return decodeRecord(readRecord(bytes.subarray(at + FRAME_HEADER_BYTES, end)));
   } catch (error) {

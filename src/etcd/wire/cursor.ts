@@ -239,7 +239,10 @@ export class Reader {
   /** Throws unless the tag has the expected wire type. */
   expect(tag: number, wireType: number): void {
     if ((tag & 7) !== wireType) {
-      throw new WireError(`field ${tag >>> 3} has wire type ${tag & 7}, expected ${wireType}`, this.pos);
+      throw new WireError(
+        `field ${tag >>> 3} has wire type ${tag & 7}, expected ${wireType}`,
+        this.pos,
+      );
     }
   }
 
@@ -250,7 +253,8 @@ export class Reader {
   lengthEnd(): number {
     const length = this.uint();
     const end = this.pos + length;
-    if (end > this.end) throw new WireError(`length ${length} exceeds the remaining input`, this.pos);
+    if (end > this.end)
+      throw new WireError(`length ${length} exceeds the remaining input`, this.pos);
     return end;
   }
 

@@ -83,7 +83,8 @@ export function decodeMessage(reader: Reader): Message {
         context = reader.slice();
         break;
       default:
-        if (tag >>> 3 <= 12) throw new WireError('message field has the wrong wire type', reader.pos);
+        if (tag >>> 3 <= 12)
+          throw new WireError('message field has the wrong wire type', reader.pos);
         reader.skip(tag);
     }
   }

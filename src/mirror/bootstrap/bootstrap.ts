@@ -10,10 +10,10 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { httpOptionsOf } from '../../server/admin-client.ts';
 import { healthRoutes } from '../../server/http/health-routes.ts';
 import { HttpServer } from '../../server/http/server.ts';
+import { buildStatus, withConfiguration } from '../../server/status/build-status.ts';
 import { exportMetrics } from '../../server/status/export-metrics.ts';
 import type { Progress } from '../../server/status/phase.ts';
 import type { Status } from '../../server/status/status.ts';
-import { buildStatus, withConfiguration } from '../../server/status/status-of.ts';
 import { closeStorage, openStorage, type Storage } from '../../storage/data-dir/storage.ts';
 import type { PendingSnapshot } from '../../storage/snapshot/pending-snapshots.ts';
 import { readCheckpointEarly } from '../guards/read-checkpoint.ts';
@@ -26,9 +26,9 @@ import { keepsForeign, neededSeeding } from '../writer/on-nonempty.ts';
 import { refuseSource } from '../writer/refuse-source.ts';
 import type { Checkpoint } from '../writer/types.ts';
 import { validateCheckpoint } from '../writer/validate-checkpoint.ts';
-import { verifySnapshotFile, clusterIdOfSnapshot } from './given-snapshot.ts';
 import type { SeedingPreview } from './seeding-preview.ts';
 import { previewSeeding } from './seeding-preview.ts';
+import { clusterIdOfSnapshot, verifySnapshotFile } from './verified-snapshot.ts';
 
 /*
  * Seeds a destination from a snapshot file, without replicating. Read this file, then
@@ -141,7 +141,8 @@ export class Bootstrap {
     const pending = await verifySnapshotFile(snapshot, logger);
     const { meta } = pending;
     this.#abort.signal.throwIfAborted();
-    const clusterId = this.#options.clusterId ?? clusterIdOfSnapshot(meta, await identify(this.#options));
+    const clusterId =
+      this.#options.clusterId ?? clusterIdOfSnapshot(meta, await identify(this.#options));
     await refuseReversed(this.#options);
     await readCheckpointEarly(this.#options, clusterId);
     const storage = await openStorage(
@@ -251,7 +252,10 @@ export class Bootstrap {
   #isPastSnapshot(confirmed: Position, { position }: PendingSnapshot): boolean {
     if (confirmed.index < position.index) return false;
     const { logger } = this.#options;
-    logger.info({ confirmed: confirmed.index }, 'the local state is already at or past the snapshot');
+    logger.info(
+      { confirmed: confirmed.index },
+      'the local state is already at or past the snapshot',
+    );
     return true;
   }
 

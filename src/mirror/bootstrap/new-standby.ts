@@ -23,9 +23,14 @@ import { checkpointKey, encodeCheckpoint, filterHash } from '../writer/checkpoin
 import { destinationTtl } from '../writer/lease-keeper.ts';
 import { renamedAuth } from '../writer/planner/renamed-auth.ts';
 import type { Checkpoint } from '../writer/types.ts';
-import { verifySnapshotFile, clusterIdOfSnapshot, type VerifiedSnapshot, stageSnapshot } from './given-snapshot.ts';
 import { type StandbyAuth, standbyAuth } from './standby-auth.ts';
 import { type StandbyContents, writeStandby } from './standby-file.ts';
+import {
+  clusterIdOfSnapshot,
+  stageSnapshot,
+  type VerifiedSnapshot,
+  verifySnapshotFile,
+} from './verified-snapshot.ts';
 
 /** The default of etcd's --bcrypt-cost. */
 const BCRYPT_COST = 10;
@@ -92,7 +97,8 @@ export class NewStandby {
     const { config, logger, snapshot, out } = this.#options;
     await requireCreatable(out);
     await using _ = await config.dataDir.lock();
-    const verified = snapshot === undefined ? undefined : await verifySnapshotFile(snapshot, logger, true);
+    const verified =
+      snapshot === undefined ? undefined : await verifySnapshotFile(snapshot, logger, true);
     this.#abort.signal.throwIfAborted();
     const clusterId = this.#options.clusterId ?? (await this.#identify(verified));
     const { dataDir, logMaxSize } = config;
@@ -109,7 +115,9 @@ export class NewStandby {
   async #identify(verified: VerifiedSnapshot | undefined): Promise<bigint> {
     const { identify } = this.#options;
     const identified = await identify(this.#options);
-    return verified === undefined ? identified.clusterId : clusterIdOfSnapshot(verified.meta, identified);
+    return verified === undefined
+      ? identified.clusterId
+      : clusterIdOfSnapshot(verified.meta, identified);
   }
 
   /**
@@ -148,7 +156,8 @@ export class NewStandby {
     }
     const revision = firstRevision(meta.revision, this.#options.revision);
     const filter = keyFilterOf(config);
-    const initialAuth = config.auth === 'skip' ? undefined : await this.#initialAuth(verified, filter);
+    const initialAuth =
+      config.auth === 'skip' ? undefined : await this.#initialAuth(verified, filter);
     const checkpoint: Checkpoint = {
       clusterId,
       ...position,
@@ -171,7 +180,8 @@ export class NewStandby {
     const write = (handle: FileHandle, path: string): Promise<Written> =>
       this.#write(handle, path, verified, contents);
     return await writeNewFile(out, write, async ({ written: { bytes, rows }, publish }) => {
-      if (state.confirmed.index < position.index) await stageSnapshot(snapshots, { ...verified, rows });
+      if (state.confirmed.index < position.index)
+        await stageSnapshot(snapshots, { ...verified, rows });
       this.#recordHeldAuth(initialAuth);
       await publish();
       const { index } = position;
@@ -218,6 +228,8 @@ export class NewStandby {
   /** Records the auth changes that the standby did not get, for `status` and `auth settle`. */
   #recordHeldAuth(initialAuth: StandbyAuth | undefined): void {
     const files = new HeldAuthFiles(this.#options.config.dataDir.heldAuth);
-    files.replace((initialAuth?.held ?? []).map(item => ({ ...item, since: new Date().toISOString() })));
+    files.replace(
+      (initialAuth?.held ?? []).map(item => ({ ...item, since: new Date().toISOString() })),
+    );
   }
 }

@@ -67,7 +67,9 @@ export async function previewSeeding(options: PreviewOptions): Promise<SeedingPr
     }
     onProgress(keys, puts + deletes);
   }
-  const destinationLeases = await visibleLeaseIds(client, () => Array.from(state.leases(), ([id]) => id));
+  const destinationLeases = await visibleLeaseIds(client, () =>
+    Array.from(state.leases(), ([id]) => id),
+  );
   let leaseGrants = 0;
   for (const [id] of state.leases()) if (!destinationLeases.has(id)) leaseGrants += 1;
   const authChanges = withAuth

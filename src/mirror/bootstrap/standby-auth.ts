@@ -49,7 +49,10 @@ export function standbyAuth(
     const text = nameText(name);
     if (!isUtf8Name(name)) hold('user-add: the name is not valid UTF-8', userSubject(text));
     else if (kept.has(text)) {
-      hold(`user ${text} is kept: the source's user of that name is not replicated`, userSubject(text));
+      hold(
+        `user ${text} is kept: the source's user of that name is not replicated`,
+        userSubject(text),
+      );
     } else users.set(name, { ...user, roles: user.roles.filter(isUtf8Name) });
   }
   if (own !== undefined) {
@@ -72,7 +75,8 @@ function authEnableBlocker(
   own: OwnLogin | undefined,
   users: ReadonlyMap<ByteString, User>,
 ): string | undefined {
-  if (own === undefined) return 'etcd-syncer needs --dest-user and its password to keep root access';
+  if (own === undefined)
+    return 'etcd-syncer needs --dest-user and its password to keep root access';
   const root = users.get(ROOT);
   return root !== undefined && isAdmin(root)
     ? undefined

@@ -91,7 +91,8 @@ function* roleDifferences(user: User, replicated: User, isOwn: boolean): Generat
   for (const role of user.roles) {
     // Of the source's roles, only root is granted to etcd-syncer's own user.
     const isWanted = !isOwn || role === ROOT;
-    if (isWanted && !replicated.roles.includes(role)) yield difference(`role ${role}`, 'not granted');
+    if (isWanted && !replicated.roles.includes(role))
+      yield difference(`role ${role}`, 'not granted');
   }
   for (const role of replicated.roles) {
     if (!user.roles.includes(role) && !isOwn) yield difference('not granted', `role ${role}`);
@@ -100,7 +101,9 @@ function* roleDifferences(user: User, replicated: User, isOwn: boolean): Generat
 
 function* permissionDifferences(role: Role, replicated: Role): Generator<Difference> {
   const atSource = new Map(role.permissions.map(permission => [rangeOf(permission), permission]));
-  const atDestination = new Map(replicated.permissions.map(permission => [rangeOf(permission), permission]));
+  const atDestination = new Map(
+    replicated.permissions.map(permission => [rangeOf(permission), permission]),
+  );
   for (const range of new Set([...atSource.keys(), ...atDestination.keys()])) {
     const [source, destination] = [
       permissionText(atSource.get(range)),

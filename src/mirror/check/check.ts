@@ -18,10 +18,10 @@ import { authDifferences, readAuthWithRetry, removableAuth } from './auth.ts';
 import { KeyCheck, type KeyCheckResumePoint } from './key-check.ts';
 import { LiveSource } from './key-source.ts';
 import { compareLeases } from './leases.ts';
-import { type Authenticate, type Login, compareLogins } from './logins.ts';
+import { type Authenticate, compareLogins, type Login } from './logins.ts';
 import { type PaceLimits, paceOf } from './pace.ts';
 import { AlignedPairs, type Alignment, type AlignOptions } from './pair.ts';
-import { type NonKeyResults, type CheckReport, Findings, buildCheckReport } from './report.ts';
+import { buildCheckReport, type CheckReport, Findings, type NonKeyResults } from './report.ts';
 import { RetryBudget } from './retry-budget.ts';
 import { scopeOf } from './scope.ts';
 import { settledDifferences } from './settle.ts';
@@ -249,7 +249,9 @@ export class Check {
     const { source } = this.#options;
     if (this.#isWatched) return (await this.#sourceHeader()).revision;
     try {
-      const { raftIndex } = await this.#retryBudget.run("read the source's status", () => source.status());
+      const { raftIndex } = await this.#retryBudget.run("read the source's status", () =>
+        source.status(),
+      );
       return toNumber(raftIndex);
     } catch (error) {
       if (error instanceof SyncerError && error.code === 'SOURCE_PERMISSION') return undefined;
@@ -272,7 +274,8 @@ export class Check {
     try {
       // Compare the writer IDs, because the position may advance between the two reads.
       const atSource = await read(source);
-      if (atSource.checkpoint?.writer === atDestination.checkpoint?.writer) throw sameClusterError(clusterId);
+      if (atSource.checkpoint?.writer === atDestination.checkpoint?.writer)
+        throw sameClusterError(clusterId);
     } catch (error) {
       // The source's checkpoint was overwritten by hand (docs/cut-over.md). The destination's is
       // readable, so the clusters differ.

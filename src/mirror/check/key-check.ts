@@ -6,7 +6,7 @@ import { inParallel } from '../../base/util/in-parallel.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import type { KeyContent } from '../writer/planner/page-cursor.ts';
-import { join, type JoinedChunk, type JoinedRow } from './join.ts';
+import { type JoinedChunk, type JoinedRow, join } from './join.ts';
 import { type KeySource, valueAt } from './key-source.ts';
 import type { Pace } from './pace.ts';
 import { pagesAt } from './pages.ts';
@@ -44,7 +44,9 @@ export interface KeyCheckOptions {
 }
 
 /** All keys up to and including `reached` have been compared. */
-export type KeyCheckResumePoint = Omit<KeyCheckProgress, 'total'> & { readonly reached: ByteString };
+export type KeyCheckResumePoint = Omit<KeyCheckProgress, 'total'> & {
+  readonly reached: ByteString;
+};
 
 /**
  * Compares keys, values and lease bindings. Each key is compared at one aligned pair of revisions.

@@ -71,7 +71,10 @@ function rangesWithLeases(
   let keysOnlyHasLeases = true;
   return async request => {
     if (request.keys_only === true && keysOnlyHasLeases) {
-      const [response, memberId] = await Promise.all([client.range(request), memberWithKeysOnlyLeases(client)]);
+      const [response, memberId] = await Promise.all([
+        client.range(request),
+        memberWithKeysOnlyLeases(client),
+      ]);
       if (memberId !== undefined && toId(response.header?.member_id) === memberId) return response;
       keysOnlyHasLeases = false;
     }
@@ -83,7 +86,9 @@ function rangesWithLeases(
  * Returns the ID of the current member if its keys-only responses include leases. Returns undefined
  * if they do not, or if its version is unknown.
  */
-async function memberWithKeysOnlyLeases(client: PagesOptions['client']): Promise<bigint | undefined> {
+async function memberWithKeysOnlyLeases(
+  client: PagesOptions['client'],
+): Promise<bigint | undefined> {
   try {
     const { header, version } = await client.status();
     return version && compareVersions(version, KEYS_WITHOUT_LEASES) < 0

@@ -1,7 +1,7 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { ExistingCheckpoint } from '../writer/checkpoint.ts';
 import type { Checkpoint, SeedingMark } from '../writer/types.ts';
-import { refusePromoted, fullComparisonMark } from '../writer/validate-checkpoint.ts';
+import { fullComparisonMark, refusePromoted } from '../writer/validate-checkpoint.ts';
 
 /** The state of both clusters when an operator requests a resync. */
 export interface ResyncFacts {

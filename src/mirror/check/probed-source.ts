@@ -1,6 +1,6 @@
 import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
-import { tryEachEndpoint } from '../../etcd/client/each-endpoint.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 
 /** The operations that a probe performs on a source. */
 export interface ProbedSource {

@@ -59,7 +59,8 @@ export function repairRoute(pipeline: () => Pipeline | undefined): Route {
 function refusalReason(pipeline: Pipeline | undefined, clusterId: string): string | undefined {
   if (pipeline === undefined) return 'this instance is not writing to the destination';
   const sourceId = pipeline.source.identity.clusterId.toString(16);
-  if (sourceId !== clusterId) return `this instance replicates cluster ${sourceId}, not ${clusterId}`;
+  if (sourceId !== clusterId)
+    return `this instance replicates cluster ${sourceId}, not ${clusterId}`;
   const { phase, isFrozen } = pipeline;
   if (isFrozen) return 'the destination is being promoted';
   return phase === 'replicating' ? undefined : `the phase is ${phase}, not replicating`;
@@ -82,7 +83,10 @@ export function parseRepair(body: unknown): RepairRequest & { readonly clusterId
   const { keys, leases, users, roles } = request;
   const count = keys.length + leases.length + users.length + roles.length;
   if (count > MAX_REPAIRS) {
-    throw new RequestError(413, `the request has ${count} items to repair, but the limit is ${MAX_REPAIRS}`);
+    throw new RequestError(
+      413,
+      `the request has ${count} items to repair, but the limit is ${MAX_REPAIRS}`,
+    );
   }
   return request;
 }

@@ -7,19 +7,19 @@ import { openDestinationClient } from '../../config/destination-client.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
 import { openSourceClient } from '../../config/source-client.ts';
-import { tryEachEndpoint } from '../../etcd/client/each-endpoint.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
-import { readDivergence } from '../../storage/data-dir/one-history.ts';
+import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
+import { readDivergence } from '../../storage/data-dir/divergence.ts';
 import type { IdentifySource } from '../source/source.ts';
 import {
   checkpointKey,
-  tryDecodeCheckpoint,
   type ExistingCheckpoint,
   filterHash,
   readCheckpoint,
   readCheckpoints,
   replaceCheckpoints,
+  tryDecodeCheckpoint,
 } from '../writer/checkpoint.ts';
 import { neededSeeding } from '../writer/on-nonempty.ts';
 import { sameClusterError } from '../writer/refuse-source.ts';
@@ -99,7 +99,8 @@ async function attemptResync(
   });
   const report = { ...plan, clusterId, sourceRevision };
   if (plan.next === undefined) return report;
-  const next = plan.before === undefined ? await applyNonemptyPolicy(plan.next, config, client) : plan.next;
+  const next =
+    plan.before === undefined ? await applyNonemptyPolicy(plan.next, config, client) : plan.next;
   if (dryRun) return report;
   const writer = randomBytes(8).toString('hex');
   const changes = [{ key, version: versionOf(found, clusterId), checkpoint: { ...next, writer } }];
@@ -150,7 +151,8 @@ async function readSourceRevision(
     );
     const atSource = tryDecodeCheckpoint(kvs?.[0]?.value ?? EMPTY_BYTES);
     // Compare the writer IDs, because the position may advance between the two reads.
-    if (hasSameClusterId && atSource?.writer === atDestination?.writer) throw sameClusterError(atDestination?.clusterId ?? 0n);
+    if (hasSameClusterId && atSource?.writer === atDestination?.writer)
+      throw sameClusterError(atDestination?.clusterId ?? 0n);
     return toNumber(header?.revision);
   } catch (error) {
     const { code } = toSyncerError(error);

@@ -15,7 +15,7 @@ import { KeyCheck } from './key-check.ts';
 import type { KeySource } from './key-source.ts';
 import { paceOf } from './pace.ts';
 import { unalignedReason } from './pair.ts';
-import { type CheckReport, Findings, buildCheckReport } from './report.ts';
+import { buildCheckReport, type CheckReport, Findings } from './report.ts';
 import { RetryBudget } from './retry-budget.ts';
 import { scopeOf } from './scope.ts';
 import type { AlignedPair } from './types.ts';
@@ -37,7 +37,9 @@ export async function compareWithSnapshot(options: SnapshotCheckOptions): Promis
   const findings = new Findings(limit);
   const scope = scopeOf(filter, options.onlyPrefix);
   const key = checkpointKey(options.checkpointPrefix, clusterId);
-  const stored = await retryBudget.run('read the checkpoint', () => readCheckpoint(destination, key));
+  const stored = await retryBudget.run('read the checkpoint', () =>
+    readCheckpoint(destination, key),
+  );
   const keys = new KeyCheck({
     ...options,
     keepsForeign: keepsForeign(stored.checkpoint, options.onNonempty),
@@ -98,7 +100,8 @@ export class SnapshotPairs {
       const text = `the destination has no key ${JSON.stringify(checkpointKey)}`;
       throw new SyncerError('CHECK_NO_CHECKPOINT', text);
     }
-    const isBefore = ({ checkpoint }: PastCheckpoint): boolean => checkpoint.revision <= sourceRevision;
+    const isBefore = ({ checkpoint }: PastCheckpoint): boolean =>
+      checkpoint.revision <= sourceRevision;
     const found = isBefore(newest) ? newest : await this.#search(newest.writtenAt - 1, isBefore);
     if (found === undefined) {
       const text = `the destination has compacted its state as of the snapshot's revision ${sourceRevision}`;
@@ -134,7 +137,10 @@ export class SnapshotPairs {
    * Finds the last checkpoint that satisfies `isBefore`, up to destination revision `last`.
    * Checkpoints only move forward, so a binary search works.
    */
-  async #search(last: number, isBefore: (found: PastCheckpoint) => boolean): Promise<PastCheckpoint | undefined> {
+  async #search(
+    last: number,
+    isBefore: (found: PastCheckpoint) => boolean,
+  ): Promise<PastCheckpoint | undefined> {
     let found: PastCheckpoint | undefined;
     let [low, high] = [1, last];
     while (low <= high) {

@@ -33,7 +33,10 @@ export async function markDiverged(
     validateHistory(checkpoint, { history });
     const marked = { ...checkpoint, diverged: reason };
     if (await replaceCheckpoints(client, [{ key, version, checkpoint: marked }])) return;
-    throw new SyncerError('DEST_UNREACHABLE', 'the checkpoint changed while it was being marked as diverged');
+    throw new SyncerError(
+      'DEST_UNREACHABLE',
+      'the checkpoint changed while it was being marked as diverged',
+    );
   };
   try {
     await retry(mark, {
@@ -44,6 +47,9 @@ export async function markDiverged(
     });
   } catch (error) {
     const { code, message } = toSyncerError(error);
-    logger.warn({ code, reason: message }, 'gave up recording the diverged source history at the destination');
+    logger.warn(
+      { code, reason: message },
+      'gave up recording the diverged source history at the destination',
+    );
   }
 }

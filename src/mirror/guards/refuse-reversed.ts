@@ -3,12 +3,12 @@ import { utf8ToByteString } from '../../base/model/bytes.ts';
 import type { Context } from '../../config/context.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
 import { openSourceClient } from '../../config/source-client.ts';
-import { tryEachEndpoint } from '../../etcd/client/each-endpoint.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toId, toNumber } from '../../etcd/client/int64.ts';
 import { keysUnder } from '../../etcd/client/prefix.ts';
+import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import type { Checkpoint } from '../writer/types.ts';
-import { checkpointsAmong, pairReversedError, findLoop } from './upstream.ts';
+import { checkpointsAmong, findLoop, pairReversedError } from './upstream.ts';
 
 /*
  * Detects replication loops from the checkpoints that the two clusters hold. Two histories must
@@ -79,7 +79,10 @@ export async function refuseReversed(context: Context): Promise<SyncerError | un
   } catch (error) {
     const reason = toSyncerError(error);
     if (reason.code === 'PAIR_REVERSED') throw reason;
-    logger.debug({ code: reason.code, reason: reason.message }, 'could not check for a replication loop');
+    logger.debug(
+      { code: reason.code, reason: reason.message },
+      'could not check for a replication loop',
+    );
     return reason;
   }
 }

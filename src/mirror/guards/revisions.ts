@@ -31,7 +31,10 @@ export function compareRevisions(source: number, destination: number): RevisionV
   if (destination - source >= SAFE_LEAD)
     return { state: 'high', text: `${destinationText} is far above ${sourceText}` };
   return destination > source
-    ? { state: 'overtaken', text: `${destinationText} is above ${sourceText}, but the source may overtake it: ${CLIENT_IMPACT}` }
+    ? {
+        state: 'overtaken',
+        text: `${destinationText} is above ${sourceText}, but the source may overtake it: ${CLIENT_IMPACT}`,
+      }
     : { state: 'low', text: `${destinationText} is not above ${sourceText}: ${CLIENT_IMPACT}` };
 }
 
@@ -51,7 +54,8 @@ export async function readRevisions(
   destination: Pick<EtcdClient, 'range'>,
 ): Promise<Revisions> {
   const { revision, checkpoints } = await readClusterCheckpoints(destination, checkpointPrefix);
-  const atSource = source && (await readClusterCheckpoints(source, checkpointPrefix).catch(() => undefined));
+  const atSource =
+    source && (await readClusterCheckpoints(source, checkpointPrefix).catch(() => undefined));
   const checkpointed = checkpoints.map(checkpoint => checkpoint.revision);
   return { source: Math.max(atSource?.revision ?? 0, ...checkpointed), destination: revision };
 }
@@ -110,7 +114,8 @@ const MAX_REVISION = 1e14;
  *   the source's
  */
 export function firstRevision(source: number, wanted: number | undefined): number {
-  if (wanted === undefined) return Math.ceil((source + REVISION_STEP) / REVISION_STEP) * REVISION_STEP;
+  if (wanted === undefined)
+    return Math.ceil((source + REVISION_STEP) / REVISION_STEP) * REVISION_STEP;
   if (wanted > source && wanted <= MAX_REVISION) return wanted;
   const text = `--standby-revision must be above the source's revision (${source}) and at most ${MAX_REVISION}`;
   throw new SyncerError('CONFIG_INVALID', text);

@@ -8,7 +8,7 @@ import {
 import type { Change, StateReader } from '../../base/model/changes.ts';
 import { pause } from '../../base/util/pause.ts';
 import { tryDecodeCheckpoint } from '../writer/checkpoint.ts';
-import { checkpointsAmong, pairReversedError, upstreamOf, findLoop } from './upstream.ts';
+import { checkpointsAmong, findLoop, pairReversedError, upstreamOf } from './upstream.ts';
 
 const CHECK_INTERVAL_MS = 1_000;
 /**
@@ -99,7 +99,8 @@ export class UpstreamWatch {
     for (const key of this.#candidateKeys) {
       const value = state.getKey(key)?.value;
       const checkpoint = value === undefined ? undefined : tryDecodeCheckpoint(value);
-      const otherLoop = checkpoint === undefined ? undefined : findLoop([checkpoint], destinationId);
+      const otherLoop =
+        checkpoint === undefined ? undefined : findLoop([checkpoint], destinationId);
       const otherPrefix = key.slice(0, -this.#keySuffix.length);
       if (otherLoop !== undefined) return pairReversedError(otherLoop, destinationId, otherPrefix);
       this.#candidateKeys.delete(key);

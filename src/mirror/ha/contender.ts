@@ -11,20 +11,20 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { HaStatus, Role } from '../../server/status/ha-status.ts';
 import { checkpointKey, readCheckpoint } from '../writer/checkpoint.ts';
 import type { Checkpoint } from '../writer/types.ts';
-import { validateHistory, refusePromoted } from '../writer/validate-checkpoint.ts';
-import { StepDownRequester } from './challenge.ts';
+import { refusePromoted, validateHistory } from '../writer/validate-checkpoint.ts';
 import type { Follower } from './follower.ts';
 import {
   campaign,
+  type InstanceIdentity,
   isSameInstance,
   type Leader,
   leaderKey,
-  type InstanceIdentity,
-  readLeader,
   learnerRecordKey,
+  readLeader,
 } from './leader-key.ts';
 import { fencedBy, Leadership } from './leadership.ts';
 import { hasLostSource } from './source-contact.ts';
+import { StepDownRequester } from './step-down-requester.ts';
 
 /*
  * High availability: several instances elect one active instance, which writes to the destination.
@@ -197,7 +197,10 @@ export class Contender<Has> {
    */
   hasLostSource(silentMs: number | undefined, heartbeatMs = 0): boolean {
     const activeMs = this.#term === undefined ? 0 : performance.now() - this.#term.learnerDueMs;
-    return hasLostSource({ activeMs, silentMs }, Math.max(this.#options.heartbeatIntervalMs, heartbeatMs));
+    return hasLostSource(
+      { activeMs, silentMs },
+      Math.max(this.#options.heartbeatIntervalMs, heartbeatMs),
+    );
   }
 
   /**
@@ -207,7 +210,8 @@ export class Contender<Has> {
   stepDown(silentMs: number | undefined, heartbeatMs?: number): boolean {
     const term = this.#term;
     if (term === undefined || !this.hasLostSource(silentMs, heartbeatMs)) return false;
-    const text = 'this instance has lost contact with the source, and another instance can reach it';
+    const text =
+      'this instance has lost contact with the source, and another instance can reach it';
     term.lost.abort(new SyncerError('SOURCE_UNHEARD', text, { silent_ms: silentMs }));
     return true;
   }
@@ -231,7 +235,10 @@ export class Contender<Has> {
       this.#hasSteppedDown = false;
       this.#role = 'writer';
       this.#takeovers += 1;
-      logger.info({ ...this.self, warm: this.#hasLog(follower) }, 'elected: this instance is now active');
+      logger.info(
+        { ...this.self, warm: this.#hasLog(follower) },
+        'elected: this instance is now active',
+      );
       try {
         const data = await follower.stop();
         this.#follower = undefined;
@@ -316,7 +323,10 @@ export class Contender<Has> {
         if (PERMANENT.has(failure.code)) throw failure;
         if (failure.code === 'SOURCE_HISTORY_DIVERGED') this.#halt(failure, follower);
         else errors.record(failure);
-        logger.debug({ code: failure.code, reason: failure.message }, 'could not read the leader key');
+        logger.debug(
+          { code: failure.code, reason: failure.message },
+          'could not read the leader key',
+        );
       }
       signal.throwIfAborted();
       await pause(this.#halted === undefined ? POLL_MS : HALTED_POLL_MS, signal);
@@ -385,7 +395,11 @@ export class Contender<Has> {
     const { logger } = this.#options;
     if (leader?.createRevision !== this.#leader?.createRevision) {
       if (leader === undefined) logger.warn('no instance is active');
-      else logger.info({ id: leader.id, name: leader.name, url: leader.url }, 'following the active instance');
+      else
+        logger.info(
+          { id: leader.id, name: leader.name, url: leader.url },
+          'following the active instance',
+        );
     }
     this.#leader = leader;
     this.#role = leader === undefined ? 'candidate' : 'standby';

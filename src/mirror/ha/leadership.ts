@@ -8,10 +8,10 @@ import type { Fence, WriteGate } from '../../etcd/client/write-gate.ts';
 import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
 import {
   campaign,
+  type InstanceIdentity,
   isSameInstance,
   type Leader,
   type LeaderLease,
-  type InstanceIdentity,
   readLastLeader,
   readLeader,
 } from './leader-key.ts';
@@ -101,7 +101,10 @@ export class Leadership implements WriteGate {
   check(): void {
     if (this.#successor !== undefined) throw fencedBy(this.#successor);
     if (!this.isHeld) {
-      throw new SyncerError('DEST_UNREACHABLE', "this instance's leader lease has lapsed: writes are paused");
+      throw new SyncerError(
+        'DEST_UNREACHABLE',
+        "this instance's leader lease has lapsed: writes are paused",
+      );
     }
   }
 
@@ -146,7 +149,10 @@ export class Leadership implements WriteGate {
     try {
       await client.leaseRevoke(this.#lease.leaseId);
     } catch (error) {
-      logger.info({ reason: errorText(error) }, 'could not revoke the leader lease: leaving it to expire');
+      logger.info(
+        { reason: errorText(error) },
+        'could not revoke the leader lease: leaving it to expire',
+      );
     }
   }
 
@@ -175,8 +181,7 @@ export class Leadership implements WriteGate {
   async #findLeader(): Promise<Leader | undefined> {
     const { client, key, instance } = this.#options;
     const leader = await readLeader(client, key);
-    if (leader === undefined || leader.createRevision === this.#lease.createRevision)
-      return leader;
+    if (leader === undefined || leader.createRevision === this.#lease.createRevision) return leader;
     if (!isSameInstance(leader, instance)) return leader;
     // An earlier campaign won the key, but its response was lost. That lease is not being renewed,
     // so revoke it.

@@ -89,7 +89,10 @@ export async function writeLearnerRecord(
 }
 
 /** Appends URLs to the list, keeping the newest MAX_URLS. */
-export function appendPeerUrls(urls: readonly string[], added: readonly string[]): readonly string[] {
+export function appendPeerUrls(
+  urls: readonly string[],
+  added: readonly string[],
+): readonly string[] {
   return [...urls.filter(url => !added.includes(url)), ...added].slice(-MAX_URLS);
 }
 
@@ -143,7 +146,10 @@ const STORED = z.object({
 export function decodeLearnerRecord(bytes: Uint8Array, destination: bigint): LearnerRecord {
   const fields = decodeJson(STORED, bytes);
   if (fields === undefined) {
-    throw new SyncerError('DEST_CHECKPOINT_FORMAT', 'the learner record at the destination is malformed');
+    throw new SyncerError(
+      'DEST_CHECKPOINT_FORMAT',
+      'the learner record at the destination is malformed',
+    );
   }
   return {
     destination: fields.destination ?? destination,

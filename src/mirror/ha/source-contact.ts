@@ -35,7 +35,10 @@ const MIN_ACTIVE_MS = 10_000;
  *
  * @param heartbeatIntervalMs the longest interval between two messages from a healthy source
  */
-export function hasLostSource({ activeMs, silentMs }: ContactTimes, heartbeatIntervalMs: number): boolean {
+export function hasLostSource(
+  { activeMs, silentMs }: ContactTimes,
+  heartbeatIntervalMs: number,
+): boolean {
   if (silentMs === undefined) return activeMs >= FIRST_CONTACT_MS;
   const limitMs = Math.max(MIN_SILENT_MS, SILENT_INTERVALS * heartbeatIntervalMs);
   return activeMs >= MIN_ACTIVE_MS && silentMs >= limitMs;

@@ -7,9 +7,9 @@ import { pause } from '../../base/util/pause.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { PassiveStatus } from '../../server/status/ha-status.ts';
 import { MAX_REPLAY_BYTES, type State } from '../../storage/state/state.ts';
-import { replayEntry } from '../pipeline/apply-silently.ts';
+import { replayEntry } from '../pipeline/replay-entry.ts';
 import { SnapshotInstall } from '../pipeline/snapshot-install.ts';
-import type { BufferedSource } from '../source/kept-source.ts';
+import type { BufferedSource } from '../source/buffered-source.ts';
 import type { SourceStream } from '../source/stream.ts';
 import { readCheckpoint } from '../writer/checkpoint.ts';
 import type { Checkpoint } from '../writer/types.ts';
@@ -238,7 +238,10 @@ export class SourceFollower implements Follower<BufferedSource> {
    */
   async #onPollFailed(error: SyncerError): Promise<void> {
     const { code, message } = error;
-    this.#options.logger.debug({ code, reason: message }, "could not follow the destination's checkpoint");
+    this.#options.logger.debug(
+      { code, reason: message },
+      "could not follow the destination's checkpoint",
+    );
     if (isRetried(code)) return;
     this.#onSourceFailed(error);
     await this.#options.source.unfollow();

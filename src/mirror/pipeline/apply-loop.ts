@@ -10,7 +10,7 @@ import type { SourceEntries } from '../source/stream.ts';
 import { effectsOf } from '../writer/planner/effects.ts';
 import type { Checkpoint } from '../writer/types.ts';
 import type { DestinationWriter } from '../writer/writer.ts';
-import { replayEntry } from './apply-silently.ts';
+import { replayEntry } from './replay-entry.ts';
 import type { SnapshotInstall } from './snapshot-install.ts';
 
 /** Limit on unconfirmed changes in memory. Above it, the loop waits for the destination. */

@@ -17,16 +17,16 @@ import type { OpenedSource } from '../source/driver.ts';
 import type { ReplicationEnd, RetireResult, SourceStream } from '../source/stream.ts';
 import { logUnmatchedPrefixes } from '../source/unmatched-prefixes.ts';
 import { settleAtStart } from '../writer/auth/settle-held.ts';
+import { KeyRestorer } from '../writer/key-restorer.ts';
 import { LeaseSweep } from '../writer/lease-sweep.ts';
 import { ownershipOf } from '../writer/ownership.ts';
 import { renamedAuth } from '../writer/planner/renamed-auth.ts';
-import { KeyRestorer } from '../writer/returning-keys.ts';
 import type { Checkpoint } from '../writer/types.ts';
 import { ApplyLoop } from './apply-loop.ts';
 import { buildDestination, type Destination } from './destination.ts';
 import { OutcomeCounts } from './outcome-counts.ts';
 import { SnapshotInstall } from './snapshot-install.ts';
-import { StateCommitter } from './state-commits.ts';
+import { StateCommitter } from './state-committer.ts';
 
 /*
  * The data path from a source to the destination. Read this file, then apply-loop.ts. It depends

@@ -137,7 +137,9 @@ export class SnapshotInstall {
     const { pending, writer } = this.#options;
     const seeding = writer.checkpoint?.seeding;
     const inProgress = seeding === undefined ? undefined : pending.find(seeding.index);
-    return inProgress?.position.term === seeding?.term ? (inProgress ?? pending.find()) : pending.find();
+    return inProgress?.position.term === seeding?.term
+      ? (inProgress ?? pending.find())
+      : pending.find();
   }
 
   async #load(pending: PendingSnapshot, store: Store): Promise<void> {

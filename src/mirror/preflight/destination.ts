@@ -12,9 +12,13 @@ import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
-import { isFailback, readClusterCheckpoints, type ClusterCheckpoints } from '../guards/refuse-reversed.ts';
+import {
+  type ClusterCheckpoints,
+  isFailback,
+  readClusterCheckpoints,
+} from '../guards/refuse-reversed.ts';
 import { compareRevisions, readRevisions } from '../guards/revisions.ts';
-import { isActive, pairReversedError, findLoop } from '../guards/upstream.ts';
+import { findLoop, isActive, pairReversedError } from '../guards/upstream.ts';
 import { checkpointKey, readCheckpoint } from '../writer/checkpoint.ts';
 import { mayCompact } from '../writer/may-compact.ts';
 import { neededSeeding } from '../writer/on-nonempty.ts';
@@ -87,7 +91,10 @@ export async function checkDestinationPermissions(
   });
   const limitations = (await mayCompact(client))
     ? []
-    : ['the destination cannot be compacted, so its database will grow', 'promote refuses --bump-revision'];
+    : [
+        'the destination cannot be compacted, so its database will grow',
+        'promote refuses --bump-revision',
+      ];
   const user = client.user ?? 'the destination user';
   if (client.user !== undefined) {
     if (!(await client.isAuthEnabled())) return ok(check, 'auth is off');
@@ -124,7 +131,8 @@ export async function checkDestinationContents(
   }
   const { onNonempty } = config;
   if (checkpoint?.keepsForeign === true && onNonempty === 'prune') {
-    const text = "the source was merged with other writers' keys; --on-nonempty=prune will delete those keys";
+    const text =
+      "the source was merged with other writers' keys; --on-nonempty=prune will delete those keys";
     return warning(check, 'DEST_NOT_EMPTY', text);
   }
   try {
@@ -132,7 +140,10 @@ export async function checkDestinationContents(
   } catch (error) {
     if (!(error instanceof SyncerError) || error.code !== 'DEST_NOT_EMPTY') throw error;
     if (onNonempty === 'refuse') return failed(check, error.code, error.message);
-    const what = onNonempty === 'merge' ? 'existing keys will be kept' : 'keys that the source lacks will be deleted';
+    const what =
+      onNonempty === 'merge'
+        ? 'existing keys will be kept'
+        : 'keys that the source lacks will be deleted';
     return warning(check, error.code, `${error.message}; --on-nonempty=${onNonempty}: ${what}`);
   }
   return checkpoint === undefined
@@ -168,7 +179,10 @@ export async function checkRequestLimits(
   return [opsFinding(config, ops), bytesFinding(config, bytes, sourceLimit)];
 }
 
-function opsFinding({ maxTxnOps: configured }: DestinationConfig, destinationLimit: Limit): Finding {
+function opsFinding(
+  { maxTxnOps: configured }: DestinationConfig,
+  destinationLimit: Limit,
+): Finding {
   const check = 'limit of operations';
   const text = `--max-txn-ops is ${configured}, the destination accepts ${formatLimit(destinationLimit, formatCount)}`;
   return configured > destinationLimit.value && destinationLimit.isExact
@@ -182,9 +196,13 @@ function bytesFinding(
   sourceLimit: Limit | undefined,
 ): Finding {
   const check = 'limit of bytes';
-  const source = sourceLimit === undefined ? '' : `, the source accepts ${formatLimit(sourceLimit, formatBytes)}`;
+  const source =
+    sourceLimit === undefined
+      ? ''
+      : `, the source accepts ${formatLimit(sourceLimit, formatBytes)}`;
   const text = `--max-request-bytes is ${formatBytes(configured)}, the destination accepts ${formatLimit(destinationLimit, formatBytes)}${source}`;
-  if (configured > destinationLimit.value && destinationLimit.isExact) return failed(check, 'DEST_LIMITS', text);
+  if (configured > destinationLimit.value && destinationLimit.isExact)
+    return failed(check, 'DEST_LIMITS', text);
   if (destinationLimit.isExact && (sourceLimit?.value ?? 0) > destinationLimit.value) {
     return warning(check, 'LIMITS_DIFFER', text);
   }
@@ -243,7 +261,11 @@ export async function checkOtherPairs(
   const shared =
     others.length === 0
       ? ok(CHECK, 'none with this --checkpoint-prefix')
-      : warning(CHECK, 'DEST_SHARED', `cluster ${ids.join(', ')} is also replicated to this destination`);
+      : warning(
+          CHECK,
+          'DEST_SHARED',
+          `cluster ${ids.join(', ')} is also replicated to this destination`,
+        );
   if (source === undefined || destIsClone) return [shared];
   const atSource = await writersIfAllowed(source, checkpointPrefix);
   if (atSource === undefined) {
@@ -260,7 +282,10 @@ export async function checkOtherPairs(
  * Returns undefined if the source user may not read the prefix. Replication itself does not need
  * that permission.
  */
-async function writersIfAllowed(source: Reader, prefix: string): Promise<ClusterCheckpoints | undefined> {
+async function writersIfAllowed(
+  source: Reader,
+  prefix: string,
+): Promise<ClusterCheckpoints | undefined> {
   try {
     return await readClusterCheckpoints(source, prefix);
   } catch (error) {

@@ -4,7 +4,7 @@ import { openStream } from '../../base/http/client.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import type { SourceConfig } from '../../config/options/source.ts';
-import { isSupported, checkPatchLevel } from '../../etcd/client/supported-releases.ts';
+import { checkPatchLevel, isSupported } from '../../etcd/client/supported-releases.ts';
 import { hasV2Keys, v2KeysSkippedError } from '../source/v2-keys.ts';
 
 const MAX_BYTES = 4_096;
@@ -39,13 +39,21 @@ export async function checkMembers(
     result instanceof SyncerError ? [{ url: urls[i], failure: result }] : [],
   );
   return [
-    ...failures.map(({ url, failure }) => unreachableFinding(side, url, failure, responses.length > 0)),
-    ...(responses.length === 0 ? [] : [versionFinding(side, responses), clockFinding(side, responses)]),
+    ...failures.map(({ url, failure }) =>
+      unreachableFinding(side, url, failure, responses.length > 0),
+    ),
+    ...(responses.length === 0
+      ? []
+      : [versionFinding(side, responses), clockFinding(side, responses)]),
     ...(side === 'source' ? checkUpgradePath(responses.map(({ version }) => version)) : []),
   ];
 }
 
-async function fetchVersion(url: string, tls: TlsSource, signal: AbortSignal): Promise<VersionResponse> {
+async function fetchVersion(
+  url: string,
+  tls: TlsSource,
+  signal: AbortSignal,
+): Promise<VersionResponse> {
   const beforeMs = Date.now();
   const response = await openStream(url, { path: '/version', tls, signal });
   const middleMs = (beforeMs + Date.now()) / 2;
@@ -108,10 +116,13 @@ function clockFinding(side: string, responses: readonly VersionResponse[]): Find
   const check = `${side} clocks`;
   if (worst === undefined) return ok(check, 'no member reports its time');
   const skew = Math.abs(worst.skewSeconds);
-  if (skew <= SKEW_SECONDS)
-    return ok(check, 'in sync with this host (measured to the second)');
+  if (skew <= SKEW_SECONDS) return ok(check, 'in sync with this host (measured to the second)');
   const direction = worst.skewSeconds > 0 ? 'ahead of' : 'behind';
-  return warning(check, 'CLOCK_SKEW', `${worst.url} is ${Math.round(skew)} s ${direction} this host`);
+  return warning(
+    check,
+    'CLOCK_SKEW',
+    `${worst.url} is ${Math.round(skew)} s ${direction} this host`,
+  );
 }
 
 /** Warns if the source has keys in the v2 API, which are not replicated. */

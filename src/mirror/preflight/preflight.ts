@@ -1,4 +1,4 @@
-import { type Finding, collectFindings, ok, unknown } from '../../base/errors/finding.ts';
+import { collectFindings, type Finding, ok, unknown } from '../../base/errors/finding.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
 import { tlsFilesOf } from '../../config/load.ts';
@@ -7,17 +7,17 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
 import { serversOfDestination } from '../../server/status/certificate-watch.ts';
 import { hasRevisions } from '../guards/revisions.ts';
-import type { SourcePreflightOptions, Source } from '../source/source.ts';
+import type { Source, SourcePreflightOptions } from '../source/source.ts';
 import { checkPrefixes } from '../source/unmatched-prefixes.ts';
 import type { SourceIdentity } from '../writer/refuse-source.ts';
 import { checkLocalCertificates, checkServerCertificates } from './certificate-expiry.ts';
 import {
   checkDestinationContents,
-  checkDestinationPermissions,
   checkDestinationHealth,
-  checkRequestLimits,
-  checkOtherPairs,
+  checkDestinationPermissions,
   checkDestinationRevision,
+  checkOtherPairs,
+  checkRequestLimits,
 } from './destination.ts';
 import { checkDisk, checkHttpPort, checkRemoteAdmin } from './local.ts';
 import { checkMembers } from './members.ts';
@@ -100,13 +100,19 @@ async function* checkDestination(
   yield* await collectFindings('destination certificates', () =>
     checkServerCertificates('destination', serversOfDestination(config)),
   );
-  yield* await collectFindings('destination health', () => checkDestinationHealth(config, destination, identity));
-  yield* await collectFindings('destination rights', () => checkDestinationPermissions(config, destination));
+  yield* await collectFindings('destination health', () =>
+    checkDestinationHealth(config, destination, identity),
+  );
+  yield* await collectFindings('destination rights', () =>
+    checkDestinationPermissions(config, destination),
+  );
   yield* await collectFindings('destination contents', () =>
     checkDestinationContents(config, destination, identity?.clusterId),
   );
   if (hasRevisions(config.source)) {
-    yield* await collectFindings('revisions', () => checkDestinationRevision(config, source, destination));
+    yield* await collectFindings('revisions', () =>
+      checkDestinationRevision(config, source, destination),
+    );
   }
   const sourceId = identity?.clusterId;
   if (sourceId !== undefined) {

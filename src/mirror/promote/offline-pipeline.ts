@@ -57,7 +57,8 @@ export class OfflinePipeline implements PromotionPipeline {
     this.#source = source;
     this.#lastContactMs = silentMs === undefined ? undefined : performance.now() - silentMs;
     this.sourceRate = sourceRate;
-    this.#caughtUpMs = msSinceCaughtUp === undefined ? undefined : performance.now() - msSinceCaughtUp;
+    this.#caughtUpMs =
+      msSinceCaughtUp === undefined ? undefined : performance.now() - msSinceCaughtUp;
     this.destination = buildDestination(config, client, clusterId, logger, {
       onConfirmed: (position, checkpointIndex) => state.confirm(position.index, checkpointIndex),
       onRetry: error => errors.record(error),
@@ -66,7 +67,10 @@ export class OfflinePipeline implements PromotionPipeline {
     });
   }
 
-  static async open(options: OfflineOptions, openOffline: OpenOfflineSource): Promise<OfflinePipeline> {
+  static async open(
+    options: OfflineOptions,
+    openOffline: OpenOfflineSource,
+  ): Promise<OfflinePipeline> {
     const { dataDir } = options.config;
     const silentMs = await dataDir.lastContact.sinceMs();
     const msSinceCaughtUp = await dataDir.lastCaughtUp.sinceMs();

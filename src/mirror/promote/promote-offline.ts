@@ -6,8 +6,8 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { Fence } from '../../etcd/client/write-gate.ts';
 import type { IsAnswering, OpenOfflineSource } from '../source/source.ts';
 import { OfflinePipeline } from './offline-pipeline.ts';
-import type { PromotedCheckpoint } from './promoted-mark.ts';
 import type { MirrorPromotion } from './promotion.ts';
+import type { PromotedCheckpoint } from './promotion-record-store.ts';
 
 export interface OfflinePromotionTarget {
   readonly clusterId: bigint;

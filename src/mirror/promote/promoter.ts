@@ -9,7 +9,7 @@ import type { HaStatus } from '../../server/status/ha-status.ts';
 import type { State } from '../../storage/state/state.ts';
 import type { Pipeline } from '../pipeline/pipeline.ts';
 import type { Source } from '../source/source.ts';
-import { promoteOffline, type OfflinePromotionTarget } from './promote-offline.ts';
+import { type OfflinePromotionTarget, promoteOffline } from './promote-offline.ts';
 import { MirrorPromotion, type PromotionOptions } from './promotion.ts';
 import { countDifferences } from './promotion-check.ts';
 
@@ -88,7 +88,10 @@ export class Promoter {
     // may promote.
     const mayLead = request.acceptLoss && status?.halted !== undefined;
     if (status !== undefined && status.role !== 'writer' && !mayLead) {
-      throw new SyncerError('PROMOTE_STANDBY', `this instance is passive; ${describeActiveInstance(status)}`);
+      throw new SyncerError(
+        'PROMOTE_STANDBY',
+        `this instance is passive; ${describeActiveInstance(status)}`,
+      );
     }
     const current = pipeline();
     if (current?.isWriting === true) {
@@ -99,7 +102,10 @@ export class Promoter {
       // If the source is connected, the destination is what is missing, and --accept-loss would not
       // help.
       throw current?.endSignal.aborted === false
-        ? new SyncerError('DEST_UNREACHABLE', 'the destination has not accepted a write from this process yet')
+        ? new SyncerError(
+            'DEST_UNREACHABLE',
+            'the destination has not accepted a write from this process yet',
+          )
         : new SyncerError('PROMOTE_SOURCE_SILENT', SOURCE_NOT_REACHED);
     }
     this.#wait(request);
@@ -172,8 +178,12 @@ export class Promoter {
     const { code, message } = toSyncerError(error);
     const request = this.#dueOffline(code);
     if (request === undefined) return undefined;
-    this.#context.logger.info({ code, reason: message }, 'promoting without a connection to the source');
-    const noLearnerReason = ERROR_CODES[code].about === 'seat' ? { code, text: message } : undefined;
+    this.#context.logger.info(
+      { code, reason: message },
+      'promoting without a connection to the source',
+    );
+    const noLearnerReason =
+      ERROR_CODES[code].about === 'seat' ? { code, text: message } : undefined;
     const diverged = code === 'SOURCE_HISTORY_DIVERGED' ? message : undefined;
     const isResumed = code === 'DEST_PROMOTED';
     return this.#create(request, clusterId, { noLearnerReason, diverged, isResumed });
@@ -216,7 +226,7 @@ export class Promoter {
   /** See `promoteOffline`. */
   async runOffline(promotion: MirrorPromotion, target: OfflinePromotionTarget): Promise<boolean> {
     const isPromoteCommand = this.#isPromoteCommand;
-    const { openOffline: openOffline, isAnswering } = this.#options.source;
+    const { openOffline, isAnswering } = this.#options.source;
     return await promoteOffline(promotion, {
       ...this.#context,
       ...target,
@@ -239,8 +249,7 @@ export class Promoter {
   async waitForStop(signal: AbortSignal): Promise<void> {
     const { logger } = this.#context;
     // A standalone `promote` exits now, and a dry run has promoted nothing.
-    if (!this.#isPromoteCommand)
-      logger.info('promotion complete: this process can now be stopped');
+    if (!this.#isPromoteCommand) logger.info('promotion complete: this process can now be stopped');
     await untilAborted(signal);
   }
 
@@ -279,17 +288,24 @@ export class Promoter {
   #dueOffline(code: ErrorCode): PromotionRequest | undefined {
     const waiting = this.#waiting;
     if (waiting === undefined) {
-      return code === 'DEST_PROMOTED' && this.#context.config.afterPromote ? FINISH_REQUEST : undefined;
+      return code === 'DEST_PROMOTED' && this.#context.config.afterPromote
+        ? FINISH_REQUEST
+        : undefined;
     }
-    const isDue = this.#connecting.signal.aborted || isFatalSourceError(code) || code === 'DEST_PROMOTED';
+    const isDue =
+      this.#connecting.signal.aborted || isFatalSourceError(code) || code === 'DEST_PROMOTED';
     return isDue ? waiting.request : undefined;
   }
 
   #startConnectTimer(): NodeJS.Timeout {
     const waiting = this.#waiting;
-    const waitMs = waiting?.request.acceptLoss === true ? CONNECT_TIMEOUT_MS.withLoss : CONNECT_TIMEOUT_MS.withoutLoss;
+    const waitMs =
+      waiting?.request.acceptLoss === true
+        ? CONNECT_TIMEOUT_MS.withLoss
+        : CONNECT_TIMEOUT_MS.withoutLoss;
     return setTimeout(() => {
-      if (this.#waiting === waiting) this.#abortConnect(`could not connect to the source within ${waitMs / 1_000} s`);
+      if (this.#waiting === waiting)
+        this.#abortConnect(`could not connect to the source within ${waitMs / 1_000} s`);
     }, waitMs);
   }
 
@@ -310,7 +326,8 @@ export class Promoter {
       ...more,
       request,
       clusterId,
-      compare: signal => countDifferences(this.#context, this.#options.source, confirmedIndex, signal),
+      compare: signal =>
+        countDifferences(this.#context, this.#options.source, confirmedIndex, signal),
     });
     promotions.add(promotion);
     // Replication may continue after this promotion, and have to connect to the source again.

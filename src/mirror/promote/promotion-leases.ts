@@ -16,7 +16,7 @@ import type { LeaseKeeper } from '../writer/lease-keeper.ts';
 import { type ConfirmedState, leasedKeys } from '../writer/lease-recovery.ts';
 import { LeaseScope } from '../writer/lease-scope.ts';
 import type { Checkpoint } from '../writer/types.ts';
-import { LeaseTtlRestorer } from './own-lifetimes.ts';
+import { LeaseTtlRestorer } from './lease-ttl-restorer.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
 import type { OnProgress } from './promotion-revisions.ts';
 import { QUIET_MS } from './settle-leases.ts';
@@ -106,7 +106,8 @@ export class PromotionLeases {
     // Pick up the leases that an earlier process restored. They need the same handling as those
     // restored here.
     for (const [id, { ttl }] of scope.neededLeases(replication.storage.state.confirmedReader)) {
-      const isRestored = ttl < config.leaseTtlFloor && leases.has(id) && leases.ttlOf(id, ttl) <= ttl;
+      const isRestored =
+        ttl < config.leaseTtlFloor && leases.has(id) && leases.ttlOf(id, ttl) <= ttl;
       if (isRestored) this.#restorer.restored.set(id, ttl);
     }
   }
@@ -136,7 +137,8 @@ export class PromotionLeases {
       // Renewing a lease without keys tells other pairs that clients may be using it here: see
       // SharedLeases.mayRevoke.
       if (!scope.needs(id, replication.storage.state.confirmedReader)) return true;
-      const mayExpireEarly = ttl + graceSeconds + MARGIN_SECONDS > leases.ttlOf(id, ttl) * MIN_REMAINING_FRACTION;
+      const mayExpireEarly =
+        ttl + graceSeconds + MARGIN_SECONDS > leases.ttlOf(id, ttl) * MIN_REMAINING_FRACTION;
       return mayExpireEarly || leases.isUnverified(id);
     });
   }
@@ -269,7 +271,8 @@ export async function recreateExpiredLeases(
   let keys = 0;
   for (let from = 0; from < lost.length; from += LEASES_PER_ROUND) {
     const grants = new Map<bigint, number>();
-    for (const id of lost.slice(from, from + LEASES_PER_ROUND)) grants.set(id, state.getLease(id)?.ttl ?? 0);
+    for (const id of lost.slice(from, from + LEASES_PER_ROUND))
+      grants.set(id, state.getLease(id)?.ttl ?? 0);
     await retry('grant lost leases again', () => leases.grant(grants));
     for (const ops of leasedKeys(grants.keys(), state, filter, limits)) {
       await inParallel([...ops], IN_FLIGHT, async ([key, op]) => {

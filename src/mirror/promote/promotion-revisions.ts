@@ -3,11 +3,11 @@ import type { DestinationConfig } from '../../config/options/destination.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
-import type { WriteRates, RevisionWork } from '../../server/promotion/types.ts';
-import { RevisionBump } from './bump-revision.ts';
-import { type StaleKeysOptions, rewriteStaleKeys, staleKeys } from './fresh-revisions.ts';
+import type { RevisionWork, WriteRates } from '../../server/promotion/types.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
+import { RevisionBump } from './revision-bump.ts';
 import { isSmallWork } from './revisions.ts';
+import { rewriteStaleKeys, type StaleKeysOptions, staleKeys } from './stale-keys.ts';
 
 /**
  * Number of keys that can be rewritten in the time of one single write, because they are batched.
@@ -62,7 +62,9 @@ export class PromotionRevisions {
     // revisions.
     if (created > target) return { revisions, keys: 0, hasOldRevisions, rates: undefined };
     const keys = await this.#countKeys();
-    const rates = isSmallWork({ revisions, keys }) ? undefined : await this.measure(revisions + keys);
+    const rates = isSmallWork({ revisions, keys })
+      ? undefined
+      : await this.measure(revisions + keys);
     const exceedsLimit = rates !== undefined && keys > limitSeconds * rates.keys;
     if (revisions > 0 || exceedsLimit) return { revisions, keys, hasOldRevisions, rates };
     let stale = 0;
@@ -101,7 +103,8 @@ export class PromotionRevisions {
     const { confirmed, confirmedReader: state } = replication.storage.state;
     // A local state that is behind the destination does not know the latest source revisions of its
     // keys.
-    const isStateCurrent = confirmed.index >= (writer.checkpoint?.index ?? Number.POSITIVE_INFINITY);
+    const isStateCurrent =
+      confirmed.index >= (writer.checkpoint?.index ?? Number.POSITIVE_INFINITY);
     return {
       client,
       filter,

@@ -4,15 +4,15 @@ import { orAborted } from '../../base/util/or-aborted.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { RunContext } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
-import { tryEachEndpoint } from '../../etcd/client/each-endpoint.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import {
   EXPLICIT_BUMP_LIMIT_SECONDS,
+  type PromotionIssue,
   type PromotionRequest,
   type PromotionStatus,
-  type PromotionIssue,
-  type RevisionWork,
   type PromotionStep,
+  type RevisionWork,
   type StepProgress,
   stepProgress,
 } from '../../server/promotion/types.ts';
@@ -24,12 +24,12 @@ import { settleHeld } from '../writer/auth/settle-held.ts';
 import { LeaseScope } from '../writer/lease-scope.ts';
 import { renamedAuth } from '../writer/planner/renamed-auth.ts';
 import type { Checkpoint } from '../writer/types.ts';
-import { type PromotedCheckpoint, PromotionRecordStore } from './promoted-mark.ts';
-import { PromotionLeases, leasesCutShort, raisedLeases } from './promotion-leases.ts';
+import { leasesCutShort, PromotionLeases, raisedLeases } from './promotion-leases.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
+import { type PromotedCheckpoint, PromotionRecordStore } from './promotion-record-store.ts';
 import { PromotionRevisions } from './promotion-revisions.ts';
 import { PromotionReadiness } from './readiness.ts';
-import { highestRevision, shouldRaiseRevision, revisionTarget, unapplied } from './revisions.ts';
+import { highestRevision, revisionTarget, shouldRaiseRevision, unapplied } from './revisions.ts';
 import { settlePromoted } from './settle-promoted.ts';
 import { grantWitness } from './witness.ts';
 
@@ -105,7 +105,10 @@ export class MirrorPromotion {
       clusterId: options.clusterId,
       retry: (what, attempt, signal) => this.#retry(what, attempt, signal),
     });
-    this.#readiness.record({ noLearnerReason: options.noLearnerReason, diverged: options.diverged });
+    this.#readiness.record({
+      noLearnerReason: options.noLearnerReason,
+      diverged: options.diverged,
+    });
     this.#readiness.record({ hasRevisions: hasRevisions(context.config.source) });
   }
 
@@ -137,7 +140,8 @@ export class MirrorPromotion {
     const promoted = this.#record?.promoted;
     const evaluated = this.#readiness.evaluate();
     // Blockers no longer matter once the promotion record exists.
-    const verdict = promoted === undefined ? evaluated : { ...evaluated, ready: true, hindrances: [] };
+    const verdict =
+      promoted === undefined ? evaluated : { ...evaluated, ready: true, hindrances: [] };
     const error = this.#error;
     return {
       step: this.#step,
@@ -202,12 +206,17 @@ export class MirrorPromotion {
    * Returns the checkpoint if it has a promotion record. Retries while the destination is
    * unreachable, except in a dry run, which throws DEST_UNREACHABLE.
    */
-  async findRecord(client: EtcdClient, signal: AbortSignal): Promise<PromotedCheckpoint | undefined> {
+  async findRecord(
+    client: EtcdClient,
+    signal: AbortSignal,
+  ): Promise<PromotedCheckpoint | undefined> {
     const { config } = this.#context;
     const { clusterId } = this.#options;
     const store = new PromotionRecordStore(client, config.checkpointPrefix, clusterId);
     const find = () => tryEachEndpoint(config.destEndpoints, () => store.find());
-    return this.request.dryRun ? await find() : await this.#retry('read the promotion record', find, signal);
+    return this.request.dryRun
+      ? await find()
+      : await this.#retry('read the promotion record', find, signal);
   }
 
   /**
@@ -272,7 +281,8 @@ export class MirrorPromotion {
     const { config } = this.#context;
     const { clusterId } = this.#options;
     const promoted = this.#record?.promoted;
-    if (promoted?.openMs === undefined) throw new SyncerError('INTERNAL', 'the destination is not open to clients yet');
+    if (promoted?.openMs === undefined)
+      throw new SyncerError('INTERNAL', 'the destination is not open to clients yet');
     if (!promoted.areLeasesSettled) {
       this.#enter('settling leases');
       const scope = this.#leaseScope(this.#record);
@@ -345,7 +355,10 @@ export class MirrorPromotion {
     } catch (error) {
       const { code, message } = toSyncerError(error);
       if (bumpMargin !== undefined || code !== 'DEST_PERMISSION') throw error;
-      this.#context.logger.warn({ code, reason: message }, "leaving the destination's revision unchanged");
+      this.#context.logger.warn(
+        { code, reason: message },
+        "leaving the destination's revision unchanged",
+      );
       return undefined;
     }
   }
@@ -369,7 +382,9 @@ export class MirrorPromotion {
     if (isStateCurrent) await this.#settleHeld(replication, confirmedReader.auth, signal);
     await this.#readiness.recheckSource(replication, signal);
     this.#readiness.requireReady();
-    const position = isStateCurrent ? confirmed : { index: checkpoint.index, term: checkpoint.term };
+    const position = isStateCurrent
+      ? confirmed
+      : { index: checkpoint.index, term: checkpoint.term };
     const revision = isStateCurrent ? confirmedReader.revision : checkpoint.revision;
     this.#readiness.record({ endedAt: position.index, confirmed: position.index, revision });
     const { facts } = this.#readiness;
@@ -438,7 +453,9 @@ export class MirrorPromotion {
     // If the source's history has diverged, its writes after the last replicated entry cannot be
     // counted.
     const isDiverged = this.#readiness.facts.diverged !== undefined;
-    const retired = retiring.then(result => (isDiverged ? { ...result, missed: undefined } : result));
+    const retired = retiring.then(result =>
+      isDiverged ? { ...result, missed: undefined } : result,
+    );
     const store = new PromotionRecordStore(client, config.checkpointPrefix, clusterId);
     const leases = new PromotionLeases({
       replication,
@@ -472,7 +489,10 @@ export class MirrorPromotion {
     };
     this.#record = await this.#retry('open the destination to clients', open, signal);
     this.#seconds = Math.round(performance.now() - this.#startedMs) / 1_000;
-    logger.warn({ seconds: this.#seconds, complete: isComplete }, 'the destination is ready: switch clients to it now');
+    logger.warn(
+      { seconds: this.#seconds, complete: isComplete },
+      'the destination is ready: switch clients to it now',
+    );
     await leases.clear();
   }
 
@@ -493,7 +513,11 @@ export class MirrorPromotion {
       // Clients also hold the revisions of the writes that were missed.
       const isRaised = await revisions.canWriteWithin(missed, EXPLICIT_BUMP_LIMIT_SECONDS);
       this.#readiness.record({ isRaised });
-      if (missed > 0) this.#context.logger.warn({ missed, isRaised }, 'the source received writes after replication ended');
+      if (missed > 0)
+        this.#context.logger.warn(
+          { missed, isRaised },
+          'the source received writes after replication ended',
+        );
       if (missed > 0 && isRaised) await revisions.raise(bumpTo + missed);
       this.#enter('writing keys once more');
       await revisions.rewriteKeys(bumpTo + missed);

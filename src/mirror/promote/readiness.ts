@@ -6,12 +6,16 @@ import { pause } from '../../base/util/pause.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
-import type { PromotionRequest, PromotionFacts, PromotionVerdict } from '../../server/promotion/types.ts';
+import type {
+  PromotionFacts,
+  PromotionRequest,
+  PromotionVerdict,
+} from '../../server/promotion/types.ts';
 import { readCheckpoint } from '../writer/checkpoint.ts';
 import { mayCompact } from '../writer/may-compact.ts';
 import { neededSeeding } from '../writer/on-nonempty.ts';
-import { PromotionRecordStore } from './promoted-mark.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
+import { PromotionRecordStore } from './promotion-record-store.ts';
 import { evaluatePromotion } from './verdict.ts';
 
 /** Timeout for reading the source's commit index. */
@@ -149,7 +153,10 @@ export class PromotionReadiness {
   }
 
   /** With --accept-loss, a source that rejects the request counts as unresponsive. */
-  async #readIndex(replication: PromotionPipeline, signal: AbortSignal): Promise<number | undefined> {
+  async #readIndex(
+    replication: PromotionPipeline,
+    signal: AbortSignal,
+  ): Promise<number | undefined> {
     const { logger } = this.#context;
     const { request } = this.#options;
     try {
@@ -283,7 +290,9 @@ export class PromotionReadiness {
    */
   async readPermissions(client: EtcdClient, signal: AbortSignal): Promise<void> {
     const query = (): Promise<boolean> => mayCompact(client);
-    this.record({ mayCompact: await this.#options.retry('check the permission to compact', query, signal) });
+    this.record({
+      mayCompact: await this.#options.retry('check the permission to compact', query, signal),
+    });
   }
 
   async readRevision(client: EtcdClient, signal: AbortSignal): Promise<void> {

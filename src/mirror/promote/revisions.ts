@@ -1,10 +1,10 @@
 import { countEntriesBetween } from '../../base/model/position.ts';
 import { formatCount } from '../../base/util/units.ts';
 import type {
-  PromotionRequest,
-  PromotionIssue,
-  RevisionWork,
   PromotionFacts,
+  PromotionIssue,
+  PromotionRequest,
+  RevisionWork,
 } from '../../server/promotion/types.ts';
 import { compareRevisions } from '../guards/revisions.ts';
 
@@ -53,14 +53,24 @@ export function unapplied({ received, committed, endedAt }: PromotionFacts): num
  * Estimates how many revisions an unreachable source may have assigned beyond `highestRevision`,
  * assuming that it kept its rate since replication was last caught up.
  */
-function unseenRevisions({ isSourceAnswering, msSinceCaughtUp = 0, sourceRate = 0 }: PromotionFacts): number {
-  return isSourceAnswering ? 0 : MIN_UNSEEN_REVISIONS + Math.ceil((sourceRate * msSinceCaughtUp) / 1_000);
+function unseenRevisions({
+  isSourceAnswering,
+  msSinceCaughtUp = 0,
+  sourceRate = 0,
+}: PromotionFacts): number {
+  return isSourceAnswering
+    ? 0
+    : MIN_UNSEEN_REVISIONS + Math.ceil((sourceRate * msSinceCaughtUp) / 1_000);
 }
 
 /** Returns the revision that the destination must exceed before clients arrive. */
-export function revisionTarget(facts: PromotionFacts, { bumpMargin = 0 }: PromotionRequest): number {
+export function revisionTarget(
+  facts: PromotionFacts,
+  { bumpMargin = 0 }: PromotionRequest,
+): number {
   return (
-    highestRevision(facts) + Math.max(bumpMargin, Math.min(MAX_UNSEEN_REVISIONS, unseenRevisions(facts)))
+    highestRevision(facts) +
+    Math.max(bumpMargin, Math.min(MAX_UNSEEN_REVISIONS, unseenRevisions(facts)))
   );
 }
 
@@ -77,7 +87,10 @@ function isNeeded({ revisions, keys, hasOldRevisions }: RevisionWork): boolean {
  * Returns true if the revision is to be raised: that was requested, or the work fits into the time
  * limit.
  */
-export function shouldRaiseRevision({ work, mayCompact }: PromotionFacts, request: PromotionRequest): boolean {
+export function shouldRaiseRevision(
+  { work, mayCompact }: PromotionFacts,
+  request: PromotionRequest,
+): boolean {
   if (request.bumpMargin !== undefined) return true;
   if (work === undefined || !isNeeded(work)) return false;
   if (mayCompact === false && work.revisions + work.keys > MAX_UNCOMPACTED_WRITES) return false;
@@ -85,7 +98,10 @@ export function shouldRaiseRevision({ work, mayCompact }: PromotionFacts, reques
 }
 
 /** Returns true if the work is small enough to do without measuring first. */
-export function isSmallWork({ revisions, keys }: Pick<RevisionWork, 'revisions' | 'keys'>): boolean {
+export function isSmallWork({
+  revisions,
+  keys,
+}: Pick<RevisionWork, 'revisions' | 'keys'>): boolean {
   return revisions + keys <= SMALL_WORK_WRITES;
 }
 
@@ -96,7 +112,10 @@ const RESTART_ADVICE =
  * Returns the warnings about clients that hold source revisions. Before replication ends they
  * describe what will be done, and afterwards what was not done.
  */
-export function revisionWarnings(facts: PromotionFacts, request: PromotionRequest): PromotionIssue[] {
+export function revisionWarnings(
+  facts: PromotionFacts,
+  request: PromotionRequest,
+): PromotionIssue[] {
   const { endedAt, isRaised, work } = facts;
   if (facts.hasRevisions === false) return [];
   if (endedAt !== undefined) {
@@ -107,7 +126,8 @@ export function revisionWarnings(facts: PromotionFacts, request: PromotionReques
     return lowRevisionWarnings(facts, `remove --bump-limit=0; or ${RESTART_ADVICE}`);
   }
   if (work === undefined || !isNeeded(work)) return [];
-  if (!shouldRaiseRevision(facts, request)) return lowRevisionWarnings(facts, remedy(facts, work, request));
+  if (!shouldRaiseRevision(facts, request))
+    return lowRevisionWarnings(facts, remedy(facts, work, request));
   const time = work.rates === undefined ? 'a moment' : `about ${Math.ceil(secondsFor(work))} s`;
   const text = `to avoid reusing source revisions, ${formatCount(work.revisions)} revisions will be written and ${formatCount(work.keys)} keys rewritten before clients can switch, which takes ${time}`;
   return [{ text }, ...(request.bumpMargin === undefined ? compactionWarnings(facts) : [])];
@@ -164,7 +184,11 @@ function partitionWarnings(facts: PromotionFacts): PromotionIssue[] {
  * Warns that, without a compaction, a watch from a source revision would be served from the
  * destination's unrelated history.
  */
-function compactionWarnings({ mayCompact, destinationRevision, endedAt }: PromotionFacts): PromotionIssue[] {
+function compactionWarnings({
+  mayCompact,
+  destinationRevision,
+  endedAt,
+}: PromotionFacts): PromotionIssue[] {
   if (mayCompact !== false) return [];
   const revision = endedAt === undefined ? 'REVISION' : destinationRevision;
   const text = `the destination user may not compact, so watches from an old revision will not be rejected: run \`etcdctl compact ${revision}\` with the root role before switching clients`;

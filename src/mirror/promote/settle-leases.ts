@@ -178,7 +178,11 @@ class LeaseSettler {
       granted: toNumber(response.grantedTTL),
     };
     const isOver = seen.remaining <= 0;
-    const verdict = restored.has(id) ? (isOver ? 'ended' : 'alive') : classifyLease(seen, ttl, openMs);
+    const verdict = restored.has(id)
+      ? isOver
+        ? 'ended'
+        : 'alive'
+      : classifyLease(seen, ttl, openMs);
     const term = toId(response.header?.raft_term);
     this.#term ??= term;
     // A new leader resets all TTLs (lessor.Promote), which looks like a keepalive.

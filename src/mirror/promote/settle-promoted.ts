@@ -2,7 +2,7 @@ import type { Logger } from '../../base/logger.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { revokeLease } from '../../etcd/client/leases.ts';
 import type { Promoted } from '../writer/types.ts';
-import type { PromotedCheckpoint, PromotionRecordStore } from './promoted-mark.ts';
+import type { PromotedCheckpoint, PromotionRecordStore } from './promotion-record-store.ts';
 import { keepThroughGrace, type SettleOptions, settleLeases } from './settle-leases.ts';
 import { witnessGrantedAtMs } from './witness.ts';
 
@@ -66,7 +66,9 @@ async function recoverOpenTime(options: SettlePromotedOptions): Promise<number |
   const { client, promoted, retry, signal } = options;
   const { witness } = promoted;
   if (witness === undefined) return undefined;
-  return await retry('determine when the destination opened to clients', () => witnessGrantedAtMs(client, witness, now, signal));
+  return await retry('determine when the destination opened to clients', () =>
+    witnessGrantedAtMs(client, witness, now, signal),
+  );
 }
 
 function now(): number {

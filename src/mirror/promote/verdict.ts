@@ -1,7 +1,12 @@
 import { countEntriesBetween } from '../../base/model/position.ts';
 import { formatCount, formatEntries } from '../../base/util/units.ts';
 import { quote } from '../../etcd/wire/describe.ts';
-import type { PromotionRequest, PromotionIssue, PromotionFacts, PromotionVerdict } from '../../server/promotion/types.ts';
+import type {
+  PromotionFacts,
+  PromotionIssue,
+  PromotionRequest,
+  PromotionVerdict,
+} from '../../server/promotion/types.ts';
 import { revisionWarnings, unapplied } from './revisions.ts';
 
 /** Restoring a lease's TTL takes three requests: a lookup, a revoke and a grant. */
@@ -18,7 +23,10 @@ function missingEntries({ sourceCommitted, committed, confirmed }: PromotionFact
 }
 
 /** Decides whether the destination can be promoted, and lists the blockers and warnings. */
-export function evaluatePromotion(facts: PromotionFacts, request: PromotionRequest): PromotionVerdict {
+export function evaluatePromotion(
+  facts: PromotionFacts,
+  request: PromotionRequest,
+): PromotionVerdict {
   const hindrances = findBlockers(facts, request);
   return {
     ready: hindrances.length === 0,
@@ -98,7 +106,11 @@ function describeWrites({ lateWrites, lateKeys = [] }: PromotionFacts): string {
 
 function startWarnings({ isSourceAnswering, isWriting }: PromotionFacts): PromotionIssue[] {
   if (isWriting || !isSourceAnswering) return [];
-  return [{ text: 'replication is not running: the promotion will first connect to the source and catch up' }];
+  return [
+    {
+      text: 'replication is not running: the promotion will first connect to the source and catch up',
+    },
+  ];
 }
 
 function lossWarnings(facts: PromotionFacts, { acceptLoss }: PromotionRequest): PromotionIssue[] {
@@ -156,7 +168,8 @@ function raisedWarnings(
     "an owner's failure is detected that much later, so have clients take new leases, or restart them";
   if (endedAt !== undefined) return [{ text: `${raised}: ${consequence}` }];
   const { leaseLimit } = request;
-  if (leaseLimit === 0) return [{ text: `${raised}, and --lease-limit=0 leaves them unchanged: ${consequence}` }];
+  if (leaseLimit === 0)
+    return [{ text: `${raised}, and --lease-limit=0 leaves them unchanged: ${consequence}` }];
   const restoring = `${raised}: their source TTLs will be restored before clients can switch`;
   if (rates === undefined) {
     return [{ text: `${restoring}, for as many as fit into ${leaseLimit} s (--lease-limit)` }];

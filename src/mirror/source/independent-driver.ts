@@ -6,8 +6,8 @@ import { runThenClose } from '../../storage/data-dir/storage.ts';
 import type { PassiveRole } from '../ha/contender.ts';
 import { SourceFollower } from '../ha/source-follower.ts';
 import { checkpointKey } from '../writer/checkpoint.ts';
+import { BufferedSource, type OpenConnection } from './buffered-source.ts';
 import type { Election, SourceDriver, SourceSession, Term } from './driver.ts';
-import { BufferedSource, type OpenConnection } from './kept-source.ts';
 
 /**
  * The interval at which these sources are polled for their position, or report it by themselves.

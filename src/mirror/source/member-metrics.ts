@@ -19,7 +19,8 @@ export class MemberMetrics {
     let text = '';
     for await (const chunk of response) {
       text += String(chunk);
-      if (text.length > MAX_METRICS_BYTES) throw new Error(`the response from ${url}/metrics is too large`);
+      if (text.length > MAX_METRICS_BYTES)
+        throw new Error(`the response from ${url}/metrics is too large`);
     }
     return new MemberMetrics(text);
   }

@@ -14,7 +14,7 @@ import { toId } from '../../etcd/client/int64.ts';
 import { Reader } from '../../etcd/wire/cursor.ts';
 import { RECEIVING_PREFIX } from '../../storage/snapshot/pending-snapshots.ts';
 import type { DatabaseSizes } from './database-sizes.ts';
-import { transferAbortReason, type TransferSample } from './transfer-limit.ts';
+import { type TransferSample, transferAbortReason } from './transfer-limit.ts';
 
 const QUOTA_POLL_MS = 1_000;
 /** Chunks arrive 32 KB at a time, and are buffered up to this size for the disk. */

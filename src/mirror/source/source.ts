@@ -86,7 +86,9 @@ export interface SourcePreflightOptions extends Context {
  * Returns true if a server of the source responds at the configured addresses. Throws if a password
  * or TLS file is unusable.
  */
-export type IsAnswering = (options: Omit<SourcePreflightOptions, 'withInbound'>) => Promise<boolean>;
+export type IsAnswering = (
+  options: Omit<SourcePreflightOptions, 'withInbound'>,
+) => Promise<boolean>;
 
 /**
  * Checks everything that replicating from the source depends on, without changing it. Returns the

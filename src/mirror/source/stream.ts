@@ -1,7 +1,7 @@
 import type { SyncerError } from '../../base/errors/errors.ts';
 import type { CounterName } from '../../base/metrics.ts';
 import type { Applied } from '../../base/model/changes.ts';
-import type { Position, SourceKind, SourceEntry } from '../../base/model/position.ts';
+import type { Position, SourceEntry, SourceKind } from '../../base/model/position.ts';
 import type { SourceSections, SourceStatus } from '../../server/status/source-status.ts';
 import type { Checkpoint, HeldItem } from '../writer/types.ts';
 

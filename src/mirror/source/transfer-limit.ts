@@ -38,7 +38,11 @@ export interface TransferSample {
  * Builds a sample when no member reports its size, from the number of source writes since the
  * transfer started.
  */
-export function estimatedSample(atMs: number, receivedBytes: number, writes: number): TransferSample {
+export function estimatedSample(
+  atMs: number,
+  receivedBytes: number,
+  writes: number,
+): TransferSample {
   const grownBytes = writes * BYTES_PER_WRITE;
   const quotaBytes = ESTIMATED_ROOM_BYTES / (1 - RESERVE);
   return { atMs, receivedBytes, size: { bytes: 0, usedBytes: grownBytes, quotaBytes } };
@@ -90,7 +94,8 @@ export function transferAbortReason(
   const leftBytes = first.size.bytes - last.receivedBytes;
   if (elapsedMs < MIN_MEASURED_MS || leftBytes <= 0) return undefined;
   const leftMs = (leftBytes * elapsedMs) / Math.max(1, last.receivedBytes - first.receivedBytes);
-  if (rate * leftMs <= OVERSHOOT_FACTOR * (transferSizeLimit(last.size) - last.size.usedBytes)) return undefined;
+  if (rate * leftMs <= OVERSHOOT_FACTOR * (transferSizeLimit(last.size) - last.size.usedBytes))
+    return undefined;
   return `${figures}, which would need another ${Math.round(leftMs / 1_000)} s`;
 }
 

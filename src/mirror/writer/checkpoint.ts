@@ -228,7 +228,12 @@ function parseStored(bytes: Uint8Array): z.output<typeof STORED> {
   try {
     json = JSON.parse(Buffer.from(bytes).toString('utf8'));
   } catch (cause) {
-    throw new SyncerError('DEST_CHECKPOINT_FORMAT', 'the checkpoint is not valid JSON', {}, { cause });
+    throw new SyncerError(
+      'DEST_CHECKPOINT_FORMAT',
+      'the checkpoint is not valid JSON',
+      {},
+      { cause },
+    );
   }
   const result = STORED.safeParse(json);
   if (result.success) return result.data;
@@ -278,7 +283,8 @@ export async function readCheckpoints(
     const checkpoint = tryDecodeCheckpoint(value ?? EMPTY_BYTES);
     // The prefix also holds the keys of --ha instances.
     if (checkpoint === undefined) return [];
-    const isAtItsKey = toByteString(key ?? EMPTY_BYTES) === checkpointKey(prefix, checkpoint.clusterId);
+    const isAtItsKey =
+      toByteString(key ?? EMPTY_BYTES) === checkpointKey(prefix, checkpoint.clusterId);
     return isAtItsKey ? [{ checkpoint, version: toNumber(version) }] : [];
   });
 }

@@ -29,7 +29,10 @@ interface UnansweredCommits {
  * DEST_CHECKPOINT_LOST if the destination was rolled back. A change of history is reported as by
  * validateHistory.
  */
-export function countCommitted({ version, checkpoint }: ObservedCheckpoint, unanswered: UnansweredCommits): number {
+export function countCommitted(
+  { version, checkpoint }: ObservedCheckpoint,
+  unanswered: UnansweredCommits,
+): number {
   const isOwnWrite = checkpoint?.writer === unanswered.writerName;
   const versionDelta = version - unanswered.version;
   // A lower version from another writer means that the destination was seeded again, not rolled
@@ -37,12 +40,14 @@ export function countCommitted({ version, checkpoint }: ObservedCheckpoint, unan
   if (versionDelta < 0 && (isOwnWrite || checkpoint === undefined)) {
     throw checkpointRollbackError(checkpoint, unanswered.index);
   }
-  if (isOwnWrite && (versionDelta === 0 || isSame(checkpoint, unanswered.sent[versionDelta - 1]))) return versionDelta;
+  if (isOwnWrite && (versionDelta === 0 || isSame(checkpoint, unanswered.sent[versionDelta - 1])))
+    return versionDelta;
   if (!isOwnWrite && checkpoint !== undefined) validateHistory(checkpoint, unanswered.lineage);
   const { writer = '', index = 0 } = checkpoint ?? {};
   const isOlder = versionDelta < 0 && index < unanswered.index;
   const text = 'another writer has changed the checkpoint';
-  const rollbackHint = ', or the destination was restored to an older state: restart etcd-syncer to find out which';
+  const rollbackHint =
+    ', or the destination was restored to an older state: restart etcd-syncer to find out which';
   throw new SyncerError('DEST_FENCED', isOlder ? text + rollbackHint : text, { writer, index });
 }
 

@@ -46,7 +46,8 @@ export class CompactionMirror {
    */
   confirmed(source: number, destination: number): void {
     const last = this.#pairs.at(-1);
-    if (destination === 0 || (last !== undefined && source - last.source < this.#minDistance)) return;
+    if (destination === 0 || (last !== undefined && source - last.source < this.#minDistance))
+      return;
     while (this.#pairs.length >= MAX_PAIRS) this.#thinOut();
     this.#pairs.push({ source, destination });
   }
@@ -56,7 +57,8 @@ export class CompactionMirror {
    * the result.
    */
   compact(sourceRevision: number): void {
-    const pair = this.#pairs.findLast(({ source }) => source <= sourceRevision) ?? this.#oldestPair();
+    const pair =
+      this.#pairs.findLast(({ source }) => source <= sourceRevision) ?? this.#oldestPair();
     if (pair === undefined) return;
     this.#pairs = this.#pairs.filter(({ source }) => source >= pair.source);
     this.#minDistance = Math.max(1, this.#minDistance / 2);

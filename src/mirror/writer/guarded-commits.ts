@@ -18,10 +18,10 @@ import { refuseSource } from './refuse-source.ts';
 import type { Checkpoint } from './types.ts';
 import {
   convertCheckpoint,
-  validateCheckpoint,
+  fullComparisonMark,
   type LocalPosition,
   refusePromoted,
-  fullComparisonMark,
+  validateCheckpoint,
 } from './validate-checkpoint.ts';
 
 const MAX_RETRY_DELAY_MS = 2_000;
@@ -77,7 +77,10 @@ export interface CommitOptions {
  * Checkpoint fields that do not depend on the position. The claim sets them, and every later
  * checkpoint repeats them.
  */
-export type CheckpointScope = Pick<Checkpoint, 'filter' | 'skipsAuth' | 'keepsForeign' | 'upstream'>;
+export type CheckpointScope = Pick<
+  Checkpoint,
+  'filter' | 'skipsAuth' | 'keepsForeign' | 'upstream'
+>;
 
 /** Checkpoint fields that a claim inherits from the existing checkpoint. */
 type Lineage = Pick<Checkpoint, 'source' | 'history' | 'diverged' | 'seat'>;
@@ -168,7 +171,9 @@ export class GuardedCommits {
    */
   async claim(
     local: LocalPosition,
-    prepare: (found: Checkpoint | undefined) => Promise<CheckpointScope & Pick<Checkpoint, 'seeding'>>,
+    prepare: (
+      found: Checkpoint | undefined,
+    ) => Promise<CheckpointScope & Pick<Checkpoint, 'seeding'>>,
   ): Promise<Checkpoint> {
     const { refuseReversed = async () => undefined } = local;
     return await this.retry('claim the checkpoint at the destination', async () => {
@@ -176,7 +181,9 @@ export class GuardedCommits {
       const found = await readCheckpoint(client, checkpointKey);
       // Only a live source may convert the position of another kind of source. A backup file would
       // roll the destination back.
-      const existing = local.source ? convertCheckpoint(found.checkpoint, local.source) : found.checkpoint;
+      const existing = local.source
+        ? convertCheckpoint(found.checkpoint, local.source)
+        : found.checkpoint;
       const isFirst = existing === undefined;
       await refuseSource(client, found.answeredBy, local);
       validateCheckpoint(existing, local);
@@ -199,7 +206,10 @@ export class GuardedCommits {
       if (!succeeded) {
         // Another process claimed it first, or an earlier attempt of this one was applied late. The
         // retry reads it again.
-        throw new SyncerError('DEST_UNREACHABLE', 'the checkpoint changed while it was being claimed');
+        throw new SyncerError(
+          'DEST_UNREACHABLE',
+          'the checkpoint changed while it was being claimed',
+        );
       }
       this.#recordCommit(claimed, toNumber(header?.revision));
       if (isFirst) await this.#verifyFirstClaim(refuseReversed);
@@ -247,7 +257,10 @@ export class GuardedCommits {
    *
    * Throws like `commit`. If a transaction fails permanently, all later ones fail with it.
    */
-  commitPipelined(next: Checkpoint, ops: ReadonlyMap<ByteString, TxnOp>): Promise<'there' | 'refused'> {
+  commitPipelined(
+    next: Checkpoint,
+    ops: ReadonlyMap<ByteString, TxnOp>,
+  ): Promise<'there' | 'refused'> {
     const before = this.#inFlight.at(-1)?.value;
     const checkpoint = { ...next, ...this.#scope };
     const value = encodeCheckpoint(checkpoint);
@@ -353,7 +366,12 @@ export class GuardedCommits {
     }
   }
 
-  async #finishOldest({ checkpoint, ops, result, hasPredecessor }: PipelinedTxn): Promise<'there' | 'refused'> {
+  async #finishOldest({
+    checkpoint,
+    ops,
+    result,
+    hasPredecessor,
+  }: PipelinedTxn): Promise<'there' | 'refused'> {
     const outcome = await result;
     this.#options.signal.throwIfAborted();
     if (outcome.kind === 'succeeded') {
@@ -445,7 +463,10 @@ export class GuardedCommits {
       if (!(await this.#wasCommitted(checkpoint))) {
         // The checkpoint is unchanged, so the --ha leader key must be gone. Retry, and let
         // `Leadership` decide what happens next.
-        throw new SyncerError('DEST_UNREACHABLE', 'the transaction guard failed although the checkpoint is unchanged');
+        throw new SyncerError(
+          'DEST_UNREACHABLE',
+          'the transaction guard failed although the checkpoint is unchanged',
+        );
       }
     });
     this.#options.signal.throwIfAborted();
@@ -508,7 +529,10 @@ export class GuardedCommits {
  * Returns DEST_TOO_LARGE if a single put exceeds the destination's limit, where a smaller batch
  * would not help.
  */
-function asTooLargeError(error: unknown, ops: ReadonlyMap<ByteString, TxnOp>): SyncerError | undefined {
+function asTooLargeError(
+  error: unknown,
+  ops: ReadonlyMap<ByteString, TxnOp>,
+): SyncerError | undefined {
   const [[key, op] = []] = ops;
   if (ops.size !== 1 || key === undefined || op?.kind !== 'put') return undefined;
   if (!(error instanceof SyncerError) || error.code !== 'DEST_LIMITS') return undefined;

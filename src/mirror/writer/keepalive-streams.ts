@@ -88,7 +88,8 @@ export class KeepaliveStreams {
     const stalled = [...this.#open, ...this.#retired].find(
       ({ unanswered, waitingSinceMs }) => unanswered.size > 0 && now - waitingSinceMs > stallMs,
     );
-    if (stalled !== undefined) this.#onStreamBroken(stalled, `no response within ${stallMs} ms`, true);
+    if (stalled !== undefined)
+      this.#onStreamBroken(stalled, `no response within ${stallMs} ms`, true);
     this.#retire(now - lifetimeMs);
     const { length } = this.#open;
     if (this.#connecting || length === MAX_STREAMS || now < this.#reconnectAtMs) return;

@@ -37,8 +37,10 @@ export async function planClaim(
   const lacksAuth = found?.skipsAuth === true && replicatesAuth;
   // Other clients' leases may have deleted replicated keys while no process was watching. Compare,
   // unless that would delete those clients' keys.
-  const mayLackSharedKeys = filter.sharesKeys && (found?.index ?? 0) > 0 && keepsForeign(found, mode);
-  const seeding = (lacksAuth || mayLackSharedKeys) && !isSourceGone ? fullComparisonMark(found) : needed;
+  const mayLackSharedKeys =
+    filter.sharesKeys && (found?.index ?? 0) > 0 && keepsForeign(found, mode);
+  const seeding =
+    (lacksAuth || mayLackSharedKeys) && !isSourceGone ? fullComparisonMark(found) : needed;
   if (found?.keepsForeign === true && mode === 'prune') {
     logger.warn('--on-nonempty=prune: keys that exist only at the destination will be deleted');
   }

@@ -62,7 +62,8 @@ async function asRangeDelete(
       limit: chunk.length + 1,
     });
     const existing = (kvs ?? []).map(({ key }) => toByteString(key ?? EMPTY_BYTES));
-    if (existing.length !== chunk.length || existing.some((key, i) => key !== chunk[i])) return undefined;
+    if (existing.length !== chunk.length || existing.some((key, i) => key !== chunk[i]))
+      return undefined;
   }
   return new Map([[range.start, { kind: 'delete', rangeEnd }]]);
 }

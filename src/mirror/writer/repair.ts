@@ -236,7 +236,9 @@ export class Repair {
     const foreign = foreignAuth(named, wanted);
     this.#report.kept += foreign.users.length + foreign.roles.length;
     const needed = authDifference(named, wanted, NEW_AUTH_STATE);
-    const changes = await commits.retry('read the version of the destination', () => auth.withoutUnknownPasswords(needed));
+    const changes = await commits.retry('read the version of the destination', () =>
+      auth.withoutUnknownPasswords(needed),
+    );
     for (const change of changes) {
       await commits.retry('change users and roles', () => auth.apply(change));
     }
@@ -297,7 +299,8 @@ export class Repair {
 }
 
 function isAlreadyApplied(op: KeyOp, existing: KeyContent | undefined): boolean {
-  if (existing === undefined || op.kind === 'delete') return existing === undefined && op.kind !== 'put';
+  if (existing === undefined || op.kind === 'delete')
+    return existing === undefined && op.kind !== 'put';
   return op.lease === existing.lease && Buffer.compare(op.value, existing.value) === 0;
 }
 

@@ -2,7 +2,7 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import type { AuthState } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
 import type { ConfirmedState } from './lease-recovery.ts';
-import type { SeedingMark as SeedingMark } from './types.ts';
+import type { SeedingMark } from './types.ts';
 
 /** The value of `reached` before the first key. */
 export const NO_KEY = '' as ByteString;
@@ -35,7 +35,11 @@ export function chooseBase(
   known: ConfirmedState | undefined,
   existingLeases: ReadonlySet<bigint>,
 ): SeedingBase {
-  const start = (base: SeedingMark['base']): SeedingMark => ({ ...position, reached: NO_KEY, base });
+  const start = (base: SeedingMark['base']): SeedingMark => ({
+    ...position,
+    reached: NO_KEY,
+    base,
+  });
   if (interrupted === undefined) {
     const before = known !== undefined && !hasLostLease(known, existingLeases) ? known : undefined;
     const mark = start(before === undefined ? 'destination' : 'state');
@@ -46,7 +50,8 @@ export function chooseBase(
   // A resumed run that started from the state also takes users and roles from it, since the
   // destination's passwords cannot be read.
   const authBefore = before?.auth;
-  if (isSameSnapshot && !hasLostLease(state, existingLeases)) return { mark: interrupted, before, authBefore };
+  if (isSameSnapshot && !hasLostLease(state, existingLeases))
+    return { mark: interrupted, before, authBefore };
   return { mark: start('destination'), before: undefined, authBefore };
 }
 

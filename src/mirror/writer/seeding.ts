@@ -6,13 +6,13 @@ import type { Position } from '../../base/model/position.ts';
 import { visibleLeaseIds } from '../../etcd/client/leases.ts';
 import { readAuth } from '../../etcd/client/read-auth.ts';
 import { authDifference } from './auth/auth-difference.ts';
-import { PipelinedBatches } from './batches-ahead.ts';
 import type { GuardedCommits } from './guarded-commits.ts';
 import { targetPages } from './key-pages.ts';
 import { type ConfirmedState, leasedKeys, leaseIdsOf } from './lease-recovery.ts';
 import { LeaseScope } from './lease-scope.ts';
 import { foreignAuth, isSessionLease, type Ownership, ownershipOf } from './ownership.ts';
 import type { DestinationParts } from './parts.ts';
+import { PipelinedBatches } from './pipelined-batches.ts';
 import { type DifferenceChunk, difference } from './planner/difference.ts';
 import { fitsRequest, type KeyOp, OpBuffer, splitOps } from './planner/key-op.ts';
 import type { KeyPage } from './planner/page-cursor.ts';
@@ -20,7 +20,7 @@ import { renamedAuth } from './planner/renamed-auth.ts';
 import { RowFill, type Rows } from './row-fill.ts';
 import { chooseBase, NO_KEY } from './seeding-base.ts';
 import { statePages } from './state-pages.ts';
-import type { Checkpoint, SeedingMark as SeedingMark } from './types.ts';
+import type { Checkpoint, SeedingMark } from './types.ts';
 
 const GRANTS_AT_ONCE = 1_000;
 /** The state file's mapped memory is released after this many chunks, of up to 1 MiB each. */
@@ -244,7 +244,9 @@ export class Seeding {
         'seeding from another snapshot was interrupted: keys that it wrote and the source has since deleted look like foreign keys, and are kept. To remove them, stop, finish seeding from that snapshot, and then use this one',
       );
     } else if (this.#hasWritten && this.#owned === undefined) {
-      logger.warn('keys that the source has deleted in the meantime look like foreign keys, and are kept');
+      logger.warn(
+        'keys that the source has deleted in the meantime look like foreign keys, and are kept',
+      );
     }
   }
 
@@ -403,7 +405,9 @@ export class Seeding {
       yield this.#changedLeases.size === 0
         ? page
         : page.map(([key, existing]) =>
-            this.#changedLeases.has(existing.lease) ? [key, { ...existing, lease: 0n }] : [key, existing],
+            this.#changedLeases.has(existing.lease)
+              ? [key, { ...existing, lease: 0n }]
+              : [key, existing],
           );
     }
   }
@@ -484,7 +488,8 @@ export class Seeding {
     const { commits } = this.#options;
     const { position, state } = this.#target;
     const current = commits.checkpoint;
-    if (current === undefined) throw new SyncerError('INTERNAL', 'seeding started before the checkpoint was claimed');
+    if (current === undefined)
+      throw new SyncerError('INTERNAL', 'seeding started before the checkpoint was claimed');
     if (mark === undefined) {
       const { clusterId } = current;
       return { clusterId, ...position, revision: state.revision, writer: writerName, partsDone: 0 };

@@ -50,7 +50,8 @@ function readPage(
       page.push([mapped, { value, lease: liveLease(lease) }]);
       bytes += mapped.length + value.length;
     }
-    if (scanned >= PAGE_KEYS || bytes >= PAGE_BYTES) return { page, next: `${key}\0` as ByteString };
+    if (scanned >= PAGE_KEYS || bytes >= PAGE_BYTES)
+      return { page, next: `${key}\0` as ByteString };
   }
   return { page, next: undefined };
 }

@@ -1,6 +1,6 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { AuthMutation, AuthState } from '../../base/model/changes.ts';
-import type { Position, SourceKind, SourceEntry } from '../../base/model/position.ts';
+import type { Position, SourceEntry, SourceKind } from '../../base/model/position.ts';
 
 /** A change to make at the destination. Keys are already filtered and renamed. */
 export type Effect =

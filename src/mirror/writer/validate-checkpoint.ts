@@ -67,7 +67,10 @@ function refuseOtherKind(
 ): void {
   // A checkpoint at index 0 has no position to misinterpret.
   if (source === (localKind ?? 'raft') || index === 0) return;
-  const other = localKind === undefined ? 'but a backup file uses raft indexes' : `but this process uses --source=${localKind}`;
+  const other =
+    localKind === undefined
+      ? 'but a backup file uses raft indexes'
+      : `but this process uses --source=${localKind}`;
   const text = `the destination was written with --source=${source}, ${other}: the positions are not comparable`;
   throw new SyncerError('DEST_CHECKPOINT_FOREIGN', text);
 }
@@ -93,7 +96,10 @@ export function validateHistory(
   }
   if (storedHistory > localHistory) {
     const since = new Date(storedHistory).toISOString();
-    throw new SyncerError('HISTORY_SUPERSEDED', `\`resync\` switched the destination to a new history of the source at ${since}`);
+    throw new SyncerError(
+      'HISTORY_SUPERSEDED',
+      `\`resync\` switched the destination to a new history of the source at ${since}`,
+    );
   }
   if (storedHistory < localHistory) {
     const text = `the destination holds data from before ${new Date(localHistory).toISOString()}, when \`resync\` switched to a new history of the source`;

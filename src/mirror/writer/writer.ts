@@ -1,22 +1,22 @@
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Position } from '../../base/model/position.ts';
 import { Condition } from '../../base/util/condition.ts';
+import { AuthRecheck } from './auth-recheck.ts';
 import { BatchSender } from './batch-sender.ts';
 import { CompactionMirror } from './compaction-mirror.ts';
 import { EntryQueue } from './entry-queue.ts';
 import type { CommitOptions } from './guarded-commits.ts';
 import { type CommitStats, GuardedCommits } from './guarded-commits.ts';
-import { AuthRecheck } from './late-auth.ts';
 import { type ConfirmedState, LeaseRecovery } from './lease-recovery.ts';
 import { LeaseScope } from './lease-scope.ts';
-import { StandalonePut } from './lone-put.ts';
-import { planClaim, type OnNonempty } from './on-nonempty.ts';
+import { type OnNonempty, planClaim } from './on-nonempty.ts';
 import { PacedCommits } from './paced-commits.ts';
 import type { DestinationParts } from './parts.ts';
 import { type Batch, isKeysOnly, type Planned, planBatch } from './planner/batch.ts';
 import { renamedAuth } from './planner/renamed-auth.ts';
 import { Repair, type RepairReport, type RepairRequest } from './repair.ts';
 import { Seeding, type SeedingReport, type SeedingTarget } from './seeding.ts';
+import { StandalonePut } from './standalone-put.ts';
 import type { Checkpoint, EntryEffects, Promoted } from './types.ts';
 import type { LocalPosition } from './validate-checkpoint.ts';
 
@@ -171,7 +171,8 @@ export class DestinationWriter {
     leases.setScope(new LeaseScope(filter, claimed));
     // The claim fences all transactions, but an earlier process's standalone put may still be in
     // flight.
-    if (claimed.partsDone > 0 || claimed.seeding !== undefined) await this.#standalonePut.revokeFence();
+    if (claimed.partsDone > 0 || claimed.seeding !== undefined)
+      await this.#standalonePut.revokeFence();
     return claimed;
   }
 

@@ -97,7 +97,9 @@ export class Election {
       // A member responds to a PreVote for term 1 with its current term, without changing its
       // state.
       [id, { type: MessageType.PreVote, term: 1 }],
-      ...(term === undefined || this.#votes.has(id) ? [] : [[id, vote] as [bigint, CampaignRequest]]),
+      ...(term === undefined || this.#votes.has(id)
+        ? []
+        : [[id, vote] as [bigint, CampaignRequest]]),
     ]);
   }
 

@@ -102,7 +102,8 @@ export class Followers {
    */
   onLogStarted(): void {
     for (const member of this.all) {
-      if (member.state === 'probing' && member.probe === LAST_INDEX_PROBE) this.#probeAgainstLog(member);
+      if (member.state === 'probing' && member.probe === LAST_INDEX_PROBE)
+        this.#probeAgainstLog(member);
     }
   }
 
@@ -113,7 +114,8 @@ export class Followers {
   onLogDiscarded(): void {
     for (const member of this.all) {
       member.lastIndex = undefined;
-      if (member.state !== 'away' && member.state !== 'greeting') this.#startProbe(member, LAST_INDEX_PROBE);
+      if (member.state !== 'away' && member.state !== 'greeting')
+        this.#startProbe(member, LAST_INDEX_PROBE);
     }
   }
 

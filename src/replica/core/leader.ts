@@ -220,7 +220,9 @@ export class Leader {
   /** True if all connected members have the whole log and form a majority. */
   get areAllCaughtUp(): boolean {
     const { connected } = this.#followers;
-    const haveWholeLog = connected.every(({ state, match }) => state === 'following' && match === this.lastIndex);
+    const haveWholeLog = connected.every(
+      ({ state, match }) => state === 'following' && match === this.lastIndex,
+    );
     return haveWholeLog && this.isMajorityCaughtUp;
   }
 
@@ -239,9 +241,13 @@ export class Leader {
 
   /** True if the caller must obtain a snapshot of the source and call `startLog`. */
   get needsBaseSnapshot(): boolean {
-    if (!this.#isLeading || this.#logMap !== undefined || this.#onRecorded !== undefined) return false;
+    if (!this.#isLeading || this.#logMap !== undefined || this.#onRecorded !== undefined)
+      return false;
     const { connected } = this.#followers;
-    return this.#election.isMajority(connected.length) && connected.every(({ lastIndex }) => lastIndex !== undefined);
+    return (
+      this.#election.isMajority(connected.length) &&
+      connected.every(({ lastIndex }) => lastIndex !== undefined)
+    );
   }
 
   /** The first source entry that a following member may still need. */
@@ -348,10 +354,15 @@ export class Leader {
   /** Starts a new standby log after a snapshot of the source at index `source`. */
   startLog(source: number): LeaderReady {
     if (this.needsBaseSnapshot) {
-      const lastIndexes = this.#followers.all.map(({ lastIndex = 0, committed }) => Math.max(lastIndex, committed));
+      const lastIndexes = this.#followers.all.map(({ lastIndex = 0, committed }) =>
+        Math.max(lastIndex, committed),
+      );
       // The base must be above the source's index: a simple token contains a raft index of the
       // source, and a member waits for that index before it serves the request.
-      const base = { index: Math.max(source, this.#highestIndex, ...lastIndexes) + 1, term: this.#term + 1 };
+      const base = {
+        index: Math.max(source, this.#highestIndex, ...lastIndexes) + 1,
+        term: this.#term + 1,
+      };
       this.#replaceLog(LogMap.afterSnapshot(base, source), base.index, source);
     }
     return this.#ready();
@@ -396,7 +407,11 @@ export class Leader {
     const { session, next: first } = member;
     const run = first <= this.lastIndex ? this.#logMap?.runAt(first) : undefined;
     if (run === undefined || run.kind === 'own') return run && { session, first, run };
-    return { session, first, run: { ...run, count: Math.min(run.count, this.lastIndex - first + 1) } };
+    return {
+      session,
+      first,
+      run: { ...run, count: Math.min(run.count, this.lastIndex - first + 1) },
+    };
   }
 
   /**
@@ -568,7 +583,12 @@ export class Leader {
 
   // --- the log
 
-  #requestRecord(term: number, places: LogMap | undefined, apply: () => void, ended?: number): void {
+  #requestRecord(
+    term: number,
+    places: LogMap | undefined,
+    apply: () => void,
+    ended?: number,
+  ): void {
     this.#record = { term, places: places?.record, ...this.#promotion.record(ended) };
     this.#onRecorded = apply;
   }
@@ -618,8 +638,11 @@ export class Leader {
     if (term === undefined) return;
     const base = { index: this.lastIndex + 1, term };
     this.#promotion.markReset(base.index);
-    this.#replaceLog(LogMap.afterSnapshot(base, this.#lastMapped), base.index, this.#lastMapped, () =>
-      this.#followers.greetAll(),
+    this.#replaceLog(
+      LogMap.afterSnapshot(base, this.#lastMapped),
+      base.index,
+      this.#lastMapped,
+      () => this.#followers.greetAll(),
     );
   }
 
@@ -640,7 +663,12 @@ export class Leader {
     this.#replaceLog(kept, Math.min(this.#leadershipStart, span.first), this.#lastMapped);
   }
 
-  #replaceLog(places: LogMap, leadershipStart: number, source: number, onLeading?: () => void): void {
+  #replaceLog(
+    places: LogMap,
+    leadershipStart: number,
+    source: number,
+    onLeading?: () => void,
+  ): void {
     const { lastTerm: term } = places;
     this.#requestRecord(term, places, () => {
       // Another process may be the leader by now. The record is still valid, because none of its

@@ -74,7 +74,9 @@ export class LeadershipTransfer {
       const data = encodeRemoval(next, requestId());
       return [this.#propose([{ type: EntryType.ConfChange, term: 0, index: 0, data }])];
     }
-    return successor === undefined ? [] : [this.#messageTo(successor, { type: MessageType.TimeoutNow })];
+    return successor === undefined
+      ? []
+      : [this.#messageTo(successor, { type: MessageType.TimeoutNow })];
   }
 
   step(received: Message, nowMs: number): readonly Message[] {

@@ -104,7 +104,9 @@ export class LogMap {
   /** Creates a span that starts after `end(source)`. */
   next(term: number, own: readonly Uint8Array[], source: number, type: number = NORMAL): Span {
     if (term <= this.lastTerm || source < this.requiredSourceIndex) {
-      throw new RangeError(`a span in term ${term} at source index ${source} cannot follow the span in term ${this.lastTerm}`);
+      throw new RangeError(
+        `a span in term ${term} at source index ${source} cannot follow the span in term ${this.lastTerm}`,
+      );
     }
     return { term, first: this.end(source) + 1, own, type, source };
   }

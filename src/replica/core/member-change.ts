@@ -23,7 +23,10 @@ const ID = /^\s*\{\s*"id"\s*:\s*(\d{1,20})\b/;
  * or undefined if it is allowed. The virtual members must remain the majority, or the real members
  * could elect a second leader. To replace a member, the old one must therefore be removed first.
  */
-export function validateMemberChange(data: Uint8Array, members: StandbyMembers): string | undefined {
+export function validateMemberChange(
+  data: Uint8Array,
+  members: StandbyMembers,
+): string | undefined {
   try {
     return rejectionReason(decodeConfChange(data), members);
   } catch (error) {
@@ -51,7 +54,10 @@ export function encodeChangeRejection(data: Uint8Array, voter: bigint): Uint8Arr
   return encodeConfChange({ id, type: ConfChangeType.AddNode, nodeId: voter, context });
 }
 
-function rejectionReason(change: ConfChange, { real, virtual }: StandbyMembers): string | undefined {
+function rejectionReason(
+  change: ConfChange,
+  { real, virtual }: StandbyMembers,
+): string | undefined {
   const { id, type, nodeId, context } = change;
   if (id === 0n) return 'the request has no ID';
   if (virtual.includes(nodeId)) {
@@ -64,9 +70,11 @@ function rejectionReason(change: ConfChange, { real, virtual }: StandbyMembers):
   if (type === ConfChangeType.AddLearnerNode) return 'replica mode does not replicate to learners';
   // etcd panics if the member ID in the context differs from the node ID.
   const [, contextId] = ID.exec(new TextDecoder().decode(context)) ?? [];
-  if (contextId === undefined || BigInt(contextId) !== nodeId) return 'the member ID in the request is missing or inconsistent';
+  if (contextId === undefined || BigInt(contextId) !== nodeId)
+    return 'the member ID in the request is missing or inconsistent';
   const { isPromote, isLearner, peerUrls } = decodeConfChangeContext(context);
-  if (isPromote || isLearner || peerUrls.length === 0) return 'the request does not describe a voting member';
+  if (isPromote || isLearner || peerUrls.length === 0)
+    return 'the request does not describe a voting member';
   if (type === ConfChangeType.UpdateNode || virtual.length > others.length + 1) return undefined;
   return 'the virtual members must remain the majority, so remove the old member before adding its replacement';
 }

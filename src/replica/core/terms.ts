@@ -43,7 +43,8 @@ export function lastTermOf(term: number): number {
  * @param random a random number between 0 and 1
  */
 export function nextLeadership(highestTerm: number, random: number): number {
-  const term = (leadershipOf(highestTerm) + 1 + Math.floor(random * LEADERSHIP_JITTER)) * TERMS_PER_LEADERSHIP;
+  const term =
+    (leadershipOf(highestTerm) + 1 + Math.floor(random * LEADERSHIP_JITTER)) * TERMS_PER_LEADERSHIP;
   if (term >= TERM_LIMIT) throw new RangeError(`no raft term is left after ${highestTerm}`);
   return term;
 }

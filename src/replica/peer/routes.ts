@@ -54,8 +54,12 @@ export class VirtualMemberRoutes {
 
   handle(request: IncomingMessage, response: ServerResponse): void {
     const { logger } = this.#options;
-    request.on('error', error => logger.debug({ reason: errorText(error) }, 'peer request aborted'));
-    response.on('error', error => logger.debug({ reason: errorText(error) }, 'peer response aborted'));
+    request.on('error', error =>
+      logger.debug({ reason: errorText(error) }, 'peer request aborted'),
+    );
+    response.on('error', error =>
+      logger.debug({ reason: errorText(error) }, 'peer response aborted'),
+    );
     const path = pathOf(request);
     const [, kind, from] = STREAM_PATH.exec(path) ?? [];
     const [, promoted] = PROMOTE_PATH.exec(path) ?? [];
@@ -105,7 +109,8 @@ export class VirtualMemberRoutes {
     if (request.method !== 'GET') replyError(response, 405, 'Method Not Allowed');
     else if (!this.#isSameCluster(request)) replyError(response, 412, 'cluster ID mismatch');
     else if (!isMember(from)) replyError(response, 404, 'error sender not found');
-    else if (target === undefined || !virtual.has(target)) replyError(response, 412, 'to field mismatch');
+    else if (target === undefined || !virtual.has(target))
+      replyError(response, 412, 'to field mismatch');
     else if (running === undefined) replyError(response, 503, 'version is not known yet');
     else {
       response.once('close', serveMember(request.socket));
@@ -127,7 +132,8 @@ export class VirtualMemberRoutes {
     try {
       const result = await this.#options.forwardLeaseRequest(path, await readBody(request));
       // A 404 tells the client that its lease has expired, so send one only if the source did.
-      if (result === undefined) replyError(response, 503, 'the leader of the source cannot be asked');
+      if (result === undefined)
+        replyError(response, 503, 'the leader of the source cannot be asked');
       else if (result === 'not found') replyError(response, 404, 'lease not found');
       else response.writeHead(200, { 'Content-Type': 'application/protobuf' }).end(result);
     } catch (error) {

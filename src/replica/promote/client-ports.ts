@@ -57,7 +57,9 @@ export class ClientPorts implements Disposable {
     return await Promise.all(
       members.map(async member => {
         const urls = await this.#clientUrls(member);
-        const probes = urls.flatMap(url => identities(url).map(tls => this.#probe(member, url, tls)));
+        const probes = urls.flatMap(url =>
+          identities(url).map(tls => this.#probe(member, url, tls)),
+        );
         return (await Promise.all(probes)).filter(port => port !== undefined);
       }),
     );
@@ -75,7 +77,10 @@ export class ClientPorts implements Disposable {
       const { members } = await fetchMembers(http, url);
       return members.find(member => member.id === id)?.clientUrls ?? [];
     } catch (error) {
-      logger.info({ url, reason: errorText(error) }, 'could not read the client URLs of a standby member');
+      logger.info(
+        { url, reason: errorText(error) },
+        'could not read the client URLs of a standby member',
+      );
       return [];
     }
   }

@@ -70,7 +70,8 @@ export class LeaderSteps {
     while (this.#leader.revisionsToSkip > 0 && !this.#host.isTransferringLeadership()) {
       await this.#waitUntilCaughtUp(signal);
       const { revisionsToSkip } = this.#leader;
-      if (revisionsToSkip > 0) this.#host.handleReady(this.#leader.addRevisionSkips(await buildEntries(revisionsToSkip)));
+      if (revisionsToSkip > 0)
+        this.#host.handleReady(this.#leader.addRevisionSkips(await buildEntries(revisionsToSkip)));
     }
     if (this.#leader.revisionsToSkip === 0) return;
     const text =
@@ -89,7 +90,8 @@ export class LeaderSteps {
     if (this.#host.isTransferringLeadership()) return;
     const hasSnapshot = await this.#options.watchReset.prepare(this.#leader.lastIndex, signal);
     this.#host.handleReady(this.#leader.decideReset(hasSnapshot));
-    const isSettled = (): boolean => !this.#leader.isResetDue || this.#host.isTransferringLeadership();
+    const isSettled = (): boolean =>
+      !this.#leader.isResetDue || this.#host.isTransferringLeadership();
     await this.#host.stepped.until(isSettled, { signal });
   }
 
@@ -100,7 +102,10 @@ export class LeaderSteps {
    * @param lastRequests returns requests for the members to apply first. They may be applied more
    *   than once.
    */
-  async transferLeadership(lastRequests: () => readonly Uint8Array[], signal: AbortSignal): Promise<void> {
+  async transferLeadership(
+    lastRequests: () => readonly Uint8Array[],
+    signal: AbortSignal,
+  ): Promise<void> {
     const { requestId, others } = this.#options;
     // The members would never catch up under continuous writes. Held writes are proposed to the
     // next leader.
@@ -115,7 +120,9 @@ export class LeaderSteps {
       // reached the members.
       proposedIn = leadershipOf(term);
       this.#host.handleReady(this.#leader.add(lastRequests()));
-      this.#host.handleReady(this.#leader.removeVirtualMembers(others.map(id => encodeRemoval(id, requestId()))));
+      this.#host.handleReady(
+        this.#leader.removeVirtualMembers(others.map(id => encodeRemoval(id, requestId()))),
+      );
     }
     const { members, lastIndex } = this.#leader;
     this.#host.startLeadershipTransfer(members.find(({ match }) => match === lastIndex)?.id);

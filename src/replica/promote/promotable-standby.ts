@@ -13,19 +13,19 @@ import type { SourceAccess } from '../../sources/raft/source-access.ts';
 import type { SourceLink } from '../../sources/raft/source-link.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import type { StandbyCluster } from '../cluster.ts';
-import { markStandbyPromoted } from '../end-notes.ts';
-import type { HashChecker } from '../hash-watch.ts';
+import { markStandbyPromoted } from '../end-markers.ts';
+import type { HashChecker } from '../hash-checker.ts';
 import type { StandbyNode } from '../standby-node.ts';
 import { ClientPorts, type ClientPortsOptions, hasCorruptAlarm } from './client-ports.ts';
 import { CLIENT_WRITES, type DirectWrite, type DirectWrites } from './direct-writes.ts';
 import type { Promotable } from './promotion.ts';
 import {
   clearNoSpace,
-  type LostRevisions,
   estimateLostRevisions,
+  type LostRevisions,
   type SourceAlarms,
   skipRevisions,
-} from './raise-revision.ts';
+} from './skip-revisions.ts';
 import type { WatchReset } from './watch-reset.ts';
 
 /** The parts of a replica session that a promotion uses. */
@@ -153,7 +153,8 @@ export class PromotableStandby implements Promotable {
 
   async sourceRevision(): Promise<number> {
     const { client } = this.#parts.source;
-    if (client === undefined) throw new SyncerError('INTERNAL', 'no client is configured for the source');
+    if (client === undefined)
+      throw new SyncerError('INTERNAL', 'no client is configured for the source');
     const readable = utf8ToByteString(this.#context.config.checkpointPrefix);
     return (await readHeader(client, readable)).revision;
   }
@@ -179,7 +180,10 @@ export class PromotableStandby implements Promotable {
     this.#parts.node.releaseWrites();
   }
 
-  async endReplication(isSourceLost: boolean, signal: AbortSignal): Promise<LostRevisions | undefined> {
+  async endReplication(
+    isSourceLost: boolean,
+    signal: AbortSignal,
+  ): Promise<LostRevisions | undefined> {
     if (isSourceLost && !this.isLeading) await this.#disconnect();
     const lost = isSourceLost ? await this.#lostRevisions() : undefined;
     await this.#parts.node.promotion.end(

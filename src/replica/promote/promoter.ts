@@ -77,7 +77,10 @@ export class Promoter {
 }
 
 function alreadyPromoted(): SyncerError {
-  return new SyncerError('STANDBY_REMOVED', 'the standby has already been promoted and has its own leader');
+  return new SyncerError(
+    'STANDBY_REMOVED',
+    'the standby has already been promoted and has its own leader',
+  );
 }
 
 function notConnected(last: RecordedError | undefined): SyncerError {

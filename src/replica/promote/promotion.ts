@@ -7,14 +7,14 @@ import { quote } from '../../etcd/wire/describe.ts';
 import type { ClientStreams } from '../../mirror/source/database-sizes.ts';
 import type { Promotion } from '../../server/promotion/queue.ts';
 import type {
+  PromotionIssue,
   PromotionRequest,
   PromotionStatus,
-  PromotionIssue,
   PromotionStep,
 } from '../../server/promotion/types.ts';
 import type { Phase } from '../../server/status/phase.ts';
 import type { DirectWrite } from './direct-writes.ts';
-import type { LostRevisions } from './raise-revision.ts';
+import type { LostRevisions } from './skip-revisions.ts';
 
 const READ_INDEX_TIMEOUT_MS = 5_000;
 const ALARM_TIMEOUT_MS = 2_000;
@@ -249,7 +249,10 @@ export class ReplicaPromotion implements Promotion {
         signal.throwIfAborted();
         this.#step = 'ending replication';
         standby.holdWrites();
-        this.#lostRevisions = await standby.endReplication(!this.#isSourceReachable || this.#hasDirectWrites, until);
+        this.#lostRevisions = await standby.endReplication(
+          !this.#isSourceReachable || this.#hasDirectWrites,
+          until,
+        );
         // Log the warnings now. After a crash, the process that resumes the promotion would not
         // know them.
         for (const { text } of this.#warnings) logger.warn(text);
@@ -259,7 +262,10 @@ export class ReplicaPromotion implements Promotion {
       await this.#countMissed();
       this.#promotedAt = new Date();
       this.#seconds = (performance.now() - this.#startedMs) / 1_000;
-      logger.info({ seconds: this.#seconds }, 'the standby has its own leader; switch clients to it now');
+      logger.info(
+        { seconds: this.#seconds },
+        'the standby has its own leader; switch clients to it now',
+      );
       const checking = this.#checkAlarm(until);
       await this.#verifySkip();
       this.#learnerOutcome = await this.#removeLearner(removalTimeoutMs, until);
@@ -334,7 +340,10 @@ export class ReplicaPromotion implements Promotion {
     const { standby, logger } = this.#options;
     if (!this.#isSourceReachable || standby.endedAt === undefined) return;
     this.#missedWrites = await standby.writesAfter(standby.endedAt).catch((error: unknown) => {
-      logger.warn({ reason: errorText(error) }, 'could not count the writes that the source accepted after replication ended');
+      logger.warn(
+        { reason: errorText(error) },
+        'could not count the writes that the source accepted after replication ended',
+      );
       return undefined;
     });
   }
@@ -431,7 +440,8 @@ export class ReplicaPromotion implements Promotion {
       const text = `a client wrote directly to the source ${Math.round(agoMs / 1_000)} s ago (${describeWrite(write)})`;
       // Without forwarding this is only a warning: clients must use the source until just before
       // the promotion, and any wait is downtime.
-      if (!standby.forwardsWrites) this.#extraWarnings.push(`${text}: make sure that it has stopped`);
+      if (!standby.forwardsWrites)
+        this.#extraWarnings.push(`${text}: make sure that it has stopped`);
       else
         reasons.push(
           `${text}: move it to the standby, and try again ${RECENT_WRITE_MS / 1_000} s after its last write`,
@@ -467,7 +477,8 @@ export class ReplicaPromotion implements Promotion {
   async #drainOffline(signal: AbortSignal): Promise<void> {
     const { standby } = this.#options;
     const isDone = (isLate: boolean): boolean => !standby.isLeading || this.#isCaughtUp(isLate);
-    if (standby.isLeading) await this.#waitForIndex(standby.committed, STRAGGLER_MS, signal, isDone);
+    if (standby.isLeading)
+      await this.#waitForIndex(standby.committed, STRAGGLER_MS, signal, isDone);
     if (!(standby.isLeading || standby.hasCompleteLog)) {
       const text =
         'the data directory is missing entries that the standby may have: restart one standby member as a new cluster with `etcd --force-new-cluster`';

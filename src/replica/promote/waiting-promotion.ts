@@ -46,7 +46,9 @@ export class WaitingPromotion implements Promotion {
 
   cancel(): boolean {
     if (this.hasEnded) return false;
-    this.refuse(new SyncerError('PROMOTE_CALLED_OFF', 'the promotion was cancelled before it started'));
+    this.refuse(
+      new SyncerError('PROMOTE_CALLED_OFF', 'the promotion was cancelled before it started'),
+    );
     return true;
   }
 }

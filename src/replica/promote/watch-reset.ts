@@ -11,13 +11,13 @@ import { saveSnapshot } from '../../mirror/source/save-snapshot.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { requireFreeSpace, type SnapshotSender } from '../seeding/snapshot-sender.ts';
 import {
-  tryEachPort,
   type ClientPort,
   ClientPorts,
   type ClientPortsOptions,
   hasCorruptAlarm,
+  tryEachPort,
 } from './client-ports.ts';
-import { MAX_SKIPPED_REVISIONS } from './raise-revision.ts';
+import { MAX_SKIPPED_REVISIONS } from './skip-revisions.ts';
 
 const POLL_MS = 50;
 /** Give up on a member that applies no entry, or sends no snapshot data, for this long. */
@@ -81,7 +81,10 @@ export class WatchReset {
       logger.info({ watchers }, 'saving a snapshot of the standby to cancel its open watches');
       const current = byMember.filter((_, i) => watchers[i] !== undefined).flat();
       if (current.length === 0 && byMember.flat().length > 0) {
-        throw new SyncerError('STANDBY_UNREACHABLE', `no standby member has applied entry ${index}`);
+        throw new SyncerError(
+          'STANDBY_UNREACHABLE',
+          `no standby member has applied entry ${index}`,
+        );
       }
       await tryEachPort(current, client => this.#save(client, index, signal));
       return true;

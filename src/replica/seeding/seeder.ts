@@ -3,7 +3,7 @@ import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { verifySnapshotFile, stageSnapshot } from '../../mirror/bootstrap/given-snapshot.ts';
+import { stageSnapshot, verifySnapshotFile } from '../../mirror/bootstrap/verified-snapshot.ts';
 import type { DatabaseSizes } from '../../mirror/source/database-sizes.ts';
 import { saveSnapshot } from '../../mirror/source/save-snapshot.ts';
 import type { PendingSnapshots } from '../../storage/snapshot/pending-snapshots.ts';

@@ -3,7 +3,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { Position } from '../../base/model/position.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { MessageType } from '../../etcd/wire/types.ts';
-import { type PeerHttp, peerUrl, peerErrorCode } from '../../transport/peer-http.ts';
+import { type PeerHttp, peerErrorCode, peerUrl } from '../../transport/peer-http.ts';
 import type { PeerMember } from '../../transport/types.ts';
 
 export interface SnapshotToSend {

@@ -126,7 +126,10 @@ export class SnapshotSupply {
       const before = this.#resetErrors.get(member.id) ?? [];
       this.#resetErrors.set(member.id, [...before, failure].slice(-RESET_ATTEMPTS));
       note(failure);
-      logger.warn({ ...fields, reason: failure.message }, 'could not send snapshot to standby member');
+      logger.warn(
+        { ...fields, reason: failure.message },
+        'could not send snapshot to standby member',
+      );
       await sleep(RETRY_MS);
     }
     this.#host.handleReady(this.#leader.finishInstall(member.id));
@@ -136,7 +139,9 @@ export class SnapshotSupply {
     // Once replication has ended, the source's history diverges from the standby's. The standby's
     // next leader sends its own snapshot instead.
     if (this.#leader.hasEnded || this.#host.isChangingMembers()) return false;
-    return this.#leader.needsBaseSnapshot || this.#leader.members.some(({ state }) => state === 'behind');
+    return (
+      this.#leader.needsBaseSnapshot || this.#leader.members.some(({ state }) => state === 'behind')
+    );
   }
 
   async #seed(): Promise<void> {
@@ -258,10 +263,7 @@ export class SnapshotSupply {
       else await this.#host.stepped.until(isMapped, { timeoutMs: RETRY_MS });
       return;
     }
-    logger.info(
-      { member: id.toString(16), ...position },
-      'sending snapshot to standby member',
-    );
+    logger.info({ member: id.toString(16), ...position }, 'sending snapshot to standby member');
     try {
       await seeder.send(member, position, this.#leader.term);
       this.#sent.set(id, position.index);

@@ -41,7 +41,10 @@ export async function writeStandbyDatabase(
   ]);
   for (const name of Object.values(BucketName)) {
     const replacement = changed.get(name);
-    await database.bucket(name, replacement === undefined ? rowsOf(snapshot, name, signal) : [replacement]);
+    await database.bucket(
+      name,
+      replacement === undefined ? rowsOf(snapshot, name, signal) : [replacement],
+    );
   }
   return await database.end();
 }

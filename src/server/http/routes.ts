@@ -26,7 +26,8 @@ export class RouteTable {
   /** Throws if the method and path are already registered. */
   add(route: Route): void {
     const byMethod = this.#routes.get(route.path) ?? new Map<string, Route>();
-    if (byMethod.has(route.method)) throw new Error(`${route.method} ${route.path} is already registered`);
+    if (byMethod.has(route.method))
+      throw new Error(`${route.method} ${route.path} is already registered`);
     byMethod.set(route.method, route);
     this.#routes.set(route.path, byMethod);
   }

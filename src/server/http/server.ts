@@ -2,7 +2,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { createServer as createSecureServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
-import { WarningThrottle } from '../../base/errors/refusals.ts';
+import { WarningThrottle } from '../../base/errors/warning-throttle.ts';
 import { Connections } from '../../base/http/connections.ts';
 import { SERVER_OPTIONS } from '../../base/http/limits.ts';
 import { RequestError, replyError } from '../../base/http/reply.ts';
@@ -12,8 +12,8 @@ import { type TlsErrorHandler, TlsSource } from '../../base/tls/tls.ts';
 import type { TlsFiles } from '../../base/tls/tls-files.ts';
 import { LOOPBACK } from '../../base/util/loopback.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
+import { authenticateAdmin, readToken } from './admin-auth.ts';
 import { openAdminSocket } from './admin-socket.ts';
-import { readToken, authenticateAdmin } from './operators.ts';
 import { type Route, RouteTable } from './routes.ts';
 
 export interface HttpOptions {
@@ -73,7 +73,8 @@ export class HttpServer {
         'this port has no TLS, so the admin token is sent in plain text: set --http-cert-file and --http-key-file',
       );
     }
-    this.#server = tls.cert === undefined ? createServer(SERVER_OPTIONS) : this.#createHttpsServer();
+    this.#server =
+      tls.cert === undefined ? createServer(SERVER_OPTIONS) : this.#createHttpsServer();
     this.#connections.track(this.#server);
     serveRequests(this.#server, (request, response) => void this.#handle(request, response, false));
     await this.#open(this.#server, Number(listen.slice(at + 1)), host);

@@ -76,7 +76,10 @@ async function showStatus() {
     lastVerdict = status.verdict?.text ?? status.phase;
   } catch (error) {
     document.body.dataset.stale = '';
-    const last = lastVerdict === '' ? '' : `. The figures below are from then, when the status was “${lastVerdict}”`;
+    const last =
+      lastVerdict === ''
+        ? ''
+        : `. The figures below are from then, when the status was “${lastVerdict}”`;
     // fetch throws a TypeError if the connection fails, and its message adds nothing.
     const reason =
       error instanceof TypeError ? '' : ` ${error instanceof Error ? error.message : error}`;
@@ -178,7 +181,10 @@ function showVerdict({ state, text, detail, since, code, action }) {
   byId('phase').dataset.state = state;
   setText('verdict-text', text);
   const began = since === undefined ? '' : `Since ${timeOf(Date.parse(since))}.`;
-  setTextWithCode('verdict-detail', [began, detail, code ?? ''].filter(words => words !== '').join(' '));
+  setTextWithCode(
+    'verdict-detail',
+    [began, detail, code ?? ''].filter(words => words !== '').join(' '),
+  );
   setTextWithCode('verdict-action', action === undefined ? '' : `What to do: ${action}`);
   document.title = `${state === 'good' ? '' : '! '}${text} · etcd-syncer`;
 }
@@ -368,7 +374,12 @@ function haRows(ha) {
     .../** @type {[string, string][]} */ (
       ha.standby === undefined
         ? []
-        : [['behind active', `${count(ha.standby.lag_entries)} ${entriesWord(ha.standby.lag_entries)}`]]
+        : [
+            [
+              'behind active',
+              `${count(ha.standby.lag_entries)} ${entriesWord(ha.standby.lag_entries)}`,
+            ],
+          ]
     ),
   ];
 }

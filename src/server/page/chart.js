@@ -182,7 +182,8 @@ export class Chart {
     const from = this.#cursor ?? last;
     const stride = event.shiftKey ? 12 : 1;
     if (event.key === 'ArrowLeft') this.#moveCursor(from - stride * this.#interval);
-    else if (event.key === 'ArrowRight') this.#moveCursor(Math.min(last, from + stride * this.#interval));
+    else if (event.key === 'ArrowRight')
+      this.#moveCursor(Math.min(last, from + stride * this.#interval));
     else if (event.key === 'Escape') this.#moveCursor(undefined);
     else return;
     event.preventDefault();

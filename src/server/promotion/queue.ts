@@ -1,10 +1,10 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Phase } from '../status/phase.ts';
 import {
-  promoteCommandLine,
   LEASE_LIMIT_SECONDS,
   type PromotionRequest,
   type PromotionStatus,
+  promoteCommandLine,
 } from './types.ts';
 
 /**
@@ -93,7 +93,9 @@ export class PromotionQueue {
     if (current === undefined) return false;
     // A dry run does not block other requests, and only an identical request joins it.
     if (current.request.dryRun) {
-      return !current.hasEnded && promoteCommandLine(current.request) === promoteCommandLine(request);
+      return (
+        !current.hasEnded && promoteCommandLine(current.request) === promoteCommandLine(request)
+      );
     }
     // The remaining steps use the recorded options, so any request joins.
     if (current.isRecorded) return true;

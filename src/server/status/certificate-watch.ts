@@ -4,9 +4,9 @@ import type { Metrics } from '../../base/metrics.ts';
 import {
   type CertificateExpiry,
   describeExpiry,
+  expiresSoon,
   fetchServerExpiry,
   readFileExpiries,
-  expiresSoon,
 } from '../../base/tls/certificate-expiry.ts';
 import type { TlsFiles } from '../../base/tls/tls-files.ts';
 import { peerFilesOf, standbyFilesOf, tlsFilesOf } from '../../config/load.ts';
@@ -49,7 +49,10 @@ interface CertificateWatchOptions {
 export class CertificateWatch {
   readonly #options: CertificateWatchOptions;
   /** By server URL: the last known expiry, and when to check again. */
-  readonly #servers = new Map<string, { end: CertificateExpiry | undefined; nextCheckMs: number }>();
+  readonly #servers = new Map<
+    string,
+    { end: CertificateExpiry | undefined; nextCheckMs: number }
+  >();
   /**
    * The expiry times of the local certificate files, from the last time that all of them were
    * readable.
@@ -118,7 +121,8 @@ export class CertificateWatch {
         this.#servers.set(url, { end: last?.end, nextCheckMs: nowMs + SERVER_RETRY_MS });
         try {
           const end = await fetchServerExpiry(url, files);
-          if (end !== undefined) this.#servers.set(url, { end, nextCheckMs: nowMs + SERVER_CHECK_MS });
+          if (end !== undefined)
+            this.#servers.set(url, { end, nextCheckMs: nowMs + SERVER_CHECK_MS });
         } catch (error) {
           this.#logFailure(error);
         }
@@ -130,7 +134,10 @@ export class CertificateWatch {
   /** Logs at debug level only: the code that uses the files reports the same problem as an error. */
   #logFailure(cause: unknown): void {
     const { code, message } = toSyncerError(cause);
-    this.#options.logger.debug({ code }, `could not determine when certificates expire: ${message}`);
+    this.#options.logger.debug(
+      { code },
+      `could not determine when certificates expire: ${message}`,
+    );
   }
 }
 
@@ -163,7 +170,9 @@ export function serversOfSource(
   ];
 }
 
-export function serversOfStandby(config: LearnerConfig & ReplicaModeConfig): readonly SecureServer[] {
+export function serversOfStandby(
+  config: LearnerConfig & ReplicaModeConfig,
+): readonly SecureServer[] {
   return config.standbyPeers.map(url => ({ url, files: standbyFilesOf(config) }));
 }
 

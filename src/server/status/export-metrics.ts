@@ -1,7 +1,7 @@
 import type { Metrics } from '../../base/metrics.ts';
 import type { Outcome } from '../../base/model/changes.ts';
 import { VERSION } from '../../base/version.ts';
-import { isConnected, POSITIONS, figureFilter } from './figures.ts';
+import { figureFilter, isConnected, POSITIONS } from './figures.ts';
 import type { HaStatus } from './ha-status.ts';
 import { ROLES } from './ha-status.ts';
 import { PHASES } from './phase.ts';

@@ -1,7 +1,7 @@
 import { formatBytes, formatCount, formatEntries } from '../../base/util/units.ts';
 import type { PromotionStatus } from '../promotion/types.ts';
 import { describeStepProgress } from '../promotion/types.ts';
-import { hasLearner, isConnected, isSilent, POSITIONS, figureFilter } from './figures.ts';
+import { figureFilter, hasLearner, isConnected, isSilent, POSITIONS } from './figures.ts';
 import type { HaStatus } from './ha-status.ts';
 import { describeProgress } from './phase.ts';
 import type { PublishStatus, WatchStatus, ZooKeeperStatus } from './source-status.ts';
@@ -20,7 +20,9 @@ export interface Terminal {
 /** Formats the output of `etcd-syncer status`: the verdict and what to do, then a table. */
 export function formatStatus(status: Status, terminal: Terminal = {}): string {
   const verdict = describeVerdict(status.verdict, terminal);
-  return [...verdict, ...(verdict.length === 0 ? [] : ['']), formatTable(status, terminal)].join('\n');
+  return [...verdict, ...(verdict.length === 0 ? [] : ['']), formatTable(status, terminal)].join(
+    '\n',
+  );
 }
 
 const COLOURS = { good: 32, warning: 33, bad: 31 } as const;
@@ -148,7 +150,12 @@ function sourceRows(status: Status): readonly Row[] {
   return [
     ['source', describeSource(status)],
     ...peers,
-    ['', isReachedBySource(status) ? undefined : 'NO source member reaches the advertised peer URL, so snapshots cannot be received'],
+    [
+      '',
+      isReachedBySource(status)
+        ? undefined
+        : 'NO source member reaches the advertised peer URL, so snapshots cannot be received',
+    ],
     ['', describeSilence(status)[0]],
   ];
 }
@@ -239,7 +246,8 @@ function describeZooKeeper(ensemble: ZooKeeperStatus): string {
   }
   const withoutDigest = without_digest === 0 ? '' : `, ${without_digest} had no digest`;
   const differs = ensemble.digest_differs ? ', currently DIFFERS: the copy is unverified' : '';
-  const restricted = closed_nodes === 0 ? '' : `; ${closed_nodes} nodes have ACLs, which are NOT replicated`;
+  const restricted =
+    closed_nodes === 0 ? '' : `; ${closed_nodes} nodes have ACLs, which are NOT replicated`;
   return `${nodes} nodes, ${sessions} sessions, digest matched for ${digests_equal} transactions${withoutDigest}${differs}${restricted}`;
 }
 
@@ -266,7 +274,8 @@ function describeInstance({ role, replica, writer, standby, standbys }: HaStatus
     const followed = standbys === undefined ? '' : `; passive instances following: ${standbys}`;
     return `${replica}, active${followed}`;
   }
-  const active = writer === undefined ? 'no instance is active' : `${writer.name} is active (${writer.url})`;
+  const active =
+    writer === undefined ? 'no instance is active' : `${writer.name} is active (${writer.url})`;
   if (standby === undefined) return `${replica}, ${role}: ${active}`;
   const { warm, durable, lag_entries } = standby;
   const position = warm ? `${formatEntries(lag_entries)} behind it` : 'not following it';

@@ -1,4 +1,9 @@
-import { actionOf, ERROR_CODES, isErrorCode, isAboutSource } from '../../base/errors/error-codes.ts';
+import {
+  actionOf,
+  ERROR_CODES,
+  isAboutSource,
+  isErrorCode,
+} from '../../base/errors/error-codes.ts';
 import type { Configuration } from '../../base/model/configuration.ts';
 import { formatBytes, formatCount, formatEntries, formatSeconds } from '../../base/util/units.ts';
 import { describeStepProgress } from '../promotion/types.ts';
@@ -39,8 +44,7 @@ interface Assessment extends Omit<Verdict, 'since'> {
  * The advice includes --endpoints because etcdctl would otherwise query the local cluster, which is
  * usually the standby.
  */
-const CHECK_ETCD =
-  'Check the source: `etcdctl --endpoints=SOURCE endpoint status --cluster`.';
+const CHECK_ETCD = 'Check the source: `etcdctl --endpoints=SOURCE endpoint status --cluster`.';
 const CHECK_ZOOKEEPER =
   "Send `srvr` to each ZooKeeper server's client port to see whether it is running and which one is the leader.";
 const FAILOVER_HINT =
@@ -114,7 +118,8 @@ function assess(status: Status, isConnecting: boolean): Assessment {
   if (phase === 'promoted') return assessPromoted(status.promotion);
   if (phase === 'promoting') return assessPromoting(status.promotion);
   const fault = REPLICATION_PHASES.includes(phase) && !isConnecting ? findFault(status) : undefined;
-  if (fault !== undefined) return { ...fault, state: 'bad', detail: `${capitalize(describeBacklog(lag))}.` };
+  if (fault !== undefined)
+    return { ...fault, state: 'bad', detail: `${capitalize(describeBacklog(lag))}.` };
   if (phase === 'catching-up' && status.replica?.members.some(needsSnapshot)) {
     const sending = status.replica.members.find(({ snapshot }) => snapshot !== undefined);
     const detail = sending?.snapshot
@@ -174,7 +179,9 @@ function sourceFault(status: Status): Fault | undefined {
 function logFullFault(status: Status, configuration: Configuration): Fault {
   const isQueue = configuration === 'zookeeper';
   const code = isQueue ? 'ZOOKEEPER_LEFT' : 'LOG_FULL';
-  const cause = status.destination.blocked ? blockedFault(status).text : 'The destination is behind';
+  const cause = status.destination.blocked
+    ? blockedFault(status).text
+    : 'The destination is behind';
   return {
     kind: 'log full',
     side: 'destination',
@@ -214,7 +221,10 @@ function assessReplicating(status: Status): Assessment {
   const { lag, destination, auth_held, check, v2_keys, replica } = status;
   const problems: { readonly text: string; readonly action: string }[] = [];
   if (!destination.consistent) {
-    problems.push({ text: 'a source transaction is only partly applied', action: 'Wait a moment.' });
+    problems.push({
+      text: 'a source transaction is only partly applied',
+      action: 'Wait a moment.',
+    });
   }
   const absent = replica?.members.find(({ state }) => state !== 'following');
   if (absent !== undefined) {
@@ -378,7 +388,8 @@ function assessPromoted(promotion: Status['promotion']): Assessment {
 }
 
 function describeBacklog({ entries, seconds }: Status['lag']): string {
-  if (entries === 0) return 'the destination has every entry that the source is known to have committed';
+  if (entries === 0)
+    return 'the destination has every entry that the source is known to have committed';
   return `${formatEntries(entries)} ${entries === 1 ? 'is' : 'are'} pending, the oldest for ${formatSeconds(seconds)}`;
 }
 

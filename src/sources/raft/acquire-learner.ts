@@ -3,7 +3,7 @@ import { retry } from '../../base/util/retry.ts';
 import type { Context } from '../../config/context.ts';
 import { advertiseUrls } from '../../config/own-urls.ts';
 import { identityOf } from '../../storage/data-dir/identity.ts';
-import { refuseIfLeft } from '../../storage/data-dir/learner-notes.ts';
+import { refuseIfLeft } from '../../storage/data-dir/left-learner.ts';
 import { findLearner, type LearnerMembership } from './learner-member.ts';
 import { promotedLearnerError } from './learner-promoted.ts';
 import type { SourceAccess } from './source-access.ts';

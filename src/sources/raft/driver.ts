@@ -4,9 +4,9 @@ import type { Election, SourceDriver, SourceSession, Term } from '../../mirror/s
 import type { DriverOptions } from '../../mirror/source/source.ts';
 import type { Route } from '../../server/http/routes.ts';
 import { closeStorage, openStorage, type Storage } from '../../storage/data-dir/storage.ts';
-import { SharedLearnerTerm } from './ha/active-term.ts';
 import { feedRoutes } from './ha/log-feed.ts';
 import { PassiveFollower } from './ha/passive-follower.ts';
+import { SharedLearnerTerm } from './ha/shared-learner-term.ts';
 import { LearnerSession } from './learner-session.ts';
 import { requireSourceLeader } from './source-access.ts';
 

@@ -110,12 +110,21 @@ export class FirstAppends {
     const last = log.lastIndex;
     let tail = await this.#read(commit + 1, last);
     for (let to = commit; to > log.base.index; to -= SCAN_ENTRIES) {
-      tail = [...(await this.#read(Math.max(log.base.index + 1, to - SCAN_ENTRIES + 1), to)), ...tail];
+      tail = [
+        ...(await this.#read(Math.max(log.base.index + 1, to - SCAN_ENTRIES + 1), to)),
+        ...tail,
+      ];
       const at = tail.findLastIndex(entry => entry.index <= commit && entryId(entry) !== 0n);
       if (at >= 0) return { last, tail: tail.slice(at) };
     }
     const atDestination = await this.#lastEntryAtDestination();
-    return { last, tail: atDestination === undefined ? [] : [placeholderEntry(atDestination.index, atDestination.id)] };
+    return {
+      last,
+      tail:
+        atDestination === undefined
+          ? []
+          : [placeholderEntry(atDestination.index, atDestination.id)],
+    };
   }
 
   /**

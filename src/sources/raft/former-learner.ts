@@ -43,10 +43,17 @@ export async function verifyFormerLearner(options: FormerLearnerOptions): Promis
 /**
  * Returns true if any member knows the former learner, or if none of those that answer denies it.
  */
-async function isKnown({ http, sourcePeers, membership, formerId }: FormerLearnerOptions): Promise<boolean> {
+async function isKnown({
+  http,
+  sourcePeers,
+  membership,
+  formerId,
+}: FormerLearnerOptions): Promise<boolean> {
   const { clusterId, memberId: laterMemberId } = membership;
   const urls = dialedMembers(membership.others, sourcePeers).flatMap(({ peerUrls }) => peerUrls);
-  const requests = urls.map(url => knowsMember(http, url, { clusterId, memberId: formerId, laterMemberId }));
+  const requests = urls.map(url =>
+    knowsMember(http, url, { clusterId, memberId: formerId, laterMemberId }),
+  );
   // One confirmation is enough. Other members may be down, and would take a long time to fail.
   const confirmations = requests.map(async answer => {
     if ((await answer) !== true) throw new Error('the member did not confirm the ID');

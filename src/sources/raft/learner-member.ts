@@ -3,14 +3,14 @@ import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.
 import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { pause } from '../../base/util/pause.ts';
-import { tryEachEndpoint } from '../../etcd/client/each-endpoint.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { dialedMembers } from '../../transport/dialed-members.ts';
 import { type ClusterView, discover, fetchMembers } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { formatId } from '../../transport/peer-http.ts';
-import { detectPeerUrlMismatch } from './elsewhere.ts';
 import { refuseEtcdServer } from './ha/learner-plan.ts';
+import { detectPeerUrlMismatch } from './peer-url-mismatch.ts';
 import { addCommand, addLearner, listMembers, notListed, ownMember } from './source-members.ts';
 
 const RECHECK_MS = 5_000;
@@ -126,7 +126,12 @@ export async function verifyPeerUrls(
     const text = `--source-endpoints lead to cluster ${formatId(listed.clusterId)}, but the peer URLs lead to cluster ${formatId(other)}`;
     throw new SyncerError('SOURCE_CLUSTER_MISMATCH', text);
   }
-  const mismatch = detectPeerUrlMismatch({ listed, views, endpoints: source.endpoints, sourcePeers });
+  const mismatch = detectPeerUrlMismatch({
+    listed,
+    views,
+    endpoints: source.endpoints,
+    sourcePeers,
+  });
   if (mismatch !== undefined) throw mismatch;
   return ownMember(listed.members, advertiseUrls) !== undefined;
 }
@@ -169,7 +174,10 @@ function clusterOf([view]: readonly ClusterView[]): bigint {
   return view.clusterId;
 }
 
-function membershipIn(options: FindLearnerOptions, views: readonly ClusterView[]): LearnerMembership | undefined {
+function membershipIn(
+  options: FindLearnerOptions,
+  views: readonly ClusterView[],
+): LearnerMembership | undefined {
   for (const view of views) {
     refuseOtherSource(options, view.clusterId);
     const candidates = view.members.filter(({ id }) => id === (options.memberId ?? id));

@@ -20,7 +20,9 @@ const MANAGERS = [
  * Identifies the program that manages the source's membership by its keys. Returns undefined if
  * none is recognized.
  */
-export async function detectManager(client: Pick<EtcdClient, 'range'>): Promise<string | undefined> {
+export async function detectManager(
+  client: Pick<EtcdClient, 'range'>,
+): Promise<string | undefined> {
   for (const [prefix, manager] of MANAGERS) {
     const key = utf8ToByteString(prefix);
     const range_end = fromByteString(prefixEnd(key) ?? key);

@@ -8,8 +8,8 @@ import type { SourceConsumer } from '../../mirror/source/stream.ts';
 import { closeStorage, runThenClose, type Storage } from '../../storage/data-dir/storage.ts';
 import { acquireLearner } from './acquire-learner.ts';
 import { verifyFormerLearner } from './former-learner.ts';
-import type { SharedLearnerTerm } from './ha/active-term.ts';
 import type { LogFeed } from './ha/log-feed.ts';
+import type { SharedLearnerTerm } from './ha/shared-learner-term.ts';
 import type { LearnerMembership } from './learner-member.ts';
 import { promotedLearnerError } from './learner-promoted.ts';
 import { checkReadyToJoin } from './preflight/ready-to-join.ts';
@@ -95,7 +95,10 @@ export class LearnerSession implements SourceSession {
       what: 'remove the learner',
       maxDelayMs: RETRY_MS,
     });
-    logger.warn({ member_id: memberId.toString(16) }, 'removed the learner in order to add a new one');
+    logger.warn(
+      { member_id: memberId.toString(16) },
+      'removed the learner in order to add a new one',
+    );
   }
 
   /**
@@ -108,10 +111,13 @@ export class LearnerSession implements SourceSession {
     const { activeTerm, openStorage } = this.#options;
     const clusterId = activeTerm?.clusterId ?? (await config.dataDir.clusterId());
     const storage =
-      activeTerm?.takeStorage() ?? (clusterId === undefined ? undefined : await openStorage(clusterId));
+      activeTerm?.takeStorage() ??
+      (clusterId === undefined ? undefined : await openStorage(clusterId));
     try {
       const last = (await config.dataDir.identity.read())?.memberId;
-      const membership = await start.awaitSource(signal => this.#join(start, source, storage, signal));
+      const membership = await start.awaitSource(signal =>
+        this.#join(start, source, storage, signal),
+      );
       const isKnown = last !== undefined && storage !== undefined && hadMember(storage, last);
       for (const id of new Set([start.checkpoint?.seat, isKnown ? last : undefined])) {
         if (id === undefined) continue;
@@ -142,7 +148,15 @@ export class LearnerSession implements SourceSession {
       return acquireLearner(this.#context, source, { signal, onRetry, checkReady });
     }
     const [lostLearnerId, isUrgent] = [this.#lostLearner, start.isUrgent];
-    return activeTerm.acquire({ signal, onRetry, checkReady, source, storage, lostLearnerId, isUrgent });
+    return activeTerm.acquire({
+      signal,
+      onRetry,
+      checkReady,
+      source,
+      storage,
+      lostLearnerId,
+      isUrgent,
+    });
   }
 
   /**
@@ -167,7 +181,10 @@ export class LearnerSession implements SourceSession {
     });
   }
 
-  async #replicate(start: SourceStart, { membership, storage, source }: AcquiredLearner): Promise<void> {
+  async #replicate(
+    start: SourceStart,
+    { membership, storage, source }: AcquiredLearner,
+  ): Promise<void> {
     const { config } = this.#context;
     const { activeTerm, snapshotOut, signal } = this.#options;
     let recording: Promise<void> | undefined;
@@ -184,11 +201,13 @@ export class LearnerSession implements SourceSession {
         if (formerId === start.checkpoint?.seat) return;
         const { sourcePeers } = config;
         const { http } = source;
-        await verifyFormerLearner({ http, sourcePeers, membership, formerId, signal }).catch(error => {
-          // If the source has died it sends nothing more, and the entries already received must not
-          // wait for it.
-          if (!isRetried(toSyncerError(error).code)) throw error;
-        });
+        await verifyFormerLearner({ http, sourcePeers, membership, formerId, signal }).catch(
+          error => {
+            // If the source has died it sends nothing more, and the entries already received must not
+            // wait for it.
+            if (!isRetried(toSyncerError(error).code)) throw error;
+          },
+        );
       },
     };
     const openStream = (consumer: SourceConsumer): RaftSource => {
@@ -214,7 +233,10 @@ export class LearnerSession implements SourceSession {
     try {
       await (activeTerm?.recordPromoted(memberId) ?? config.dataDir.promotedLearners.add(memberId));
     } catch (error) {
-      logger.error({ reason: errorText(error) }, 'could not record that the learner was promoted to voter');
+      logger.error(
+        { reason: errorText(error) },
+        'could not record that the learner was promoted to voter',
+      );
     }
   }
 

@@ -3,7 +3,7 @@ import type { Member } from '../../base/model/changes.ts';
 import { Condition } from '../../base/util/condition.ts';
 import type { Entry, Message } from '../../etcd/wire/types.ts';
 import type { Learner } from '../../raft/learner.ts';
-import type { PeerTracker } from './membership.ts';
+import type { PeerTracker } from './peer-tracker.ts';
 import { requestId } from './request-id.ts';
 
 /** How often the removal proposal is repeated, since a leader change can drop it. */
@@ -71,7 +71,10 @@ export class LearnerWatch {
     this.#isPromoted = true;
     this.#options.learner.markPromoted();
     this.#options.report(
-      new SyncerError('SEAT_PROMOTED', 'the learner was promoted to voter; removing it from the source'),
+      new SyncerError(
+        'SEAT_PROMOTED',
+        'the learner was promoted to voter; removing it from the source',
+      ),
     );
     this.#proposeRemoval();
   }
@@ -100,7 +103,10 @@ export class LearnerWatch {
     this.#removal.notify();
     this.#options.onEnd(
       this.#isPromoted
-        ? new SyncerError('SEAT_PROMOTED', 'the learner was promoted to voter and has removed itself')
+        ? new SyncerError(
+            'SEAT_PROMOTED',
+            'the learner was promoted to voter and has removed itself',
+          )
         : new SyncerError('SEAT_REMOVED', text),
     );
   }

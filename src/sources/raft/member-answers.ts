@@ -61,7 +61,8 @@ async function queryUrl(
 
 async function isDowngrading(http: PeerHttp, url: string): Promise<boolean> {
   const answer = (await fetchText(http, peerUrl(url, '/downgrade/enabled'))).trim();
-  if (answer !== 'true' && answer !== 'false') throw new Error(`${url} returned an invalid downgrade status`);
+  if (answer !== 'true' && answer !== 'false')
+    throw new Error(`${url} returned an invalid downgrade status`);
   return answer === 'true';
 }
 
@@ -72,7 +73,10 @@ async function fetchText(http: PeerHttp, url: string): Promise<string> {
 }
 
 /** Parses a /version response. Throws if it is malformed. */
-export function parseVersionResponse(body: string): { readonly server: string; readonly cluster: string } {
+export function parseVersionResponse(body: string): {
+  readonly server: string;
+  readonly cluster: string;
+} {
   const { etcdserver, etcdcluster } = JSON.parse(body) as Record<string, unknown>;
   if (typeof etcdserver !== 'string' || typeof etcdcluster !== 'string') {
     throw new Error('/version did not return the server and cluster versions');

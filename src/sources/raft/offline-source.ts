@@ -10,8 +10,8 @@ import {
   openStorage,
   type Storage,
 } from '../../storage/data-dir/storage.ts';
+import { AmbiguityResolver } from './entries/ambiguity-resolver.ts';
 import { RaftEntries } from './entries/raft-entries.ts';
-import { AmbiguityResolver } from './entries/settler.ts';
 import { retireLearner } from './retire-learner.ts';
 import { SourceVersions } from './source-versions.ts';
 
@@ -84,7 +84,13 @@ export class RaftOfflineSource implements OfflineSource {
   async retire(end: ReplicationEnd, signal: AbortSignal): Promise<RetireResult> {
     const memberId = await learnerToRetire(this.#options);
     const { clusterId } = this.#options;
-    return await retireLearner(this.#options, { clusterId, memberId, connection: undefined, end, signal });
+    return await retireLearner(this.#options, {
+      clusterId,
+      memberId,
+      connection: undefined,
+      end,
+      signal,
+    });
   }
 
   async close(): Promise<void> {

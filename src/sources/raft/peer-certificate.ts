@@ -10,7 +10,10 @@ import { advertiseUrls } from '../../config/own-urls.ts';
  * Returns an error if members that dial the peer port would reject its certificate. Returns
  * undefined if no problem is found or there is no certificate.
  */
-export function peerCertificateError(config: LearnerConfig, tls: TlsSource): SyncerError | undefined {
+export function peerCertificateError(
+  config: LearnerConfig,
+  tls: TlsSource,
+): SyncerError | undefined {
   const { peerCertFile: file } = config;
   const { cert } = tls.material;
   if (file === undefined || cert === undefined) return undefined;

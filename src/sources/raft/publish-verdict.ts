@@ -29,7 +29,8 @@ export function decidePublish(inputs: PublishInputs): PublishVerdict {
   const { members, removed, clusterVersion } = membership;
   const own = members.get(memberId);
   if (removed.has(memberId)) return refused('the learner was removed');
-  if (own === undefined) return refused('the entry that adds the learner has not been applied locally');
+  if (own === undefined)
+    return refused('the entry that adds the learner has not been applied locally');
   if (!own.isLearner) return refused('the learner was promoted to voter');
   if (own.name === name && own.clientUrls.length === 0) return { kind: 'published' };
   const known = [...members.keys()].filter(id => id !== memberId);
@@ -49,7 +50,9 @@ export function decidePublish(inputs: PublishInputs): PublishVerdict {
     clusterVersion,
   );
   if (typeof form !== 'string') return refused(form.refused);
-  const memberVersions = known.map((id, i) => `${id.toString(16)}=${validAnswers[i]?.server}`).sort();
+  const memberVersions = known
+    .map((id, i) => `${id.toString(16)}=${validAnswers[i]?.server}`)
+    .sort();
   return { kind: 'allowed', form, facts: [form, clusterVersion, ...memberVersions].join(' ') };
 }
 

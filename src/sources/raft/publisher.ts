@@ -86,7 +86,8 @@ export class Publisher {
     else if (isProposalPending) return false;
     else if (verdict.kind === 'refused') this.#markRefused(verdict.reason);
     else if (previous?.facts !== verdict.facts) this.#markAllowed(verdict.facts, commitAtPoll);
-    else if (this.#options.resolved() < previous.commit) this.#markAllowed(verdict.facts, previous.commit);
+    else if (this.#options.resolved() < previous.commit)
+      this.#markAllowed(verdict.facts, previous.commit);
     else this.#propose(verdict.form);
     return verdict.kind === 'published';
   }
@@ -105,7 +106,9 @@ export class Publisher {
   /** Records a refusal, and reports it when the reason has changed. */
   #markRefused(reason: string): void {
     if (this.#status.reason !== reason) {
-      this.#options.report(new SyncerError('PUBLISH_REFUSED', `did not publish the learner's name: ${reason}`));
+      this.#options.report(
+        new SyncerError('PUBLISH_REFUSED', `did not publish the learner's name: ${reason}`),
+      );
     }
     this.#status = { state: 'refused', reason };
   }

@@ -70,7 +70,10 @@ export class RaftEvents {
         );
         return;
       case 'timeout-now-ignored':
-        logger.warn({ from: event.from.toString(16) }, "ignored the leader's request to start an election");
+        logger.warn(
+          { from: event.from.toString(16) },
+          "ignored the leader's request to start an election",
+        );
         return;
       case 'malformed':
         logger.warn(

@@ -7,7 +7,7 @@ import type { Learner } from '../../raft/learner.ts';
 import type { RaftEvent, Ready } from '../../raft/types.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import { FirstAppends, type FirstAppendsOptions } from './first-appends.ts';
-import { type HashPasswords, PasswordRedactor } from './password-sealing.ts';
+import { type HashPasswords, PasswordRedactor } from './password-redactor.ts';
 
 const TICK_MS = 50;
 /**

@@ -2,15 +2,15 @@ import type { Position } from '../../base/model/position.ts';
 import type { RunContext } from '../../config/context.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
 import type {
+  IncomingSnapshot,
   ReplicationEnd,
   RetireResult,
-  IncomingSnapshot,
   SourceConsumer,
   SourceContact,
+  SourceEntries,
   SourceProgress,
   SourceStats,
   SourceStream,
-  SourceEntries,
   StreamIdentity,
 } from '../../mirror/source/stream.ts';
 import { hasV2Keys, V2Keys } from '../../mirror/source/v2-keys.ts';
@@ -18,19 +18,22 @@ import type { Checkpoint } from '../../mirror/writer/types.ts';
 import type { SourceSections } from '../../server/status/source-status.ts';
 import { LogSpace } from '../../storage/data-dir/log-space.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
+import { AmbiguityResolver } from './entries/ambiguity-resolver.ts';
 import { RaftEntries } from './entries/raft-entries.ts';
 import { ReferenceMember } from './entries/reference-member.ts';
-import { AmbiguityResolver } from './entries/settler.ts';
 import type { FeedPositions } from './ha/feed-frames.ts';
 import { LogFeed } from './ha/log-feed.ts';
 import { countWrites } from './late-writes.ts';
 import { learnerStats } from './learner-stats.ts';
-import { retireLearner, type LearnerConnection } from './retire-learner.ts';
+import { type LearnerConnection, retireLearner } from './retire-learner.ts';
 import { SourceLink, type SourceLinkOptions } from './source-link.ts';
 
 /** The learner's membership, together with the storage and clients opened for it. */
 export interface OpenLearner
-  extends Pick<SourceLinkOptions, 'membership' | 'source' | 'storage' | 'snapshotOut' | 'onPromoted'> {
+  extends Pick<
+    SourceLinkOptions,
+    'membership' | 'source' | 'storage' | 'snapshotOut' | 'onPromoted'
+  > {
   /**
    * With --ha, returns true if this long without contact means that the instance has lost the
    * source.
@@ -160,7 +163,10 @@ export class RaftSource implements SourceStream {
 
   async start(signal: AbortSignal): Promise<void> {
     const { membership } = this.#options;
-    const ids = { member_id: membership.memberId.toString(16), cluster_id: membership.clusterId.toString(16) };
+    const ids = {
+      member_id: membership.memberId.toString(16),
+      cluster_id: membership.clusterId.toString(16),
+    };
     this.#context.logger.info(ids, 'joined the source as a learner');
     await this.#link.start(signal);
     void this.#checkForV2Keys();
@@ -198,7 +204,8 @@ export class RaftSource implements SourceStream {
       get received() {
         return link.node.received;
       },
-      untilReceived: (index, timeoutMs, abortSignal) => link.node.untilReceived(index, timeoutMs, abortSignal),
+      untilReceived: (index, timeoutMs, abortSignal) =>
+        link.node.untilReceived(index, timeoutMs, abortSignal),
       barrier: (timeoutMs, abortSignal) => this.barrier(timeoutMs, abortSignal),
       writesAfter: index => this.writesAfter(index),
       leave: (timeoutMs, abortSignal) => link.leave(timeoutMs, abortSignal),

@@ -2,8 +2,8 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { Context } from '../../config/context.ts';
 import { requireEndpoints } from '../../config/required.ts';
 import { openSourceClient } from '../../config/source-client.ts';
-import { tryEachEndpoint } from '../../etcd/client/each-endpoint.ts';
 import { toId, toNumber } from '../../etcd/client/int64.ts';
+import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import type { Identity } from '../../storage/data-dir/identity.ts';
 import { removeMember } from './source-members.ts';
 

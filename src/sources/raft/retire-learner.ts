@@ -34,7 +34,10 @@ export interface LearnerConnection extends Pick<SourceStream, 'barrier' | 'write
  * Removes the learner during a promotion. A promotion must not wait for the source, so if the
  * source is unreachable the result tells the operator what remains to be done.
  */
-export async function retireLearner(context: Context, options: RetireOptions): Promise<RetireResult> {
+export async function retireLearner(
+  context: Context,
+  options: RetireOptions,
+): Promise<RetireResult> {
   const { config, logger } = context;
   const { memberId } = options;
   if (memberId === undefined) return { text: 'nothing to remove', missed: undefined };
@@ -76,13 +79,18 @@ async function removeByClient(
  * Removes the learner through raft. Reads the source's commit index first, because a removed member
  * receives nothing more.
  */
-async function removeByProposal(id: string, { connection, end, signal }: RetireOptions): Promise<RetireResult> {
+async function removeByProposal(
+  id: string,
+  { connection, end, signal }: RetireOptions,
+): Promise<RetireResult> {
   const barrier = await connection?.barrier(BARRIER_TIMEOUT_MS, signal);
-  if (connection === undefined || barrier === undefined) return { text: manualRemovalAdvice(id), missed: undefined };
+  if (connection === undefined || barrier === undefined)
+    return { text: manualRemovalAdvice(id), missed: undefined };
   await connection.untilReceived(barrier, RECEIVE_TIMEOUT_MS, signal);
   // A source that does not commit the removal may have become unreachable while still accepting
   // writes.
-  if (!(await connection.leave(LEAVE_TIMEOUT_MS, signal))) return { text: manualRemovalAdvice(id), missed: undefined };
+  if (!(await connection.leave(LEAVE_TIMEOUT_MS, signal)))
+    return { text: manualRemovalAdvice(id), missed: undefined };
   const text = `${id} was removed`;
   if (connection.received < barrier) return { text, missed: undefined };
   // Clients are waiting for the promotion, so a failed count is reported as unknown.

@@ -5,9 +5,9 @@ import { formatBytes } from '../../base/util/units.ts';
 import type { DatabaseSize, DatabaseSizes } from '../../mirror/source/database-sizes.ts';
 import {
   assumedQuota,
-  transferAbortReason,
-  type TransferSample,
   estimatedSample,
+  type TransferSample,
+  transferAbortReason,
 } from '../../mirror/source/transfer-limit.ts';
 import type { SnapshotTransfer } from '../../transport/types.ts';
 
@@ -61,7 +61,8 @@ export class SnapshotGuard {
   async watch(transfer: SnapshotTransfer): Promise<void> {
     const startMs = performance.now();
     if (this.#caughtUpSinceSnapshot(startMs)) this.#rounds = 0;
-    const backoffMs = snapshotBackoffMs(this.#rounds, this.#transferMs) - (startMs - this.#lastSnapshotMs);
+    const backoffMs =
+      snapshotBackoffMs(this.#rounds, this.#transferMs) - (startMs - this.#lastSnapshotMs);
     if (backoffMs > 0) {
       transfer.abort(repeatedSnapshotsError(this.#rounds), backoffMs);
       return;

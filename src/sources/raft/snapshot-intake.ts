@@ -66,7 +66,8 @@ export class SnapshotIntake {
       await this.#checkCommitted(index);
       // Save only the first snapshot. More may follow if the learner falls behind the leader's log
       // again.
-      if (backupPath !== undefined && !this.#isBackupSaved) await this.#saveBackup(file, backupPath);
+      if (backupPath !== undefined && !this.#isBackupSaved)
+        await this.#saveBackup(file, backupPath);
       await this.#requireSpace(file);
       // Raft may have advanced past the snapshot while the file was being verified.
       if (!node.offerSnapshot(message)) return;

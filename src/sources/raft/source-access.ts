@@ -49,7 +49,8 @@ export async function openSource(
     opened.push(peerTls, http);
     if (onTlsError !== undefined) watchPeerCertificate(config, peerTls, logger, onTlsError);
     const client = sourceEndpoints.length === 0 ? undefined : await openClient(sourceEndpoints);
-    const reference = referenceMember === undefined ? undefined : await openClient([referenceMember]);
+    const reference =
+      referenceMember === undefined ? undefined : await openClient([referenceMember]);
     const sizes = await DatabaseSizes.open(context);
     opened.push(sizes);
     return { http, peerTls, client, reference, sizes, close, [Symbol.dispose]: close };

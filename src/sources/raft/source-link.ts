@@ -6,19 +6,19 @@ import type { RunContext } from '../../config/context.ts';
 import { PolledProgress } from '../../mirror/source/polled-progress.ts';
 import type { Checkpoint } from '../../mirror/writer/types.ts';
 import { Learner } from '../../raft/learner.ts';
+import { detectLostHistory } from '../../storage/data-dir/divergence.ts';
 import { identityOf } from '../../storage/data-dir/identity.ts';
 import type { VersionEra } from '../../storage/data-dir/known-versions.ts';
-import type { TimestampFile } from '../../storage/data-dir/last-heard.ts';
-import { detectLostHistory } from '../../storage/data-dir/one-history.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
+import type { TimestampFile } from '../../storage/data-dir/timestamp-file.ts';
 import { dialedMembers } from '../../transport/dialed-members.ts';
 import { Transport } from '../../transport/transport.ts';
 import { hashPasswords } from './hash-passwords.ts';
-import { findLearner, peersOf, type LearnerMembership } from './learner-member.ts';
-import { waitForLearnerLoss } from './learner-removal.ts';
+import { waitForLearnerLoss } from './learner-loss.ts';
+import { findLearner, type LearnerMembership, peersOf } from './learner-member.ts';
 import { LearnerWatch } from './learner-watch.ts';
 import { askMember } from './member-answers.ts';
-import { PeerTracker } from './membership.ts';
+import { PeerTracker } from './peer-tracker.ts';
 import { Publisher } from './publisher.ts';
 import { RaftEvents } from './raft-events.ts';
 import { RaftNode } from './raft-node.ts';
@@ -195,7 +195,8 @@ export class SourceLink {
       members: () => this.#peers.others,
       committed: () => Math.max(this.node.commit, this.leaderCommit.index),
       received: () => this.node.received,
-      untilReceived: (index, timeoutMs, abortSignal) => this.node.untilReceived(index, timeoutMs, abortSignal),
+      untilReceived: (index, timeoutMs, abortSignal) =>
+        this.node.untilReceived(index, timeoutMs, abortSignal),
       arrivedMs: () => this.#arrivedMs,
       readCommitIndex: timeoutMs => this.readIndex(timeoutMs, signal),
       signal,
@@ -323,7 +324,8 @@ export class SourceLink {
     const { errors } = this.#context;
     const { membership, onLeaderCommit } = this.#options;
     const { msSinceCaughtUp, isMissing } = this.leaderCommit;
-    if (msSinceCaughtUp !== undefined) this.#lastCaughtUp.record(msSinceCaughtUp, this.leaderCommit.rate);
+    if (msSinceCaughtUp !== undefined)
+      this.#lastCaughtUp.record(msSinceCaughtUp, this.leaderCommit.rate);
     const wasBlocked = this.#isSnapshotBlocked;
     this.#isSnapshotBlocked = isMissing && !this.transport.isServing;
     if (this.#isSnapshotBlocked && wasBlocked) errors.record(notDialed(membership));
@@ -339,7 +341,8 @@ export class SourceLink {
     const sourceOptions = { http: source.http, source: source.client, sourcePeers, clusterId };
     const lost = await waitForLearnerLoss({
       memberId,
-      find: () => findLearner({ ...sourceOptions, advertiseUrls, name, join: false, signal, logger }),
+      find: () =>
+        findLearner({ ...sourceOptions, advertiseUrls, name, join: false, signal, logger }),
       silentMs: () => this.silentMs,
       signal,
     });
@@ -408,7 +411,12 @@ export class SourceLink {
         },
         onRemoved: by => this.#watch.removedBy(by),
         onDuplicateId: () =>
-          errors.report(new SyncerError('SEAT_STOLEN', "the learner's streams keep being replaced; another process may be using its member ID")),
+          errors.report(
+            new SyncerError(
+              'SEAT_STOLEN',
+              "the learner's streams keep being replaced; another process may be using its member ID",
+            ),
+          ),
         onUntrustedPeer: error => void errors.record(error),
         onNotDialed: () => errors.report(notDialed(membership)),
         onVersions: versions => this.#versions.update([...versions.values()]),

@@ -10,7 +10,11 @@ import type { ClusterView } from '../../transport/discovery.ts';
  * the current second, so a quick retry gets the first error, and a retry after a removal gets the
  * last. One second later the ID is different.
  */
-const ALREADY_ADDED_ERRORS = ['member ID already exist', 'Peer URLs already exists', 'member not found'];
+const ALREADY_ADDED_ERRORS = [
+  'member ID already exist',
+  'Peer URLs already exists',
+  'member not found',
+];
 
 /** Returns the member that has one of this instance's peer URLs, if any. */
 export function ownMember(

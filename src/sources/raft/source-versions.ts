@@ -1,10 +1,10 @@
-import { sortByFrequency, representativeReleases, sourceProfile } from '../../apply/semantics.ts';
+import { representativeReleases, sortByFrequency, sourceProfile } from '../../apply/semantics.ts';
 import type { SourceProfile } from '../../apply/types.ts';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { compareVersions } from '../../base/model/versions.ts';
 import type { Context } from '../../config/context.ts';
 import type { SourceConfig } from '../../config/options/source.ts';
-import { isSupported, checkPatchLevel } from '../../etcd/client/supported-releases.ts';
+import { checkPatchLevel, isSupported } from '../../etcd/client/supported-releases.ts';
 import type { KnownVersions, VersionEra } from '../../storage/data-dir/known-versions.ts';
 
 /** More upgrades than this are not expected while entries are waiting to be applied. */

@@ -111,7 +111,8 @@ class KeyCopy implements CopyResult {
       const { modRevision, keyStart, keyEnd } = fieldsOf(row);
       const key = sliceToByteString(row, keyStart, keyEnd);
       const head = localKeys?.getKeyHead(key);
-      if (head !== undefined && head.modRevision > modRevision) throw revisionWentBackError(modRevision, head);
+      if (head !== undefined && head.modRevision > modRevision)
+        throw revisionWentBackError(modRevision, head);
       const record = head?.modRevision === modRevision ? localKeys?.getKey(key) : undefined;
       if (record === undefined) {
         changed.push(key);

@@ -6,10 +6,10 @@ import { encodeKeyValue } from '../../etcd/wire/backend-encode.ts';
 import type { SnapshotReadProgress } from '../../mirror/source/stream.ts';
 import { BucketName } from '../../storage/snapshot/schema.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
+import type { SnapshotSummary } from './build-snapshot.ts';
 import type { LeaseTtl } from './entry-codec.ts';
-import { type HistoryFingerprint, fingerprintOfRow } from './history-fingerprint.ts';
+import { fingerprintOfRow, type HistoryFingerprint } from './history-fingerprint.ts';
 import type { WatchResources } from './resources.ts';
-import type { SnapshotSummary } from './snapshot.ts';
 import type { SourceAccess } from './source-access.ts';
 
 interface DownloadedDatabase {
@@ -100,7 +100,9 @@ export class DatabaseCopy {
       await using handle = await open(file, 'r+');
       const [database] = await Promise.all([inspectDatabase(file), handle.sync()]);
       if (database.revision >= minRevision) return database;
-      throw new Error(`the database is at revision ${database.revision}, but the source had already reached ${minRevision}`);
+      throw new Error(
+        `the database is at revision ${database.revision}, but the source had already reached ${minRevision}`,
+      );
     } catch (error) {
       await rm(file, { force: true });
       throw error;
@@ -110,7 +112,8 @@ export class DatabaseCopy {
 
 async function inspectDatabase(file: string): Promise<DownloadedDatabase> {
   await using snapshot = await SnapshotFile.open(file);
-  if (!snapshot.meta.hasHash) throw new Error('the database has no trailing hash, so it may be truncated');
+  if (!snapshot.meta.hasHash)
+    throw new Error('the database has no trailing hash, so it may be truncated');
   let rows = 0;
   for await (const leaf of snapshot.leaves(BucketName.Key)) rows += leaf.count;
   const leases: LeaseTtl[] = [];
@@ -133,7 +136,8 @@ async function newestPut(snapshot: SnapshotFile): Promise<HistoryFingerprint | u
       if (revision !== deletedAt) deleted.clear();
       deletedAt = revision;
       if (record === undefined) deleted.add(key);
-      else if (!deleted.has(key)) return fingerprintOfRow(revision, encodeKeyValue({ key, ...record }));
+      else if (!deleted.has(key))
+        return fingerprintOfRow(revision, encodeKeyValue({ key, ...record }));
     }
   }
   return undefined;

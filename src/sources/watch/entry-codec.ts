@@ -85,7 +85,11 @@ const fields = new KeyValueFields();
  * several events for one key, as when a transaction deletes a range and puts a key in it; the last
  * event wins. Pure. Throws WireError on malformed data.
  */
-export function evaluateRevision(revision: number, data: Uint8Array, before: StateReader): RevisionEffect {
+export function evaluateRevision(
+  revision: number,
+  data: Uint8Array,
+  before: StateReader,
+): RevisionEffect {
   const written = new Map<ByteString, WrittenKey>();
   const leases: Change[] = [];
   const granted = new Set<bigint>();
@@ -103,7 +107,8 @@ export function evaluateRevision(revision: number, data: Uint8Array, before: Sta
       granted.add(id);
       continue;
     }
-    if (tag !== EVENT_TAG) throw new WireError(`unexpected field ${tag >>> 3} in a revision`, reader.pos);
+    if (tag !== EVENT_TAG)
+      throw new WireError(`unexpected field ${tag >>> 3} in a revision`, reader.pos);
     const isPut = readEvent(part);
     const key = sliceToByteString(data, fields.keyStart, fields.keyEnd);
     const versionBefore = written.get(key)?.version ?? before.getKeyHead(key)?.version ?? 0;

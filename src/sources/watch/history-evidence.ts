@@ -63,7 +63,11 @@ export function findContradiction(known: KnownHistory, observed: Observation): s
   }
   const { raft } = observed;
   if (raft === undefined) return undefined;
-  if (record !== undefined && record.index > 0 && revisionOutrunsIndex(raft, record, observed.memberId)) {
+  if (
+    record !== undefined &&
+    record.index > 0 &&
+    revisionOutrunsIndex(raft, record, observed.memberId)
+  ) {
     return `the source went from revision ${record.revision} to ${raft.revision} while its raft index went from ${record.index} to ${raft.index}, so it was restored from a backup`;
   }
   return revisions
@@ -101,7 +105,11 @@ export function updateHistoryRecord(
  *
  * @param upToDateMember a member that has just served a linearizable read
  */
-function revisionOutrunsIndex(now: RaftPosition, before: RaftPosition, upToDateMember: string): boolean {
+function revisionOutrunsIndex(
+  now: RaftPosition,
+  before: RaftPosition,
+  upToDateMember: string,
+): boolean {
   const revisions = now.revision - before.revision;
   // A lagging member proves nothing. It may even have the same revision: logins and lease grants
   // only advance the index.

@@ -21,7 +21,10 @@ export interface HistoryFingerprint {
  * Returns the fingerprint of a revision's last put that the same revision does not delete, if there
  * is one.
  */
-export function fingerprintOfEvents(revision: number, events: Uint8Array): HistoryFingerprint | undefined {
+export function fingerprintOfEvents(
+  revision: number,
+  events: Uint8Array,
+): HistoryFingerprint | undefined {
   const deleted = new Set<ByteString>();
   for (const { bytes, isPut } of [...rowsIn(events)].reverse()) {
     if (!isPut) deleted.add(keyOf(bytes));

@@ -93,7 +93,10 @@ class PartReader {
   add(start: number, event: Reader, end: number): void {
     const revision = revisionOf(event);
     if (revision < this.#revision) {
-      throw new WireError(`events out of order: revision ${revision} after ${this.#revision}`, start);
+      throw new WireError(
+        `events out of order: revision ${revision} after ${this.#revision}`,
+        start,
+      );
     }
     if (revision > this.#revision) {
       this.#close();

@@ -4,9 +4,13 @@ import { openSourceClient } from '../../config/source-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import type { OfflineSourceOptions, OpenOfflineSource } from '../../mirror/source/source.ts';
 import type { ReplicationEnd, RetireResult } from '../../mirror/source/stream.ts';
-import { closeLocalState, localStateIndex, openLocalState } from '../../storage/data-dir/storage.ts';
+import {
+  closeLocalState,
+  localStateIndex,
+  openLocalState,
+} from '../../storage/data-dir/storage.ts';
 import { evaluateRevision } from './entry-codec.ts';
-import { type RevisionEntry, EntryLog } from './entry-log.ts';
+import { EntryLog, type RevisionEntry } from './entry-log.ts';
 import { readWatchState } from './state-file.ts';
 
 const READ_BYTES = 256 * 1024;
@@ -42,7 +46,8 @@ export const openOfflineWatch: OpenOfflineSource = async options => {
     local,
     entries: {
       read: (from, to) => log.read(from, to, READ_BYTES),
-      decide: entry => evaluateRevision(entry.index, (entry as RevisionEntry).events, state).applied,
+      decide: entry =>
+        evaluateRevision(entry.index, (entry as RevisionEntry).events, state).applied,
     },
     received: committed,
     committed,

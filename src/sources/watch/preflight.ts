@@ -1,8 +1,8 @@
 import { toSyncerError } from '../../base/errors/errors.ts';
 import {
+  collectFindings,
   type Finding,
   failed,
-  collectFindings,
   notice,
   ok,
   unknown,
@@ -21,7 +21,7 @@ import type { SourcePreflightOptions } from '../../mirror/source/source.ts';
 import type { SourceIdentity } from '../../mirror/writer/refuse-source.ts';
 import { serversOfSource } from '../../server/status/certificate-watch.ts';
 import { identifyByClientUrls } from './open-watch.ts';
-import { watchBugsOf } from './release-faults.ts';
+import { watchBugsOf } from './watch-bugs.ts';
 
 /**
  * Checks that the source answers at its client URLs, and reports what a watch cannot replicate.
@@ -68,7 +68,10 @@ export async function checkWatchAlternative(options: SourcePreflightOptions): Pr
   return ok(check, `--source=watch would work: ${limitations.join('; ')}`);
 }
 
-async function checkKeyAccess({ config }: SourcePreflightOptions, client: EtcdClient): Promise<Finding> {
+async function checkKeyAccess(
+  { config }: SourcePreflightOptions,
+  client: EtcdClient,
+): Promise<Finding> {
   const check = 'source keys';
   for (const prefix of keyFilterOf(config).sourcePrefixes) {
     try {
@@ -89,7 +92,11 @@ async function checkLeaseAccess(client: EtcdClient): Promise<Finding> {
   const isAllowed = await isPermitted(() => leaseIds(client));
   return isAllowed
     ? ok(check, 'all leases can be listed')
-    : notice(check, 'SOURCE_PERMISSION', 'the source user may not list leases, so leases without keys are not replicated');
+    : notice(
+        check,
+        'SOURCE_PERMISSION',
+        'the source user may not list leases, so leases without keys are not replicated',
+      );
 }
 
 async function checkUserAccess(client: EtcdClient): Promise<Finding> {
@@ -97,7 +104,11 @@ async function checkUserAccess(client: EtcdClient): Promise<Finding> {
   const isAllowed = await isPermitted(() => client.userNames());
   return isAllowed
     ? ok(check, 'users and roles can be read')
-    : notice(check, 'SOURCE_PERMISSION', 'reading users and roles requires the root role, so they are not replicated');
+    : notice(
+        check,
+        'SOURCE_PERMISSION',
+        'reading users and roles requires the root role, so they are not replicated',
+      );
 }
 
 async function checkVersion(client: EtcdClient): Promise<Finding> {
@@ -106,16 +117,23 @@ async function checkVersion(client: EtcdClient): Promise<Finding> {
   const isAllowed = await isPermitted(async () => {
     ({ version } = await client.status());
   });
-  if (!isAllowed || !watchBugsOf(version).losesEvents) return ok(check, 'this etcd version is not known to lose watch events');
+  if (!isAllowed || !watchBugsOf(version).losesEvents)
+    return ok(check, 'this etcd version is not known to lose watch events');
   const text = `etcd ${version} can lose watch events during a compaction: etcd-syncer detects this and compares all keys`;
   return notice(check, 'SOURCE_EVENTS_LOST', text);
 }
 
-async function checkProxy({ config }: SourcePreflightOptions, client: EtcdClient): Promise<Finding> {
+async function checkProxy(
+  { config }: SourcePreflightOptions,
+  client: EtcdClient,
+): Promise<Finding> {
   const check = 'source proxy';
   if (!(await isGrpcProxy(client))) return ok(check, 'no `etcd grpc-proxy` detected');
   if (keyFilterOf(config).sourcePrefixes.includes('' as ByteString)) {
-    return ok(check, 'connected through `etcd grpc-proxy`, which is fine when all keys are watched');
+    return ok(
+      check,
+      'connected through `etcd grpc-proxy`, which is fine when all keys are watched',
+    );
   }
   const text = `${client.endpoint} is \`etcd grpc-proxy\`, which does not answer progress requests: idle prefixes are polled instead, which adds lag and load`;
   return warning(check, 'SOURCE_GRPC_PROXY', text);

@@ -1,4 +1,4 @@
-import type { LeaseCache } from './lease-book.ts';
+import type { LeaseCache } from './lease-cache.ts';
 import type { SourceHistory } from './source-history.ts';
 import type { SourceQueries } from './source-queries.ts';
 

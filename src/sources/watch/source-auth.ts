@@ -88,10 +88,14 @@ export class SourceAuth {
       const withoutHashes = { ...(await readAuth(client)), ...status };
       this.#isReadable = true;
       const version = status === undefined ? encodeAuth(withoutHashes) : JSON.stringify(status);
-      if (version === this.#lastVersion && performance.now() < this.#fetchedMs + PASSWORDS_INTERVAL_MS) {
+      if (
+        version === this.#lastVersion &&
+        performance.now() < this.#fetchedMs + PASSWORDS_INTERVAL_MS
+      ) {
         return this.#last;
       }
-      const known = withoutHashes.users.size === 0 ? withoutHashes : status && this.#localIfCurrent(status);
+      const known =
+        withoutHashes.users.size === 0 ? withoutHashes : status && this.#localIfCurrent(status);
       if (known === undefined && !(isUrgent || this.#mayFetch)) return undefined;
       const auth = known ?? (await this.#fetch());
       await this.#options.verify();
@@ -109,7 +113,10 @@ export class SourceAuth {
    * Returns the state's users and roles if they are current, as after a restart or a first copy
    * from the database.
    */
-  #localIfCurrent({ enabled, revision }: Pick<AuthState, 'enabled' | 'revision'>): AuthState | undefined {
+  #localIfCurrent({
+    enabled,
+    revision,
+  }: Pick<AuthState, 'enabled' | 'revision'>): AuthState | undefined {
     const local = this.#options.localAuth();
     return local.revision === revision && local.enabled === enabled ? local : undefined;
   }

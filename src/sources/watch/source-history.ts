@@ -2,7 +2,12 @@ import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { SourceConsumer } from '../../mirror/source/stream.ts';
-import { findContradiction, findLogStartConflict, type Observation, updateHistoryRecord } from './history-evidence.ts';
+import {
+  findContradiction,
+  findLogStartConflict,
+  type Observation,
+  updateHistoryRecord,
+} from './history-evidence.ts';
 import { findFingerprintMismatch } from './history-fingerprint.ts';
 import type { WatchResources } from './resources.ts';
 import type { SourceQueries } from './source-queries.ts';
@@ -12,7 +17,11 @@ import type { SourceQueries } from './source-queries.ts';
  */
 const RECHECK_MS = 2_000;
 /** Errors which show that something other than the source answers. */
-const WRONG_SOURCE_CODES = ['SOURCE_HISTORY_DIVERGED', 'SOURCE_CLUSTER_MISMATCH', 'SOURCE_NOT_ETCD'];
+const WRONG_SOURCE_CODES = [
+  'SOURCE_HISTORY_DIVERGED',
+  'SOURCE_CLUSTER_MISMATCH',
+  'SOURCE_NOT_ETCD',
+];
 
 /**
  * Checks that the server at the source's address still has the history that the destination was
@@ -45,7 +54,10 @@ export class SourceHistory {
   /** Adds the destination's position to the evidence. It is the only evidence when the data directory was lost. */
   setDestinationRevision(revision: number): void {
     // The first copy may have been made before the destination answered.
-    const reason = findLogStartConflict(this.#resources.watchState.history?.logStart ?? 0, revision);
+    const reason = findLogStartConflict(
+      this.#resources.watchState.history?.logStart ?? 0,
+      revision,
+    );
     if (reason !== undefined) throw new SyncerError('SOURCE_HISTORY_DIVERGED', reason);
     this.#destinationRevision = revision;
     this.#onDestinationKnown();
@@ -54,7 +66,8 @@ export class SourceHistory {
   /** A quick check by revision, term and Status. Returns the source's current revision. */
   async check(): Promise<number> {
     const observed = await this.#observe(false);
-    if (observed.term > (this.#resources.watchState.history?.term ?? 0)) await this.#record(observed);
+    if (observed.term > (this.#resources.watchState.history?.term ?? 0))
+      await this.#record(observed);
     return observed.revision;
   }
 
@@ -123,7 +136,9 @@ export class SourceHistory {
     }
   }
 
-  async #observeOnce(isFull: boolean): Promise<{ observed: Observation; reason: string | undefined }> {
+  async #observeOnce(
+    isFull: boolean,
+  ): Promise<{ observed: Observation; reason: string | undefined }> {
     const { client, watchState, log, raftFromMetrics } = this.#resources;
     const queries = this.#queries;
     // Captured first: events that arrive during the requests may be newer than the responses.
@@ -141,7 +156,8 @@ export class SourceHistory {
       : undefined;
     const observed = { ...header, raft };
     const reason =
-      findContradiction(known, observed) ?? (fingerprint && (await findFingerprintMismatch(client, fingerprint)));
+      findContradiction(known, observed) ??
+      (fingerprint && (await findFingerprintMismatch(client, fingerprint)));
     return { observed, reason };
   }
 

@@ -8,8 +8,8 @@ import { isGrpcProxy } from '../../etcd/client/grpc-proxy.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { toId, toNumber } from '../../etcd/client/int64.ts';
 import type { RaftPosition, SourceHeader } from './history-evidence.ts';
-import { watchBugsOf, type WatchBugs } from './release-faults.ts';
 import type { WatchResources } from './resources.ts';
+import { type WatchBugs, watchBugsOf } from './watch-bugs.ts';
 
 const MAX_DELAY_MS = 2_000;
 

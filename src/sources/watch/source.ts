@@ -1,9 +1,9 @@
 import { isEtcdReachable } from '../../config/source-client.ts';
 import { IndependentDriver } from '../../mirror/source/independent-driver.ts';
 import type { Source } from '../../mirror/source/source.ts';
+import { resolveAutoPrefixes } from './auto-prefixes.ts';
 import { openOfflineWatch } from './offline-source.ts';
 import { identifyByClientUrls, openWatch, watchesSameKeys } from './open-watch.ts';
-import { resolveAutoPrefixes } from './own-prefixes.ts';
 import { watchPreflight } from './preflight.ts';
 
 /*

@@ -54,7 +54,14 @@ export async function readWatchState(dir: string): Promise<WatchStateRecord | un
   try {
     const text = await readIfExists(path);
     if (text === undefined) return undefined;
-    const { format, ranges, whole: completeUpTo, broken, landmark, raft } = JSON.parse(text) as StoredJson;
+    const {
+      format,
+      ranges,
+      whole: completeUpTo,
+      broken,
+      landmark,
+      raft,
+    } = JSON.parse(text) as StoredJson;
     if (format !== FORMAT) throw new Error(`unsupported format ${format}, expected ${FORMAT}`);
     return {
       ranges: ranges.map(([start, end]) => ({
@@ -89,7 +96,9 @@ export async function writeWatchState(dir: string, record: WatchStateRecord): Pr
     ]),
     whole: record.completeUpTo,
     broken: record.hasGap,
-    ...(fingerprint === undefined ? {} : { landmark: { ...fingerprint, key: encode(fingerprint.key) } }),
+    ...(fingerprint === undefined
+      ? {}
+      : { landmark: { ...fingerprint, key: encode(fingerprint.key) } }),
     ...(history === undefined ? {} : { raft: storedHistory(history) }),
   };
   try {

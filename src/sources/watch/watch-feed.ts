@@ -3,13 +3,13 @@ import type { KeyRange } from '../../base/model/ranges.ts';
 import { pause } from '../../base/util/pause.ts';
 import { yieldTurn } from '../../base/util/yield-turn.ts';
 import { isWholeKeyspace } from './database-copy.ts';
-import { leasesIn, encodeRevisionEntry } from './entry-codec.ts';
+import { encodeRevisionEntry, leasesIn } from './entry-codec.ts';
 import type { EntryLog } from './entry-log.ts';
-import { RevisionMerger } from './lanes.ts';
-import type { LeaseCache } from './lease-book.ts';
+import type { LeaseCache } from './lease-cache.ts';
 import type { Header, RevisionPart } from './messages.ts';
 import { RangeWatch, type RangeWatchOptions } from './range-watch.ts';
-import { SilenceDetector } from './silence.ts';
+import { RevisionMerger } from './revision-merger.ts';
+import { SilenceDetector } from './silence-detector.ts';
 
 /**
  * Delay between fsyncs. On a disk shared with the source, constant syncing would delay the source's
@@ -348,7 +348,9 @@ export class WatchFeed {
     this.#waiting = [];
     this.#waitingBytes = 0;
     const leaseIdsByPart = parts.map(({ bytes }) => leasesIn(bytes));
-    const newTtls = new Map(await this.#options.leases.unrecorded(new Set(leaseIdsByPart.flatMap(ids => [...ids]))));
+    const newTtls = new Map(
+      await this.#options.leases.unrecorded(new Set(leaseIdsByPart.flatMap(ids => [...ids]))),
+    );
     if (newTtls.size === 0) return parts;
     return parts.map((part, i) => {
       const newLeases = [...(leaseIdsByPart[i] ?? [])].flatMap(id => {

@@ -4,15 +4,15 @@ import type { Position } from '../../base/model/position.ts';
 import { PolledProgress } from '../../mirror/source/polled-progress.ts';
 import type {
   Backlog,
+  IncomingSnapshot,
   ReplicationEnd,
   RetireResult,
-  IncomingSnapshot,
   SourceConsumer,
   SourceContact,
+  SourceEntries,
   SourceProgress,
   SourceStats,
   SourceStream,
-  SourceEntries,
   StreamIdentity,
 } from '../../mirror/source/stream.ts';
 import type { Checkpoint } from '../../mirror/writer/types.ts';
@@ -23,14 +23,14 @@ import {
 } from '../../server/status/source-status.ts';
 import { evaluateRevision } from './entry-codec.ts';
 import type { RevisionEntry } from './entry-log.ts';
-import { WatchFollower } from './following.ts';
-import { LeaseCache } from './lease-book.ts';
+import { LeaseAuthPoller } from './lease-auth-poller.ts';
+import { LeaseCache } from './lease-cache.ts';
 import { retireResultOf } from './offline-source.ts';
 import type { WatchResources } from './resources.ts';
 import { SourceAuth } from './source-auth.ts';
 import { SourceHistory } from './source-history.ts';
 import { SourceQueries } from './source-queries.ts';
-import { LeaseAuthPoller } from './unwatched.ts';
+import { WatchFollower } from './watch-follower.ts';
 
 const READ_BYTES = 256 * 1024;
 /** How long a promotion waits for the source's revision after replication has ended. */
@@ -202,7 +202,8 @@ export class WatchSource implements SourceStream {
   async verify({ index }: Checkpoint): Promise<void> {
     // Auth changes create no revision, so a first copy at the checkpoint's revision may still have
     // different users than the destination.
-    if (index > 0 && this.#resources.local.state.confirmed.index === 0) this.#poller.invalidateAuth();
+    if (index > 0 && this.#resources.local.state.confirmed.index === 0)
+      this.#poller.invalidateAuth();
     this.#history.setDestinationRevision(index);
   }
 
@@ -224,7 +225,10 @@ export class WatchSource implements SourceStream {
   async retire(end: ReplicationEnd, signal: AbortSignal): Promise<RetireResult> {
     try {
       const ask = (): Promise<number> => this.#history.check();
-      return retireResultOf(end, await this.#queries.revisionWithin(FINAL_POLL_TIMEOUT_MS, signal, ask));
+      return retireResultOf(
+        end,
+        await this.#queries.revisionWithin(FINAL_POLL_TIMEOUT_MS, signal, ask),
+      );
     } catch (error) {
       // The destination is already marked as promoted, so this error only leaves the source's last
       // revision unknown.

@@ -1,7 +1,7 @@
 import type { KeyRange } from '../../base/model/ranges.ts';
 import type { EntryLog } from './entry-log.ts';
 import type { HistoryRecord } from './history-evidence.ts';
-import { type HistoryFingerprint, fingerprintOfEvents } from './history-fingerprint.ts';
+import { fingerprintOfEvents, type HistoryFingerprint } from './history-fingerprint.ts';
 import type { RevisionPart } from './messages.ts';
 import type { Gap } from './range-watch.ts';
 import { readWatchState, writeWatchState } from './state-file.ts';
@@ -41,7 +41,11 @@ export class WatchState {
   #newest: RevisionPart | undefined;
   #writing: Promise<void> = Promise.resolve();
 
-  private constructor(options: WatchStateOptions, completeUpTo: number, fingerprint: HistoryFingerprint | undefined) {
+  private constructor(
+    options: WatchStateOptions,
+    completeUpTo: number,
+    fingerprint: HistoryFingerprint | undefined,
+  ) {
     this.#options = options;
     this.completeUpTo = completeUpTo;
     this.#fingerprint = fingerprint;
@@ -79,7 +83,8 @@ export class WatchState {
   async markResynced(revision: number, fingerprint: HistoryFingerprint | undefined): Promise<void> {
     this.completeUpTo = revision;
     this.fullReadReason = undefined;
-    if ((fingerprint?.revision ?? 0) > (this.fingerprint?.revision ?? 0)) this.#fingerprint = fingerprint;
+    if ((fingerprint?.revision ?? 0) > (this.fingerprint?.revision ?? 0))
+      this.#fingerprint = fingerprint;
     await this.save();
   }
 

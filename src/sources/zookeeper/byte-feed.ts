@@ -1,4 +1,4 @@
-import { TruncatedRecordError, JuteReader } from './jute.ts';
+import { JuteReader, TruncatedRecordError } from './jute.ts';
 
 /**
  * Buffers the unread bytes of a connection. Quorum packets have no length prefix, so only parsing

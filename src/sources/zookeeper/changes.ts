@@ -8,8 +8,8 @@ import {
   isSystem,
   keyOf,
   leaseOf,
-  REVISION,
   leaseTtlOf,
+  REVISION,
 } from './keys.ts';
 import { isTtl, type Operation, type Transaction } from './transaction.ts';
 

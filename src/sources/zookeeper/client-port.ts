@@ -5,9 +5,9 @@ import { type ClientNode, ZooKeeperClient, type ZooKeeperClientOptions } from '.
 import type { NodeBatch } from './history.ts';
 import { ancestorsOf } from './keys.ts';
 import { epochOf } from './packets.ts';
+import type { EnsembleListener, Port, Subscription } from './port.ts';
 import { READS_IN_FLIGHT, readNodes } from './read-nodes.ts';
 import { covers, type Scope } from './scope.ts';
-import type { EnsembleListener, Port, Subscription } from './visit.ts';
 
 /** Interval of `sync` requests, which bring the server up to date with its leader. */
 const SYNC_MS = 1_000;
@@ -41,7 +41,11 @@ export class ClientPort implements Port {
     // from a snapshot that is newer than the checkpoint.
     await listener.waitForCheckpoint();
     const { signal } = listener;
-    const client = await ZooKeeperClient.open({ ...this.#access, after: this.#failedServer, signal });
+    const client = await ZooKeeperClient.open({
+      ...this.#access,
+      after: this.#failedServer,
+      signal,
+    });
     this.#failedServer = client.server;
     const watcher = new Watcher(client, this.#scope, listener);
     try {

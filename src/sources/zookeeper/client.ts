@@ -3,7 +3,7 @@ import { type ByteString, toByteString } from '../../base/model/bytes.ts';
 import { pause } from '../../base/util/pause.ts';
 import { formatBytes } from '../../base/util/units.ts';
 import { type Address, Connection, describeAddress, diagnoseTlsFailure } from './connection.ts';
-import { TruncatedRecordError, JuteError, JuteReader, JuteWriter, MAX_LENGTH } from './jute.ts';
+import { JuteError, JuteReader, JuteWriter, MAX_LENGTH, TruncatedRecordError } from './jute.ts';
 import { ROOT } from './keys.ts';
 import { resolveAll } from './resolve.ts';
 import { Code, serverError } from './server-errors.ts';
@@ -141,7 +141,10 @@ export class ZooKeeperClient {
     const specific = errors.find(({ code }) => code !== 'SOURCE_UNREACHABLE');
     if (specific !== undefined) throw specific;
     const texts = errors.map(({ message }) => message).join('; ');
-    throw new SyncerError('SOURCE_UNREACHABLE', `could not open a session with any ZooKeeper server: ${texts}`);
+    throw new SyncerError(
+      'SOURCE_UNREACHABLE',
+      `could not open a session with any ZooKeeper server: ${texts}`,
+    );
   }
 
   static async #connect(
@@ -296,7 +299,8 @@ export class ZooKeeperClient {
   ): Promise<T | undefined> {
     const bytes = Buffer.from(path, 'latin1');
     const parentPath = type === Op.GetChildren ? path : undefined;
-    const send = (): Promise<Reply> => this.#send(type, body => write(body.buffer(bytes)), parentPath);
+    const send = (): Promise<Reply> =>
+      this.#send(type, body => write(body.buffer(bytes)), parentPath);
     let reply = await send();
     for (const pauseMs of THROTTLED_PAUSES_MS) {
       if (reply.code !== Code.Throttled) break;
@@ -349,11 +353,7 @@ export class ZooKeeperClient {
     const start = reader.pos;
     const length = reader.int();
     const pending = this.#pending[0];
-    if (
-      length <= MAX_LENGTH ||
-      pending?.parentPath === undefined ||
-      reader.int() !== pending.xid
-    ) {
+    if (length <= MAX_LENGTH || pending?.parentPath === undefined || reader.int() !== pending.xid) {
       reader.pos = start;
       return readFrame(reader);
     }

@@ -8,8 +8,8 @@ import { DigestPolicy } from './digest-policy.ts';
 import { NodeBatchEntry, TransactionEntry, type ZooKeeperEntry } from './entries.ts';
 import { BrokenHistoryError, History } from './history.ts';
 import { hex } from './packets.ts';
+import type { Port, Subscription } from './port.ts';
 import { EnsembleSnapshotIntake, type EnsembleSnapshotIntakeOptions } from './snapshot-intake.ts';
-import type { Port, Subscription } from './visit.ts';
 
 /**
  * Minimum interval between snapshot requests, each of which makes the leader serialize its whole
@@ -141,7 +141,11 @@ export class EnsembleLink {
     const joinAndFollow = async (): Promise<void> => {
       await this.#waitBeforeJoin();
       const what = 'join the ZooKeeper ensemble';
-      const subscription = await retry(() => this.#join(), { ...options, what, maxDelayMs: MAX_DELAY_MS });
+      const subscription = await retry(() => this.#join(), {
+        ...options,
+        what,
+        maxDelayMs: MAX_DELAY_MS,
+      });
       await this.#follow(subscription);
     };
     try {
@@ -253,7 +257,8 @@ export class EnsembleLink {
   #checkDigest(): void {
     const { digestDiffers, zxid } = this.history;
     const nowMs = performance.now();
-    const canSnapshot = !this.#intake.isPending && nowMs - this.#snapshotMs >= MIN_SNAPSHOT_INTERVAL_MS;
+    const canSnapshot =
+      !this.#intake.isPending && nowMs - this.#snapshotMs >= MIN_SNAPSHOT_INTERVAL_MS;
     const action = this.#digests.decide(digestDiffers, canSnapshot, nowMs);
     if (action === 'none') return;
     const text = `after transaction ${hex(zxid)} the leader's digest differs from the local copy's`;

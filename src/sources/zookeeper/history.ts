@@ -96,7 +96,9 @@ export class History {
    * can be compared with the local state.
    */
   get resumeAfter(): number {
-    return this.#lastDigestCheck === undefined || this.#lastDigestCheck === 'equal' ? this.#zxid : 0;
+    return this.#lastDigestCheck === undefined || this.#lastDigestCheck === 'equal'
+      ? this.#zxid
+      : 0;
   }
 
   /**
@@ -150,7 +152,9 @@ export class History {
    */
   applyBatch({ zxid, nodes }: NodeBatch): void {
     if (this.#isSynced && zxid <= this.#zxid) {
-      throw new BrokenHistoryError(`nodes have changed, but the server's zxid is still ${hex(zxid)}`);
+      throw new BrokenHistoryError(
+        `nodes have changed, but the server's zxid is still ${hex(zxid)}`,
+      );
     }
     // Apply deletions last: a parent that was read before them has an outdated pzxid.
     for (const isDeleted of [false, true]) {
@@ -171,7 +175,9 @@ export class History {
     const { zxid } = transaction;
     const isNew = zxid > this.#zxid;
     if (isNew ? !follows(zxid, this.#zxid) : this.#isSynced) {
-      throw new BrokenHistoryError(`transaction ${hex(zxid)} is out of sequence: the previous one was ${hex(this.#zxid)}`);
+      throw new BrokenHistoryError(
+        `transaction ${hex(zxid)} is out of sequence: the previous one was ${hex(this.#zxid)}`,
+      );
     }
     this.#tree.apply(transaction);
     if (isNew) this.#zxid = zxid;
@@ -193,7 +199,8 @@ export class History {
     else this.#digestMismatches += 1;
     this.#lastDigestCheck = digest === undefined ? 'absent' : 'differs';
     if (!this.#isResumed) return;
-    const reason = digest === undefined ? 'has no digest' : "has a digest that differs from the local copy's";
+    const reason =
+      digest === undefined ? 'has no digest' : "has a digest that differs from the local copy's";
     throw new BrokenHistoryError(
       `after a reconnect, transaction ${hex(zxid)} ${reason}: requesting a snapshot to verify the ensemble`,
     );

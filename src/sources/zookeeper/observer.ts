@@ -88,7 +88,8 @@ export class Observer {
     const { type, zxid } = await connection.read(readPacket).catch((error: unknown) => {
       throw notALeaderError(connection.name, errorText(error));
     });
-    if (type !== Packet.LeaderInfo) throw notALeaderError(connection.name, `unexpected packet of type ${type}`);
+    if (type !== Packet.LeaderInfo)
+      throw notALeaderError(connection.name, `unexpected packet of type ${type}`);
     this.#epoch = epochOf(zxid);
     if (this.#epoch < epochOf(history.zxid)) {
       const text = `the leader's epoch, ${this.#epoch}, is older than that of transaction ${hex(history.zxid)}, which was already received`;
@@ -187,7 +188,9 @@ export class Observer {
     const data = this.#proposed.shift();
     const committed = data === undefined ? undefined : this.#applyTransaction(data);
     if (committed !== zxid) {
-      throw new JuteError(`the commit of ${hex(zxid)} does not match proposal ${hex(committed ?? 0)}`);
+      throw new JuteError(
+        `the commit of ${hex(zxid)} does not match proposal ${hex(committed ?? 0)}`,
+      );
     }
   }
 
@@ -224,5 +227,8 @@ export class Observer {
 }
 
 function notALeaderError(name: string, detail: string): SyncerError {
-  return new SyncerError('ZOOKEEPER_PORT', `${name} does not respond like a ZooKeeper leader: ${detail}`);
+  return new SyncerError(
+    'ZOOKEEPER_PORT',
+    `${name} does not respond like a ZooKeeper leader: ${detail}`,
+  );
 }

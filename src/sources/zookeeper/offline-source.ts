@@ -1,5 +1,9 @@
 import type { OpenOfflineSource } from '../../mirror/source/source.ts';
-import { closeLocalState, localStateIndex, openLocalState } from '../../storage/data-dir/storage.ts';
+import {
+  closeLocalState,
+  localStateIndex,
+  openLocalState,
+} from '../../storage/data-dir/storage.ts';
 
 /**
  * Opens the data directory without following the ensemble. It holds the state that the destination

@@ -1,5 +1,5 @@
 import { SyncerError } from '../../base/errors/errors.ts';
-import { type Finding, failed, collectFindings, ok } from '../../base/errors/finding.ts';
+import { collectFindings, type Finding, failed, ok } from '../../base/errors/finding.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
 import { loadLogin, tlsFilesOf } from '../../config/load.ts';
@@ -49,7 +49,10 @@ export async function* zookeeperPreflight(
  * An ensemble counts as answering when it can be followed: it has a leader, or lets a client read.
  */
 export const isEnsembleAnswering: IsAnswering = async options => {
-  for await (const { state, code, text } of zookeeperPreflight({ ...options, withInbound: false })) {
+  for await (const { state, code, text } of zookeeperPreflight({
+    ...options,
+    withInbound: false,
+  })) {
     if (state === 'ok') return true;
     options.logger.info({ code, reason: text }, 'the source does not answer');
   }
@@ -106,7 +109,10 @@ async function checkAsClient(
     await client.watch(roots, () => undefined);
     for (const root of roots) await client.read(root);
     const limitations = 'digests and session timeouts are only available through the quorum ports';
-    return [ok(SOURCE, `${client.connection.name} can be watched as a client: ${limitations}`), ...wrong];
+    return [
+      ok(SOURCE, `${client.connection.name} can be watched as a client: ${limitations}`),
+      ...wrong,
+    ];
   } finally {
     await client.close();
   }

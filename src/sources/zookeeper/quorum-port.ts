@@ -5,8 +5,8 @@ import { Heartbeat } from './heartbeat.ts';
 import { BrokenHistoryError } from './history.ts';
 import { Membership, parseVoters } from './membership.ts';
 import { Observer } from './observer.ts';
+import type { EnsembleListener, Port, Subscription } from './port.ts';
 import { resolveAll } from './resolve.ts';
-import type { EnsembleListener, Port, Subscription } from './visit.ts';
 
 /**
  * Follows an ensemble as an observer, through its leader's quorum port. This delivers every
@@ -85,7 +85,10 @@ export class QuorumPort implements Port {
    * Warns, once per configuration, about ZooKeeper 3.4 and about voters that --source-endpoints
    * lacks.
    */
-  async #checkConfiguration(configuration: string, { signal, onWarning }: EnsembleListener): Promise<void> {
+  async #checkConfiguration(
+    configuration: string,
+    { signal, onWarning }: EnsembleListener,
+  ): Promise<void> {
     if (configuration === this.#configuration) return;
     this.#configuration = configuration;
     if (configuration === '') {
@@ -108,7 +111,8 @@ export class QuorumPort implements Port {
    */
   async #dial(signal: AbortSignal): Promise<Connection> {
     const all = await resolveAll(this.#addresses, signal);
-    const isNonLeader = (address: Address): boolean => this.#nonLeaders.has(describeAddress(address));
+    const isNonLeader = (address: Address): boolean =>
+      this.#nonLeaders.has(describeAddress(address));
     if (all.every(isNonLeader)) this.#nonLeaders.clear();
     const addresses = all.filter(address => !isNonLeader(address));
     const others = new AbortController();

@@ -29,7 +29,8 @@ export async function readNodes(
     for (const name of await client.children(parent)) unread.push((prefix + name) as ByteString);
   };
   while (unread.length + unlisted.length > 0) {
-    if (unread.length < READS_IN_FLIGHT) await Promise.all(unlisted.splice(-LISTS_IN_FLIGHT).map(list));
+    if (unread.length < READS_IN_FLIGHT)
+      await Promise.all(unlisted.splice(-LISTS_IN_FLIGHT).map(list));
     const paths = unread.splice(-READS_IN_FLIGHT).filter(path => covers(scope, path));
     const nodes = await Promise.all(paths.map(path => client.read(path)));
     for (const [i, path] of paths.entries()) {

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import type { ReplicationConfig } from '../../config/options/replication.ts';
-import { type FileFormat, AtomicFile } from '../../storage/data-dir/slot.ts';
+import { AtomicFile, type FileFormat } from '../../storage/data-dir/atomic-file.ts';
 import { isAtOrBelow, isSystem, pathOf, ROOT } from './keys.ts';
 
 /** The nodes that are read: the subtrees of `roots`, minus the subtrees of `excluded`. */

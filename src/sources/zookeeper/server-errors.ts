@@ -44,7 +44,10 @@ const SERVER_ERRORS: ReadonlyMap<number, ServerError> = new Map<number, ServerEr
   [-115, ['AUTHFAILED', 'SOURCE_UNAUTHORISED', 'check --source-user and its password']],
   [-118, ['SESSIONMOVED', RETRY, 'the session has moved to another server']],
   [-119, ['NOTREADONLY', RETRY, 'the server is read-only because it has no quorum']],
-  [-120, ['EPHEMERALONLOCALSESSION', REFUSED, 'set localSessionsUpgradingEnabled=true on the server']],
+  [
+    -120,
+    ['EPHEMERALONLOCALSESSION', REFUSED, 'set localSessionsUpgradingEnabled=true on the server'],
+  ],
   [-121, ['NOWATCHER', REFUSED, 'the watch does not exist']],
   [-122, ['REQUESTTIMEOUT', RETRY, 'the request timed out']],
   [-123, ['RECONFIGDISABLED', REFUSED, 'reconfiguration is disabled']],
@@ -61,7 +64,11 @@ const SERVER_ERRORS: ReadonlyMap<number, ServerError> = new Map<number, ServerEr
 ]);
 
 /** A newer release may add codes. Retrying is safe for reads, and the node never counts as absent. */
-const UNKNOWN: ServerError = ['unknown error', RETRY, 'this version of etcd-syncer does not know the code'];
+const UNKNOWN: ServerError = [
+  'unknown error',
+  RETRY,
+  'this version of etcd-syncer does not know the code',
+];
 
 /**
  * Converts the error code in a server's reply.

@@ -8,8 +8,8 @@ import type { PendingSnapshots } from '../../storage/snapshot/pending-snapshots.
 import type { KeySnapshot } from '../../storage/snapshot/snapshot-file.ts';
 import type { History, NodeBatch } from './history.ts';
 import { hex } from './packets.ts';
-import { findStateDivergence, type KnownState } from './same-history.ts';
 import type { StateScope } from './scope.ts';
+import { findStateDivergence, type KnownState } from './state-divergence.ts';
 import type { Transaction } from './transaction.ts';
 import type { DataTree, SnapshotNode } from './tree.ts';
 import { TreeSnapshotWriter } from './tree-snapshot.ts';
@@ -220,5 +220,8 @@ export class EnsembleSnapshotIntake {
 }
 
 function divergedError(text: string): SyncerError {
-  return new SyncerError('SOURCE_HISTORY_DIVERGED', `the ZooKeeper ensemble has a different history: ${text}`);
+  return new SyncerError(
+    'SOURCE_HISTORY_DIVERGED',
+    `the ZooKeeper ensemble has a different history: ${text}`,
+  );
 }

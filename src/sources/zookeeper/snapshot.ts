@@ -45,7 +45,8 @@ export async function readSnapshot(
     if (!isComplete) await connection.waitForData();
   }
   const signature = await connection.read(reader => reader.text());
-  if (signature !== SIGNATURE) throw new JuteError('the snapshot does not end with the expected signature');
+  if (signature !== SIGNATURE)
+    throw new JuteError('the snapshot does not end with the expected signature');
 }
 
 async function readEach(connection: Connection, read: (reader: JuteReader) => void): Promise<void> {

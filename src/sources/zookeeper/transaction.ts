@@ -1,4 +1,4 @@
-import { TruncatedRecordError, JuteError, JuteReader } from './jute.ts';
+import { JuteError, JuteReader, TruncatedRecordError } from './jute.ts';
 
 /**
  * The ephemeralOwner of a container, which the server deletes once its last child is gone

@@ -4,7 +4,7 @@ import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
 import { encodeKeyValue } from '../../etcd/wire/backend-encode.ts';
 import { KeySnapshotFile, KeySnapshotWriter } from '../../storage/snapshot/key-snapshot-file.ts';
 import type { NodeBatch } from './history.ts';
-import { isEmptyRoot, isSystem, keyOf, leaseOf, REVISION, leaseTtlOf } from './keys.ts';
+import { isEmptyRoot, isSystem, keyOf, leaseOf, leaseTtlOf, REVISION } from './keys.ts';
 import { isTtl, type Transaction } from './transaction.ts';
 import type { DataTree, SnapshotNode } from './tree.ts';
 

@@ -1,8 +1,8 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Address } from './connection.ts';
 import { type ExpectedPort, identifyPort, type PortIdentity } from './identify-port.ts';
+import type { EnsembleListener, Port, Subscription } from './port.ts';
 import { resolveAll } from './resolve.ts';
-import type { EnsembleListener, Port, Subscription } from './visit.ts';
 
 const OPTION = { quorum: '--source-endpoints', client: '--source-client-endpoints' } as const;
 const QUORUM_PORTS = 'the quorum ports (the first port of each server.N=host:2888:3888 in zoo.cfg)';

@@ -5,15 +5,15 @@ import { Condition } from '../../base/util/condition.ts';
 import type { RunContext } from '../../config/context.ts';
 import type {
   Backlog,
+  IncomingSnapshot,
   ReplicationEnd,
   RetireResult,
-  IncomingSnapshot,
   SourceConsumer,
   SourceContact,
+  SourceEntries,
   SourceProgress,
   SourceStats,
   SourceStream,
-  SourceEntries,
   StreamIdentity,
 } from '../../mirror/source/stream.ts';
 import type { Checkpoint } from '../../mirror/writer/types.ts';
@@ -23,16 +23,16 @@ import {
   singlePeer,
 } from '../../server/status/source-status.ts';
 import type { PendingSnapshots } from '../../storage/snapshot/pending-snapshots.ts';
-import { TooManyKeys } from '../../storage/state/live-ahead.ts';
+import { TooManyKeys } from '../../storage/state/live-key-reader.ts';
 import type { State } from '../../storage/state/state.ts';
+import { findDestinationDivergence } from './destination-divergence.ts';
 import { EnsembleLink } from './ensemble-link.ts';
 import type { ZooKeeperEntry } from './entries.ts';
 import { ZooKeeperEntryQueue } from './entry-queue.ts';
 import { NO_LEARNER_TEXT } from './offline-source.ts';
-import { PingProgress } from './progress.ts';
-import { findDestinationDivergence } from './same-as-destination.ts';
+import { PingProgress } from './ping-progress.ts';
+import type { Port } from './port.ts';
 import type { EnsembleSnapshotIntakeOptions } from './snapshot-intake.ts';
-import type { Port } from './visit.ts';
 
 /** Maximum number of entries that the apply loop reads at a time. */
 const MAX_READ_ENTRIES = 1_000;
@@ -110,7 +110,8 @@ export class ZooKeeperSource implements SourceStream {
     this.#progress = new PingProgress({
       received: () => this.#link.history.zxid,
       onProgress: consumer.onSourceProgress,
-      isResponsive: () => this.#link.isResponsive(Math.max(POSITION_TIMEOUT_MS, 2 * (port.heartbeatMs ?? 0))),
+      isResponsive: () =>
+        this.#link.isResponsive(Math.max(POSITION_TIMEOUT_MS, 2 * (port.heartbeatMs ?? 0))),
     });
     const queue = this.#queue;
     this.entries = {

@@ -5,11 +5,11 @@ import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts'
 import { type DirectoryLock, lockDirectory } from '../log/lock.ts';
 import { readLogCluster } from '../log/recover.ts';
 import { PendingSnapshots } from '../snapshot/pending-snapshots.ts';
+import { AtomicFile, type FileFormat, LearnerMarkers, LINE_FORMAT } from './atomic-file.ts';
 import { IDENTITY_FORMAT, type Identity } from './identity.ts';
 import { type KnownVersions, VERSIONS_FORMAT } from './known-versions.ts';
-import { TimestampFile } from './last-heard.ts';
-import { SETTLED_FORMAT, type SettledEntries } from './resolved-entries.ts';
-import { type FileFormat, LINE_FORMAT, LearnerMarkers, AtomicFile } from './slot.ts';
+import { SETTLED_FORMAT, type SettledEntries } from './settled-readings.ts';
+import { TimestampFile } from './timestamp-file.ts';
 
 /*
  * The layout of the data directory. Read this file first, then storage.ts. A directory written by
@@ -237,7 +237,10 @@ export class DataDir {
 
   /** Learners that `leave` removed permanently. */
   get leftLearners(): LearnerMarkers {
-    return new LearnerMarkers(join(this.path, LEFT_MARKER_PREFIX), 'given up by `etcd-syncer leave`');
+    return new LearnerMarkers(
+      join(this.path, LEFT_MARKER_PREFIX),
+      'given up by `etcd-syncer leave`',
+    );
   }
 
   /**
@@ -245,7 +248,10 @@ export class DataDir {
    * replacement too, and each time the source would briefly depend on etcd-syncer's vote.
    */
   get promotedLearners(): LearnerMarkers {
-    return new LearnerMarkers(join(this.path, PROMOTED_MARKER_PREFIX), 'made a voter of the source');
+    return new LearnerMarkers(
+      join(this.path, PROMOTED_MARKER_PREFIX),
+      'made a voter of the source',
+    );
   }
 
   /**

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { HEX_ID } from '../../base/util/stored-json.ts';
-import type { FileFormat } from './slot.ts';
+import type { FileFormat } from './atomic-file.ts';
 
 /** The source and the learner that a data directory belongs to. */
 export interface Identity {
@@ -16,7 +16,12 @@ interface AcquiredMembership extends Omit<Identity, 'sourcePeers'> {
   readonly others: readonly { readonly peerUrls: readonly string[] }[];
 }
 
-export function identityOf({ clusterId, memberId, peerUrls, others }: AcquiredMembership): Identity {
+export function identityOf({
+  clusterId,
+  memberId,
+  peerUrls,
+  others,
+}: AcquiredMembership): Identity {
   const sourcePeers = others.flatMap(member => member.peerUrls);
   return { clusterId, memberId, peerUrls, sourcePeers };
 }

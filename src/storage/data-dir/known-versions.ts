@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import type { FileFormat } from './slot.ts';
+import type { FileFormat } from './atomic-file.ts';
 
 /** The current and previous etcd versions of the source's members, one per member. */
 export interface KnownVersions {

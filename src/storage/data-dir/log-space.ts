@@ -37,7 +37,9 @@ export class LogSpace {
   handleFull(): void {
     const { log, state, maxBytes, errors, onFailed } = this.#options;
     if (!this.#isFull) {
-      errors.report(new SyncerError('LOG_FULL', `the local log has reached its limit of ${maxBytes} bytes`));
+      errors.report(
+        new SyncerError('LOG_FULL', `the local log has reached its limit of ${maxBytes} bytes`),
+      );
     }
     this.#isFull = true;
     log.trim(state.durable.index).catch((error: unknown) => onFailed(toSyncerError(error)));

@@ -7,7 +7,7 @@ import { PendingSnapshots } from '../snapshot/pending-snapshots.ts';
 import { State } from '../state/state.ts';
 import type { DataDir } from './data-dir.ts';
 import { FormerState } from './former-state.ts';
-import { SettledReadings } from './resolved-entries.ts';
+import { SettledReadings } from './settled-readings.ts';
 
 const SEGMENT_BYTES = 64 * 1024 * 1024;
 /** Disk space is freed in whole segments, so a small log gets small segments. */

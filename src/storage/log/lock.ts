@@ -50,7 +50,14 @@ function listen(path: string): Promise<Server | undefined> {
     server.once('error', error => {
       if (systemCode(error) === 'EADDRINUSE') resolve(undefined);
       else
-        reject(new SyncerError('DATA_DIR', `could not lock the data directory: ${error.message}`, {}, { cause: error }));
+        reject(
+          new SyncerError(
+            'DATA_DIR',
+            `could not lock the data directory: ${error.message}`,
+            {},
+            { cause: error },
+          ),
+        );
     });
     // Let every user with access to the directory connect. Otherwise the service would mistake a
     // lock held by root for a stale one, and take it.

@@ -111,7 +111,9 @@ class Recovery {
               return true;
             }
             fault =
-              segment === undefined ? 'no base record' : this.#replayRecord(record, segment, offset);
+              segment === undefined
+                ? 'no base record'
+                : this.#replayRecord(record, segment, offset);
             return fault === undefined;
           });
     if (fault === undefined && goodBytes < sizeBytes) {

@@ -5,7 +5,7 @@ import { sliceToByteString } from '../../base/model/bytes.ts';
 import type { AuthState, LeaseRecord } from '../../base/model/changes.ts';
 import { NEW_MEMBERSHIP } from '../../base/model/membership.ts';
 import { writeAll } from '../../base/util/files.ts';
-import { snapshotDamaged, readFailed } from '../../etcd/bbolt/faults.ts';
+import { readFailed, snapshotDamaged } from '../../etcd/bbolt/errors.ts';
 import { decodeLease, KeyValueFields } from '../../etcd/wire/backend.ts';
 import { encodeLease } from '../../etcd/wire/backend-encode.ts';
 import { Reader, WireError, Writer } from '../../etcd/wire/cursor.ts';
@@ -127,7 +127,12 @@ export class KeySnapshotFile implements KeySnapshot {
   readonly #handle: FileHandle;
   readonly #leasesOffset: number;
 
-  private constructor(path: string, handle: FileHandle, leasesOffset: number, meta: KeySnapshot['meta']) {
+  private constructor(
+    path: string,
+    handle: FileHandle,
+    leasesOffset: number,
+    meta: KeySnapshot['meta'],
+  ) {
     this.path = path;
     this.#handle = handle;
     this.#leasesOffset = leasesOffset;
@@ -143,10 +148,13 @@ export class KeySnapshotFile implements KeySnapshot {
     }
     try {
       const { size } = await handle.stat();
-      const leasesOffset = (await readAt(path, handle, size - OFFSET_BYTES, OFFSET_BYTES)).readUIntBE(0, 6);
+      const leasesOffset = (
+        await readAt(path, handle, size - OFFSET_BYTES, OFFSET_BYTES)
+      ).readUIntBE(0, 6);
       let record = await recordAt(path, handle, leasesOffset);
       while (record.type === Type.Leases) record = await recordAt(path, handle, record.next);
-      if (record.type !== Type.End) throw snapshotDamaged(path, undefined, 'the end record is missing');
+      if (record.type !== Type.End)
+        throw snapshotDamaged(path, undefined, 'the end record is missing');
       const end = JSON.parse(record.payload.toString('utf8')) as KeySnapshotEnd & { auth: string };
       const auth = decodeAuth(end.auth) ?? NEW_AUTH_STATE;
       const { revision, compactRevision } = end;
@@ -209,7 +217,8 @@ export class KeySnapshotFile implements KeySnapshot {
       while (!reader.done) {
         const tag = reader.tag();
         fields.read(reader.nested());
-        if (tag !== PUT_TAG && tag !== DELETE_TAG) throw new WireError('expected a row', reader.pos);
+        if (tag !== PUT_TAG && tag !== DELETE_TAG)
+          throw new WireError('expected a row', reader.pos);
         rows.push(rowOf(payload, tag === PUT_TAG));
       }
     } catch (error) {
@@ -250,10 +259,12 @@ async function readAt(
   at: number,
   length: number,
 ): Promise<Buffer> {
-  if (at < 0 || length > 2 ** 31) throw snapshotDamaged(path, undefined, `invalid record offset or length at byte ${at}`);
+  if (at < 0 || length > 2 ** 31)
+    throw snapshotDamaged(path, undefined, `invalid record offset or length at byte ${at}`);
   const buffer = Buffer.allocUnsafe(length);
   const { bytesRead } = await handle.read(buffer, 0, length, at);
-  if (bytesRead < length) throw snapshotDamaged(path, undefined, `unexpected end of file at byte ${at + bytesRead}`);
+  if (bytesRead < length)
+    throw snapshotDamaged(path, undefined, `unexpected end of file at byte ${at + bytesRead}`);
   return buffer;
 }
 

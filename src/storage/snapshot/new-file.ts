@@ -42,7 +42,10 @@ export async function writeNewFile<T, U>(
       await handle.sync();
       return result;
     });
-    return await use({ written, publish: () => withWriteError(target, () => publish(partial, target)) });
+    return await use({
+      written,
+      publish: () => withWriteError(target, () => publish(partial, target)),
+    });
   } finally {
     await withWriteError(target, () => rm(partial, { force: true }));
   }

@@ -101,7 +101,9 @@ export class PendingSnapshots {
   }
 
   async #remove(isObsolete: (index: number) => boolean): Promise<void> {
-    const removed = [...this.#pending.values()].filter(({ position }) => isObsolete(position.index));
+    const removed = [...this.#pending.values()].filter(({ position }) =>
+      isObsolete(position.index),
+    );
     for (const { position } of removed) this.#pending.delete(position.index);
     for (const path of removed.flatMap(pathsOf)) await rm(path, { force: true });
   }

@@ -1,6 +1,6 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyRecord, LeaseRecord } from '../../base/model/changes.ts';
-import { snapshotDamaged } from '../../etcd/bbolt/faults.ts';
+import { snapshotDamaged } from '../../etcd/bbolt/errors.ts';
 import type { Page } from '../../etcd/bbolt/page.ts';
 import { decodeLease, KeyValueFields } from '../../etcd/wire/backend.ts';
 import { Reader, WireError } from '../../etcd/wire/cursor.ts';
@@ -79,7 +79,8 @@ function validatePut(
   main: number,
 ): string | undefined {
   if (modRevision !== main) return `its mod revision is ${modRevision}`;
-  if (createRevision < 1 || createRevision > modRevision) return `invalid create revision ${createRevision}`;
+  if (createRevision < 1 || createRevision > modRevision)
+    return `invalid create revision ${createRevision}`;
   if (version < 1) return `invalid version ${version}`;
   return undefined;
 }
@@ -94,7 +95,13 @@ export function decodeLeaseRow(
   if (key.length !== 8 || leaf.isBucket(index)) {
     throw snapshotDamaged(file, leaf.id, `the key of lease ${index} is not a lease ID`);
   }
-  const { id, ttl, remainingTtl } = decodeElement(file, leaf, index, leaf.value(index), decodeLease);
+  const { id, ttl, remainingTtl } = decodeElement(
+    file,
+    leaf,
+    index,
+    leaf.value(index),
+    decodeLease,
+  );
   if (id !== key.readBigInt64BE(0)) {
     throw snapshotDamaged(file, leaf.id, `the ID of lease ${index} does not match its key`);
   }

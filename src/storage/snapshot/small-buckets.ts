@@ -9,7 +9,7 @@ import type {
   User,
 } from '../../base/model/changes.ts';
 import type { Bucket, Database } from '../../etcd/bbolt/database.ts';
-import { snapshotDamaged } from '../../etcd/bbolt/faults.ts';
+import { snapshotDamaged } from '../../etcd/bbolt/errors.ts';
 import type { PageSet } from '../../etcd/bbolt/page-set.ts';
 import { decodeAlarm, decodeRole, decodeUser } from '../../etcd/wire/backend.ts';
 import { decodeConfChangeContext } from '../../etcd/wire/conf-change.ts';
@@ -91,7 +91,10 @@ class SmallBucketReader {
         const value = Buffer.from(leaf.value(index));
         this.#bytes += leaf.key(index).length + value.length;
         if (this.#bytes > MAX_BYTES) {
-          throw this.#damaged(leaf, `the metadata buckets exceed ${MAX_BYTES} bytes (while reading ${name})`);
+          throw this.#damaged(
+            leaf,
+            `the metadata buckets exceed ${MAX_BYTES} bytes (while reading ${name})`,
+          );
         }
         found.push({ id: leaf.id, index, key: toByteString(leaf.key(index)), value });
       }
@@ -186,7 +189,8 @@ class SmallBucketReader {
   }
 
   #checkName(element: Element, name: ByteString): void {
-    if (name !== element.key) throw this.#damaged(element, 'the name of a user or role does not match its key');
+    if (name !== element.key)
+      throw this.#damaged(element, 'the name of a user or role does not match its key');
   }
 
   #decode<T>(element: Element, decode: Parameters<typeof decodeElement<T>>[4]): T {

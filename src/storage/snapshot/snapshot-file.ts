@@ -4,7 +4,7 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import type { Alarm, AuthState, LeaseRecord, MembershipState } from '../../base/model/changes.ts';
 import { BlockFile } from '../../etcd/bbolt/block-file.ts';
 import { type Bucket, Database, type Direction } from '../../etcd/bbolt/database.ts';
-import { snapshotDamaged, notBbolt, readFailed } from '../../etcd/bbolt/faults.ts';
+import { notBbolt, readFailed, snapshotDamaged } from '../../etcd/bbolt/errors.ts';
 import { newestTransaction, type ReadAt, readMeta } from '../../etcd/bbolt/meta.ts';
 import type { Page } from '../../etcd/bbolt/page.ts';
 import type { PageSet } from '../../etcd/bbolt/page-set.ts';
@@ -135,7 +135,8 @@ export class SnapshotFile implements KeySnapshot {
     const seen = database.pageSet();
     const buckets = await database.buckets(seen);
     for (const name of Object.values(BucketName)) {
-      if (!buckets.has(name)) throw snapshotDamaged(path, meta.root, `the bucket ${name} is missing`);
+      if (!buckets.has(name))
+        throw snapshotDamaged(path, meta.root, `the bucket ${name} is missing`);
     }
     const small = await readSmallBuckets(database, buckets, seen);
     const revisions = revisionsOf(small, await lastRevision(database, buckets, seen));
@@ -254,7 +255,11 @@ export class SnapshotFile implements KeySnapshot {
   async #checkUnchanged(): Promise<void> {
     const newest = await newestTransaction(this.path, readerOf(this.#handle));
     if (newest === this.#database.meta.transaction) return;
-    throw snapshotDamaged(this.path, undefined, 'the file changed while it was being read, so its etcd member is still running');
+    throw snapshotDamaged(
+      this.path,
+      undefined,
+      'the file changed while it was being read, so its etcd member is still running',
+    );
   }
 }
 

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import type { FileHandle } from 'node:fs/promises';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { writeAll } from '../../base/util/files.ts';
-import { snapshotDamaged, readFailed } from '../../etcd/bbolt/faults.ts';
+import { readFailed, snapshotDamaged } from '../../etcd/bbolt/errors.ts';
 
 /**
  * The size of the SHA-256 that `etcdctl snapshot save` and the snapshot API append to a database.
@@ -36,7 +36,8 @@ export async function* chunksOf(
     } catch (error) {
       throw readFailed(path, error);
     }
-    if (bytesRead === 0) throw snapshotDamaged(path, undefined, `unexpected end of file at byte ${at}`);
+    if (bytesRead === 0)
+      throw snapshotDamaged(path, undefined, `unexpected end of file at byte ${at}`);
     yield buffer.subarray(0, bytesRead);
     at += bytesRead;
   }
@@ -52,7 +53,8 @@ export async function checkTrailer(path: string, handle: FileHandle, bytes: numb
   } catch (error) {
     throw readFailed(path, error);
   }
-  if (bytesRead < TRAILER_BYTES) throw snapshotDamaged(path, undefined, 'the trailing hash is truncated');
+  if (bytesRead < TRAILER_BYTES)
+    throw snapshotDamaged(path, undefined, 'the trailing hash is truncated');
   if (!digest.equals(trailer)) {
     throw new SyncerError(
       'SNAPSHOT_HASH',

@@ -94,5 +94,10 @@ function parse(text: string): unknown {
 }
 
 function damaged(text: string, cause?: unknown): SyncerError {
-  return new SyncerError('SNAPSHOT_DAMAGED', `the v2 store in the snapshot message: ${text}`, {}, { cause });
+  return new SyncerError(
+    'SNAPSHOT_DAMAGED',
+    `the v2 store in the snapshot message: ${text}`,
+    {},
+    { cause },
+  );
 }

@@ -31,7 +31,10 @@ export class Generations {
     }
     const name = await readCurrent(join(dir, CURRENT));
     if (!NAME.test(name)) {
-      throw new SyncerError('STATE_DAMAGED', `${join(dir, CURRENT)} does not contain a valid generation name`);
+      throw new SyncerError(
+        'STATE_DAMAGED',
+        `${join(dir, CURRENT)} does not contain a valid generation name`,
+      );
     }
     return new Generations(dir, name);
   }

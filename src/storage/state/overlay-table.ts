@@ -204,7 +204,9 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
 
   /** Returns true if a row without a cell was removed by `deleteKeys`. */
   #isDeleted(row: ByteString): boolean {
-    return this.#deletes.length > 0 && this.#deletes.some(keys => includesSorted(keys, this.#keyOf(row)));
+    return (
+      this.#deletes.length > 0 && this.#deletes.some(keys => includesSorted(keys, this.#keyOf(row)))
+    );
   }
 
   #removeCell(key: ByteString): void {

@@ -27,9 +27,13 @@ export async function checkStateFile(dir: string): Promise<void> {
   if (size === undefined || size === 0) return;
   const minSize = await recordedSize(dir);
   if (size < minSize) {
-    throw new SyncerError('STATE_DAMAGED', `${path} is truncated: it has ${size} bytes, but previously had ${minSize}`, {
-      file: path,
-    });
+    throw new SyncerError(
+      'STATE_DAMAGED',
+      `${path} is truncated: it has ${size} bytes, but previously had ${minSize}`,
+      {
+        file: path,
+      },
+    );
   }
   // Open it for writing, as lmdb will, so that a read-only file is not reported as damaged.
   await using file = await open(path, 'r+');

@@ -6,7 +6,7 @@ import type { Change, KeyHead, KeyRecord, LeaseRecord } from '../../base/model/c
 import type { Position, SourceKind } from '../../base/model/position.ts';
 import { Condition } from '../../base/util/condition.ts';
 import { Generations } from './generations.ts';
-import { LiveKeyReader, type TooManyKeys } from './live-ahead.ts';
+import { LiveKeyReader, type TooManyKeys } from './live-key-reader.ts';
 import { countUpTo, OverlayTable } from './overlay-table.ts';
 import { encodeKeyRecord, encodeLeaseRecord } from './record-codec.ts';
 import type { TableWrite } from './redo.ts';

@@ -8,8 +8,8 @@ import { prefixed, type Results } from './checks.ts';
 import { type ControlPlane, startControlPlane } from './control-plane.ts';
 import { earlyFailover, lateFailover } from './failover.ts';
 import { buildClient } from './informer-client.ts';
-import { switchover } from './planned-move.ts';
 import { Resources } from './resources.ts';
+import { switchover } from './switchover.ts';
 
 interface Scenario {
   readonly name: string;

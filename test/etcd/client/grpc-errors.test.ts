@@ -31,12 +31,15 @@ test.each([
   expect(fromGrpcError(error, 'KV/Txn', 'http://one', 'source').code).toBe('SOURCE_REFUSED');
 });
 
-test.each(ETCD_TEXTS)('%s is the code for %j %s, also when a proxy relays it', (expectedCode, statuses, text) => {
-  for (const name of [...statuses, 'UNKNOWN'] as const) {
-    const error = grpcError(status[name], text);
-    expect(fromGrpcError(error, 'KV/Txn', 'http://proxy').code, name).toBe(expectedCode);
-  }
-});
+test.each(ETCD_TEXTS)(
+  '%s is the code for %j %s, also when a proxy relays it',
+  (expectedCode, statuses, text) => {
+    for (const name of [...statuses, 'UNKNOWN'] as const) {
+      const error = grpcError(status[name], text);
+      expect(fromGrpcError(error, 'KV/Txn', 'http://proxy').code, name).toBe(expectedCode);
+    }
+  },
+);
 
 test.each([
   // Members send these without a specific status.
@@ -64,8 +67,13 @@ test.each([
     'connect ECONNREFUSED 127.0.0.1:1',
   ],
   ['timed out. Resolution note: no such name', 'timed out (no such name)'],
-])('reports the cause of a connection failure without the grpc-js boilerplate: %s', (reason, expectedText) => {
-  const details = `No connection established. Last error: ${reason}`;
-  const error = grpcError(status.UNAVAILABLE, details);
-  expect(fromGrpcError(error, 'KV/Txn', 'http://one').message).toBe(`http://one KV/Txn: ${expectedText}`);
-});
+])(
+  'reports the cause of a connection failure without the grpc-js boilerplate: %s',
+  (reason, expectedText) => {
+    const details = `No connection established. Last error: ${reason}`;
+    const error = grpcError(status.UNAVAILABLE, details);
+    expect(fromGrpcError(error, 'KV/Txn', 'http://one').message).toBe(
+      `http://one KV/Txn: ${expectedText}`,
+    );
+  },
+);

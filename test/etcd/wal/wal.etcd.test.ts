@@ -86,7 +86,9 @@ async function dumpDamaged(dataDir: string, intact: readonly DumpedEntry[]): Pro
   truncateSync(second, lastPut - VALUE_BYTES / 2);
   const rest = linesOf(await dump(dataDir));
   expect(rest.length).toBeGreaterThan(VALUES / 2);
-  expect(rest.map(({ text }) => text)).toEqual(intact.slice(0, rest.length).map(({ text }) => text));
+  expect(rest.map(({ text }) => text)).toEqual(
+    intact.slice(0, rest.length).map(({ text }) => text),
+  );
   expect(rest.at(-1)?.text).toContain(`put "key ${VALUES - 2}"`);
 
   const damaged = readFileSync(first);

@@ -20,7 +20,7 @@ import {
   referenceMessageStream,
   referenceMsgAppStream,
   referencePayload,
-} from './second-decoder.ts';
+} from './reference-decoder.ts';
 
 // Property tests can take seconds on a busy machine.
 vi.setConfig({ testTimeout: 60_000 });
@@ -116,7 +116,9 @@ describe.each(captures)('$line', capture => {
 
   test('every entry decodes to the same request as with the reference decoder', () => {
     for (const { data } of normal) {
-      expect(plain(decodePayload(data, { v2Requests }))).toEqual(referencePayload(data, v2Requests));
+      expect(plain(decodePayload(data, { v2Requests }))).toEqual(
+        referencePayload(data, v2Requests),
+      );
     }
   });
 
@@ -179,7 +181,8 @@ describe.each(captures)('$line', capture => {
       .flatMap(({ items, bodies }) => bodies.filter((_, i) => items[i] === 'link-heartbeat'));
     expect(heartbeats.length).toBeGreaterThan(0);
     const encodedHeartbeat = canonicalMessage(MESSAGE_LINK_HEARTBEAT.subarray(8));
-    for (const heartbeat of heartbeats) expect(canonicalMessage(heartbeat)).toEqual(encodedHeartbeat);
+    for (const heartbeat of heartbeats)
+      expect(canonicalMessage(heartbeat)).toEqual(encodedHeartbeat);
   });
 
   test('the responses of /version and /members parse', () => {
@@ -204,7 +207,8 @@ describe.each(captures)('$line', capture => {
     const described = files
       .filter(isStream)
       .map(
-        file => `# ${file.file}\n${describeItems(parseStream(file, learnerId, [file.bytes]), names)}`,
+        file =>
+          `# ${file.file}\n${describeItems(parseStream(file, learnerId, [file.bytes]), names)}`,
       );
     const text = `${described.join('\n\n')}\n`;
     const path = join(CAPTURES, line, 'described.txt');

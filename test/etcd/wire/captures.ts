@@ -2,7 +2,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { MessageParser } from '../../../src/etcd/wire/message-stream.ts';
 import { MsgAppParser } from '../../../src/etcd/wire/msgapp-stream.ts';
-import type { Item } from './second-decoder.ts';
+import type { Item } from './reference-decoder.ts';
 
 export const CAPTURES = join(import.meta.dirname, '../../..', 'testdata', 'wire');
 
@@ -91,7 +91,9 @@ export function parseStream(
     linkHeartbeat: () => items.push('link-heartbeat'),
   };
   const parser =
-    kind === 'msgapp' ? new MsgAppParser(from, learnerId, sink, limit) : new MessageParser(sink, limit);
+    kind === 'msgapp'
+      ? new MsgAppParser(from, learnerId, sink, limit)
+      : new MessageParser(sink, limit);
   for (const chunk of chunks) parser.feed(chunk);
   return items;
 }

@@ -1,6 +1,6 @@
 import { describeEntry } from '../../../src/etcd/wire/describe.ts';
 import { type Message, MessageType } from '../../../src/etcd/wire/types.ts';
-import type { Item } from './second-decoder.ts';
+import type { Item } from './reference-decoder.ts';
 
 const TYPE_NAMES = new Map<number, string>(
   Object.entries(MessageType).map(([name, type]) => [type, name]),

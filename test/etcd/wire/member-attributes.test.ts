@@ -8,7 +8,7 @@ import {
 } from '../../../src/etcd/wire/member-attributes.ts';
 import { EntryType, type Message, MessageType } from '../../../src/etcd/wire/types.ts';
 import { isStream, loadCaptures, parseStream } from './captures.ts';
-import { referencePayload } from './second-decoder.ts';
+import { referencePayload } from './reference-decoder.ts';
 
 /**
  * The attributes entries that the captured members of each minor version published for themselves.
@@ -52,32 +52,35 @@ test('the captures contain the attributes of at least three members for every mi
   }
 });
 
-describe.each(published)('the entry that a $line member wrote at index $index', ({ line, data, v2Requests }) => {
-  test('is reproduced byte for byte by the encoder', () => {
-    const payload = decodePayload(data, { v2Requests });
-    if (payload.kind === 'v2') {
-      expect(['3.4', '3.5']).toContain(line);
-      const { name, clientURLs } = JSON.parse(payload.value) as {
-        name: string;
-        clientURLs: string[];
-      };
-      const reader = new Reader(data);
-      reader.tag();
-      const requestId = reader.uint64();
-      const memberId = BigInt(`0x${payload.path.split('/')[3]}`);
-      const encoded = encodeV2Attributes({ requestId, memberId, name, clientUrls: clientURLs });
-      expect(hex(encoded)).toBe(hex(data));
-      return;
-    }
-    expect(['3.6', '3.7']).toContain(line);
-    if (payload.kind !== 'v3' || payload.request.kind !== 'cluster-member-attr-set') {
-      throw new Error('not an attributes entry');
-    }
-    const { memberId, name, clientUrls } = payload.request;
-    const requestId = payload.header.id;
-    expect(hex(encodeMemberAttrSet({ requestId, memberId, name, clientUrls }))).toBe(hex(data));
-  });
-});
+describe.each(published)(
+  'the entry that a $line member wrote at index $index',
+  ({ line, data, v2Requests }) => {
+    test('is reproduced byte for byte by the encoder', () => {
+      const payload = decodePayload(data, { v2Requests });
+      if (payload.kind === 'v2') {
+        expect(['3.4', '3.5']).toContain(line);
+        const { name, clientURLs } = JSON.parse(payload.value) as {
+          name: string;
+          clientURLs: string[];
+        };
+        const reader = new Reader(data);
+        reader.tag();
+        const requestId = reader.uint64();
+        const memberId = BigInt(`0x${payload.path.split('/')[3]}`);
+        const encoded = encodeV2Attributes({ requestId, memberId, name, clientUrls: clientURLs });
+        expect(hex(encoded)).toBe(hex(data));
+        return;
+      }
+      expect(['3.6', '3.7']).toContain(line);
+      if (payload.kind !== 'v3' || payload.request.kind !== 'cluster-member-attr-set') {
+        throw new Error('not an attributes entry');
+      }
+      const { memberId, name, clientUrls } = payload.request;
+      const requestId = payload.header.id;
+      expect(hex(encodeMemberAttrSet({ requestId, memberId, name, clientUrls }))).toBe(hex(data));
+    });
+  },
+);
 
 describe("the learner's attributes entry", () => {
   test('is encoded as 3.4 and 3.5 members do, without client URLs', () => {

@@ -8,7 +8,7 @@ import { decodeMessage, encodeMessage } from '../../../src/etcd/wire/raft-messag
 import { EntryType, type Message, MessageType } from '../../../src/etcd/wire/types.ts';
 import { isStream, loadCaptures, parseStream } from './captures.ts';
 import { mutate, mutation } from './mutations.ts';
-import type { Item } from './second-decoder.ts';
+import type { Item } from './reference-decoder.ts';
 
 /**
  * Fixed seeds that run every time, plus one random seed (undefined). When a run fails, add the seed
@@ -67,7 +67,11 @@ function sizeOf(items: readonly Item[]): { bytes: number; objects: number } {
 }
 
 /** Returns the items parsed before the first `WireError`. */
-function parseUntilError(stream: (typeof streams)[number], bytes: Uint8Array, cuts: readonly number[]) {
+function parseUntilError(
+  stream: (typeof streams)[number],
+  bytes: Uint8Array,
+  cuts: readonly number[],
+) {
   const at = [0, ...cuts.map(cut => Math.floor(cut * bytes.length)).sort((a, b) => a - b)];
   const items: Item[] = [];
   const chunks = [...at, bytes.length].slice(1).map((end, i) => bytes.slice(at[i], end));

@@ -94,13 +94,10 @@ describe('skips known fields with the wrong wire type, as 3.7 members do', () =>
     });
   });
 
-  test.each(['PUT', 'POST', 'DELETE', 'QGET', 'SYNC'])(
-    'still recognizes a bare v2 %s',
-    method => {
-      const data = new Writer().uintField(1, 3).textField(2, method).textField(3, '/0/x').finish();
-      expect(decodePayload(data, { v2Requests: true })).toMatchObject({ kind: 'v2', method });
-    },
-  );
+  test.each(['PUT', 'POST', 'DELETE', 'QGET', 'SYNC'])('still recognizes a bare v2 %s', method => {
+    const data = new Writer().uintField(1, 3).textField(2, method).textField(3, '/0/x').finish();
+    expect(decodePayload(data, { v2Requests: true })).toMatchObject({ kind: 'v2', method });
+  });
 });
 
 describe('rejects the fields that members reject', () => {

@@ -241,7 +241,10 @@ test(
         while (!existsSync(file)) await sleep(50);
         child.kill('SIGTERM');
       });
-      expect([interrupted.code, interrupted.stderr]).toEqual([3, expect.stringContaining('INTERRUPTED')]);
+      expect([interrupted.code, interrupted.stderr]).toEqual([
+        3,
+        expect.stringContaining('INTERRUPTED'),
+      ]);
       const other = await runCheck([...args, '--keys-only']);
       expect([other.code, other.stderr]).toEqual([2, expect.stringContaining('CONFIG_FILE')]);
       const { code, report } = await checkPair(pair, [`--resume=${file}`]);
@@ -486,7 +489,8 @@ async function untilMetric(
 ): Promise<void> {
   const deadline = Date.now() + 90_000;
   while (!condition(await metricOf(pair, name))) {
-    if (Date.now() > deadline) throw new Error(`timed out waiting for ${name} to reach the expected value`);
+    if (Date.now() > deadline)
+      throw new Error(`timed out waiting for ${name} to reach the expected value`);
     await sleep(200);
   }
 }

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { utf8ToByteString as bytes } from '../../../src/base/model/bytes.ts';
-import { join, type JoinedRow } from '../../../src/mirror/check/join.ts';
+import { type JoinedRow, join } from '../../../src/mirror/check/join.ts';
 import type { KeyPage } from '../../../src/mirror/writer/planner/page-cursor.ts';
 
 type Side = ReadonlyMap<string, string>;

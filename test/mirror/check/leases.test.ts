@@ -55,25 +55,28 @@ test('with a filter, checks presence and TTL only for leases attached to a repli
 test.each([
   ['/a/', '/a/'],
   ['', '\0'],
-])('does not report leases as missing because a member lags (source prefix %j)', async (prefix, readable) => {
-  const signal = new AbortController().signal;
-  const progress: number[][] = [];
-  const result = await compareLeases({
-    source: lagging(readable),
-    sourcePrefix: bytes(prefix),
-    destination: lagging('cp/'),
-    checkpointPrefix: bytes('cp/'),
-    keepsForeign: false,
-    share: 1,
-    seed: 0,
-    pace: paceOf({ maxRate: 0, maxLoad: 1, isBehind: async () => false, signal }),
-    retryBudget: new RetryBudget(createLogger({ level: 'fatal', format: 'json' }), signal, 0),
-    onProgress: (done, total) => progress.push([done, total]),
-  });
-  expect(result).toEqual({ differences: [], compared: 2, foreign: 0 });
-  expect(progress).toEqual([
-    [0, 2],
-    [1, 2],
-    [2, 2],
-  ]);
-});
+])(
+  'does not report leases as missing because a member lags (source prefix %j)',
+  async (prefix, readable) => {
+    const signal = new AbortController().signal;
+    const progress: number[][] = [];
+    const result = await compareLeases({
+      source: lagging(readable),
+      sourcePrefix: bytes(prefix),
+      destination: lagging('cp/'),
+      checkpointPrefix: bytes('cp/'),
+      keepsForeign: false,
+      share: 1,
+      seed: 0,
+      pace: paceOf({ maxRate: 0, maxLoad: 1, isBehind: async () => false, signal }),
+      retryBudget: new RetryBudget(createLogger({ level: 'fatal', format: 'json' }), signal, 0),
+      onProgress: (done, total) => progress.push([done, total]),
+    });
+    expect(result).toEqual({ differences: [], compared: 2, foreign: 0 });
+    expect(progress).toEqual([
+      [0, 2],
+      [1, 2],
+      [2, 2],
+    ]);
+  },
+);

@@ -105,15 +105,18 @@ const shapes: readonly (readonly [string, (number: number) => string])[] = [
   ],
 ];
 
-test.each(shapes)('paging costs the server time linear in the number of keys: %s', async (_, name) => {
-  const keys = [...new Set(Array.from({ length: 200_000 }, (__, number) => name(number)))];
-  const server = new CountingServer(keys);
-  expect(await read(server, [''])).toEqual(keys.toSorted());
-  // A hundred pages that each counted all remaining keys would visit fifty times the number of
-  // keys.
-  expect(server.visited).toBeLessThan(12 * keys.length);
-  expect(server.requests).toBeLessThan(1_000);
-});
+test.each(shapes)(
+  'paging costs the server time linear in the number of keys: %s',
+  async (_, name) => {
+    const keys = [...new Set(Array.from({ length: 200_000 }, (__, number) => name(number)))];
+    const server = new CountingServer(keys);
+    expect(await read(server, [''])).toEqual(keys.toSorted());
+    // A hundred pages that each counted all remaining keys would visit fifty times the number of
+    // keys.
+    expect(server.visited).toBeLessThan(12 * keys.length);
+    expect(server.requests).toBeLessThan(1_000);
+  },
+);
 
 test('reads every key under any prefix exactly once', async () => {
   const key = fc.array(fc.constantFrom(0, 1, 47, 97, 98, 254, 255), { minLength: 1, maxLength: 6 });
@@ -144,24 +147,27 @@ test.each([
     () => Promise.reject(new SyncerError('SOURCE_PERMISSION', 'permission denied')),
     [true, false, false, false],
   ],
-])('uses keys_only only where the response still includes leases: the member %s', async (_, reportVersion, expected) => {
-  const keys = Array.from({ length: 300 }, (__, number) => `key-${1_000 + number}`);
-  const server = new CountingServer(keys);
-  const keysOnly: (boolean | null | undefined)[] = [];
-  const client: PagesOptions['client'] = {
-    range: request => {
-      keysOnly.push(request.keys_only);
-      return server.range(request);
-    },
-    memberList: () => server.memberList(),
-    status: async () => {
-      const { version, by } = await reportVersion();
-      return { header: { member_id: toLong(by) }, version } as unknown as pb.StatusResponse;
-    },
-  };
-  expect(await read(client, [''])).toEqual(keys);
-  expect(keysOnly).toEqual(expected);
-});
+])(
+  'uses keys_only only where the response still includes leases: the member %s',
+  async (_, reportVersion, expected) => {
+    const keys = Array.from({ length: 300 }, (__, number) => `key-${1_000 + number}`);
+    const server = new CountingServer(keys);
+    const keysOnly: (boolean | null | undefined)[] = [];
+    const client: PagesOptions['client'] = {
+      range: request => {
+        keysOnly.push(request.keys_only);
+        return server.range(request);
+      },
+      memberList: () => server.memberList(),
+      status: async () => {
+        const { version, by } = await reportVersion();
+        return { header: { member_id: toLong(by) }, version } as unknown as pb.StatusResponse;
+      },
+    };
+    expect(await read(client, [''])).toEqual(keys);
+    expect(keysOnly).toEqual(expected);
+  },
+);
 
 test.each([
   ['a member', 1n, 1_000_000],

@@ -339,7 +339,10 @@ test('ignores the progress of an instance that replicates another pair of cluste
     positions: { confirmed: 9 },
   };
   const running = { call: async () => status };
-  const confirmedIndex = confirmedIndexProbe(running, createLogger({ level: 'fatal', format: 'json' }));
+  const confirmedIndex = confirmedIndexProbe(
+    running,
+    createLogger({ level: 'fatal', format: 'json' }),
+  );
   expect(await confirmedIndex(0xan, 0xbn)).toBe(9);
   expect(await confirmedIndex(0xan, 0xcn)).toBeUndefined();
   expect(await confirmedIndex(0xcn, 0xbn)).toBeUndefined();

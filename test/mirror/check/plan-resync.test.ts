@@ -2,7 +2,14 @@ import { describe, expect, test } from 'vitest';
 import { planResync, type ResyncFacts } from '../../../src/mirror/check/plan-resync.ts';
 import type { Checkpoint } from '../../../src/mirror/writer/types.ts';
 
-const OWN_CHECKPOINT = { clusterId: 1n, index: 90, term: 2, revision: 50, writer: 'w', partsDone: 0 };
+const OWN_CHECKPOINT = {
+  clusterId: 1n,
+  index: 90,
+  term: 2,
+  revision: 50,
+  writer: 'w',
+  partsDone: 0,
+};
 const PROMOTED = {
   atMs: 1,
   isComplete: true,
@@ -15,7 +22,12 @@ const PROMOTED = {
 
 function facts(checkpoints: readonly Checkpoint[], more: Partial<ResyncFacts> = {}): ResyncFacts {
   const found = checkpoints.map(checkpoint => ({ checkpoint, version: 7 }));
-  const known = { sourceRevision: 60, filter: 'all', recordedDivergence: undefined, isForced: false };
+  const known = {
+    sourceRevision: 60,
+    filter: 'all',
+    recordedDivergence: undefined,
+    isForced: false,
+  };
   return { clusterId: 1n, ...known, found, nowMs: 1_000, ...more };
 }
 
@@ -24,7 +36,11 @@ const code = (name: string) => expect.objectContaining({ code: name });
 describe('resync of a source with the same cluster ID', () => {
   test.each<[string, Partial<Checkpoint>, Partial<ResyncFacts>]>([
     ['an instance recorded the divergence at the destination', { diverged: 'entry 5 differs' }, {}],
-    ['an instance could record the divergence only on its disk', {}, { recordedDivergence: 'entry 5 differs' }],
+    [
+      'an instance could record the divergence only on its disk',
+      {},
+      { recordedDivergence: 'entry 5 differs' },
+    ],
     ['the source is behind the standby', {}, { sourceRevision: 49 }],
     ['the operator forces it', {}, { isForced: true }],
   ])('starts from scratch and compares all keys when %s', (_, change, more) => {
@@ -77,8 +93,16 @@ describe('resync of a source with a new cluster ID', () => {
 
   test.each<[string, string, readonly Checkpoint[]]>([
     ['there is no checkpoint', 'RESYNC_NOT_NEEDED', []],
-    ['the former checkpoint has other prefixes', 'RESYNC_NOT_NEEDED', [{ ...former, filter: 'some' }]],
-    ['the former checkpoint already has a successor', 'RESYNC_NOT_NEEDED', [{ ...former, successor: 3n }]],
+    [
+      'the former checkpoint has other prefixes',
+      'RESYNC_NOT_NEEDED',
+      [{ ...former, filter: 'some' }],
+    ],
+    [
+      'the former checkpoint already has a successor',
+      'RESYNC_NOT_NEEDED',
+      [{ ...former, successor: 3n }],
+    ],
     ['the destination was promoted', 'DEST_PROMOTED', [{ ...former, promoted: PROMOTED }]],
     ['two checkpoints match', 'DEST_CHECKPOINT_FOREIGN', [former, { ...former, clusterId: 3n }]],
   ])('is refused when %s: %s', (_, name, found) => {

@@ -16,7 +16,10 @@ test('promote --check treats a missing user as a definite blocker and ignores ex
   await syncer.caughtUp();
   await destination.etcdctl(['user', 'add', 'operator:secret']);
   const checkArgs = ['--check', '--dry-run'];
-  expect((await promotion.promote(checkArgs)).status).toMatchObject({ ready: true, hindrances: [] });
+  expect((await promotion.promote(checkArgs)).status).toMatchObject({
+    ready: true,
+    hindrances: [],
+  });
 
   await destination.etcdctl(['user', 'delete', 'ann']);
   const { status } = await promotion.promote(checkArgs);

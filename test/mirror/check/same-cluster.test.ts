@@ -70,7 +70,15 @@ test.each([
   ["both have the same writer's checkpoint", heldBy('us'), heldBy('us'), 'SAME_CLUSTER'],
   ['only the standby has a checkpoint', undefined, heldBy('us'), 'CHECK_NO_PAIR'],
   ['the source has its own promotion record', heldBy('before'), heldBy('us'), 'CHECK_NO_PAIR'],
-  ["the source's checkpoint was overwritten manually", Buffer.from('by hand'), heldBy('us'), 'CHECK_NO_PAIR'],
-])('tells a clone from the same cluster when the cluster IDs match and %s', async (_, source, destination, code) => {
-  await expect(check(source, destination)).rejects.toMatchObject({ code });
-});
+  [
+    "the source's checkpoint was overwritten manually",
+    Buffer.from('by hand'),
+    heldBy('us'),
+    'CHECK_NO_PAIR',
+  ],
+])(
+  'tells a clone from the same cluster when the cluster IDs match and %s',
+  async (_, source, destination, code) => {
+    await expect(check(source, destination)).rejects.toMatchObject({ code });
+  },
+);

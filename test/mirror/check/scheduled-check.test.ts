@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { ErrorLog } from '../../../src/base/errors/error-log.ts';
 import { createLogger } from '../../../src/base/logger.ts';
 import { Metrics } from '../../../src/base/metrics.ts';
-import { type CheckReport, Findings, buildCheckReport } from '../../../src/mirror/check/report.ts';
+import { buildCheckReport, type CheckReport, Findings } from '../../../src/mirror/check/report.ts';
 import {
   ScheduledCheck,
   type ScheduledCheckOptions,
@@ -10,7 +10,11 @@ import {
 import { until } from '../../kit/until.ts';
 
 const keys = { compared: 4, values: 4, foreign: 0, unknown: 0, total: 4, pairs: [] };
-const equal = buildCheckReport(keys, new Findings(1), { clusterId: 1n, sourceRevision: 7, seconds: 1 });
+const equal = buildCheckReport(keys, new Findings(1), {
+  clusterId: 1n,
+  sourceRevision: 7,
+  seconds: 1,
+});
 
 function started(options: Pick<ScheduledCheckOptions, 'intervalSeconds' | 'compare'>) {
   const logger = createLogger({ level: 'fatal', format: 'json' });

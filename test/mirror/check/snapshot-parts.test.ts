@@ -107,7 +107,13 @@ describe('aligned pairs', () => {
       'CHECK_NO_PAIR',
       'snapshot',
     ],
-    ['compacted at the source', [[2, { revision: 4 }]], 4, 'CHECK_NO_PAIR', 'has compacted revision 4'],
+    [
+      'compacted at the source',
+      [[2, { revision: 4 }]],
+      4,
+      'CHECK_NO_PAIR',
+      'has compacted revision 4',
+    ],
   ] as const)('explains why there is no pair: %s', async (_, writes, beyond, code, text) => {
     const taken = pairsOf(new Destination(writes as Writes, 9)).take(beyond);
     await expect(taken).rejects.toMatchObject({ code, message: expect.stringContaining(text) });
@@ -133,10 +139,20 @@ describe('replication', () => {
   // The running instance has confirmed entry 50.
   const pairs = pairsOf(new Destination([[7, { revision: 4, index: 40 }]], 9));
   test.each([
-    ['is stalled if it does not move while the source has new writes', 40, { index: 51, revision: 5 }, false],
+    [
+      'is stalled if it does not move while the source has new writes',
+      40,
+      { index: 51, revision: 5 },
+      false,
+    ],
     ['is live if it lags but makes progress', 39, { index: 900, revision: 800 }, true],
     ['is live if later entries changed no key', 40, { index: 60, revision: 4 }, true],
-    ['is live if it has confirmed entries that the filter skips', 40, { index: 50, revision: 9 }, true],
+    [
+      'is live if it has confirmed entries that the filter skips',
+      40,
+      { index: 50, revision: 9 },
+      true,
+    ],
   ])('%s', async (_, from, progress, goesOn) => {
     expect(await pairs.isAdvancing(from, progress)).toBe(goesOn);
   });
@@ -159,14 +175,17 @@ describe('pairs for a snapshot', () => {
     [600, 600, 302],
     [605, 600, 302],
     [6, 6, 5],
-  ])('matches a snapshot at %i to source revision %i and destination revision %i', async (snapshot, source, until) => {
-    const destination = new Destination(writes, 3_005);
-    expect(await take(destination, snapshot)).toMatchObject({
-      sourceRevision: source,
-      destinationRevision: until,
-    });
-    expect(destination.reads).toBeLessThan(20);
-  });
+  ])(
+    'matches a snapshot at %i to source revision %i and destination revision %i',
+    async (snapshot, source, until) => {
+      const destination = new Destination(writes, 3_005);
+      expect(await take(destination, snapshot)).toMatchObject({
+        sourceRevision: source,
+        destinationRevision: until,
+      });
+      expect(destination.reads).toBeLessThan(20);
+    },
+  );
 
   test('falls back to the last consistent position before a partly written entry or snapshot', async () => {
     const seeding = { index: 900, term: 1, reached: '' as ByteString, base: 'state' } as const;

@@ -5,8 +5,18 @@ describe('comparing source and destination revisions', () => {
   test.each([
     ['a new standby of an old source is low', 50_000_000, 3, 'low'],
     ['an equal revision is low, because the next one would be issued twice', 7, 7, 'low'],
-    ['a standby with more writes than the source is ahead only until it is overtaken', 7, 50_000_000, 'overtaken'],
-    ['a standby that was created with a high revision is high', 50_000_000, 1_000_000_000_000, 'high'],
+    [
+      'a standby with more writes than the source is ahead only until it is overtaken',
+      7,
+      50_000_000,
+      'overtaken',
+    ],
+    [
+      'a standby that was created with a high revision is high',
+      50_000_000,
+      1_000_000_000_000,
+      'high',
+    ],
     ['a new standby of a source that has failed back is low', 1_000_050_000_000, 3, 'low'],
   ])('%s', (_, source, destination, state) => {
     expect(compareRevisions(source, destination).state).toBe(state);

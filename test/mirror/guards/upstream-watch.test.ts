@@ -46,7 +46,12 @@ function watched(keys: Map<string, Uint8Array>) {
 test.each([
   ['the destination', 'sync/b', checkpointOf(DESTINATION), '"sync/b"'],
   ['the destination, under another prefix', 'other/b', checkpointOf(DESTINATION), '"other/b"'],
-  ['a cluster downstream of the destination', 'sync/c', checkpointOf(0xcn, { upstream: [DESTINATION] }), '"sync/c"'],
+  [
+    'a cluster downstream of the destination',
+    'sync/c',
+    checkpointOf(0xcn, { upstream: [DESTINATION] }),
+    '"sync/c"',
+  ],
 ])('detects a loop when the source receives changes from %s', (_, key, value, named) => {
   const { watch, upstream } = watched(new Map([[key, value]]));
   expect(watch.check()).toMatchObject({

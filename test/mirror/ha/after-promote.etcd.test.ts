@@ -1,8 +1,8 @@
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
 import { availableReleases } from '../../kit/binaries.ts';
+import { HaPair, isWarm } from '../../kit/ha-pair.ts';
 import { Program } from '../../kit/program.ts';
-import { isWarm, HaPair } from '../../kit/replicas.ts';
 
 const [release] = await availableReleases();
 if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');

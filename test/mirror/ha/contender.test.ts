@@ -54,52 +54,62 @@ class Destination {
 test.each([
   ['was following it campaigns first', LEASE_SECONDS, true],
   ['lost it long ago waits for the others', 60, false],
-])("after a dead active instance's lease expires, a passive instance that %s", async (_, seconds, isFirst) => {
-  const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-replica-'));
-  const httpTokenFile = join(dataDir, 'token');
-  writeFileSync(httpTokenFile, 'correct-horse-battery-staple\n');
-  const http = new HttpServer({ listen: '127.0.0.1:0', tls, tokenFile: httpTokenFile }, logger);
-  const positions = { commit: 0, confirmed: 0, checkpoint: 0, term: 1, versions: ['3.5.30'], voters: 3 };
-  http.add({
-    method: 'GET',
-    path: LOG_PATH,
-    access: 'operator',
-    handle: (_, response) => void response.write(positionsFrame(positions)),
-  });
-  await http.listen();
-  const config = loadConfig({ dataDir, httpTokenFile, haLeaseTtl: `${LEASE_SECONDS}s` }, {});
-  const metrics = new Metrics();
-  const errors = new ErrorLog(logger, metrics);
-  const destination = new Destination();
-  destination.leader = `http://127.0.0.1:${http.port}`;
-  const contender = new Contender({
-    config,
-    clusterId: CLUSTER,
-    instanceId: 'r',
-    client: destination.client,
-    logger,
-    errors,
-    signal: new AbortController().signal,
-    openFollower: async () => {
-      const storage = await openStorage(new DataDir(dataDir), CLUSTER, 2 ** 20, () => undefined);
-      return new PassiveFollower({ config, environment: {}, logger, errors, metrics }, storage);
-    },
-    close: closeStorage,
-    heartbeatIntervalMs: 1_000,
-    probeSource: async () => undefined,
-    finishesPromotion: () => false,
-    isPromoting: () => false,
-  });
-  const leading = contender.run(async ({ data }) => await closeStorage(data));
-  await until(() => contender.isWarm, 'the passive instance to follow the active one');
-  await http.close();
-  const now = performance.now.bind(performance);
-  vi.spyOn(performance, 'now').mockImplementation(() => now() + seconds * 1_000);
-  destination.leader = undefined;
-  await leading;
-  expect(destination.polls === 1).toBe(isFirst);
-  rmSync(dataDir, { recursive: true });
-});
+])(
+  "after a dead active instance's lease expires, a passive instance that %s",
+  async (_, seconds, isFirst) => {
+    const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-replica-'));
+    const httpTokenFile = join(dataDir, 'token');
+    writeFileSync(httpTokenFile, 'correct-horse-battery-staple\n');
+    const http = new HttpServer({ listen: '127.0.0.1:0', tls, tokenFile: httpTokenFile }, logger);
+    const positions = {
+      commit: 0,
+      confirmed: 0,
+      checkpoint: 0,
+      term: 1,
+      versions: ['3.5.30'],
+      voters: 3,
+    };
+    http.add({
+      method: 'GET',
+      path: LOG_PATH,
+      access: 'operator',
+      handle: (_, response) => void response.write(positionsFrame(positions)),
+    });
+    await http.listen();
+    const config = loadConfig({ dataDir, httpTokenFile, haLeaseTtl: `${LEASE_SECONDS}s` }, {});
+    const metrics = new Metrics();
+    const errors = new ErrorLog(logger, metrics);
+    const destination = new Destination();
+    destination.leader = `http://127.0.0.1:${http.port}`;
+    const contender = new Contender({
+      config,
+      clusterId: CLUSTER,
+      instanceId: 'r',
+      client: destination.client,
+      logger,
+      errors,
+      signal: new AbortController().signal,
+      openFollower: async () => {
+        const storage = await openStorage(new DataDir(dataDir), CLUSTER, 2 ** 20, () => undefined);
+        return new PassiveFollower({ config, environment: {}, logger, errors, metrics }, storage);
+      },
+      close: closeStorage,
+      heartbeatIntervalMs: 1_000,
+      probeSource: async () => undefined,
+      finishesPromotion: () => false,
+      isPromoting: () => false,
+    });
+    const leading = contender.run(async ({ data }) => await closeStorage(data));
+    await until(() => contender.isWarm, 'the passive instance to follow the active one');
+    await http.close();
+    const now = performance.now.bind(performance);
+    vi.spyOn(performance, 'now').mockImplementation(() => now() + seconds * 1_000);
+    destination.leader = undefined;
+    await leading;
+    expect(destination.polls === 1).toBe(isFirst);
+    rmSync(dataDir, { recursive: true });
+  },
+);
 
 test('no instance becomes active while the source has diverged, unless it is asked to promote', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-replica-'));
@@ -130,7 +140,10 @@ test('no instance becomes active while the source has diverged, unless it is ask
   });
   const leading = contender.run(async ({ data }) => await closeStorage(data));
   await until(() => contender.status.halted !== undefined, 'the instance to halt');
-  expect(contender.status).toMatchObject({ role: 'candidate', halted: 'entry 5 differs from ours' });
+  expect(contender.status).toMatchObject({
+    role: 'candidate',
+    halted: 'entry 5 differs from ours',
+  });
   expect(errors.recent.map(({ code }) => code)).toEqual(['SOURCE_HISTORY_DIVERGED']);
   isPromoting = true;
   await leading;

@@ -3,8 +3,8 @@ import { CheckpointWatch } from '../../drills/checkpoint-watch.ts';
 import { availableReleases } from '../../kit/binaries.ts';
 import { fill } from '../../kit/bulk.ts';
 import type { EtcdCluster } from '../../kit/cluster.ts';
+import { HaPair, isActive, isWarm } from '../../kit/ha-pair.ts';
 import { Load, PAUSE_MS } from '../../kit/load.ts';
-import { isWarm, isActive, HaPair } from '../../kit/replicas.ts';
 
 const release = (await availableReleases()).at(-1);
 if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');

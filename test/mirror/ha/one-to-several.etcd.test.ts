@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { availableReleases } from '../../kit/binaries.ts';
-import { isWarm, isActive, HaPair } from '../../kit/replicas.ts';
+import { HaPair, isActive, isWarm } from '../../kit/ha-pair.ts';
 
 const release = (await availableReleases()).at(-1);
 if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');

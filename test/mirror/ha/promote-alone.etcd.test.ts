@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { availableReleases } from '../../kit/binaries.ts';
+import { HaPair } from '../../kit/ha-pair.ts';
 import { Program } from '../../kit/program.ts';
 import { reportOf } from '../../kit/promote-pair.ts';
-import { HaPair } from '../../kit/replicas.ts';
 import type { Syncer } from '../../kit/syncer.ts';
 
 const [release] = await availableReleases();

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { availableReleases } from '../../kit/binaries.ts';
-import { promoteLearnerAndKill } from '../../kit/promoted-seat.ts';
-import { isWarm, HaPair } from '../../kit/replicas.ts';
+import { HaPair, isWarm } from '../../kit/ha-pair.ts';
+import { promoteLearnerAndKill } from '../../kit/promoted-learner.ts';
 
 const release = (await availableReleases()).at(-1);
 if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');

@@ -9,10 +9,34 @@ test.each([
   ['the source is lost after two election timeouts of silence', 60_000, 2_000, ELECTION_MS, true],
   ['a longer election timeout allows a longer silence', 60_000, 9_000, 5_000, false],
   ['the source is lost after two of the longer election timeouts', 60_000, 10_000, 5_000, true],
-  ['a newly active instance that has had contact gets a grace period', 9_000, 8_000, ELECTION_MS, false],
-  ['a learner that has not connected yet gets a grace period', 29_000, undefined, ELECTION_MS, false],
-  ['the grace period does not run while a new learner has to wait', -20_000, undefined, ELECTION_MS, false],
-  ['the source is lost if the learner has not connected after 30 s', 30_000, undefined, ELECTION_MS, true],
+  [
+    'a newly active instance that has had contact gets a grace period',
+    9_000,
+    8_000,
+    ELECTION_MS,
+    false,
+  ],
+  [
+    'a learner that has not connected yet gets a grace period',
+    29_000,
+    undefined,
+    ELECTION_MS,
+    false,
+  ],
+  [
+    'the grace period does not run while a new learner has to wait',
+    -20_000,
+    undefined,
+    ELECTION_MS,
+    false,
+  ],
+  [
+    'the source is lost if the learner has not connected after 30 s',
+    30_000,
+    undefined,
+    ELECTION_MS,
+    true,
+  ],
 ])('%s', (_, activeMs, silentMs, electionMs, expected) => {
   expect(hasLostSource({ activeMs, silentMs }, electionMs)).toBe(expected);
 });

@@ -1,9 +1,9 @@
 import { expect } from 'vitest';
 import { FaultRig } from '../../faults/rig.ts';
 import { availableReleases } from '../../kit/binaries.ts';
+import { isActive, isWarm } from '../../kit/ha-pair.ts';
 import { seededRandom } from '../../kit/load.ts';
 import { longTest } from '../../kit/long.ts';
-import { isWarm, isActive } from '../../kit/replicas.ts';
 import { until } from '../../kit/until.ts';
 
 const release = (await availableReleases()).at(-1);

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { availableReleases } from '../../kit/binaries.ts';
 import { fill } from '../../kit/bulk.ts';
+import { HaPair, isActive, isWarm } from '../../kit/ha-pair.ts';
 import { RUNS_ALL_VERSIONS } from '../../kit/releases.ts';
-import { isWarm, isActive, HaPair } from '../../kit/replicas.ts';
 
 const releases = await availableReleases();
 

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { CheckpointWatch } from '../../drills/checkpoint-watch.ts';
-import { isWarm, isActive } from '../../kit/replicas.ts';
+import { isActive, isWarm } from '../../kit/ha-pair.ts';
 import { Syncer } from '../../kit/syncer.ts';
 import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../../sources/zookeeper/kit/jars.ts';
 import { Churn } from '../../sources/zookeeper/kit/java-client.ts';

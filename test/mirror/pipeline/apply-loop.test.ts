@@ -11,14 +11,14 @@ import type { Entry } from '../../../src/etcd/wire/types.ts';
 import { ApplyLoop, type ApplyLoopOptions } from '../../../src/mirror/pipeline/apply-loop.ts';
 import type { Checkpoint, EntryEffects } from '../../../src/mirror/writer/types.ts';
 import { fullComparisonMark } from '../../../src/mirror/writer/validate-checkpoint.ts';
+import { AmbiguityResolver } from '../../../src/sources/raft/entries/ambiguity-resolver.ts';
 import {
   RaftEntries,
   type RaftEntriesOptions,
 } from '../../../src/sources/raft/entries/raft-entries.ts';
 import { ReferenceMember } from '../../../src/sources/raft/entries/reference-member.ts';
-import { AmbiguityResolver } from '../../../src/sources/raft/entries/settler.ts';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
-import { SettledReadings } from '../../../src/storage/data-dir/resolved-entries.ts';
+import { SettledReadings } from '../../../src/storage/data-dir/settled-readings.ts';
 import type { SegmentedLog } from '../../../src/storage/log/segmented-log.ts';
 import { State } from '../../../src/storage/state/state.ts';
 import { ambiguousPut } from '../../kit/ambiguous.ts';
@@ -413,40 +413,37 @@ test('keeps leases alive before it waits for a snapshot, which may outlast them'
 test.each<[string, Partial<Checkpoint>]>([
   ['ID', { known: { index: 2, id: 77n } }],
   ['term', { term: 9 }],
-])(
-  "stops if an entry in the log differs from the destination's by its %s",
-  async (_, other) => {
-    const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
-    dirs.push(dir);
-    const state = await State.open(dir, CLUSTER);
-    // InternalRaftRequest with its ID (1) and put (4).
-    const entries = [1, 2, 3, 4].map(index => ({
-      type: 0,
-      term: 1,
-      index,
-      data: Buffer.from([0x08, 10 + index, 0x22, 3, 0x0a, 1, 0x60 + index]),
-    }));
-    const sent: number[] = [];
-    const writer: Partial<ApplyLoopOptions['writer']> = {
-      revokeOrphaned: async () => undefined,
-      reconcileLeases: async () => undefined,
-      waitForRoom: async () => undefined,
-      submit: ({ position }) => {
-        sent.push(position.index);
-        if (position.index === 4) same.stop();
-      },
-    };
-    const checkpoint = { ...CHECKPOINT, index: 3, known: { index: 2, id: 12n } };
-    const refused = loop(state, writer, entries).run({ ...checkpoint, ...other });
-    await expect(refused).rejects.toMatchObject({ code: 'SOURCE_HISTORY_DIVERGED' });
-    expect(sent).toEqual([]);
-    await state.close();
-    const freshDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
-    dirs.push(freshDir);
-    const empty = await State.open(freshDir, CLUSTER);
-    const same = loop(empty, writer, entries);
-    await same.run(checkpoint);
-    expect(sent).toEqual([4]);
-    await empty.close();
-  },
-);
+])("stops if an entry in the log differs from the destination's by its %s", async (_, other) => {
+  const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
+  dirs.push(dir);
+  const state = await State.open(dir, CLUSTER);
+  // InternalRaftRequest with its ID (1) and put (4).
+  const entries = [1, 2, 3, 4].map(index => ({
+    type: 0,
+    term: 1,
+    index,
+    data: Buffer.from([0x08, 10 + index, 0x22, 3, 0x0a, 1, 0x60 + index]),
+  }));
+  const sent: number[] = [];
+  const writer: Partial<ApplyLoopOptions['writer']> = {
+    revokeOrphaned: async () => undefined,
+    reconcileLeases: async () => undefined,
+    waitForRoom: async () => undefined,
+    submit: ({ position }) => {
+      sent.push(position.index);
+      if (position.index === 4) same.stop();
+    },
+  };
+  const checkpoint = { ...CHECKPOINT, index: 3, known: { index: 2, id: 12n } };
+  const refused = loop(state, writer, entries).run({ ...checkpoint, ...other });
+  await expect(refused).rejects.toMatchObject({ code: 'SOURCE_HISTORY_DIVERGED' });
+  expect(sent).toEqual([]);
+  await state.close();
+  const freshDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
+  dirs.push(freshDir);
+  const empty = await State.open(freshDir, CLUSTER);
+  const same = loop(empty, writer, entries);
+  await same.run(checkpoint);
+  expect(sent).toEqual([4]);
+  await empty.close();
+});

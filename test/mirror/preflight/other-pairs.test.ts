@@ -48,14 +48,24 @@ test.each([
     { code: 'DEST_SHARED', state: 'warning', text: expect.stringContaining('cluster c') },
   ],
   ['one that was promoted', [], [checkpointOf(0xcn, { promoted })], { state: 'ok' }],
-  ['the reverse direction', [checkpointOf(DESTINATION)], [], { code: 'PAIR_REVERSED', state: 'error' }],
+  [
+    'the reverse direction',
+    [checkpointOf(DESTINATION)],
+    [],
+    { code: 'PAIR_REVERSED', state: 'error' },
+  ],
   [
     'the reverse direction after a promotion',
     [checkpointOf(DESTINATION)],
     [checkpointOf(SOURCE, { promoted })],
     { state: 'ok' },
   ],
-  ['a reverse direction that was promoted', [checkpointOf(DESTINATION, { promoted })], [], { state: 'ok' }],
+  [
+    'a reverse direction that was promoted',
+    [checkpointOf(DESTINATION, { promoted })],
+    [],
+    { state: 'ok' },
+  ],
   [
     'a loop through a third cluster',
     [checkpointOf(0xcn, { upstream: [0xdn, DESTINATION] })],

@@ -117,7 +117,11 @@ test('warns that pruning after a merge deletes foreign keys', async () => {
   destination.version = 1;
   destination.checkpoint = encodeCheckpoint({ ...merged, keepsForeign: true });
   const checkWith = (onNonempty: string): Promise<Finding> =>
-    checkDestinationContents(loadConfig({ onNonempty }, {}), destination as unknown as EtcdClient, 1n);
+    checkDestinationContents(
+      loadConfig({ onNonempty }, {}),
+      destination as unknown as EtcdClient,
+      1n,
+    );
   expect(await checkWith('prune')).toMatchObject({ state: 'warning', code: 'DEST_NOT_EMPTY' });
   for (const mode of ['refuse', 'merge']) expect((await checkWith(mode)).state).toBe('ok');
 });

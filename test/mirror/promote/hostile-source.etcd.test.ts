@@ -3,8 +3,8 @@ import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
 import { binariesFor } from '../../kit/binaries.ts';
 import { PromotePair } from '../../kit/promote-pair.ts';
 import { until } from '../../kit/until.ts';
-import { BUMP, backUp, restoredWith } from '../../replication/accidents.ts';
-import { waitForKey, keysOf, putAll } from '../../sources/watch/servers.ts';
+import { BUMP, backUp, restoredWith } from '../../replication/recoveries.ts';
+import { keysOf, putAll, waitForKey } from '../../sources/watch/servers.ts';
 
 const release = await binariesFor('3.5');
 const LOGIN = ['--source-user=root:secret', '--auth=skip'];

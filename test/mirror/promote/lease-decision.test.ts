@@ -42,7 +42,11 @@ describe('a lease whose source TTL has elapsed', () => {
         (sourceTtl, age, took, at) => {
           const askedMs = OPEN_MS + sourceTtl * 1_000;
           const refreshedMs = OPEN_MS - QUIET_MS - age;
-          const found = classifyLease(timeToLive(refreshedMs, askedMs, took, at), sourceTtl, OPEN_MS);
+          const found = classifyLease(
+            timeToLive(refreshedMs, askedMs, took, at),
+            sourceTtl,
+            OPEN_MS,
+          );
           expect(found).not.toBe('alive');
           if (took < 1_000) expect(found).not.toBe('unsure');
         },
@@ -55,6 +59,8 @@ describe('a lease whose source TTL has elapsed', () => {
     ['it is about to be revoked', { remaining: 0, granted: GRANTED }],
     ['a client granted it again with its own TTL', { remaining: 5, granted: 10 }],
   ])('is left alone if %s', (_, lease) => {
-    expect(classifyLease({ atMs: OPEN_MS + 11_000, tookMs: 1, ...lease }, 10, OPEN_MS)).toBe('gone');
+    expect(classifyLease({ atMs: OPEN_MS + 11_000, tookMs: 1, ...lease }, 10, OPEN_MS)).toBe(
+      'gone',
+    );
   });
 });

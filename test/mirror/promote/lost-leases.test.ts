@@ -39,7 +39,8 @@ test('restores expired leases with their keys, but keeps newer keys at the desti
         const { compare, success } = pb.TxnRequest.decode(Buffer.from(request));
         const [guard, written] = [compare?.[0], success?.[0]?.request_put];
         const succeeded = !atDestination.has(String(guard?.key));
-        if (succeeded) atDestination.set(String(written?.key), `${written?.value} ${written?.lease}`);
+        if (succeeded)
+          atDestination.set(String(written?.key), `${written?.value} ${written?.lease}`);
         return new pb.TxnResponse({ succeeded });
       },
     },

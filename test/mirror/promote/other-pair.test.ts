@@ -6,7 +6,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { promoteCommand } from '../../../src/cli/promote.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
-import { buildStatus } from '../../../src/server/status/status-of.ts';
+import { buildStatus } from '../../../src/server/status/build-status.ts';
 import { DEAD, fakeMember } from '../check/fake-member.ts';
 
 /**

@@ -9,8 +9,8 @@ import { keyFilterOf } from '../../../src/config/key-filter.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
 import { MirrorPromotion } from '../../../src/mirror/promote/promotion.ts';
 import type { PromotionPipeline } from '../../../src/mirror/promote/promotion-pipeline.ts';
+import { AuthRecheck, type AuthRecheckOptions } from '../../../src/mirror/writer/auth-recheck.ts';
 import { encodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
-import { AuthRecheck, type AuthRecheckOptions } from '../../../src/mirror/writer/late-auth.ts';
 import type { DestinationParts } from '../../../src/mirror/writer/parts.ts';
 import type { Checkpoint } from '../../../src/mirror/writer/types.ts';
 import type { PromotionRequest } from '../../../src/server/promotion/types.ts';
@@ -78,7 +78,11 @@ test('only warns about a low revision if --bump-revision is given after clients 
   };
   const found = { clusterId: 1n, index: 5, term: 1, revision: 100, writer: '', partsDone: 0 };
   const { signal } = new AbortController();
-  await promotion.resume(replication as unknown as PromotionPipeline, { ...found, promoted }, signal);
+  await promotion.resume(
+    replication as unknown as PromotionPipeline,
+    { ...found, promoted },
+    signal,
+  );
   const warningText = promotion.status.warnings.map(({ text }) => text).join();
   expect(warningText).toContain("the destination's revision, 70, is not above the source's, 100");
   expect(warningText).not.toContain('--bump-revision');
@@ -418,7 +422,9 @@ test('warns about leases that expire within --lease-grace, whatever the current 
     [3n, { ttl: 3_600 }],
   ]);
   Object.assign(replication.storage.state.confirmedReader, { leases: () => leases });
-  Object.assign(replication.destination, { leases: { ttlOf: (id: bigint) => atDestination.get(id) } });
+  Object.assign(replication.destination, {
+    leases: { ttlOf: (id: bigint) => atDestination.get(id) },
+  });
   const warningsOf = async (leaseLimit: number): Promise<string> => {
     const request = { dryRun: true, leaseGrace: 30, leaseLimit };
     const promotion = promotionOf(request, { leaseTtlFloor: '10m' });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { statusToReport, promotionText } from '../../../src/cli/promote-report.ts';
+import { promotionText, statusToReport } from '../../../src/cli/promote-report.ts';
 import type { PromotionStatus } from '../../../src/server/promotion/types.ts';
 
 const DONE: PromotionStatus = {
@@ -55,7 +55,9 @@ test('after a refusal, says that replication continues only if a running instanc
   const viaInstance = promotionText(refused, 'http://c:9380');
   expect(viaInstance).toContain('Not promoted; replication goes on.');
   // The report identifies the pair, so that it is not mistaken for another's.
-  expect(viaInstance).toMatch(/asked +http:\/\/c:9380\n +source +cluster a, .*\n +destination +b:2379\n/);
+  expect(viaInstance).toMatch(
+    /asked +http:\/\/c:9380\n +source +cluster a, .*\n +destination +b:2379\n/,
+  );
   const standalone = promotionText(refused);
   expect(standalone).toContain('Nothing replicates now');
   expect(standalone).not.toContain('goes on');

@@ -12,7 +12,10 @@ test('does not mistake a leader change at the destination for a refreshed lease'
     return { header, ID: toLong(7n), TTL: ttl, grantedTTL: ttl, keys: [] };
   };
   const counts = await settleLeases({
-    client: { leaseTimeToLive, leaseRevoke: () => Promise.reject(new Error('revoked a lease that may be alive')) },
+    client: {
+      leaseTimeToLive,
+      leaseRevoke: () => Promise.reject(new Error('revoked a lease that may be alive')),
+    },
     leases: [[7n, { ttl: 1 }]],
     restored: new Map(),
     floorSeconds: 600,

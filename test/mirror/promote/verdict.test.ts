@@ -7,9 +7,9 @@ import {
 } from '../../../src/mirror/promote/revisions.ts';
 import { evaluatePromotion } from '../../../src/mirror/promote/verdict.ts';
 import type {
+  PromotionFacts,
   PromotionRequest,
   RevisionWork,
-  PromotionFacts,
 } from '../../../src/server/promotion/types.ts';
 
 const request: PromotionRequest = {
@@ -54,12 +54,18 @@ function work(revisionSeconds: number, keySeconds: number): RevisionWork {
 }
 
 function codes(facts: Partial<PromotionFacts>, overrides: Partial<PromotionRequest> = {}) {
-  const { ready, hindrances } = evaluatePromotion({ ...HEALTHY, ...facts }, { ...request, ...overrides });
+  const { ready, hindrances } = evaluatePromotion(
+    { ...HEALTHY, ...facts },
+    { ...request, ...overrides },
+  );
   expect(ready).toBe(hindrances.length === 0);
   return hindrances.map(({ code }) => code);
 }
 
-function warningsOf(facts: Partial<PromotionFacts>, overrides: Partial<PromotionRequest> = {}): string {
+function warningsOf(
+  facts: Partial<PromotionFacts>,
+  overrides: Partial<PromotionRequest> = {},
+): string {
   const { warnings } = evaluatePromotion({ ...HEALTHY, ...facts }, { ...request, ...overrides });
   return warnings.map(({ code = '', text }) => `${code} ${text}`).join('\n');
 }
@@ -68,9 +74,19 @@ describe('the verdict', () => {
   test.each<[string, Partial<PromotionFacts>, Partial<PromotionRequest>, string[]]>([
     ['is ready when everything is in order', {}, {}, []],
     ['blocks on a dead source', { isSourceAnswering: false }, {}, ['PROMOTE_SOURCE_SILENT']],
-    ['allows a dead source with --accept-loss', { isSourceAnswering: false }, { acceptLoss: true }, []],
+    [
+      'allows a dead source with --accept-loss',
+      { isSourceAnswering: false },
+      { acceptLoss: true },
+      [],
+    ],
     ['blocks on missing entries', { sourceCommitted: 101 }, {}, ['PROMOTE_BEHIND']],
-    ['allows missing entries with --accept-loss', { sourceCommitted: 101 }, { acceptLoss: true }, []],
+    [
+      'allows missing entries with --accept-loss',
+      { sourceCommitted: 101 },
+      { acceptLoss: true },
+      [],
+    ],
     [
       'counts entries that another instance replicated',
       { sourceCommitted: 101, committed: 90, confirmed: 101 },
@@ -84,7 +100,12 @@ describe('the verdict', () => {
       { bumpMargin: 0 },
       ['DEST_PERMISSION'],
     ],
-    ['blocks on a source that still receives writes', { lateWrites: 1 }, {}, ['PROMOTE_SOURCE_WRITTEN']],
+    [
+      'blocks on a source that still receives writes',
+      { lateWrites: 1 },
+      {},
+      ['PROMOTE_SOURCE_WRITTEN'],
+    ],
     ['allows writes to the source with --accept-loss', { lateWrites: 1 }, { acceptLoss: true }, []],
     [
       'blocks on a partly loaded snapshot even with --accept-loss',
@@ -95,7 +116,12 @@ describe('the verdict', () => {
     ['differences', { differences: 2 }, { acceptLoss: true }, ['PROMOTE_DIFFERENT']],
     ['none', { differences: 0 }, {}, []],
     ['allows a bump within the limit', { work: work(60, 9) }, { bumpMargin: 0 }, []],
-    ['blocks on a bump beyond the limit', { work: work(60.1, 0) }, { bumpMargin: 0 }, ['PROMOTE_BUMP_TOO_FAR']],
+    [
+      'blocks on a bump beyond the limit',
+      { work: work(60.1, 0) },
+      { bumpMargin: 0 },
+      ['PROMOTE_BUMP_TOO_FAR'],
+    ],
     ['ignores the limit if no bump was requested', { work: work(3_600, 0) }, {}, []],
     [
       'lists all blockers together',
@@ -111,13 +137,16 @@ describe('the verdict', () => {
     [1, ['a'], '(1 write, to "a")'],
     [4_000, ['a\n', 'b'.repeat(300)], `(4,000 writes, the last to "a\\x0a", "${'b'.repeat(80)}")`],
     [2, [], '(2 writes)'],
-  ])('reports %i late writes and names the keys %j, to help find the client', (lateWrites, lateKeys, words) => {
-    const [found] = evaluatePromotion(
-      { ...HEALTHY, lateWrites, lateKeys: lateKeys.map(utf8ToByteString) },
-      request,
-    ).hindrances;
-    expect(found?.text).toContain(words);
-  });
+  ])(
+    'reports %i late writes and names the keys %j, to help find the client',
+    (lateWrites, lateKeys, words) => {
+      const [found] = evaluatePromotion(
+        { ...HEALTHY, lateWrites, lateKeys: lateKeys.map(utf8ToByteString) },
+        request,
+      ).hindrances;
+      expect(found?.text).toContain(words);
+    },
+  );
 
   test('assumes one revision for each committed entry that never arrived', () => {
     const dead = { ...HEALTHY, isSourceAnswering: false, received: 107, sourceCommitted: 500_100 };
@@ -161,7 +190,9 @@ describe('the verdict', () => {
       / 30,000 revisions .* 1,000 keys once more, in some 4 s/,
     );
     const overLimit = warningsOf(low, { bumpLimit: 3 });
-    expect(overLimit).toMatch(/^DEST_REVISION_LOW .* 50, is not above the source's, 50: .*Kubernetes/);
+    expect(overLimit).toMatch(
+      /^DEST_REVISION_LOW .* 50, is not above the source's, 50: .*Kubernetes/,
+    );
     expect(overLimit).toContain('--bump-limit=8');
     expect(overLimit).toContain('restart all clients that keep revisions');
     // So little work is always done, whatever rates were measured.
@@ -186,7 +217,9 @@ describe('the verdict', () => {
     expect(warningsOf(raised)).toMatch(/30,000 leases .* as many as can be done in 30 s/);
     const rates = { revisions: 9_000, keys: 90_000 };
     expect(warningsOf({ ...raised, rates })).toMatch(/come, in some 10 s$/);
-    expect(warningsOf({ ...raised, rates }, { leaseLimit: 5 })).toMatch(/some 15,000 of them within/);
+    expect(warningsOf({ ...raised, rates }, { leaseLimit: 5 })).toMatch(
+      /some 15,000 of them within/,
+    );
   });
 
   test('without permission to compact, still makes a small bump and says what root must do', () => {
@@ -211,9 +244,9 @@ describe('the verdict', () => {
     expect(revisionTarget(long, request)).toBe(20_050);
     const raised = { ...long, endedAt: 100, isRaised: true, destinationRevision: 20_060 };
     expect(warningsOf(raised, { acceptLoss: true })).toContain('revisions up to some 721,050');
-    expect(warningsOf({ ...raised, destinationRevision: 1e12 }, { acceptLoss: true })).not.toContain(
-      '721',
-    );
+    expect(
+      warningsOf({ ...raised, destinationRevision: 1e12 }, { acceptLoss: true }),
+    ).not.toContain('721');
     expect(revisionTarget(dead, { ...request, bumpMargin: 1_000_000 })).toBe(1_000_050);
   });
 

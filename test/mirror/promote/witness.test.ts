@@ -13,7 +13,10 @@ function witnessAt(nowMs: number, ttl: number) {
     const remaining = toLong(BigInt(Math.max(-1, Math.floor(ttl - atMs / 1_000))));
     return { TTL: remaining, grantedTTL: toLong(BigInt(ttl)), keys: [] } as never;
   };
-  const client = { leaseTimeToLive, leaseGrant: () => Promise.reject(new Error('unexpected lease grant')) };
+  const client = {
+    leaseTimeToLive,
+    leaseGrant: () => Promise.reject(new Error('unexpected lease grant')),
+  };
   return witnessGrantedAtMs(client, 7n, () => atMs, new AbortController().signal);
 }
 

@@ -100,9 +100,7 @@ class Fixture implements AsyncDisposable {
 }
 
 for (const [kind, [open, missing]] of Object.entries(KINDS)) {
-  describe.skipIf(missing !== undefined)(`a ${kind} source`, () =>
-    contract(open, kind),
-  );
+  describe.skipIf(missing !== undefined)(`a ${kind} source`, () => contract(open, kind));
 }
 
 // These tests mostly wait, so they run concurrently.

@@ -1,7 +1,10 @@
 import { expect, test } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import { loadConfig } from '../../../src/config/load.ts';
-import { DatabaseSizes, databaseSizeFromMetrics } from '../../../src/mirror/source/database-sizes.ts';
+import {
+  DatabaseSizes,
+  databaseSizeFromMetrics,
+} from '../../../src/mirror/source/database-sizes.ts';
 import { MemberMetrics } from '../../../src/mirror/source/member-metrics.ts';
 import { availableReleases } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
@@ -48,7 +51,9 @@ test.each(releases)(
 
 test('finds no size in a response without etcd size metrics', () => {
   expect(databaseSizeFromMetrics(new MemberMetrics('<html>'))).toBeUndefined();
-  expect(databaseSizeFromMetrics(new MemberMetrics('etcd_server_id{server_id="a"} 1\n'))).toBeUndefined();
+  expect(
+    databaseSizeFromMetrics(new MemberMetrics('etcd_server_id{server_id="a"} 1\n')),
+  ).toBeUndefined();
 });
 
 test('omits members that do not respond and skips URLs that are not HTTP', async () => {

@@ -5,11 +5,11 @@ import type { Position, SourceEntry } from '../../../src/base/model/position.ts'
 import { WriteTxn } from '../../../src/base/model/write-txn.ts';
 import type {
   SourceConsumer,
+  SourceEntries,
   SourceStats,
   SourceStream,
-  SourceEntries,
 } from '../../../src/mirror/source/stream.ts';
-import { EMPTY_STATUS } from '../../../src/server/status/status-of.ts';
+import { EMPTY_STATUS } from '../../../src/server/status/build-status.ts';
 
 export const NOOP_CLUSTER = 0x900bn;
 

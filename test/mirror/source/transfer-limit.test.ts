@@ -2,9 +2,9 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   BYTES_PER_WRITE,
-  transferAbortReason,
-  type TransferSample,
   estimatedSample,
+  type TransferSample,
+  transferAbortReason,
 } from '../../../src/mirror/source/transfer-limit.ts';
 
 const MB = 1_000_000;
@@ -66,7 +66,9 @@ test('uses the file size if the file grows despite free pages', () => {
   const size = (bytes: number) => ({ usedBytes: bytes / 2, bytes, quotaBytes: 200 * MB });
   const sample = (atMs: number, bytes: number) => ({ atMs, receivedBytes: 1, size: size(bytes) });
   expect(transferAbortReason([sample(0, 180 * MB), sample(1_000, 186 * MB)], 1_000)).toBeDefined();
-  expect(transferAbortReason([sample(0, 180 * MB), sample(1_000, 180 * MB)], 1_000)).toBeUndefined();
+  expect(
+    transferAbortReason([sample(0, 180 * MB), sample(1_000, 180 * MB)], 1_000),
+  ).toBeUndefined();
 });
 
 test("assumes etcd's default quota if none is known, or more if the database exceeds it", () => {

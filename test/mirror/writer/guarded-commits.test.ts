@@ -176,7 +176,9 @@ describe('guarded commits', () => {
     const first = commitsOf(destination, 'first');
     await first.claim(LOCAL, async () => ({}));
     destination.fates = ['held', 'held', 'held'];
-    const sent = [1, 2, 3].map(index => first.commitPipelined(at(index, 'first'), put(String(index))));
+    const sent = [1, 2, 3].map(index =>
+      first.commitPipelined(at(index, 'first'), put(String(index))),
+    );
     const ended = Promise.allSettled(sent);
     const second = commitsOf(destination, 'second');
     await second.claim(LOCAL, async () => ({}));
@@ -215,16 +217,19 @@ describe('guarded commits', () => {
     ['it does not list the learner, so it is a clone', { seat: 8n }, true],
     ['it is a proxy that lists itself without an ID', { seat: 8n, members: [0n] }, false],
     ['the source is gone', { isGone: true }, true],
-  ])("decide before the first write whether a destination with the source's cluster ID is usable: %s", async (_, given, isAccepted) => {
-    const { members = [6n, 7n], ...known } = given as { members?: readonly bigint[] };
-    const destination = new FakeDestination();
-    destination.clusterId = LOCAL.clusterId;
-    destination.members = members;
-    const claimed = commitsOf(destination, 'w').claim({ ...LOCAL, ...known }, async () => ({}));
-    if (isAccepted) await claimed;
-    else await expect(claimed).rejects.toMatchObject({ code: 'SAME_CLUSTER' });
-    expect(destination.version).toBe(isAccepted ? 1 : 0);
-  });
+  ])(
+    "decide before the first write whether a destination with the source's cluster ID is usable: %s",
+    async (_, given, isAccepted) => {
+      const { members = [6n, 7n], ...known } = given as { members?: readonly bigint[] };
+      const destination = new FakeDestination();
+      destination.clusterId = LOCAL.clusterId;
+      destination.members = members;
+      const claimed = commitsOf(destination, 'w').claim({ ...LOCAL, ...known }, async () => ({}));
+      if (isAccepted) await claimed;
+      else await expect(claimed).rejects.toMatchObject({ code: 'SAME_CLUSTER' });
+      expect(destination.version).toBe(isAccepted ? 1 : 0);
+    },
+  );
 
   test.each([
     ['earlier', 1, 0],
@@ -241,7 +246,8 @@ describe('guarded commits', () => {
       };
       const claim = (): Promise<unknown> =>
         commitsOf(destination, 'w').claim({ ...LOCAL, refuseReversed }, async () => ({}));
-      if (expectedVersion === 0) await expect(claim()).rejects.toMatchObject({ code: 'PAIR_REVERSED' });
+      if (expectedVersion === 0)
+        await expect(claim()).rejects.toMatchObject({ code: 'PAIR_REVERSED' });
       else await claim();
       expect(destination.version).toBe(expectedVersion);
     },

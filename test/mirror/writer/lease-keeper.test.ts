@@ -74,7 +74,9 @@ test('limits the keepalives in flight and still renews every lease', async () =>
     for (const stream of streams) stream.answer(20);
     await sleep(5);
   }
-  expect(streams.map(({ maxInFlight }) => maxInFlight)).toEqual(Array(STREAMS).fill(MAX_IN_FLIGHT / STREAMS));
+  expect(streams.map(({ maxInFlight }) => maxInFlight)).toEqual(
+    Array(STREAMS).fill(MAX_IN_FLIGHT / STREAMS),
+  );
   for (const stream of streams) stream.answer(LEASES);
   expect(lost).toEqual([]);
 });

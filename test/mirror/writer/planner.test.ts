@@ -118,7 +118,8 @@ describe('batches', () => {
         expect(seen.has(name)).toBe(false);
         seen.add(name);
         if (name === 'cp') continue;
-        if (op.put) actual.set(name, `${Buffer.from(op.put.value).toString('hex')}/${op.put.lease}`);
+        if (op.put)
+          actual.set(name, `${Buffer.from(op.put.value).toString('hex')}/${op.put.lease}`);
         else actual.delete(name);
       }
     };
@@ -237,7 +238,9 @@ describe('checkpoint', () => {
     expect(() => validateCheckpoint({ ...found, history: 1_000 }, resynced)).not.toThrow();
     // The destination was restored to a point before the resync.
     const older = expect.objectContaining({ code: 'DEST_CHECKPOINT_OLDER' });
-    expect(() => validateCheckpoint({ ...found, history: 999, index: 90 }, resynced)).toThrow(older);
+    expect(() => validateCheckpoint({ ...found, history: 999, index: 90 }, resynced)).toThrow(
+      older,
+    );
     expect(() => validateCheckpoint({ ...found, index: 90 }, resynced)).toThrow(older);
   });
 

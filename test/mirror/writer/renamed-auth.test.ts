@@ -37,7 +37,12 @@ const START: AuthState = {
   ]),
 };
 
-function isAllowed(auth: AuthState, key: string, rangeEnd: string, access: 'read' | 'write'): boolean {
+function isAllowed(
+  auth: AuthState,
+  key: string,
+  rangeEnd: string,
+  access: 'read' | 'write',
+): boolean {
   const caller = { username: USER, authRevision: auth.revision };
   try {
     checkAccess(auth, caller, name(key), name(rangeEnd), access, semantics);
@@ -102,7 +107,8 @@ describe('permissions when keys are renamed', () => {
             if (mutation?.kind === 'role-grant-permission') {
               destination = applied(destination, mutation)?.auth ?? destination;
             } else if (mutation?.kind === 'role-revoke-permission') {
-              destination = applied(destination, { ...mutation, role: mutation.name })?.auth ?? destination;
+              destination =
+                applied(destination, { ...mutation, role: mutation.name })?.auth ?? destination;
             }
             if (mutation !== undefined) destination = arranged(destination, after);
           }
@@ -110,7 +116,9 @@ describe('permissions when keys are renamed', () => {
             for (const key of ['p/a', 'p/b', 'p/m', 'p/n', 'p/z', 'p/zz']) {
               for (const access of ['read', 'write'] as const) {
                 const renamed = destPrefix + key.slice(2);
-                expect(isAllowed(wanted, renamed, '', access)).toBe(isAllowed(source, key, '', access));
+                expect(isAllowed(wanted, renamed, '', access)).toBe(
+                  isAllowed(source, key, '', access),
+                );
               }
             }
             // No access outside the replicated keys.
@@ -126,7 +134,9 @@ describe('permissions when keys are renamed', () => {
    * Does what RolePermissions does after a change to a role with several permissions on one key.
    */
   function arranged(destination: AuthState, after: AuthState): AuthState {
-    const [found, wanted] = [destination, after].map(auth => auth.roles.get(ROLE)?.permissions ?? []);
+    const [found, wanted] = [destination, after].map(
+      auth => auth.roles.get(ROLE)?.permissions ?? [],
+    );
     if (found === undefined || wanted === undefined || !hasRepeatedKeys(wanted)) return destination;
     const { revokes, grants } = permissionChanges(found, wanted);
     let auth = destination;

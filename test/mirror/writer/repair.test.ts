@@ -71,8 +71,18 @@ async function repairAlice(version: string, password: User['password']): Promise
 }
 
 test.each([
-  ['set again if the hash is known and the destination accepts hashes', '3.5.30', Buffer.from('hash'), true],
-  ['kept if the destination drops hashes, since it may have been set manually', '3.4.23', Buffer.from('hash'), false],
+  [
+    'set again if the hash is known and the destination accepts hashes',
+    '3.5.30',
+    Buffer.from('hash'),
+    true,
+  ],
+  [
+    'kept if the destination drops hashes, since it may have been set manually',
+    '3.4.23',
+    Buffer.from('hash'),
+    false,
+  ],
   ['kept if the hash is unknown', '3.5.30', 'unknown' as const, false],
 ])("a user's password is %s", async (_, version, password, isSet) => {
   const passwords = isSet ? ['UserChangePassword'] : [];

@@ -35,14 +35,21 @@ test.each([
   });
 });
 
-test.each(['state', 'destination'] as const)('resumes a seeding that compared with the %s', base => {
-  const begun: SeedingMark = { ...POSITION, reached: REACHED, base };
-  const before = base === 'state' ? known : undefined;
-  const authBefore = before?.auth;
-  // Leases of the state at the checkpoint may be gone by now. Only the snapshot's leases matter.
-  const existingLeases = new Set([2n]);
-  expect(chooseBase(begun, target, known, existingLeases)).toEqual({ mark: begun, before, authBefore });
-});
+test.each(['state', 'destination'] as const)(
+  'resumes a seeding that compared with the %s',
+  base => {
+    const begun: SeedingMark = { ...POSITION, reached: REACHED, base };
+    const before = base === 'state' ? known : undefined;
+    const authBefore = before?.auth;
+    // Leases of the state at the checkpoint may be gone by now. Only the snapshot's leases matter.
+    const existingLeases = new Set([2n]);
+    expect(chooseBase(begun, target, known, existingLeases)).toEqual({
+      mark: begun,
+      before,
+      authBefore,
+    });
+  },
+);
 
 test.each([
   ['a lease of the snapshot was lost', POSITION, new Set([1n]), known.auth],

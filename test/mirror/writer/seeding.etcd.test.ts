@@ -349,7 +349,10 @@ test('treats everything at the destination as foreign before the first checkpoin
 });
 
 test('keeps foreign keys across restarts after a merge, until a start with prune', async () => {
-  const foreignValueAfter = async (writerName: string, options: Partial<RigOptions>): Promise<string> => {
+  const foreignValueAfter = async (
+    writerName: string,
+    options: Partial<RigOptions>,
+  ): Promise<string> => {
     await using rig = await openRig(writerName, options);
     rig.preload([rig.put('k', 'v')]);
     await rig.seed();

@@ -5,7 +5,7 @@ import { KeyFilter } from '../../../src/base/model/key-filter.ts';
 import { txnLimits } from '../../../src/config/txn-limits.ts';
 import { planBatch } from '../../../src/mirror/writer/planner/batch.ts';
 import { encodeTxn } from '../../../src/mirror/writer/planner/encode.ts';
-import { type KeyOp, ownedLeases, opBytes } from '../../../src/mirror/writer/planner/key-op.ts';
+import { type KeyOp, opBytes, ownedLeases } from '../../../src/mirror/writer/planner/key-op.ts';
 import type { Effect } from '../../../src/mirror/writer/types.ts';
 
 const EMPTY = '' as ByteString;
@@ -20,7 +20,11 @@ test('opBytes matches the encoded size of an operation, including its ownership 
       lease,
       expectedLease: lease,
     }),
-    fc.record({ kind: fc.constant('delete' as const), rangeEnd: fc.constant(EMPTY), expectedLease: lease }),
+    fc.record({
+      kind: fc.constant('delete' as const),
+      rangeEnd: fc.constant(EMPTY),
+      expectedLease: lease,
+    }),
   );
   const request = (ops: ReadonlyMap<ByteString, KeyOp>): number =>
     encodeTxn(

@@ -43,7 +43,11 @@ test('exports the expiry of the certificates in use, and logs those that expire 
   const metrics = new Metrics();
   onTestFinished(() => metrics.close());
   let members = [url];
-  const flags = { peerCertFile: localCert.cert, peerKeyFile: localCert.key, destEndpoints: 'http://plain:1' };
+  const flags = {
+    peerCertFile: localCert.cert,
+    peerKeyFile: localCert.key,
+    destEndpoints: 'http://plain:1',
+  };
   const watch = new CertificateWatch({
     config: loadConfig(flags, {}),
     members: () => members,

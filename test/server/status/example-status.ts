@@ -1,5 +1,5 @@
+import { buildStatus } from '../../../src/server/status/build-status.ts';
 import type { Status } from '../../../src/server/status/status.ts';
-import { buildStatus } from '../../../src/server/status/status-of.ts';
 
 const EMPTY = buildStatus('replicating', 1, [], undefined);
 

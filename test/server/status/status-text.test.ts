@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { formatBytes, formatCount } from '../../../src/base/util/units.ts';
+import { buildStatus } from '../../../src/server/status/build-status.ts';
 import { singlePeer } from '../../../src/server/status/source-status.ts';
 import type { Status } from '../../../src/server/status/status.ts';
-import { buildStatus } from '../../../src/server/status/status-of.ts';
 import { formatStatus, formatStatusLine } from '../../../src/server/status/status-text.ts';
 import { FOLLOWING } from './example-status.ts';
 

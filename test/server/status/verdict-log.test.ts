@@ -25,7 +25,9 @@ const lasting = (status: Status, seconds: number): Status[] =>
   Array.from({ length: seconds }, () => status);
 
 test('logs one line when a problem begins and one when it ends', () => {
-  expect(linesOf([...lasting(healthy, 10), ...lasting(blocked, 600), ...lasting(healthy, 10)])).toEqual([
+  expect(
+    linesOf([...lasting(healthy, 10), ...lasting(blocked, 600), ...lasting(healthy, 10)]),
+  ).toEqual([
     'The destination takes no writes',
     'all is well again, after 10.0 min: The destination follows the source',
   ]);

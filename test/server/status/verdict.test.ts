@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import { ERROR_CODES } from '../../../src/base/errors/error-codes.ts';
 import type { PromotionStatus } from '../../../src/server/promotion/types.ts';
+import { buildStatus } from '../../../src/server/status/build-status.ts';
 import { PHASES } from '../../../src/server/status/phase.ts';
 import type { Status } from '../../../src/server/status/status.ts';
-import { buildStatus } from '../../../src/server/status/status-of.ts';
 import { VerdictTracker } from '../../../src/server/status/verdict.ts';
 import { FOLLOWING } from './example-status.ts';
 
@@ -28,8 +28,10 @@ describe('the verdict', () => {
 
   test('allows two heartbeat intervals of silence when the source has a long interval', () => {
     const stateAt = (silent_seconds: number): string =>
-      verdictOf({ ...healthy, source: { ...healthy.source, silent_seconds, heartbeat_seconds: 15 } })
-        .state;
+      verdictOf({
+        ...healthy,
+        source: { ...healthy.source, silent_seconds, heartbeat_seconds: 15 },
+      }).state;
     expect([stateAt(14), stateAt(31)]).toEqual(['good', 'bad']);
   });
 
@@ -43,7 +45,11 @@ describe('the verdict', () => {
       { destination: { ...base.destination, blocked: true } },
       'bad',
     ],
-    ['a partly written transaction', { destination: { ...base.destination, consistent: false } }, 'warning'],
+    [
+      'a partly written transaction',
+      { destination: { ...base.destination, consistent: false } },
+      'warning',
+    ],
     ['differences', { check: { at: '', keys: 1, differences: 1, seconds: 1 } }, 'warning'],
     [
       'held auth changes',
@@ -65,7 +71,9 @@ describe('the verdict', () => {
   test('relies on `connected` when the status has it', () => {
     const source = { ...healthy.source, connected: false };
     expect(verdictOf({ ...healthy, source }).state).toBe('bad');
-    expect(verdictOf({ ...healthy, source: { ...base.source, connected: true } }).state).toBe('good');
+    expect(verdictOf({ ...healthy, source: { ...base.source, connected: true } }).state).toBe(
+      'good',
+    );
   });
 
   test('ranks check differences above held auth changes', () => {

@@ -57,9 +57,20 @@ test.each<[string, (readonly Reply[])[]]>([
 });
 
 test.each<[string, (readonly Reply[])[], string]>([
-  ['twice reports the learner as unknown', [[UNKNOWN_SENDER, UNKNOWN_SENDER]], 'SOURCE_HISTORY_DIVERGED'],
-  ['reports the learner as unknown while one member is down', [[UNKNOWN_SENDER, UNKNOWN_SENDER], []], 'SOURCE_HISTORY_DIVERGED'],
+  [
+    'twice reports the learner as unknown',
+    [[UNKNOWN_SENDER, UNKNOWN_SENDER]],
+    'SOURCE_HISTORY_DIVERGED',
+  ],
+  [
+    'reports the learner as unknown while one member is down',
+    [[UNKNOWN_SENDER, UNKNOWN_SENDER], []],
+    'SOURCE_HISTORY_DIVERGED',
+  ],
   ['does not respond', [['away'], ['away']], 'SOURCE_UNREACHABLE'],
-])('does not accept that the former learner belonged to a source that %s', async (_, members, code) => {
-  await expect(ask(members)).rejects.toMatchObject({ code });
-});
+])(
+  'does not accept that the former learner belonged to a source that %s',
+  async (_, members, code) => {
+    await expect(ask(members)).rejects.toMatchObject({ code });
+  },
+);

@@ -4,13 +4,13 @@ import type { Member } from '../../../src/base/model/changes.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import {
+  appendPeerUrls,
   decodeLearnerRecord,
   encodeLearnerRecord,
-  readLearnerRecord,
   type LearnerRecord,
-  appendPeerUrls,
+  readLearnerRecord,
 } from '../../../src/mirror/ha/learner-record.ts';
-import { planLearner, type LearnerFacts } from '../../../src/sources/raft/ha/learner-plan.ts';
+import { type LearnerFacts, planLearner } from '../../../src/sources/raft/ha/learner-plan.ts';
 
 const MINE = 'http://10.0.0.1:2390';
 const OTHER = 'http://10.0.0.2:2390';

@@ -4,7 +4,7 @@ import { semanticsOf } from '../../../src/apply/semantics.ts';
 import { LogTerms } from '../../../src/base/model/log-terms.ts';
 import { Learner } from '../../../src/raft/learner.ts';
 import { LearnerWatch } from '../../../src/sources/raft/learner-watch.ts';
-import { PeerTracker } from '../../../src/sources/raft/membership.ts';
+import { PeerTracker } from '../../../src/sources/raft/peer-tracker.ts';
 
 /** Longer than the interval between two proposals. */
 const NEXT_MS = 700;

@@ -1,7 +1,10 @@
 import { expect, test } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import { loadConfig } from '../../../src/config/load.ts';
-import { requireSourceLeader, identifyRaftSource } from '../../../src/sources/raft/source-access.ts';
+import {
+  identifyRaftSource,
+  requireSourceLeader,
+} from '../../../src/sources/raft/source-access.ts';
 import { availableReleases } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { until } from '../../kit/until.ts';

@@ -102,7 +102,10 @@ function follow(
   const config = { ...given, logMaxSize };
   const metrics = new Metrics();
   const errors = new ErrorLog(logger, metrics);
-  const standby = new PassiveFollower({ config, environment: {}, logger, errors, metrics }, storage);
+  const standby = new PassiveFollower(
+    { config, environment: {}, logger, errors, metrics },
+    storage,
+  );
   cleanUps.push(() => standby.stop());
   standby.start();
   standby.follow(url);
@@ -206,21 +209,27 @@ const refusedThen = { ...refused, reading: '3.6.14 as the proposer' };
 
 test.each([
   ['receives the outcome', { forgotten: 0, readings: [refused] }],
-  ['receives the outcome for a version that no member runs any more', { forgotten: 0, readings: [refusedThen] }],
+  [
+    'receives the outcome for a version that no member runs any more',
+    { forgotten: 0, readings: [refusedThen] },
+  ],
   ['copies the state if the outcome is no longer stored', { forgotten: 1, readings: [] }],
-])('resolves an ambiguous entry as the active instance did: the passive instance %s', async (_, settled) => {
-  const key = utf8ToByteString('a');
-  const url = await serveLog([ambiguousPut(key, 1)], async writer => {
-    await writer.settled.replace(settled);
-    writer.state.advance({ index: 1, term: 1 }, []);
-    await writer.state.confirm(1, 1);
-  });
-  const dataDir = newDataDir();
-  const { state, ...storage } = await storageOf(dataDir, []);
-  follow(url, dataDir, { state, ...storage });
-  await until(() => state.confirmed.index === 1, 'the entry to be applied');
-  expect(state.getKey(key)).toBeUndefined();
-});
+])(
+  'resolves an ambiguous entry as the active instance did: the passive instance %s',
+  async (_, settled) => {
+    const key = utf8ToByteString('a');
+    const url = await serveLog([ambiguousPut(key, 1)], async writer => {
+      await writer.settled.replace(settled);
+      writer.state.advance({ index: 1, term: 1 }, []);
+      await writer.state.confirm(1, 1);
+    });
+    const dataDir = newDataDir();
+    const { state, ...storage } = await storageOf(dataDir, []);
+    follow(url, dataDir, { state, ...storage });
+    await until(() => state.confirmed.index === 1, 'the entry to be applied');
+    expect(state.getKey(key)).toBeUndefined();
+  },
+);
 
 /** The FileHandle prototype, for spying on all open files. */
 async function fileHandlePrototype(): Promise<FileHandle> {

@@ -174,7 +174,12 @@ describe('the publisher', () => {
     expect(harness.proposals.length).toBe(1);
     const [data = new Uint8Array(0)] = harness.proposals;
     expect(decodePayload(data, { v2Requests: false })).toMatchObject({
-      request: { kind: 'cluster-member-attr-set', memberId: LEARNER_ID, name: NAME, clientUrls: [] },
+      request: {
+        kind: 'cluster-member-attr-set',
+        memberId: LEARNER_ID,
+        name: NAME,
+        clientUrls: [],
+      },
     });
     harness.members = [...ALL.slice(0, 3), member(LEARNER_ID, true, NAME)];
     await until(() => harness.publisher.status.state === 'published', 'the name to be published');

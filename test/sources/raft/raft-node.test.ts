@@ -148,41 +148,44 @@ test('ignores a leader whose snapshot cannot be accepted, unless it sends entrie
 test.each([
   ["the destination's entry", 77n, 'taken'],
   ['a different entry at that index', 78n, 'diverged'],
-])('verifies a log that starts after a state copy against a leader with %s', async (_, id, outcome) => {
-  const events: string[] = [];
-  const known = { index: 5, id: 77n };
-  const checkpoint = { clusterId: 1n, index: 5, term: 1, revision: 4, writer: 'w', partsDone: 0 };
-  await using setup = await startNode({ checkpoint: () => ({ ...checkpoint, known }) });
-  const { log, sent } = setup;
-  await log.reset({ index: 5, term: 1 });
-  const learner = new Learner({
-    id: 9n,
-    terms: log.terms,
-    hardState: { term: 1, vote: 0n, commit: 5 },
-    electionTimeoutMs: 1_000,
-  });
-  await using other = await startNode({
-    learner,
-    log,
-    checkpoint: () => ({ ...checkpoint, known }),
-    send: messages => sent.push(...messages),
-    events: {
-      onCommit: () => undefined,
-      onConfChange: () => undefined,
-      onEvent: ({ kind }) => events.push(kind),
-      onFailed: () => undefined,
-    },
-  });
-  other.node.receive(append(6));
-  await expect.poll(() => sent).toMatchObject([{ reject: true, index: 5, rejectHint: 4 }]);
-  const [next] = append(6).entries;
-  const shown = { type: EntryType.Normal, term: 1, index: 5, data: Uint8Array.of(8, Number(id)) };
-  const entries = [shown, ...(next === undefined ? [] : [next])];
-  other.node.receive({ ...append(5), entries });
-  await other.node.stop();
-  expect(log.lastIndex).toBe(outcome === 'taken' ? 6 : 5);
-  expect(events.includes('diverged')).toBe(outcome === 'diverged');
-});
+])(
+  'verifies a log that starts after a state copy against a leader with %s',
+  async (_, id, outcome) => {
+    const events: string[] = [];
+    const known = { index: 5, id: 77n };
+    const checkpoint = { clusterId: 1n, index: 5, term: 1, revision: 4, writer: 'w', partsDone: 0 };
+    await using setup = await startNode({ checkpoint: () => ({ ...checkpoint, known }) });
+    const { log, sent } = setup;
+    await log.reset({ index: 5, term: 1 });
+    const learner = new Learner({
+      id: 9n,
+      terms: log.terms,
+      hardState: { term: 1, vote: 0n, commit: 5 },
+      electionTimeoutMs: 1_000,
+    });
+    await using other = await startNode({
+      learner,
+      log,
+      checkpoint: () => ({ ...checkpoint, known }),
+      send: messages => sent.push(...messages),
+      events: {
+        onCommit: () => undefined,
+        onConfChange: () => undefined,
+        onEvent: ({ kind }) => events.push(kind),
+        onFailed: () => undefined,
+      },
+    });
+    other.node.receive(append(6));
+    await expect.poll(() => sent).toMatchObject([{ reject: true, index: 5, rejectHint: 4 }]);
+    const [next] = append(6).entries;
+    const shown = { type: EntryType.Normal, term: 1, index: 5, data: Uint8Array.of(8, Number(id)) };
+    const entries = [shown, ...(next === undefined ? [] : [next])];
+    other.node.receive({ ...append(5), entries });
+    await other.node.stop();
+    expect(log.lastIndex).toBe(outcome === 'taken' ? 6 : 5);
+    expect(events.includes('diverged')).toBe(outcome === 'diverged');
+  },
+);
 
 test('a wait for an entry ends when it arrives, at the timeout, or on abort', async () => {
   await using setup = await startNode({});

@@ -3,13 +3,16 @@ import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { createLogger } from '../../../src/base/logger.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
 import type { RetireResult } from '../../../src/mirror/source/stream.ts';
-import { retireLearner, type LearnerConnection } from '../../../src/sources/raft/retire-learner.ts';
+import { type LearnerConnection, retireLearner } from '../../../src/sources/raft/retire-learner.ts';
 
 /**
  * Retires the learner from a source that is reachable only on its peer URLs and has reported commit
  * index 5.
  */
-async function retire(heard: Partial<LearnerConnection>, flags: GivenFlags = {}): Promise<RetireResult> {
+async function retire(
+  heard: Partial<LearnerConnection>,
+  flags: GivenFlags = {},
+): Promise<RetireResult> {
   const defaults = {
     received: 5,
     untilReceived: async () => true,

@@ -13,10 +13,10 @@ import { fromGrpcError } from '../../../src/etcd/client/grpc-errors.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 import type { Entry } from '../../../src/etcd/wire/types.ts';
+import { AmbiguityResolver } from '../../../src/sources/raft/entries/ambiguity-resolver.ts';
 import { ReferenceMember } from '../../../src/sources/raft/entries/reference-member.ts';
-import { AmbiguityResolver } from '../../../src/sources/raft/entries/settler.ts';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
-import { SettledReadings } from '../../../src/storage/data-dir/resolved-entries.ts';
+import { SettledReadings } from '../../../src/storage/data-dir/settled-readings.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
 import { ambiguousPut } from '../../kit/ambiguous.ts';
 

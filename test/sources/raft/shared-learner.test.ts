@@ -4,8 +4,8 @@ import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import { encodeLearnerRecord } from '../../../src/mirror/ha/learner-record.ts';
 import {
-  type SharedLearnerOptions,
   acquireSharedLearner,
+  type SharedLearnerOptions,
 } from '../../../src/sources/raft/ha/shared-learner.ts';
 
 test('reports the backoff before adding a learner, so that the wait does not cause a takeover', async () => {

@@ -36,7 +36,8 @@ function guard(): SnapshotGuard {
     arrivedMs: () => 0,
     readCommitIndex: async () => 0,
     signal: new AbortController().signal,
-    msSinceCaughtUp: () => (caughtUpAtMs === undefined ? undefined : performance.now() - caughtUpAtMs),
+    msSinceCaughtUp: () =>
+      caughtUpAtMs === undefined ? undefined : performance.now() - caughtUpAtMs,
     report: ({ code }) => reported.push(code),
     sizes: {
       read: async found => {

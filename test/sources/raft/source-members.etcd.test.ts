@@ -50,5 +50,7 @@ test('retries adding the learner when etcd rejects it temporarily', async () => 
   const { signal } = new AbortController();
   const common = { http, source, advertiseUrls: [PEER_URL], name: 'etcd-syncer' };
   const options = { ...common, join: true, signal, logger };
-  await expect(findLearner({ ...options, sourcePeers: [stalePeer.url] })).rejects.toMatchObject(refused);
+  await expect(findLearner({ ...options, sourcePeers: [stalePeer.url] })).rejects.toMatchObject(
+    refused,
+  );
 });

@@ -10,7 +10,10 @@ import { encodeKeyValue } from '../../../src/etcd/wire/backend-encode.ts';
 import { Writer } from '../../../src/etcd/wire/cursor.ts';
 import { copyKeys } from '../../../src/sources/watch/copy-keys.ts';
 import { RangeReader } from '../../../src/sources/watch/range-reader.ts';
-import { KeySnapshotFile, KeySnapshotWriter } from '../../../src/storage/snapshot/key-snapshot-file.ts';
+import {
+  KeySnapshotFile,
+  KeySnapshotWriter,
+} from '../../../src/storage/snapshot/key-snapshot-file.ts';
 
 const KEYS = Number(process.argv[2]);
 const WIDTH = 8;

@@ -1,5 +1,9 @@
 import { expect, test } from 'vitest';
-import { evaluateRevision, type LeaseTtl, encodeRevisionEntry } from '../../../src/sources/watch/entry-codec.ts';
+import {
+  encodeRevisionEntry,
+  evaluateRevision,
+  type LeaseTtl,
+} from '../../../src/sources/watch/entry-codec.ts';
 import { readWatchMessage } from '../../../src/sources/watch/messages.ts';
 import { describeApplied } from '../../apply/describe.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
@@ -52,10 +56,7 @@ test('uses the last event for each key in a revision', () => {
 });
 
 test.each([
-  [
-    'a put that skips a version',
-    { key: 'a', revision: 9, version: 3, created: 2 },
-  ],
+  ['a put that skips a version', { key: 'a', revision: 9, version: 3, created: 2 }],
   ['a put that recreates a key that was never deleted', { key: 'a', revision: 9, version: 1 }],
   ['a delete of a key that was never put', { key: 'never', revision: 9, version: 0 }],
 ])('%s shows that events are missing', (_, event) => {

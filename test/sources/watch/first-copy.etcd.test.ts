@@ -45,7 +45,9 @@ test.each(releases)(
     syncer.start();
     await syncer.caughtUp();
     const [sourceEndpoints, destinationEndpoints] = [source.endpoints, destination.endpoints];
-    expect(differences(await readContents(sourceEndpoints), await readContents(destinationEndpoints))).toEqual([]);
+    expect(
+      differences(await readContents(sourceEndpoints), await readContents(destinationEndpoints)),
+    ).toEqual([]);
     expect(await destination.etcdctl(['user', 'list'])).toBe('reader\n');
     expect(syncer.output).not.toContain(IN_PAGES);
     // After a restart, the source is recognized from what the snapshot contained.
@@ -72,7 +74,10 @@ test.each([
   await changeAndCompact(source);
   slow.set({});
   expect(await pair.settledDifferences()).toEqual([]);
-  await until(async () => (await destination.etcdctl(['user', 'list'])) === 'reader\n', 'the user to be replicated');
+  await until(
+    async () => (await destination.etcdctl(['user', 'list'])) === 'reader\n',
+    'the user to be replicated',
+  );
   // Keys whose events were compacted arrive through a comparison, not a second copy.
   const fetched = [...syncer.output.matchAll(/"fetched":(\d+)/g)].map(([, count]) => Number(count));
   expect(fetched.reduce((sum, count) => sum + count)).toBeLessThan(3_100);

@@ -33,7 +33,9 @@ test('copies existing data, then follows changes', async () => {
     `--http-listen=${pair.syncer.httpAddress}`,
   ]);
   await preflight.exited();
-  const { findings } = JSON.parse(preflight.stdout) as { findings: { check: string; state: string }[] };
+  const { findings } = JSON.parse(preflight.stdout) as {
+    findings: { check: string; state: string }[];
+  };
   const sourceFindings = findings.filter(({ check }) => check.startsWith('source'));
   expect(sourceFindings.filter(({ state }) => state !== 'ok')).toEqual([]);
   expect(sourceFindings.length).toBeGreaterThan(4);

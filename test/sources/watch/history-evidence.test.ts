@@ -1,6 +1,9 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { findContradiction, updateHistoryRecord } from '../../../src/sources/watch/history-evidence.ts';
+import {
+  findContradiction,
+  updateHistoryRecord,
+} from '../../../src/sources/watch/history-evidence.ts';
 
 const seen = (revision: number, index: number | undefined, term = 5, memberId = 'a') => ({
   revision,
@@ -42,8 +45,12 @@ test.each([
 
 test("without a record, the destination's revision reveals a new bump but not an earlier one", () => {
   const bumped = seen(1e9 + 100, 120);
-  expect(findContradiction({ record: undefined, revisions: [0, 500] }, bumped)).toContain('restored');
-  expect(findContradiction({ record: undefined, revisions: [0, 1e9 + 50] }, bumped)).toBeUndefined();
+  expect(findContradiction({ record: undefined, revisions: [0, 500] }, bumped)).toContain(
+    'restored',
+  );
+  expect(
+    findContradiction({ record: undefined, revisions: [0, 1e9 + 50] }, bumped),
+  ).toBeUndefined();
 });
 
 test('no two observations of one history contradict each other', () => {
@@ -54,7 +61,11 @@ test('no two observations of one history contradict each other', () => {
   const property = fc.property(fc.nat(1e9), log, moments, (base, writes, unsorted) => {
     const [a = 0, b = 0, c = 0, d = 0, e = 0] = unsorted.toSorted((x, y) => x - y);
     const revisionAt = (index: number) => base + 1 + writes.slice(0, index).filter(Boolean).length;
-    const record = updateHistoryRecord(undefined, seen(revisionAt(a), b), seen(revisionAt(c), undefined));
+    const record = updateHistoryRecord(
+      undefined,
+      seen(revisionAt(a), b),
+      seen(revisionAt(c), undefined),
+    );
     const revisions = [revisionAt(a), revisionAt(d)];
     expect(findContradiction({ record, revisions }, seen(revisionAt(d), e))).toBeUndefined();
   });

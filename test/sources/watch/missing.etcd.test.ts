@@ -64,34 +64,37 @@ test('recovers changes compacted during downtime by a comparison, not a full cop
 
 const losing = lossy.filter(({ version }) => version !== '3.5.30');
 
-test.each(losing)('$version: recovers each time a compaction overtakes the watch', async release => {
-  await using pair = await Pair.start({ source: release, destination: release, isWatched: true });
-  const { source, syncer } = pair;
-  syncer.start();
-  await syncer.caughtUp();
-  for (let round = 0; round < 2; round += 1) {
-    const before = await comparisons(pair);
-    syncer.signal('SIGSTOP');
-    // More than the sockets and the member's channel can buffer, so the rest must come from its
-    // history.
-    await forEachKey({ endpoints: source.endpoints, from: 0, to: 1_800 }, (client, i) =>
-      i % 7 === round
-        ? client
-            .delete()
-            .key(`k${i % 600}`)
-            .exec()
-        : client
-            .put(`k${i % 600}`)
-            .value(`${round} ${i}`.padEnd(10_000))
-            .exec(),
-    );
-    await source.etcdctl(['compact', '--physical', String(await revisionOf(pair))]);
-    syncer.signal('SIGCONT');
-    await until(async () => (await comparisons(pair)) > before, 'a comparison');
-    expect(await pair.settledDifferences()).toEqual([]);
-  }
-  expect(syncer.output).toContain('SOURCE_EVENTS_LOST');
-});
+test.each(losing)(
+  '$version: recovers each time a compaction overtakes the watch',
+  async release => {
+    await using pair = await Pair.start({ source: release, destination: release, isWatched: true });
+    const { source, syncer } = pair;
+    syncer.start();
+    await syncer.caughtUp();
+    for (let round = 0; round < 2; round += 1) {
+      const before = await comparisons(pair);
+      syncer.signal('SIGSTOP');
+      // More than the sockets and the member's channel can buffer, so the rest must come from its
+      // history.
+      await forEachKey({ endpoints: source.endpoints, from: 0, to: 1_800 }, (client, i) =>
+        i % 7 === round
+          ? client
+              .delete()
+              .key(`k${i % 600}`)
+              .exec()
+          : client
+              .put(`k${i % 600}`)
+              .value(`${round} ${i}`.padEnd(10_000))
+              .exec(),
+      );
+      await source.etcdctl(['compact', '--physical', String(await revisionOf(pair))]);
+      syncer.signal('SIGCONT');
+      await until(async () => (await comparisons(pair)) > before, 'a comparison');
+      expect(await pair.settledDifferences()).toEqual([]);
+    }
+    expect(syncer.output).toContain('SOURCE_EVENTS_LOST');
+  },
+);
 
 test('a key whose delete was lost just before the source went idle does not survive promotion', async () => {
   const release = await binariesFor('3.4');
@@ -111,7 +114,10 @@ test('a key whose delete was lost just before the source went idle does not surv
   await source.etcdctl(['compact', '--physical', String(await revisionOf(setup.pair))]);
   await source.etcdctl(['put', 'last', 'x']);
   syncer.signal('SIGCONT');
-  await until(async () => (await destination.etcdctl(['get', 'last'])) !== '', 'the last write to be replicated');
+  await until(
+    async () => (await destination.etcdctl(['get', 'last'])) !== '',
+    'the last write to be replicated',
+  );
   // The loss is repaired immediately only if it was detected before the last write arrived.
   const { code, status } = await setup.promote(['--source=watch']);
   if (code !== 0) {

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { rowsIn } from '../../../src/sources/watch/entry-codec.ts';
 import { keyOf } from '../../../src/sources/watch/key-walk.ts';
-import { RevisionMerger } from '../../../src/sources/watch/lanes.ts';
 import { type RevisionPart, readWatchMessage } from '../../../src/sources/watch/messages.ts';
+import { RevisionMerger } from '../../../src/sources/watch/revision-merger.ts';
 import { type TestEvent, watchResponse } from './kit.ts';
 
 /** Formats revisions and their keys as "5: a b-, 6: c", where a minus marks a delete. */

@@ -7,7 +7,7 @@ import { Pair } from '../../kit/pair.ts';
 import { PromotePair } from '../../kit/promote-pair.ts';
 import { until } from '../../kit/until.ts';
 import { Balancer } from './balancer.ts';
-import { waitForKey, keysOf, putAll } from './servers.ts';
+import { keysOf, putAll, waitForKey } from './servers.ts';
 
 const release = await binariesFor('3.5');
 const watched = { source: release, destination: release, isWatched: true };

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
 import { EntryLog } from '../../../src/sources/watch/entry-log.ts';
-import { LeaseCache, type LeaseCacheOptions } from '../../../src/sources/watch/lease-book.ts';
+import { LeaseCache, type LeaseCacheOptions } from '../../../src/sources/watch/lease-cache.ts';
 import { WatchFeed, type WatchFeedOptions } from '../../../src/sources/watch/watch-feed.ts';
 import { until } from '../../kit/until.ts';
 import { FakeStream, watchResponse } from './kit.ts';
@@ -52,7 +52,13 @@ async function start(
       verify: async () => undefined,
       answersProgress: () => true,
       isUnchanged: async () => false,
-      ...{ onContact: ignore, onAppended: ignore, onFull: ignore, onWaitingForSpace: ignore, onLate: ignore },
+      ...{
+        onContact: ignore,
+        onAppended: ignore,
+        onFull: ignore,
+        onWaitingForSpace: ignore,
+        onLate: ignore,
+      },
       ...{ onHeldBack: ignore, onGap: ignore, onError: ignore, onFailed: ignore },
       logger: createLogger({ level: 'silent', format: 'json' }),
       signal: abort.signal,

@@ -39,7 +39,11 @@ async function check(
  * Runs the check as if the syncer had reported being caught up, for a destination that no running
  * syncer updates.
  */
-async function checkAsCaughtUp({ args, ensemble, destination }: RegistryPair): Promise<CheckReport> {
+async function checkAsCaughtUp({
+  args,
+  ensemble,
+  destination,
+}: RegistryPair): Promise<CheckReport> {
   const given = Object.fromEntries(
     args.map(arg => {
       const [, name = '', value = ''] = /^--([\w-]+)=(.*)$/.exec(arg) ?? [];

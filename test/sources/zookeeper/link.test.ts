@@ -16,7 +16,14 @@ import { until } from '../../kit/until.ts';
 import { FakeLeader, recorded } from './kit/fake-leader.ts';
 
 /** The checkpoint of a destination that was never written to. */
-const EMPTY_CHECKPOINT = { clusterId: 1n, index: 0, term: 0, revision: 1, writer: '', partsDone: 0 };
+const EMPTY_CHECKPOINT = {
+  clusterId: 1n,
+  index: 0,
+  term: 0,
+  revision: 1,
+  writer: '',
+  partsDone: 0,
+};
 /** Longer than any retry delay, except the backoffs that protect the ensemble. */
 const LONG_ENOUGH_MS = 1_000;
 
@@ -151,7 +158,10 @@ test('disconnects when the backlog for the destination grows too large', async (
     return asked > 1 ? 1_000_000_000 : 0;
   };
   await follow(leader, waitingBytes, async (link, errors) => {
-    await until(() => errors.recent.some(({ code }) => code === 'ZOOKEEPER_LEFT'), 'ZOOKEEPER_LEFT to be reported');
+    await until(
+      () => errors.recent.some(({ code }) => code === 'ZOOKEEPER_LEFT'),
+      'ZOOKEEPER_LEFT to be reported',
+    );
     await until(() => link.server === undefined, 'the connection to close');
   });
 });

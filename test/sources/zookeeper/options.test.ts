@@ -122,17 +122,20 @@ describe('prefixes', () => {
     [{ prefix: '/dubbo', destPrefix: '/new/' }, '/new/Foo', 'a323f2ef8525f077'],
     [{ prefix: '/', destPrefix: '/zk' }, '/zk/dubbo/Foo', '341bba3e8faeec12'],
     [{ destPrefix: '/zk/' }, '/zk/dubbo/Foo', '578ce63a99246290'],
-  ])('%j is joined as paths, and refuses a destination whose keys were concatenated', async (flags, key, stored) => {
-    const filter = filterOf(flags);
-    expect(filter.map(FOO)).toBe(key);
-    expect(filter.unmap(key as ByteString)).toBe(FOO);
-    for (const mode of ['refuse', 'merge', 'prune'] as const) {
-      await expect(resume(flags, stored, mode)).rejects.toMatchObject({
-        code: 'DEST_PATHS_MISJOINED',
-      });
-    }
-    expect(await resume(flags, filterHash(filter), 'refuse')).toBeUndefined();
-  });
+  ])(
+    '%j is joined as paths, and refuses a destination whose keys were concatenated',
+    async (flags, key, stored) => {
+      const filter = filterOf(flags);
+      expect(filter.map(FOO)).toBe(key);
+      expect(filter.unmap(key as ByteString)).toBe(FOO);
+      for (const mode of ['refuse', 'merge', 'prune'] as const) {
+        await expect(resume(flags, stored, mode)).rejects.toMatchObject({
+          code: 'DEST_PATHS_MISJOINED',
+        });
+      }
+      expect(await resume(flags, filterHash(filter), 'refuse')).toBeUndefined();
+    },
+  );
 
   test('a subtree can be moved to the root', () => {
     expect(filterOf({ prefix: '/dubbo', destPrefix: '/' }).map(FOO)).toBe('/Foo');

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { Heartbeat } from '../../../src/sources/zookeeper/heartbeat.ts';
-import { PingProgress } from '../../../src/sources/zookeeper/progress.ts';
+import { PingProgress } from '../../../src/sources/zookeeper/ping-progress.ts';
 
 const EPOCH = 2 ** 32;
 

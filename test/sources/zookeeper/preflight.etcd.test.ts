@@ -142,7 +142,12 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)(
       const clients = `--source-client-endpoints=zookeeper://${ensemble.clients}/?timeout=3000`;
       const joined = ['--prefix=/dubbo/', '--dest-prefix=/new'];
       for (const sourceFlags of [[clients], [clients, `--source-endpoints=${ensemble.quorum}`]]) {
-        const { code, text } = await command(pair, 'preflight', ...sourceFlags, '--prefix=/dub,/dubbo');
+        const { code, text } = await command(
+          pair,
+          'preflight',
+          ...sourceFlags,
+          '--prefix=/dub,/dubbo',
+        );
         expect(text.match(/PREFIX_UNMATCHED: \S+/g)).toEqual(['PREFIX_UNMATCHED: --prefix=/dub']);
         expect(code, text).toBe(0);
       }

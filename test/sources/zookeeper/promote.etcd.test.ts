@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { longTest } from '../../kit/long.ts';
 import { Program } from '../../kit/program.ts';
-import { waitForKeys, shellWith } from './kit/expect-keys.ts';
+import { shellWith, waitForKeys } from './kit/expect-keys.ts';
 import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from './kit/jars.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
 

@@ -58,5 +58,10 @@ for (const version of ZOOKEEPER_RELEASES) {
     bytes,
   );
   const { tree, digestMatches, withoutDigest } = history;
-  console.log(version, { bytes: bytes.length, nodes: tree.size, proven: digestMatches, unproven: withoutDigest });
+  console.log(version, {
+    bytes: bytes.length,
+    nodes: tree.size,
+    proven: digestMatches,
+    unproven: withoutDigest,
+  });
 }

@@ -173,7 +173,11 @@ describe('input that no known release sends', () => {
     ['an unknown transaction type', packet(8, transaction(0, 22)), 'a transaction of type 22'],
     ['a record with trailing bytes', packet(8, transaction(0, -10, Buffer.alloc(30))), 'too many'],
     ['a truncated record', packet(8, transaction(0, 1)), 'cut off'],
-    ['an impossible length', Buffer.from('00000008000000000000000040000000', 'hex'), 'impossible length'],
+    [
+      'an impossible length',
+      Buffer.from('00000008000000000000000040000000', 'hex'),
+      'impossible length',
+    ],
   ])('%s stops the observer instead of being skipped', async (_, invalid, text) => {
     const { error, history } = await observe(Buffer.concat([bytes, invalid]));
     expect(error).toMatchObject({

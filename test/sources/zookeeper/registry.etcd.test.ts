@@ -51,7 +51,10 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('a registry in Z
       return !now.has('/s/container') && !now.has('/s/ttl');
     }, 'the server to delete them');
     await shell.run('close b');
-    await until(async () => !(await pair.keys()).has(sequential), "the session's node to be deleted");
+    await until(
+      async () => !(await pair.keys()).has(sequential),
+      "the session's node to be deleted",
+    );
     await until(async () => {
       const leases = await destination.etcdctl(['lease', 'list']);
       return leases.includes(lease(first)) && !leases.includes(lease(second));
@@ -165,7 +168,10 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('a registry in Z
       'the key to be restored',
     );
     await shell.run('close a');
-    await until(async () => !(await pair.keys()).has('/p/fourth'), "the session's node to be deleted");
+    await until(
+      async () => !(await pair.keys()).has('/p/fourth'),
+      "the session's node to be deleted",
+    );
     const after = await pair.keys();
     for (const key of providerKeys) expect(after.get(key)).toEqual(providerRow);
     // After a restart, the comparison keeps other writers' keys and restores a replicated key that

@@ -2,7 +2,7 @@ import { rmSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { until } from '../../kit/until.ts';
 import { Ensemble } from './kit/ensemble.ts';
-import { waitForKeys, shellWith } from './kit/expect-keys.ts';
+import { shellWith, waitForKeys } from './kit/expect-keys.ts';
 import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from './kit/jars.ts';
 import { addStaleNode } from './kit/java-client.ts';
 import { RegistryPair } from './kit/registry-pair.ts';

@@ -58,21 +58,25 @@ async function take(intake: EnsembleSnapshotIntake, history: History, zxid: numb
 }
 
 test('replaces a pending snapshot with a newer one instead of blocking the leader', async () => {
-  const { snapshotIndexes, failed } = await withDestinationDown(async (intake, history, connectDestination) => {
-    await take(intake, history, 7);
-    await take(intake, history, 8);
-    connectDestination(AT_FIVE);
-  });
+  const { snapshotIndexes, failed } = await withDestinationDown(
+    async (intake, history, connectDestination) => {
+      await take(intake, history, 7);
+      await take(intake, history, 8);
+      connectDestination(AT_FIVE);
+    },
+  );
   expect([snapshotIndexes, failed]).toEqual([[8], []]);
 });
 
 test('does not treat an abandoned snapshot as evidence of a different history', async () => {
-  const { snapshotIndexes, failed } = await withDestinationDown(async (intake, history, connectDestination) => {
-    await take(intake, history, 7);
-    history.discard();
-    await intake.abandon();
-    connectDestination(AT_FIVE);
-  });
+  const { snapshotIndexes, failed } = await withDestinationDown(
+    async (intake, history, connectDestination) => {
+      await take(intake, history, 7);
+      history.discard();
+      await intake.abandon();
+      connectDestination(AT_FIVE);
+    },
+  );
   expect([snapshotIndexes, failed]).toEqual([[], []]);
 });
 
@@ -87,14 +91,18 @@ test('blocks reading past a snapshot from a different history', async () => {
 });
 
 test('a snapshot that is behind the destination is accepted when the ensemble catches up', async () => {
-  const { snapshotIndexes, failed } = await withDestinationDown(async (intake, history, connectDestination) => {
-    const until = vi.spyOn(history.advanced, 'until');
-    connectDestination(AT_FIVE);
-    await take(intake, history, 4);
-    await vi.waitFor(() => expect(until).toHaveBeenCalled(), 10_000);
-    history.applyBatch({ zxid: 5, nodes: new Map() });
-    // Without a notification, the wait would still be pending until its timeout.
-    expect(await Promise.race([until.mock.results[0]?.value, setImmediate('pending')])).toBe(true);
-  });
+  const { snapshotIndexes, failed } = await withDestinationDown(
+    async (intake, history, connectDestination) => {
+      const until = vi.spyOn(history.advanced, 'until');
+      connectDestination(AT_FIVE);
+      await take(intake, history, 4);
+      await vi.waitFor(() => expect(until).toHaveBeenCalled(), 10_000);
+      history.applyBatch({ zxid: 5, nodes: new Map() });
+      // Without a notification, the wait would still be pending until its timeout.
+      expect(await Promise.race([until.mock.results[0]?.value, setImmediate('pending')])).toBe(
+        true,
+      );
+    },
+  );
   expect([snapshotIndexes, failed]).toEqual([[4], []]);
 });

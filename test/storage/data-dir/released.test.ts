@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
-import { refuseIfLeft } from '../../../src/storage/data-dir/learner-notes.ts';
+import { refuseIfLeft } from '../../../src/storage/data-dir/left-learner.ts';
 import { closeStorage, openStorage } from '../../../src/storage/data-dir/storage.ts';
 import { Folder } from '../snapshot/file.ts';
 
@@ -28,7 +28,9 @@ test('reads the learner, instance ID, versions, log and state from the data dire
   expect(await dataDir.clusterId()).toBe(identity.clusterId);
   expect(await dataDir.instanceId()).toBe('c45e24fa-8550-4bed-b0f8-654f29ccf523');
   expect(await dataDir.sourceVersions.read()).toEqual({ now: ['3.5.30'], eras: [] });
-  await expect(refuseIfLeft(dataDir, identity.memberId)).rejects.toMatchObject({ code: 'SEAT_LEFT' });
+  await expect(refuseIfLeft(dataDir, identity.memberId)).rejects.toMatchObject({
+    code: 'SEAT_LEFT',
+  });
 
   const storage = await openStorage(dataDir, identity.clusterId, 1 << 30, () => undefined);
   const { log, state, history } = storage;

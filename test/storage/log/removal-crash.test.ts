@@ -116,7 +116,11 @@ test('a crash at any point of a reset leaves the log at its new base', async () 
       await log.close();
       for (const crashed of crashes) {
         const recovered = await open(crashed);
-        expect([recovered.base, recovered.lastIndex, recovered.hardState]).toEqual([base, base.index, hardState]);
+        expect([recovered.base, recovered.lastIndex, recovered.hardState]).toEqual([
+          base,
+          base.index,
+          hardState,
+        ]);
         await recovered.close();
       }
       clear();

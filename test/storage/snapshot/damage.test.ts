@@ -3,10 +3,10 @@ import { gunzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
 import { seededRandom } from '../../kit/load.ts';
 import {
-  type ParsedSnapshot,
   Folder,
   failure,
   outcome,
+  type ParsedSnapshot,
   readAll,
   SAVED_BY_ETCD,
   withTrailer,
@@ -80,7 +80,9 @@ const shapeOf = ({ rows, leases, counts }: ParsedSnapshot) => ({
 });
 
 describe.each(Object.entries(DAMAGES))('%s', (name, damage) => {
-  test('fails with an error code or reads the whole snapshot', { timeout: TIMEOUT_MS }, async () => {
+  test('fails with an error code or reads the whole snapshot', {
+    timeout: TIMEOUT_MS,
+  }, async () => {
     using folder = new Folder();
     const random = seededRandom(SEED + name.length);
     const below = (limit: number): number => Math.floor(random() * limit);
@@ -97,7 +99,9 @@ describe.each(Object.entries(DAMAGES))('%s', (name, damage) => {
   });
 });
 
-test('detects every flipped bit when the file has a trailing hash', { timeout: TIMEOUT_MS }, async () => {
+test('detects every flipped bit when the file has a trailing hash', {
+  timeout: TIMEOUT_MS,
+}, async () => {
   using folder = new Folder();
   const random = seededRandom(SEED);
   const sealed = withTrailer(saved);

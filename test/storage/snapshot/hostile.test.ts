@@ -183,13 +183,21 @@ describe('pages', () => {
       page => page.writeUInt32LE(0xffff_ff00, 36),
       'element 1 stands at byte 4294',
     ],
-    ['among the element headers', page => page.writeUInt32LE(0, 36), 'element 1 stands at byte 32, not'],
+    [
+      'among the element headers',
+      page => page.writeUInt32LE(0, 36),
+      'element 1 stands at byte 32, not',
+    ],
     [
       'that overlaps another',
       page => page.writeUInt32LE(page.readUInt32LE(36) - 1, 36),
       'element 1 stands at byte',
     ],
-    ['with an oversized key', page => page.writeUInt32LE(0xffff_ffff, 40), 'element 1 goes past the end'],
+    [
+      'with an oversized key',
+      page => page.writeUInt32LE(0xffff_ffff, 40),
+      'element 1 goes past the end',
+    ],
     [
       'with an oversized value',
       page => page.writeUInt32LE(0xffff_ffff, 44),
@@ -481,13 +489,25 @@ describe('records', () => {
   test.each<[string, Parameters<typeof etcdImage>[0], string]>([
     ['a row whose key is short', { key: [bad('short', 'x')] }, 'no revision'],
     ['a row whose key has no separator', { key: [bad(Buffer.alloc(17), 'x')] }, 'no revision'],
-    ['a row with an unknown marker', { key: [bad(revision(2, 0, 'x'), field(1, 'k'))] }, 'no revision'],
+    [
+      'a row with an unknown marker',
+      { key: [bad(revision(2, 0, 'x'), field(1, 'k'))] },
+      'no revision',
+    ],
     ['a row beyond 2^53', { key: [bad(revision(2n ** 60n), field(1, 'k'))] }, 'no revision'],
     ['a row that is not valid protobuf', { key: [bad(revision(2), '\xff')] }, 'element 0: '],
-    ['a row with a field of the wrong type', { key: [bad(revision(2), field(1, 5))] }, 'element 0: '],
+    [
+      'a row with a field of the wrong type',
+      { key: [bad(revision(2), field(1, 5))] },
+      'element 0: ',
+    ],
     ['a row without a key', { key: [bad(revision(2), field(3, 2))] }, 'names no key'],
     ['a tombstone without a key', { key: [bad(revision(2, 0, 't'), '')] }, 'names no key'],
-    ['a row with a mismatched mod revision', { key: [row(2, 'k', { mod: 3 })] }, 'it is of revision 3'],
+    [
+      'a row with a mismatched mod revision',
+      { key: [row(2, 'k', { mod: 3 })] },
+      'it is of revision 3',
+    ],
     ['a row created after its mod revision', { key: [row(2, 'k', { create: 3 })] }, 'created at 3'],
     ['a row with create revision 0', { key: [row(2, 'k', { create: 0 })] }, 'created at 0'],
     ['a row with version 0', { key: [row(2, 'k', { version: 0 })] }, 'version 0'],

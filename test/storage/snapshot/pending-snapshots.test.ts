@@ -105,7 +105,9 @@ test('keeps the pending snapshots when a new file cannot be added', async () => 
   const pending = await PendingSnapshots.open(folder.dir);
   await add(pending, 10);
   const missing = join(folder.dir, 'receiving-none.db');
-  await expect(pending.add(missing, { index: 20, term: 2 }, undefined, 0)).rejects.toThrow('ENOENT');
+  await expect(pending.add(missing, { index: 20, term: 2 }, undefined, 0)).rejects.toThrow(
+    'ENOENT',
+  );
   expect(pending.find()?.position.index).toBe(10);
   expect((await PendingSnapshots.open(folder.dir)).find()?.position.index).toBe(10);
 });

@@ -50,12 +50,18 @@ describe.each(releases)('etcd $version', programs => {
         // From 3.6 on, a new member that lags by more than 100 entries receives a snapshot instead
         // of the log.
         await history.client.put('start of history').value('v');
-        await until(async () => (await follower.count('start of history')) > 0, 'the first entry of the history to arrive');
+        await until(
+          async () => (await follower.count('start of history')) > 0,
+          'the first entry of the history to arrive',
+        );
         await history.run(200);
         await raiseAlarm(history.client);
         // etcd accepts deletes while the alarm is active.
         await history.client.delete().key('end of history');
-        await until(async () => (await follower.count('end of history')) > 0, 'the last entry of the history to arrive');
+        await until(
+          async () => (await follower.count('end of history')) > 0,
+          'the last entry of the history to arrive',
+        );
         const path = folder.path('saved.db');
         await cluster.etcdctl([`--user=root:${ROOT_PASSWORD}`, 'snapshot', 'save', path]);
         if (process.env.REWRITE === '1' && seed === SEED && programs.version === '3.5.30') {
@@ -68,9 +74,7 @@ describe.each(releases)('etcd $version', programs => {
           hasHash: true,
           term: programs.line === '3.4' ? 0 : 2,
         });
-        expect(contents.meta.storageVersion.startsWith(programs.line)).toBe(
-          programs.line >= '3.6',
-        );
+        expect(contents.meta.storageVersion.startsWith(programs.line)).toBe(programs.line >= '3.6');
         const fromLog = stateOfLog(await replay(follower, programs.version));
         expect(comparablePart(programs.version, state)).toEqual(
           comparablePart(programs.version, fromLog),

@@ -38,11 +38,14 @@ test.each(minorVersions)('decodes the members that a %s leader sent', minorVersi
   expect(found.clusterVersion).toMatch(/^\d+\.\d+\.0$/);
 });
 
-test.each(['3.4', '3.5'])('decodes the members that a %s leader sent when the store is truncated among the keys', minorVersion => {
-  const data = captured(minorVersion);
-  const end = Buffer.from(data).indexOf('"Path":"/1"') + 20;
-  expect(decodeV2Members(data.subarray(0, end))).toEqual(decodeV2Members(data));
-});
+test.each(['3.4', '3.5'])(
+  'decodes the members that a %s leader sent when the store is truncated among the keys',
+  minorVersion => {
+    const data = captured(minorVersion);
+    const end = Buffer.from(data).indexOf('"Path":"/1"') + 20;
+    expect(decodeV2Members(data.subarray(0, end))).toEqual(decodeV2Members(data));
+  },
+);
 
 test.each(['3.4', '3.5'])('detects client keys in the v2 store of a %s leader', minorVersion => {
   const data = Buffer.from(captured(minorVersion)).toString();

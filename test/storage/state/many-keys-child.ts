@@ -96,7 +96,8 @@ process.stdout.write(`${summary}; left: ${key} keys, ${attachment} bindings\n`);
 /** Plans the entry as the writer would, for a destination that holds the same keys. */
 async function send(entry: EntryEffects): Promise<string> {
   const planned = planBatch([entry], LIMITS);
-  if (planned === undefined || !('oversize' in planned)) throw new Error('expected an oversize entry, but it fits in one batch');
+  if (planned === undefined || !('oversize' in planned))
+    throw new Error('expected an oversize entry, but it fits in one batch');
   const destination = {
     client: { range: async (request: RangeRequest) => rangeFromState(request) },
     limits: LIMITS,

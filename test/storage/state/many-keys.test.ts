@@ -10,7 +10,7 @@ import type { Change } from '../../../src/base/model/changes.ts';
 import { Writer } from '../../../src/etcd/wire/cursor.ts';
 import type { Entry } from '../../../src/etcd/wire/types.ts';
 import { applyInTurns } from '../../../src/sources/raft/entries/raft-entries.ts';
-import { TooManyKeys } from '../../../src/storage/state/live-ahead.ts';
+import { TooManyKeys } from '../../../src/storage/state/live-key-reader.ts';
 import { State } from '../../../src/storage/state/state.ts';
 import { Store } from '../../../src/storage/state/store.ts';
 import { MemoryState } from '../../apply/memory-state.ts';

@@ -6,21 +6,24 @@ export const CONNECTION_ERRORS = {
   TLS_UNTRUSTED: {
     what: "The server's certificate is not signed by a trusted CA.",
     why: 'The CA file is out of date, or the URL points to the wrong server. The message names the subject, the issuer and the CA file.',
-    action: "Check the URL, then add the server's CA to the CA file. The file is reloaded when it changes.",
+    action:
+      "Check the URL, then add the server's CA to the CA file. The file is reloaded when it changes.",
     effect: 'retried',
     appliesTo: APPLIES.always,
   },
   TLS_EXPIRED: {
     what: 'A certificate has expired or is not valid yet.',
     why: "It was not renewed in time, or a clock is wrong. The message names its subject, and whether it is a local file or a server's certificate.",
-    action: 'Renew the certificate, or correct the clock. etcd-syncer reloads its certificate files when they change.',
+    action:
+      'Renew the certificate, or correct the clock. etcd-syncer reloads its certificate files when they change.',
     effect: 'retried',
     appliesTo: APPLIES.always,
   },
   TLS_NAME: {
     what: "The server's certificate does not match the host in the URL.",
     why: "The host is not among the certificate's subject alternative names. As in etcd, the common name is ignored.",
-    action: 'Use a URL with one of the names in the message, or reissue the certificate with this host.',
+    action:
+      'Use a URL with one of the names in the message, or reissue the certificate with this host.',
     effect: 'retried',
     appliesTo: APPLIES.always,
   },

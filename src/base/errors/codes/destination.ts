@@ -48,9 +48,10 @@ export const DESTINATION_ERRORS = {
     appliesTo: APPLIES.always,
   },
   DEST_NOT_COMPACTED: {
-    what: "A compaction of the source could not be repeated at the destination.",
+    what: 'A compaction of the source could not be repeated at the destination.',
     why: 'The destination was unreachable, or denied the request: since etcd 3.4.42, 3.5.28, 3.6.9 and 3.7, only the root role may compact. The next compaction makes up for this one. If none succeeds, the database grows until it reaches its quota.',
-    action: 'If permission was denied, grant --dest-user the root role at the destination. Otherwise no action is needed.',
+    action:
+      'If permission was denied, grant --dest-user the root role at the destination. Otherwise no action is needed.',
     effect: 'reported',
     appliesTo: ['raft'],
   },
@@ -73,7 +74,8 @@ export const DESTINATION_ERRORS = {
   DEST_LIMITS: {
     what: "The destination's request limits are lower than those configured for etcd-syncer.",
     why: "The destination's --max-request-bytes or --max-txn-ops is lower than etcd-syncer's option of the same name, or a proxy or load balancer in front of it has a lower limit. The message says which.",
-    action: "Lower the etcd-syncer option named in the message to the destination's value, or raise the limit at the destination.",
+    action:
+      "Lower the etcd-syncer option named in the message to the destination's value, or raise the limit at the destination.",
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
@@ -152,7 +154,8 @@ export const DESTINATION_ERRORS = {
   DEST_ENTRY_SPLIT: {
     what: 'One source transaction was too large for one destination transaction.',
     why: 'The destination has lower limits than the source. The transaction was written in parts, so readers may have seen it partly applied.',
-    action: 'Raise --max-request-bytes and --max-txn-ops, both at the destination and for etcd-syncer.',
+    action:
+      'Raise --max-request-bytes and --max-txn-ops, both at the destination and for etcd-syncer.',
     effect: 'reported',
     appliesTo: APPLIES.mirror,
   },
@@ -174,7 +177,7 @@ export const DESTINATION_ERRORS = {
   },
   DEST_REFUSED: {
     what: 'The destination rejected a request.',
-    why: "It returned an error for which etcd-syncer has no more specific code. The message quotes that error.",
+    why: 'It returned an error for which etcd-syncer has no more specific code. The message quotes that error.',
     action: 'Fix the cause that the message names, then try again.',
     effect: 'stops',
     appliesTo: APPLIES.always,

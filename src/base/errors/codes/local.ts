@@ -85,7 +85,8 @@ export const LOCAL_ERRORS = {
   STATE_DAMAGED: {
     what: 'The local state is damaged.',
     why: 'A record cannot be read back.',
-    action: 'Remove the learner from the source, empty the data directory, add a new learner and restart.',
+    action:
+      'Remove the learner from the source, empty the data directory, add a new learner and restart.',
     actionIn: {
       watch: EMPTY_DATA_DIR,
       zookeeper: EMPTY_DATA_DIR,
@@ -119,7 +120,8 @@ export const LOCAL_ERRORS = {
   STANDBY_BEHIND: {
     what: 'A passive instance needs entries that the active instance no longer has.',
     why: 'The passive instance is new or was down for a long time, or the active instance received a snapshot from the source. The active instance may also have discarded its record of how it resolved ambiguous entries that the passive one has yet to apply.',
-    action: "No action is needed: the passive instance copies the active instance's state. The active instance needs enough disk space to make that copy.",
+    action:
+      "No action is needed: the passive instance copies the active instance's state. The active instance needs enough disk space to make that copy.",
     effect: 'retried',
     appliesTo: ['raft'],
   },
@@ -214,7 +216,8 @@ export const LOCAL_ERRORS = {
   INTERNAL: {
     what: 'An internal error occurred in etcd-syncer.',
     why: 'This is a bug. The message and the log have the details.',
-    action: 'Restart etcd-syncer, which resumes from the checkpoint, and report the bug with the message and the log.',
+    action:
+      'Restart etcd-syncer, which resumes from the checkpoint, and report the bug with the message and the log.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },

@@ -67,7 +67,7 @@ export const REPLICA_ERRORS = {
   },
   STANDBY_UNCOMPARED: {
     what: 'The hashes of source and standby could not be compared three times in a row.',
-    why: "This host gets no response from /members/hashkv on a peer URL of the source or the standby. These comparisons are the only way that a diverged standby is detected.",
+    why: 'This host gets no response from /members/hashkv on a peer URL of the source or the standby. These comparisons are the only way that a diverged standby is detected.',
     action:
       'Make the peer URL in the message reachable. For a single-member source, give a reachable URL with --source-peers.',
     effect: 'reported',
@@ -83,7 +83,7 @@ export const REPLICA_ERRORS = {
   },
   STANDBY_CHANGE_REFUSED: {
     what: 'etcd-syncer refused a membership change at the standby.',
-    why: "The virtual members must remain the majority, so that no other leader can be elected. The message gives the reason for the refusal.",
+    why: 'The virtual members must remain the majority, so that no other leader can be elected. The message gives the reason for the refusal.',
     action:
       'To replace a member, remove the old one before adding the new one (docs/replica-mode.md). Other changes are possible after `etcd-syncer promote`.',
     effect: 'reported',

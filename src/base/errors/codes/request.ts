@@ -100,21 +100,24 @@ export const REQUEST_ERRORS = {
   STATUS_UNREACHABLE: {
     what: 'The command could not reach a running etcd-syncer.',
     why: 'etcd-syncer is not running, or uses a different data directory and HTTP port.',
-    action: 'Check that it is running. On the same host, pass its --data-dir. From another host, use --http-url.',
+    action:
+      'Check that it is running. On the same host, pass its --data-dir. From another host, use --http-url.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   HTTP_REQUEST: {
     what: 'The HTTP port received an invalid request.',
     why: 'The path, method or body is not recognized. Most likely the command and the running process are different versions.',
-    action: 'Compare `etcd-syncer --version` with the version in `etcd-syncer status --json`, and use the same version for both.',
+    action:
+      'Compare `etcd-syncer --version` with the version in `etcd-syncer status --json`, and use the same version for both.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   HTTP_TOKEN: {
     what: '--http-token-file does not contain a valid token.',
     why: 'The file is unreadable, or is not a single line of 16 to 4,096 printable ASCII characters.',
-    action: 'Generate a token, for example with `openssl rand -hex 32`, and restrict access to the file.',
+    action:
+      'Generate a token, for example with `openssl rand -hex 32`, and restrict access to the file.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
@@ -180,15 +183,17 @@ export const REQUEST_ERRORS = {
   },
   SNAPSHOT_FOREIGN: {
     what: 'A snapshot does not match the expected cluster or position.',
-    why: "It comes from a cluster other than the source, or its raft index does not match what the leader reports.",
-    action: 'Use a snapshot of this source. If the leader sent the snapshot, no action is needed: it is rejected, and the leader sends another.',
+    why: 'It comes from a cluster other than the source, or its raft index does not match what the leader reports.',
+    action:
+      'Use a snapshot of this source. If the leader sent the snapshot, no action is needed: it is rejected, and the leader sends another.',
     effect: 'stops',
     appliesTo: APPLIES.etcdSource,
   },
   WAL_READ: {
     what: "A member's write-ahead log cannot be read.",
     why: 'The directory is missing, has no .wal files or is not readable by this user, or the disk has failed. The message gives the cause.',
-    action: "Point --from-wal to a member's data directory, or to the directory that holds its .wal files.",
+    action:
+      "Point --from-wal to a member's data directory, or to the directory that holds its .wal files.",
     effect: 'stops',
     appliesTo: APPLIES.always,
   },

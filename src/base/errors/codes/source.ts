@@ -16,7 +16,8 @@ export const SOURCE_ERRORS = {
   SOURCE_UNREACHABLE: {
     what: 'No member of the source responds.',
     why: 'The source is down, its URLs are wrong, or there is a network or TLS problem.',
-    action: 'Check that the source is running, that this host can reach --source-peers or --source-endpoints, and that the peer certificates are valid.',
+    action:
+      'Check that the source is running, that this host can reach --source-peers or --source-endpoints, and that the peer certificates are valid.',
     actionIn: {
       watch:
         'Check that the source is running, and that this host can reach the client URLs in --source-endpoints.',
@@ -29,7 +30,8 @@ export const SOURCE_ERRORS = {
   SOURCE_UNAUTHORISED: {
     what: "The source rejected etcd-syncer's credentials, or requires them.",
     why: 'The source has auth enabled, and --source-user or its password is missing or wrong.',
-    action: "Correct --source-user and its password, or list the members' peer URLs in --source-peers.",
+    action:
+      "Correct --source-user and its password, or list the members' peer URLs in --source-peers.",
     actionIn: {
       watch: CORRECT_LOGIN,
       zookeeper: CORRECT_LOGIN,
@@ -109,13 +111,14 @@ export const SOURCE_ERRORS = {
   SOURCE_GRPC_PROXY: {
     what: 'The watch source is reached through `etcd grpc-proxy`, which does not answer progress requests.',
     why: 'Without them a quiet prefix looks the same as a broken watch. With --prefix, etcd-syncer reads the keys of a quiet prefix again to tell the two apart. That adds load to the source, and with several prefixes it delays every write.',
-    action: 'If possible, list the client URLs of the members in --source-endpoints instead of the proxy.',
+    action:
+      'If possible, list the client URLs of the members in --source-endpoints instead of the proxy.',
     effect: 'reported',
     appliesTo: ['watch'],
   },
   SOURCE_WATCH_SILENT: {
     what: 'The source has newer revisions, but a watch delivers nothing.',
-    why: "A proxy or load balancer lost its connection to the source without closing the one to etcd-syncer, or the member is overloaded.",
+    why: 'A proxy or load balancer lost its connection to the source without closing the one to etcd-syncer, or the member is overloaded.',
     action:
       'No action is needed if this is rare: the watch is reopened on a new connection, with backoff. If it repeats, check the proxies and load balancers between etcd-syncer and the members.',
     effect: 'retried',
@@ -132,14 +135,16 @@ export const SOURCE_ERRORS = {
   SOURCE_ENTRY_UNKNOWN: {
     what: "The source's log has an entry that no supported release of etcd can apply.",
     why: 'The source runs a newer minor version than this etcd-syncer knows, or the entry is corrupt.',
-    action: 'Inspect the entry with `etcd-syncer log dump`, using the index in the message, and upgrade etcd-syncer.',
+    action:
+      'Inspect the entry with `etcd-syncer log dump`, using the index in the message, and upgrade etcd-syncer.',
     effect: 'stops',
     appliesTo: ['raft'],
   },
   SOURCE_UNHEARD: {
     what: 'The active instance lost contact with the source, and stepped down in favor of an instance that can reach it.',
     why: "The network between this instance and the source is down, or the source cannot reach this instance's peer port.",
-    action: 'Repair the network. No data was lost: this instance is now passive and follows the new active instance.',
+    action:
+      'Repair the network. No data was lost: this instance is now passive and follows the new active instance.',
     effect: 'reported',
     appliesTo: APPLIES.mirror,
   },
@@ -178,7 +183,8 @@ export const SOURCE_ERRORS = {
   POISON_TXN: {
     what: "The source's log has a transaction that crashes every etcd member.",
     why: 'The transaction deletes a range, and also puts a key in that range with ignore_value or ignore_lease. This triggers a bug in etcd.',
-    action: 'Repair the source first: it cannot get past this entry either. The transaction was not applied at the destination.',
+    action:
+      'Repair the source first: it cannot get past this entry either. The transaction was not applied at the destination.',
     effect: 'stops',
     appliesTo: ['raft'],
   },
@@ -209,21 +215,23 @@ export const SOURCE_ERRORS = {
     what: 'From this host, a peer URL of the source reaches a different server.',
     why: "A member advertises an address that depends on where it is used, such as etcd's default, http://localhost:2380. On the standby's host, that address is the standby. etcd-syncer does not join the source until this is fixed.",
     action:
-      "Make the member listen on an address that other hosts can reach (--listen-peer-urls, which also defaults to localhost). Then run the `etcdctl member update` command in the message, because --initial-advertise-peer-urls only affects new clusters. Alternatively, set --source-peers to a URL that reaches the member from this host, such as a tunnel.",
+      'Make the member listen on an address that other hosts can reach (--listen-peer-urls, which also defaults to localhost). Then run the `etcdctl member update` command in the message, because --initial-advertise-peer-urls only affects new clusters. Alternatively, set --source-peers to a URL that reaches the member from this host, such as a tunnel.',
     effect: 'retried',
     appliesTo: APPLIES.learner,
   },
   PEER_REMOVED: {
     what: "A member of the source reports that etcd-syncer's member ID was removed.",
     why: 'It responded to a stream request with HTTP 410.',
-    action: 'Add a new learner with the same peer URL and restart etcd-syncer. If the source was restored from a backup, see SEAT_REMOVED first.',
+    action:
+      'Add a new learner with the same peer URL and restart etcd-syncer. If the source was restored from a backup, see SEAT_REMOVED first.',
     effect: 'stops',
     appliesTo: APPLIES.learner,
   },
   PEER_UNREACHABLE: {
     what: 'A member of the source cannot be reached. `preflight` also reports this for the destination.',
     why: 'The connection was refused or timed out, or TLS failed. The message gives the cause.',
-    action: 'No action is needed if the member is known to be down. Otherwise check the network and the certificates.',
+    action:
+      'No action is needed if the member is known to be down. Otherwise check the network and the certificates.',
     effect: 'retried',
     appliesTo: APPLIES.always,
   },
@@ -237,7 +245,8 @@ export const SOURCE_ERRORS = {
   PEER_FORGED: {
     what: 'etcd-syncer dropped raft messages that may be forged.',
     why: "They claimed to come from a member, but arrived by POST without mutual TLS, in a term that no member has reported. Either another host can reach the peer port and knows the source's IDs, or a member can reach etcd-syncer while etcd-syncer cannot reach that member.",
-    action: 'Restrict access to the peer ports of the source and of etcd-syncer, preferably with mutual TLS.',
+    action:
+      'Restrict access to the peer ports of the source and of etcd-syncer, preferably with mutual TLS.',
     effect: 'reported',
     appliesTo: APPLIES.learner,
   },

@@ -37,14 +37,13 @@ export const ZOOKEEPER_ERRORS = {
   ZOOKEEPER_NO_WATCH: {
     what: 'The ZooKeeper server does not support recursive watches, so etcd-syncer cannot replicate it as a client.',
     why: 'It runs a release before 3.6, or `zookeeper.watchManagerName` is set to WatchManagerOptimized.',
-    action:
-      'Replicate as an observer: list the quorum ports of all servers in --source-endpoints.',
+    action: 'Replicate as an observer: list the quorum ports of all servers in --source-endpoints.',
     effect: 'stops',
     appliesTo: ['zookeeper'],
   },
   ZOOKEEPER_COPY: {
     what: "etcd-syncer's copy of the ZooKeeper tree no longer matches the ensemble.",
-    why: "The digest that the leader sent with a transaction differs from the local one, a transaction is missing, or the ensemble does not know the last transaction that etcd-syncer received. The ensemble was restored from a backup or replaced, or etcd-syncer has a bug.",
+    why: 'The digest that the leader sent with a transaction differs from the local one, a transaction is missing, or the ensemble does not know the last transaction that etcd-syncer received. The ensemble was restored from a backup or replaced, or etcd-syncer has a bug.',
     action:
       'No action is needed yet: etcd-syncer fetches a snapshot, compares it and corrects the differences. If the ensemble turns out to have a different history, SOURCE_HISTORY_DIVERGED follows. If the digest still differs, ZOOKEEPER_DIGEST_MISMATCH follows and replication continues.',
     effect: 'retried',

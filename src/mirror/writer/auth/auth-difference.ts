@@ -25,10 +25,12 @@ export function authDifference(
   for (const role of after.roles.values()) changes.push(...roleChanges(before.roles, role));
   for (const user of after.users.values()) changes.push(...userChanges(before.users, user));
   for (const name of before.users.keys()) {
-    if (!after.users.has(name) && owned.users.has(name)) changes.push({ kind: 'user-delete', name });
+    if (!after.users.has(name) && owned.users.has(name))
+      changes.push({ kind: 'user-delete', name });
   }
   for (const name of before.roles.keys()) {
-    if (!after.roles.has(name) && owned.roles.has(name)) changes.push({ kind: 'role-delete', name });
+    if (!after.roles.has(name) && owned.roles.has(name))
+      changes.push({ kind: 'role-delete', name });
   }
   if (!before.enabled && after.enabled) changes.push({ kind: 'enable' });
   return changes;

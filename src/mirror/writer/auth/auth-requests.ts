@@ -2,7 +2,7 @@ import { SyncerError } from '../../../base/errors/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../../etcd/client/grpc-errors.ts';
-import type { HeldAuth, HeldAuthStore, HeldAuthRecord } from './held-auth.ts';
+import type { HeldAuth, HeldAuthRecord, HeldAuthStore } from './held-auth.ts';
 
 export interface AuthRequestsOptions {
   readonly client: Pick<EtcdClient, 'auth'>;

@@ -125,7 +125,9 @@ export class AuthWriter {
    * Filters out password changes that cannot be replicated, because an operator may have set those
    * passwords manually.
    */
-  async withoutUnknownPasswords(mutations: readonly AuthMutation[]): Promise<readonly AuthMutation[]> {
+  async withoutUnknownPasswords(
+    mutations: readonly AuthMutation[],
+  ): Promise<readonly AuthMutation[]> {
     const setsHashes = !(await this.#ignoresHashes());
     return mutations.filter(
       mutation =>
@@ -192,7 +194,13 @@ export class AuthWriter {
       const subject = userSubject(name);
       const alreadyDone = 'user name not found';
       // An existing user may have a password, which etcd does not reveal, so delete the user first.
-      await this.#requests.send('UserDelete', pb.AuthUserDeleteRequest, { name }, subject, alreadyDone);
+      await this.#requests.send(
+        'UserDelete',
+        pb.AuthUserDeleteRequest,
+        { name },
+        subject,
+        alreadyDone,
+      );
       const request = { name, options: { no_password: true } };
       await this.#requests.send('UserAdd', pb.AuthUserAddRequest, request, subject);
       return;
@@ -213,7 +221,13 @@ export class AuthWriter {
     const request = { name, password };
     const alreadyDone = 'user name already exists';
     const codec = pb.AuthUserAddRequest;
-    const outcome = await this.#requests.send('UserAdd', codec, request, userSubject(name), alreadyDone);
+    const outcome = await this.#requests.send(
+      'UserAdd',
+      codec,
+      request,
+      userSubject(name),
+      alreadyDone,
+    );
     return outcome !== 'done-before';
   }
 
@@ -265,7 +279,13 @@ export class AuthWriter {
     }
     const alreadyDone = 'user name not found';
     const codec = pb.AuthUserDeleteRequest;
-    const outcome = await this.#requests.send('UserDelete', codec, { name: text }, subject, alreadyDone);
+    const outcome = await this.#requests.send(
+      'UserDelete',
+      codec,
+      { name: text },
+      subject,
+      alreadyDone,
+    );
     if (outcome !== 'refused') this.#requests.settle(subject);
   }
 
@@ -295,7 +315,13 @@ export class AuthWriter {
     const request = { name: nameText(name) };
     const alreadyDone = 'role name already exists';
     const codec = pb.AuthRoleAddRequest;
-    const outcome = await this.#requests.send('RoleAdd', codec, request, roleSubject(name), alreadyDone);
+    const outcome = await this.#requests.send(
+      'RoleAdd',
+      codec,
+      request,
+      roleSubject(name),
+      alreadyDone,
+    );
     if (outcome === 'done-before') await this.#permissions.clear(name);
   }
 

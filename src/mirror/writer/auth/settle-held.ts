@@ -53,9 +53,11 @@ export async function settleAtStart({
     logger.warn({ code, reason: message }, 'could not retry the held changes to users and roles');
   }
   const { length: held } = auth.held;
-  if (held < before) logger.info({ changes: before - held }, 'applied previously held changes to users and roles');
+  if (held < before)
+    logger.info({ changes: before - held }, 'applied previously held changes to users and roles');
   if (held === 0) return;
-  const text = 'some changes to users and roles are still held: list them with `etcd-syncer auth held`';
+  const text =
+    'some changes to users and roles are still held: list them with `etcd-syncer auth held`';
   logger.warn({ code: 'AUTH_HELD', changes: held }, text);
 }
 

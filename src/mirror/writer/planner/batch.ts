@@ -2,7 +2,7 @@ import type { ByteString } from '../../../base/model/bytes.ts';
 import type { Position, SourceEntry } from '../../../base/model/position.ts';
 import type { TxnLimits } from '../../../config/txn-limits.ts';
 import type { AuthEffect, EntryEffects } from '../types.ts';
-import { deleteOf, fitsRequest, mergeOps, type KeyOp, opBytes } from './key-op.ts';
+import { deleteOf, fitsRequest, type KeyOp, mergeOps, opBytes } from './key-op.ts';
 
 /** The effects of consecutive entries, written in one destination transaction. */
 export interface Batch {
@@ -114,7 +114,8 @@ class BatchBuilder {
     let ops = this.ops.size;
     for (const effect of effects) {
       if (effect.kind === 'put') bytes += opBytes(effect.key, effect);
-      else if (effect.kind === 'delete') bytes += opBytes(effect.key, deleteOf(effect.expectedLease));
+      else if (effect.kind === 'delete')
+        bytes += opBytes(effect.key, deleteOf(effect.expectedLease));
       else if (effect.kind === 'delete-keys') return true;
       else continue;
       ops += 1;

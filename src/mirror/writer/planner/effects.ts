@@ -71,7 +71,11 @@ function effectOf(
       const keys = change.keys.map(key => filter.map(key)).filter(key => key !== undefined);
       if (keys.length === 0) return undefined;
       return filter.sharesKeys
-        ? { kind: 'delete-keys', keys, expectedLease: liveLease(change.previousLease ?? 0n, state, granted) }
+        ? {
+            kind: 'delete-keys',
+            keys,
+            expectedLease: liveLease(change.previousLease ?? 0n, state, granted),
+          }
         : { kind: 'delete-keys', keys };
     }
     case 'lease-grant':

@@ -15,7 +15,7 @@ import {
   writeValueCompare,
   writeVersionCompare,
 } from '../../../etcd/wire/txn-encode.ts';
-import { ownedLeases, opBytes, unguardedBytes, type TxnOp } from './key-op.ts';
+import { opBytes, ownedLeases, type TxnOp, unguardedBytes } from './key-op.ts';
 
 interface GuardedTxn {
   readonly checkpointKey: ByteString;

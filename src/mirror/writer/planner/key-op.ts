@@ -65,7 +65,9 @@ export function ownedLeases(op: TxnOp): readonly bigint[] | undefined {
  * first.
  */
 export function mergeOps(before: KeyOp, op: KeyOp): KeyOp {
-  return before.expectedLease === undefined || before.expectedLease === op.expectedLease ? op : { ...op, expectedLease: before.expectedLease };
+  return before.expectedLease === undefined || before.expectedLease === op.expectedLease
+    ? op
+    : { ...op, expectedLease: before.expectedLease };
 }
 
 export function opBytes(key: ByteString, op: TxnOp): number {

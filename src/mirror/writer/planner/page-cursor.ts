@@ -54,7 +54,8 @@ export class PageCursor {
 
   #requireOrder(page: KeyPage): void {
     for (const [key] of page) {
-      if (key <= this.#last) throw new SyncerError('INTERNAL', 'the keys to compare are not in ascending order');
+      if (key <= this.#last)
+        throw new SyncerError('INTERNAL', 'the keys to compare are not in ascending order');
       this.#last = key;
     }
   }

@@ -34,7 +34,9 @@ export function renamedMutation(
   if (range === undefined) return undefined;
   // Several source permissions may map to one at the destination, which stays until the last of
   // them is revoked.
-  const permission = after.roles.get(name)?.permissions.find(existing => isSameRange(existing, range));
+  const permission = after.roles
+    .get(name)
+    ?.permissions.find(existing => isSameRange(existing, range));
   return permission === undefined
     ? { kind: 'role-revoke-permission', name, ...range }
     : { kind: 'role-grant-permission', name, permission };

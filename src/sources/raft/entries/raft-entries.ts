@@ -5,10 +5,10 @@ import type { Applied } from '../../../base/model/changes.ts';
 import type { Entry } from '../../../etcd/wire/types.ts';
 import type { SourceEntries } from '../../../mirror/source/stream.ts';
 import type { SegmentedLog } from '../../../storage/log/segmented-log.ts';
-import { TooManyKeys } from '../../../storage/state/live-ahead.ts';
+import { TooManyKeys } from '../../../storage/state/live-key-reader.ts';
 import type { State } from '../../../storage/state/state.ts';
+import type { AmbiguityResolver } from './ambiguity-resolver.ts';
 import { ReadAhead } from './read-ahead.ts';
-import type { AmbiguityResolver } from './settler.ts';
 
 const READ_BYTES = 256 * 1024;
 

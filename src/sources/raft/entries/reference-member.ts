@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ObservedRecords } from '../../../apply/settle.ts';
+import type { ObservedRecords } from '../../../apply/resolve-ambiguity.ts';
 import { SyncerError } from '../../../base/errors/errors.ts';
 import { type ByteString, EMPTY_BYTES } from '../../../base/model/bytes.ts';
 import type { KeyRecord } from '../../../base/model/changes.ts';
@@ -29,7 +29,10 @@ export class ReferenceMember {
       const applied = toNumber((await this.#client.status()).raftAppliedIndex);
       if (applied >= index) return;
       if (performance.now() > deadline) {
-        throw new SyncerError('SOURCE_REFUSED', `the reference member has only applied entries up to ${applied}`);
+        throw new SyncerError(
+          'SOURCE_REFUSED',
+          `the reference member has only applied entries up to ${applied}`,
+        );
       }
       await sleep(POLL_MS);
     }

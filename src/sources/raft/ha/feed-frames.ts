@@ -4,7 +4,7 @@ import { uint48At } from '../../../base/model/bytes.ts';
 import type { Entry } from '../../../etcd/wire/types.ts';
 import type { HeldItem } from '../../../mirror/writer/types.ts';
 import type { VersionEra } from '../../../storage/data-dir/known-versions.ts';
-import type { SettledEntries } from '../../../storage/data-dir/resolved-entries.ts';
+import type { SettledEntries } from '../../../storage/data-dir/settled-readings.ts';
 
 /*
  * Wire format of the feed from the active instance to passive instances. Integers are big-endian.

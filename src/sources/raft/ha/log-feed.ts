@@ -8,7 +8,7 @@ import { diskSpaceShortage } from '../../../base/util/files.ts';
 import { withTimeout } from '../../../base/util/pause.ts';
 import type { Route } from '../../../server/http/routes.ts';
 import type { DataDir } from '../../../storage/data-dir/data-dir.ts';
-import type { SettledEntries } from '../../../storage/data-dir/resolved-entries.ts';
+import type { SettledEntries } from '../../../storage/data-dir/settled-readings.ts';
 import type { SegmentedLog } from '../../../storage/log/segmented-log.ts';
 import type { State } from '../../../storage/state/state.ts';
 import {
@@ -109,7 +109,10 @@ export class LogFeed {
     const [from, term] = [parseNatural(query.get('from')), parseNatural(query.get('term'))];
     const { commit } = this.#options.positions();
     if (this.#isFinishing || this.#followers.size >= MAX_FOLLOWERS || from > commit) {
-      throw new SyncerError('STANDBY_EARLY', `the active instance, at entry ${commit}, cannot send its log right now`);
+      throw new SyncerError(
+        'STANDBY_EARLY',
+        `the active instance, at entry ${commit}, cannot send its log right now`,
+      );
     }
     if (from < log.base.index || log.termAt(from) !== term) {
       const text = `the active instance's log starts after entry ${log.base.index}, or has a different term at entry ${from}`;
@@ -124,7 +127,10 @@ export class LogFeed {
       }),
     };
     this.#followers.add(follower);
-    logger.info({ index: from, address: request.socket.remoteAddress }, 'passive instance connected');
+    logger.info(
+      { index: from, address: request.socket.remoteAddress },
+      'passive instance connected',
+    );
     try {
       sendHeaders(response);
       await this.#streamTo(follower, response);
@@ -175,7 +181,10 @@ export class LogFeed {
     const { state, dataDir } = this.#options;
     const shortage = await diskSpaceShortage(dataDir.path, await state.copyBytes());
     if (shortage === undefined) return;
-    throw new SyncerError('STANDBY_EARLY', `the active instance lacks the disk space to copy its state: ${shortage}`);
+    throw new SyncerError(
+      'STANDBY_EARLY',
+      `the active instance lacks the disk space to copy its state: ${shortage}`,
+    );
   }
 
   /** Copies the state to `dir`. That can take minutes, so empty parts are sent as keepalives. */
@@ -215,7 +224,12 @@ export class LogFeed {
           ...(currentSettled === settled ? {} : { settled: currentSettled }),
         };
         await this.#write(response, positionsFrame(update));
-        [sentJson, sentHeld, settled, sentAtMs] = [text, currentHeld, currentSettled, performance.now()];
+        [sentJson, sentHeld, settled, sentAtMs] = [
+          text,
+          currentHeld,
+          currentSettled,
+          performance.now(),
+        ];
       }
       if (limit >= follower.next) continue;
       if (isLast) {

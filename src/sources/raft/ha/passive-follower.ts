@@ -7,12 +7,12 @@ import type { Follower } from '../../../mirror/ha/follower.ts';
 import { HeldAuthFiles } from '../../../mirror/writer/auth/held-auth.ts';
 import { openRemote, type RunningSyncer } from '../../../server/admin-client.ts';
 import type { PassiveStatus } from '../../../server/status/ha-status.ts';
-import type { TimestampFile } from '../../../storage/data-dir/last-heard.ts';
-import type { SettledEntries } from '../../../storage/data-dir/resolved-entries.ts';
+import type { SettledEntries } from '../../../storage/data-dir/settled-readings.ts';
 import type { Storage } from '../../../storage/data-dir/storage.ts';
+import type { TimestampFile } from '../../../storage/data-dir/timestamp-file.ts';
 import { MAX_REPLAY_BYTES, type State } from '../../../storage/state/state.ts';
+import { AmbiguityResolver } from '../entries/ambiguity-resolver.ts';
 import { applyInTurns } from '../entries/raft-entries.ts';
-import { AmbiguityResolver } from '../entries/settler.ts';
 import { SourceVersions } from '../source-versions.ts';
 import { isFatal, openLog, receiveState, withoutFatalErrors } from './feed-client.ts';
 import { corruptFeed, FeedDecoder, type FeedFrame, type FeedPositions } from './feed-frames.ts';
@@ -68,7 +68,11 @@ export class PassiveFollower implements Follower<Storage> {
     this.#heldAuth = new HeldAuthFiles(config.dataDir.heldAuth);
     this.#lastContact = config.dataDir.lastContact;
     this.#lastCaughtUp = config.dataDir.lastCaughtUp;
-    this.#resolver = new AmbiguityResolver({ reference: undefined, settled: storage.settled, logger });
+    this.#resolver = new AmbiguityResolver({
+      reference: undefined,
+      settled: storage.settled,
+      logger,
+    });
     this.#versions = new SourceVersions(context, {
       voters: () => this.#positions?.voters ?? 1,
       sourceIndex: async () => this.#positions?.commit,
@@ -192,7 +196,10 @@ export class PassiveFollower implements Follower<Storage> {
     const { logger, errors } = this.#context;
     errors.record(error);
     this.#suspectsActive = error.code === 'STANDBY_EARLY';
-    logger.info({ code: error.code, reason: error.message }, 'could not follow the active instance');
+    logger.info(
+      { code: error.code, reason: error.message },
+      'could not follow the active instance',
+    );
     if (isFatal(error.code)) this.#failure = error;
   }
 
@@ -250,7 +257,8 @@ export class PassiveFollower implements Follower<Storage> {
   #append(entries: readonly Entry[]): boolean {
     const { log } = this.#storage;
     for (const { index } of entries) {
-      if (index !== this.#next) throw corruptFeed(`received entry ${index}, expected ${this.#next}`);
+      if (index !== this.#next)
+        throw corruptFeed(`received entry ${index}, expected ${this.#next}`);
       this.#next += 1;
     }
     // Overwrite an unverified tail even if the log is full, because nothing else would ever free
@@ -291,7 +299,10 @@ export class PassiveFollower implements Follower<Storage> {
     await state.confirm(state.resolved.index, positions.checkpoint);
     await log.trim(state.durable.index);
     if (this.#isFull && log.sizeBytes < config.logMaxSize) {
-      throw new SyncerError('STANDBY_EARLY', 'the local log has space again; reconnecting to fetch the dropped entries');
+      throw new SyncerError(
+        'STANDBY_EARLY',
+        'the local log has space again; reconnecting to fetch the dropped entries',
+      );
     }
   }
 
@@ -348,7 +359,10 @@ export class PassiveFollower implements Follower<Storage> {
       // The active instance may run a release with a different state format.
       const index = await withoutFatalErrors(`the copy in ${dir}`, () => state.indexOfCopy(dir));
       if (index <= state.confirmed.index) {
-        throw new SyncerError('STANDBY_EARLY', "the active instance's state is not newer than the local one");
+        throw new SyncerError(
+          'STANDBY_EARLY',
+          "the active instance's state is not newer than the local one",
+        );
       }
       await state.adoptCopy(dir, index);
     } catch (error) {
@@ -360,6 +374,9 @@ export class PassiveFollower implements Follower<Storage> {
     }
     await log.reset(state.confirmed);
     await snapshots.removeUpTo(state.confirmed.index);
-    logger.info({ index: state.confirmed.index }, "installed a copy of the active instance's state");
+    logger.info(
+      { index: state.confirmed.index },
+      "installed a copy of the active instance's state",
+    );
   }
 }

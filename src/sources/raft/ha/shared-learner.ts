@@ -4,24 +4,24 @@ import type { ByteString } from '../../../base/model/bytes.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import type { Leadership } from '../../../mirror/ha/leadership.ts';
 import {
-  type HandOver,
-  readLearnerRecord,
-  type LearnerRecord,
   appendPeerUrls,
+  type HandOver,
+  type LearnerRecord,
+  readLearnerRecord,
   writeLearnerRecord,
 } from '../../../mirror/ha/learner-record.ts';
 import { discover } from '../../../transport/discovery.ts';
 import {
-  findLearner,
-  peersOf,
-  verifyPeerUrls,
-  refuseOtherSource,
-  type LearnerMembership,
   type FindLearnerOptions,
+  findLearner,
+  type LearnerMembership,
+  peersOf,
+  refuseOtherSource,
   untilMembersAreCurrent,
+  verifyPeerUrls,
 } from '../learner-member.ts';
 import { addLearner, listMembers, removeMember } from '../source-members.ts';
-import { planLearner, type LearnerFacts } from './learner-plan.ts';
+import { type LearnerFacts, planLearner } from './learner-plan.ts';
 
 export interface SharedLearnerOptions extends Omit<FindLearnerOptions, 'join' | 'source'> {
   readonly source: EtcdClient;
@@ -42,7 +42,10 @@ export interface SharedLearnerOptions extends Omit<FindLearnerOptions, 'join' | 
   readonly signal: AbortSignal;
 }
 
-type RecordOptions = Pick<SharedLearnerOptions, 'client' | 'recordKey' | 'leadership' | 'instanceId'>;
+type RecordOptions = Pick<
+  SharedLearnerOptions,
+  'client' | 'recordKey' | 'leadership' | 'instanceId'
+>;
 
 /** The learner of the active instance. */
 interface SharedLearner extends LearnerMembership {
@@ -76,7 +79,13 @@ export async function acquireSharedLearner(options: SharedLearnerOptions): Promi
   const peerUrls = appendPeerUrls(record?.peerUrls ?? [], advertiseUrls);
   const isNew = plan.keep === undefined;
   const failedAttempts = (record?.fruitless ?? 0) + (isNew ? 1 : 0);
-  const newRecord = { destination, instanceId: instanceId, peerUrls, handOver: undefined, fruitless: failedAttempts };
+  const newRecord = {
+    destination,
+    instanceId: instanceId,
+    peerUrls,
+    handOver: undefined,
+    fruitless: failedAttempts,
+  };
   if (isNew) {
     if (plan.promoted !== undefined) {
       // The error tells the operator to add a learner with this instance's URL, so other instances
@@ -96,10 +105,7 @@ export async function acquireSharedLearner(options: SharedLearnerOptions): Promi
   for (const id of plan.remove) await removeStaleLearner(options, id);
   const memberId = plan.keep ?? (await addSharedLearner(options, peerUrls));
   await saveRecord(options, { ...newRecord, memberId });
-  logger.info(
-    { member_id: memberId.toString(16), is_new: isNew },
-    'acquired the shared learner',
-  );
+  logger.info({ member_id: memberId.toString(16), is_new: isNew }, 'acquired the shared learner');
   const membership = await findLearner({ ...options, join: false, memberId });
   const isTakenOver = record?.memberId === memberId && record.instanceId !== instanceId;
   return { ...membership, handOver: isTakenOver ? record.handOver : undefined };
@@ -109,7 +115,10 @@ export async function acquireSharedLearner(options: SharedLearnerOptions): Promi
  * Records that the learner was promoted to voter and is removing itself, so that no instance adds
  * another.
  */
-export async function recordLearnerPromoted(options: RecordOptions, memberId: bigint): Promise<void> {
+export async function recordLearnerPromoted(
+  options: RecordOptions,
+  memberId: bigint,
+): Promise<void> {
   const { record } = await readLearnerRecord(options.client, options.recordKey);
   if (record?.memberId !== memberId) return;
   await saveRecord(options, { ...record, promoted: memberId });
@@ -139,7 +148,10 @@ export async function handOverLearner(
 async function backOff(options: SharedLearnerOptions, delayMs: number): Promise<void> {
   const { logger, signal, onWait } = options;
   onWait(delayMs);
-  logger.warn({ delay_ms: delayMs }, 'previous learners never caught up; waiting before adding another');
+  logger.warn(
+    { delay_ms: delayMs },
+    'previous learners never caught up; waiting before adding another',
+  );
   await sleep(delayMs, undefined, { signal });
 }
 
@@ -181,7 +193,10 @@ async function saveRecord(
 }
 
 /** Safe for the source, because a learner does not count towards its quorum. */
-async function removeStaleLearner({ source, leadership, logger }: SharedLearnerOptions, id: bigint) {
+async function removeStaleLearner(
+  { source, leadership, logger }: SharedLearnerOptions,
+  id: bigint,
+) {
   leadership.check();
   await removeMember(source, id);
   logger.warn({ member_id: id.toString(16) }, 'removed a learner that this instance cannot resume');
@@ -191,7 +206,10 @@ async function removeStaleLearner({ source, leadership, logger }: SharedLearnerO
  * @param peerUrls the URLs of all instances. A learner that has them was added late by a deposed
  *   active instance.
  */
-async function addSharedLearner(options: SharedLearnerOptions, peerUrls: readonly string[]): Promise<bigint> {
+async function addSharedLearner(
+  options: SharedLearnerOptions,
+  peerUrls: readonly string[],
+): Promise<bigint> {
   const { source, leadership, advertiseUrls } = options;
   leadership.check();
   try {

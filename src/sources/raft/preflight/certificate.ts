@@ -2,7 +2,10 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { isIP } from 'node:net';
 import { type Finding, failed, ok, warning } from '../../../base/errors/finding.ts';
-import { isValidForClientAddress, describeUsageRestriction } from '../../../base/tls/own-certificate.ts';
+import {
+  describeUsageRestriction,
+  isValidForClientAddress,
+} from '../../../base/tls/own-certificate.ts';
 import type { TlsSource } from '../../../base/tls/tls.ts';
 import { certificatesOf, findExpiredCertificates, subjectOf } from '../../../base/tls/tls-files.ts';
 import type { LearnerConfig } from '../../../config/options/learner.ts';
@@ -37,14 +40,22 @@ export async function checkPeerCertificate(
   if (problem !== undefined) return [failed(CHECK, problem.code, problem.message)];
   const limit = describeUsageRestriction(certificate);
   if (limit !== undefined) {
-    return [warning(CHECK, 'TLS_REFUSED', `${description} ${limit}: members that require a client certificate will reject it`)];
+    return [
+      warning(
+        CHECK,
+        'TLS_REFUSED',
+        `${description} ${limit}: members that require a client certificate will reject it`,
+      ),
+    ];
   }
   const localAddress = await outgoingAddress(config);
   if (localAddress !== undefined && !(await isValidForClientAddress(certificate, localAddress))) {
     const text = `${description} does not include this host's outgoing address ${localAddress}: members will close the connection, unless they see a different address`;
     return [warning(CHECK, 'TLS_REFUSED', text)];
   }
-  return [ok(CHECK, `${description} is valid for server and client use until ${certificate.validTo}`)];
+  return [
+    ok(CHECK, `${description} is valid for server and client use until ${certificate.validTo}`),
+  ];
 }
 
 /**

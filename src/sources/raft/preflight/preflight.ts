@@ -1,4 +1,4 @@
-import { type Finding, collectFindings } from '../../../base/errors/finding.ts';
+import { collectFindings, type Finding } from '../../../base/errors/finding.ts';
 import { advertiseUrls } from '../../../config/own-urls.ts';
 import { checkServerCertificates } from '../../../mirror/preflight/certificate-expiry.ts';
 import { checkSnapshotSpace } from '../../../mirror/preflight/local.ts';
@@ -12,11 +12,11 @@ import { ownMember } from '../source-members.ts';
 import { checkPeerCertificate, checkPeerPort } from './certificate.ts';
 import { checkInbound } from './inbound.ts';
 import {
-  describeSource,
   checkDataDirIdentity,
-  checkManager,
   checkLearner,
+  checkManager,
   checkSourcePermissions,
+  describeSource,
 } from './source.ts';
 import { checkSourceSpace, readSizes } from './source-space.ts';
 
@@ -34,7 +34,9 @@ export async function* raftPreflight(
   // Closing the source fails in-flight requests immediately.
   signal.addEventListener('abort', close);
   try {
-    yield* await collectFindings('peer certificate', () => checkPeerCertificate(config, source.peerTls));
+    yield* await collectFindings('peer certificate', () =>
+      checkPeerCertificate(config, source.peerTls),
+    );
     return yield* checkSourceCluster(options, source);
   } finally {
     signal.removeEventListener('abort', close);
@@ -57,7 +59,9 @@ async function* checkSourceCluster(
   const urls = cluster.members
     .filter(({ isLearner }) => !isLearner)
     .flatMap(member => member.peerUrls[0] ?? []);
-  yield* await collectFindings('source members', () => checkMembers('source', urls, source.peerTls, signal));
+  yield* await collectFindings('source members', () =>
+    checkMembers('source', urls, source.peerTls, signal),
+  );
   yield* await collectFindings('source certificates', () =>
     checkServerCertificates('source', serversOfSource(config, urls)),
   );
@@ -68,7 +72,9 @@ async function* checkSourceCluster(
   // Skip this check if the source user may not read the keys.
   yield* await checkManager(source.client).catch(() => []);
   yield* await collectFindings('source v2 API', () => checkV2Keys(config, logger, signal));
-  yield* await collectFindings('source space', () => checkSourceSpace(source.sizes, cluster.members, signal));
+  yield* await collectFindings('source space', () =>
+    checkSourceSpace(source.sizes, cluster.members, signal),
+  );
   yield* await collectFindings('snapshot space', async () => {
     const [largest] = await readSizes(source.sizes, cluster.members);
     return largest === undefined ? [] : await checkSnapshotSpace(config, largest.bytes);

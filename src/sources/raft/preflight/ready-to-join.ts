@@ -6,14 +6,17 @@ import { openDestinationClient } from '../../../config/destination-client.ts';
 import { keyFilterOf } from '../../../config/key-filter.ts';
 import { advertiseUrls } from '../../../config/own-urls.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
-import { checkDestinationPermissions, checkRequestLimits } from '../../../mirror/preflight/destination.ts';
+import {
+  checkDestinationPermissions,
+  checkRequestLimits,
+} from '../../../mirror/preflight/destination.ts';
 import { checkDisk } from '../../../mirror/preflight/local.ts';
 import { checkpointKey, readCheckpoint } from '../../../mirror/writer/checkpoint.ts';
 import { neededSeeding } from '../../../mirror/writer/on-nonempty.ts';
 import { refuseSharedLeases } from '../../../mirror/writer/refuse-source.ts';
 import { validateCheckpoint } from '../../../mirror/writer/validate-checkpoint.ts';
 import type { Storage } from '../../../storage/data-dir/storage.ts';
-import { verifyPeerUrls } from '../../../transport/own-url.ts';
+import { verifyPeerUrls } from '../../../transport/verify-peer-urls.ts';
 import type { SourceAccess } from '../source-access.ts';
 
 interface ReadinessOptions {

@@ -3,7 +3,11 @@ import type { Member } from '../../../base/model/changes.ts';
 import { pause } from '../../../base/util/pause.ts';
 import { formatBytes, formatCount } from '../../../base/util/units.ts';
 import type { DatabaseSize, DatabaseSizes } from '../../../mirror/source/database-sizes.ts';
-import { assumedQuota, BYTES_PER_WRITE, transferSizeLimit } from '../../../mirror/source/transfer-limit.ts';
+import {
+  assumedQuota,
+  BYTES_PER_WRITE,
+  transferSizeLimit,
+} from '../../../mirror/source/transfer-limit.ts';
 
 const CHECK = 'source space';
 /** Interval over which the write rate is measured. */
@@ -72,7 +76,8 @@ export function evaluateSpace(
       ? 'the source is currently idle'
       : `at ${formatCount(writes)} writes per second, a snapshot must transfer within ${formatCount(Math.floor(seconds))} s`;
   const text = `${usage} of ${formatBytes(quota)}${assumed}; ${load}`;
-  if (usedBytes < NEARLY_FULL * quota && neededBytesPerSecond < SLOW_LINK_BYTES) return ok(CHECK, text);
+  if (usedBytes < NEARLY_FULL * quota && neededBytesPerSecond < SLOW_LINK_BYTES)
+    return ok(CHECK, text);
   const advice = `if the link is slower than ${link}, raise --quota-backend-bytes or seed from a backup file`;
   return warning(CHECK, 'SOURCE_SPACE', `${text}: ${advice}`);
 }

@@ -8,7 +8,7 @@ import type { ProgramConfig } from '../../../config/options/program.ts';
 import type { SourceConfig } from '../../../config/options/source.ts';
 import { advertiseUrls } from '../../../config/own-urls.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
-import { refuseIfLeft } from '../../../storage/data-dir/learner-notes.ts';
+import { refuseIfLeft } from '../../../storage/data-dir/left-learner.ts';
 import type { ClusterView } from '../../../transport/discovery.ts';
 import { refuseEtcdServer } from '../ha/learner-plan.ts';
 import { findCluster, verifyPeerUrls } from '../learner-member.ts';
@@ -63,7 +63,8 @@ export function checkLearner(
     if (config.ha) return unknown(check, `${text}, which may be the active instance`);
     return failed(check, 'SEAT_SLOT_TAKEN', text);
   }
-  if (config.join) return ok(check, 'the source has a free learner slot; --join will add the learner');
+  if (config.join)
+    return ok(check, 'the source has a free learner slot; --join will add the learner');
   const command = addCommand(config.name, urls, config.sourceEndpoints);
   return failed(check, 'SEAT_MISSING', `no member has this instance's peer URL; run: ${command}`);
 }
@@ -111,7 +112,8 @@ async function checkAnonymousAccess(client: EtcdClient): Promise<Finding> {
     await client.range({ key: new Uint8Array([1]), serializable: true });
   } catch (error) {
     if (!(error instanceof SyncerError) || error.code !== 'SOURCE_UNAUTHORISED') throw error;
-    const text = 'auth is enabled but --source-user is not set: --join, check and leave will be denied';
+    const text =
+      'auth is enabled but --source-user is not set: --join, check and leave will be denied';
     return warning(check, error.code, text);
   }
   return ok(check, 'auth is disabled');

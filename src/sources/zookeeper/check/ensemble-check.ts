@@ -11,11 +11,16 @@ import {
   type CompareOptions,
   RETRY_BUDGET_MS,
 } from '../../../mirror/check/check.ts';
-import { bindingDifference, valueDifference, describeValue, presenceDifference } from '../../../mirror/check/key-check.ts';
+import {
+  bindingDifference,
+  describeValue,
+  presenceDifference,
+  valueDifference,
+} from '../../../mirror/check/key-check.ts';
 import { paceOf } from '../../../mirror/check/pace.ts';
 import { pagesAt } from '../../../mirror/check/pages.ts';
 import { AlignedPairs } from '../../../mirror/check/pair.ts';
-import { type CheckReport, Findings, buildCheckReport } from '../../../mirror/check/report.ts';
+import { buildCheckReport, type CheckReport, Findings } from '../../../mirror/check/report.ts';
 import { RetryBudget } from '../../../mirror/check/retry-budget.ts';
 import { isSampled } from '../../../mirror/check/sampling.ts';
 import type { Difference } from '../../../mirror/check/types.ts';
@@ -163,7 +168,10 @@ export class EnsembleCheck {
    * Reads all replicated nodes, indexed by destination key, and returns them with the last zxid
    * that they reflect.
    */
-  async #readAll(): Promise<{ readonly nodes: Map<ByteString, ExpectedKey>; readonly zxid: number }> {
+  async #readAll(): Promise<{
+    readonly nodes: Map<ByteString, ExpectedKey>;
+    readonly zxid: number;
+  }> {
     const { filter, maxRate } = this.#options;
     const pace = paceOf(this.#options);
     return await this.#withClient('read all nodes', async client => {
@@ -262,13 +270,19 @@ export class EnsembleCheck {
       const after = hasArrived ? await this.#readSourceNodes(remaining) : before;
       const changing = new Map<ByteString, number>();
       for (const key of remaining) {
-        const [nodeBefore, actual, nodeAfter] = [before.nodes.get(key), actualKeys.get(key), after.nodes.get(key)];
+        const [nodeBefore, actual, nodeAfter] = [
+          before.nodes.get(key),
+          actualKeys.get(key),
+          after.nodes.get(key),
+        ];
         const differences = this.#differencesOf(key, nodeBefore, actual);
-        if (differences.length === 0 || this.#differencesOf(key, nodeAfter, actual).length === 0) continue;
+        if (differences.length === 0 || this.#differencesOf(key, nodeAfter, actual).length === 0)
+          continue;
         // A key that was not rewritten since the previous round already reflects all transactions
         // before that round.
         const isStable =
-          isSame(nodeBefore, nodeAfter) || (actual !== undefined && actual.revision === previousRevisions.get(key));
+          isSame(nodeBefore, nodeAfter) ||
+          (actual !== undefined && actual.revision === previousRevisions.get(key));
         if (!hasArrived) this.#unsettled.add(differences);
         else if (isStable) await this.#recordDifferences(differences, nodeBefore, actual);
         else changing.set(key, actual?.revision ?? 0);
@@ -297,7 +311,9 @@ export class EnsembleCheck {
     });
   }
 
-  async #readDestinationKeys(keys: readonly ByteString[]): Promise<ReadonlyMap<ByteString, ActualKey>> {
+  async #readDestinationKeys(
+    keys: readonly ByteString[],
+  ): Promise<ReadonlyMap<ByteString, ActualKey>> {
     const { destination } = this.#options;
     const actualKeys = new Map<ByteString, ActualKey>();
     await inParallel(keys, CONCURRENCY, async key => {
@@ -350,7 +366,8 @@ export class EnsembleCheck {
     node: ClientNode | undefined,
     actual: ActualKey | undefined,
   ): Promise<void> {
-    const isShared = actual !== undefined && actual.lease !== 0n && !this.#sessions.has(actual.lease);
+    const isShared =
+      actual !== undefined && actual.lease !== 0n && !this.#sessions.has(actual.lease);
     const isReplicated = isShared ? await this.#isReplicated(actual) : true;
     if (isReplicated === undefined) this.#unknown += 1;
     else if (!isReplicated || (node === undefined && actual?.lease === 0n && this.#keepsForeign)) {

@@ -29,7 +29,11 @@ export async function fillRegistry(ensemble: Ensemble, sessions: number): Promis
     await shell.run(`create a PERSISTENT /dubbo/com.example.Service${service}`);
     await shell.run(`create a PERSISTENT ${providersOf(service)}`);
   }
-  return await ManySessions.open(ensemble, { sessions, nodesPerSession: SERVICES, pathOf: provider });
+  return await ManySessions.open(ensemble, {
+    sessions,
+    nodesPerSession: SERVICES,
+    pathOf: provider,
+  });
 }
 
 /** A provider path in Dubbo's format, about 650 bytes long. */

@@ -15,7 +15,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { killOnExit } from '../../../kit/at-end.ts';
-import { monitorForCrash } from '../../../kit/fallen.ts';
+import { monitorForCrash } from '../../../kit/crashes.ts';
 import { freePort } from '../../../kit/ports.ts';
 import { until } from '../../../kit/until.ts';
 import { clientClasses, JAVA, NEWEST_ZOOKEEPER, zooKeeperJars } from './jars.ts';
@@ -81,7 +81,9 @@ export class ZooKeeperServer {
     killOnExit(child);
     this.#child = child;
     this.#allowExit = monitorForCrash(() =>
-      this.isRunning ? undefined : `a ZooKeeper server exited unexpectedly:\n${this.log().slice(-2_000)}`,
+      this.isRunning
+        ? undefined
+        : `a ZooKeeper server exited unexpectedly:\n${this.log().slice(-2_000)}`,
     );
   }
 
@@ -181,7 +183,12 @@ export class Ensemble {
         ...lines,
         ...ports.map(([, other, voting], at) => `server.${at + 1}=127.0.0.1:${other}:${voting}`),
       ].join('\n');
-      return new ZooKeeperServer(serverDir, [client, quorum, election, observer], args, configuration);
+      return new ZooKeeperServer(
+        serverDir,
+        [client, quorum, election, observer],
+        args,
+        configuration,
+      );
     });
     const ensemble = new Ensemble(dir, jars, await clientClasses(jars), servers);
     for (const server of servers) server.start();

@@ -76,7 +76,8 @@ export class FakeLeader {
         data: length < 0 ? undefined : bytes.subarray(at + 16, end),
       });
       // The trailing authinfo list must be null.
-      if (bytes.readInt32BE(end) !== -1) throw new Error('the observer sent an authinfo list, but it must be null');
+      if (bytes.readInt32BE(end) !== -1)
+        throw new Error('the observer sent an authinfo list, but it must be null');
       at = end + 4;
     }
     return packets;

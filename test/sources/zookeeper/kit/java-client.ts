@@ -126,7 +126,10 @@ export class Churn implements AsyncDisposable {
   async end(): Promise<readonly string[]> {
     this.#child.stdin?.end();
     const [code] = (await this.#ended) as [number | null];
-    if (code !== 0) throw new Error(`the load generator exited with code ${code}:\n${this.#output.slice(-1_000)}`);
+    if (code !== 0)
+      throw new Error(
+        `the load generator exited with code ${code}:\n${this.#output.slice(-1_000)}`,
+      );
     return this.#output.split('\n').filter(line => line !== '');
   }
 

@@ -97,7 +97,9 @@ export class RegistryPair {
       if (key === undefined) continue;
       const [expected, actual] = [rowOf(node), found.get(key)];
       if (actual?.value !== expected.value || actual.lease !== expected.lease) {
-        differences.push(`${key}: expected ${JSON.stringify(expected)}, found ${JSON.stringify(actual)}`);
+        differences.push(
+          `${key}: expected ${JSON.stringify(expected)}, found ${JSON.stringify(actual)}`,
+        );
       }
       found.delete(key);
     }

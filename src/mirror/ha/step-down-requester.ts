@@ -1,0 +1,111 @@
+import { errorText } from '../../base/errors/errors.ts';
+import { replyJson } from '../../base/http/reply.ts';
+import type { Logger } from '../../base/logger.ts';
+import type { HttpConfig } from '../../config/options/http.ts';
+import { openRemote } from '../../server/admin-client.ts';
+import type { Route } from '../../server/http/routes.ts';
+
+const STEP_DOWN_PATH = '/ha/stand-back';
+const RETRY_MS = 1_000;
+/**
+ * Maximum back-off. An active instance that is connected to the source may have no log to send for
+ * weeks, for example when its disk is full.
+ */
+const MAX_RETRY_MS = 60_000;
+/**
+ * Delay when this instance cannot reach the source either. The source may be down, and stay down.
+ */
+const SOURCE_DOWN_RETRY_MS = 5_000;
+
+export interface StepDownRequesterOptions {
+  readonly config: HttpConfig;
+  readonly logger: Logger;
+  readonly signal: AbortSignal;
+  /** Rejects if this instance cannot reach the source. */
+  readonly probeSource: () => Promise<unknown>;
+}
+
+/**
+ * Runs on a passive instance. When the active instance seems to have lost the source and this one
+ * can reach it, asks the active instance to step down. The active instance decides, since it may
+ * have reconnected in the meantime.
+ */
+export class StepDownRequester {
+  readonly #options: StepDownRequesterOptions;
+  #isInFlight = false;
+  #url: string | undefined;
+  /**
+   * Doubles each time the same instance declines, because every attempt costs the source a login.
+   */
+  #retryMs = RETRY_MS;
+  #notBeforeMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: StepDownRequesterOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Starts a request in the background, unless one is in flight or the back-off has not elapsed.
+   *
+   * @param url the active instance if it seems to have lost the source, otherwise undefined
+   */
+  consider(url: string | undefined): void {
+    if (url !== this.#url) {
+      this.#url = url;
+      this.#retryMs = RETRY_MS;
+      this.#notBeforeMs = Math.min(this.#notBeforeMs, performance.now() + RETRY_MS);
+    }
+    if (url === undefined || this.#isInFlight || performance.now() < this.#notBeforeMs) return;
+    this.#isInFlight = true;
+    void this.#request(url).then(pauseMs => {
+      this.#isInFlight = false;
+      this.#notBeforeMs = performance.now() + pauseMs;
+    });
+  }
+
+  /** Resolves with the delay until the next attempt. Never rejects. */
+  async #request(url: string): Promise<number> {
+    const { config, logger, signal, probeSource } = this.#options;
+    try {
+      await probeSource();
+    } catch (error) {
+      logger.info({ reason: errorText(error) }, 'this instance cannot reach the source either');
+      return SOURCE_DOWN_RETRY_MS;
+    }
+    try {
+      using active = await openRemote(config, logger, url);
+      const path = STEP_DOWN_PATH;
+      const answer = await active.call({ method: 'POST', path, asOperator: true, signal });
+      logger.info({ url, answer }, 'asked the active instance to step down');
+      if ((answer as { stands_back?: boolean }).stands_back === false) return this.#nextRetryMs();
+    } catch (error) {
+      if (!signal.aborted) {
+        logger.info(
+          { url, reason: errorText(error) },
+          'could not ask the active instance to step down',
+        );
+      }
+    }
+    return RETRY_MS;
+  }
+
+  #nextRetryMs(): number {
+    const retryMs = this.#retryMs;
+    this.#retryMs = Math.min(2 * retryMs, MAX_RETRY_MS);
+    return retryMs;
+  }
+}
+
+/**
+ * The route at which the active instance receives step-down requests.
+ *
+ * @param stepDown decides, and returns true if this instance steps down
+ */
+export function stepDownRoute(stepDown: () => boolean): Route {
+  return {
+    method: 'POST',
+    path: STEP_DOWN_PATH,
+    access: 'operator',
+    handle: (_, response) => replyJson(response, { stands_back: stepDown() }),
+  };
+}

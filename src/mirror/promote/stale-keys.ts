@@ -1,0 +1,137 @@
+import type { ByteString } from '../../base/model/bytes.ts';
+import type { KeyFilter } from '../../base/model/key-filter.ts';
+import { inParallel } from '../../base/util/in-parallel.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
+import { toNumber } from '../../etcd/client/int64.ts';
+import { Writer } from '../../etcd/wire/cursor.ts';
+import { writeTouchOp } from '../../etcd/wire/txn-encode.ts';
+import { keyPages } from '../writer/key-pages.ts';
+
+const IN_FLIGHT = 16;
+/**
+ * Keys and bytes rewritten between two compactions. Until then the destination stores each value
+ * twice, and it has a quota.
+ */
+const KEYS_PER_COMPACTION = 100_000;
+const BYTES_PER_COMPACTION = 64 * 1024 * 1024;
+
+export interface StaleKeysOptions {
+  readonly client: Pick<EtcdClient, 'txn' | 'range'>;
+  readonly filter: KeyFilter;
+  readonly maxTxnOps: number;
+  /** The source revision that the destination corresponds to. */
+  readonly sourceRevision: number;
+  /** Returns a key's mod revision at the source, if known. */
+  readonly sourceRevisionOf: (key: ByteString) => number | undefined;
+  /** Returns the size of a destination key and its value, as far as it is known. */
+  readonly bytesOf: (key: ByteString) => number;
+  /** Retries a request while the destination is down. */
+  readonly retry: <T>(what: string, attempt: () => Promise<T>) => Promise<T>;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Yields pages of stale keys. A replicated key is stale if the source may have assigned its
+ * destination revision to an older version of the same key. A client's compare-and-swap with that
+ * revision would then succeed, and overwrite a newer value.
+ *
+ * @param limit the highest revision that the source may have assigned
+ */
+export async function* staleKeys(
+  limit: number,
+  options: StaleKeysOptions,
+): AsyncGenerator<readonly ByteString[]> {
+  const { client, filter, sourceRevision, sourceRevisionOf, retry } = options;
+  const isStale = (key: ByteString, revision: number): boolean => {
+    if (revision > limit) return false;
+    // Any revision that the source assigned after the replicated position may have belonged to this
+    // key.
+    if (revision > sourceRevision) return true;
+    const latest = sourceRevisionOf(filter.unmap(key));
+    return latest === undefined || revision < latest;
+  };
+  const pages = keyPages({
+    prefixes: filter.destinationPrefixes,
+    after: '' as ByteString,
+    keysOnly: true,
+    range: request => client.range(request),
+    retry: attempt => retry('read keys', attempt),
+    nameOf: (key, { mod_revision }) =>
+      filter.isTarget(key) && isStale(key, toNumber(mod_revision)) ? key : undefined,
+  });
+  for await (const page of pages) yield page.map(([key]) => key);
+}
+
+/**
+ * Gives each stale key a new revision by rewriting it with the same value and lease. Idempotent.
+ *
+ * @param onWritten called with the number of keys rewritten so far
+ * @param compact compacts the destination's history
+ */
+export async function rewriteStaleKeys(
+  limit: number,
+  options: StaleKeysOptions,
+  onWritten: (keys: number) => void,
+  compact: () => Promise<void>,
+): Promise<void> {
+  const { bytesOf, signal } = options;
+  let [done, uncompactedKeys, uncompactedBytes] = [0, 0, 0];
+  for await (const page of staleKeys(limit, options)) {
+    let from = 0;
+    for (const [at, key] of page.entries()) {
+      uncompactedKeys += 1;
+      uncompactedBytes += bytesOf(key);
+      const isFull =
+        uncompactedKeys >= KEYS_PER_COMPACTION || uncompactedBytes >= BYTES_PER_COMPACTION;
+      if (!isFull && at + 1 < page.length) continue;
+      signal.throwIfAborted();
+      await rewriteAll(page.slice(from, at + 1), options);
+      done += at + 1 - from;
+      from = at + 1;
+      onWritten(done);
+      if (!isFull) continue;
+      [uncompactedKeys, uncompactedBytes] = [0, 0];
+      await compact();
+    }
+  }
+  await compact();
+}
+
+async function rewriteAll(
+  keys: readonly ByteString[],
+  { client, maxTxnOps, retry }: StaleKeysOptions,
+): Promise<void> {
+  const parts: ByteString[][] = [];
+  for (let from = 0; from < keys.length; from += maxTxnOps) {
+    parts.push(keys.slice(from, from + maxTxnOps));
+  }
+  await inParallel(parts, IN_FLIGHT, part => rewrite(part, client, retry));
+}
+
+/**
+ * Rewrites keys in one transaction. etcd rejects the whole transaction if a key has expired in the
+ * meantime, so a rejected batch is split until that key can be skipped.
+ */
+async function rewrite(
+  keys: readonly ByteString[],
+  client: StaleKeysOptions['client'],
+  retry: StaleKeysOptions['retry'],
+): Promise<void> {
+  const writer = new Writer(16 * 1_024);
+  for (const key of keys) writeTouchOp(writer, key);
+  const request = writer.finish();
+  const isDone = await retry('rewrite keys', async () => {
+    try {
+      await client.txn(request);
+      return true;
+    } catch (error) {
+      if (isEtcdError(error, 'key not found')) return false;
+      throw error;
+    }
+  });
+  if (isDone || keys.length === 1) return;
+  const half = Math.ceil(keys.length / 2);
+  await rewrite(keys.slice(0, half), client, retry);
+  await rewrite(keys.slice(half), client, retry);
+}

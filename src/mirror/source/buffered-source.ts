@@ -1,0 +1,175 @@
+import type { SourceKind } from '../../base/model/position.ts';
+import type { RunContext } from '../../config/context.ts';
+import type { DataDir } from '../../storage/data-dir/data-dir.ts';
+import {
+  closeLocalState,
+  type LocalState,
+  openLocalState,
+} from '../../storage/data-dir/storage.ts';
+import type { SourceConsumer, SourceStream } from './stream.ts';
+
+const RECORD_MS = 1_100;
+
+/** A source's open files and clients. */
+export interface Connection {
+  readonly open: (consumer: SourceConsumer) => SourceStream;
+  readonly close: () => void;
+}
+
+export type OpenConnection = (
+  context: RunContext,
+  clusterId: bigint,
+  local: LocalState,
+) => Promise<Connection>;
+
+/**
+ * An open source together with its local data. It can serve two consumers in turn without receiving
+ * anything twice: first the follower of a passive instance, then the pipeline after a takeover.
+ */
+export class BufferedSource {
+  readonly kind: SourceKind;
+  readonly local: LocalState;
+  readonly #connection: Connection;
+  readonly #recording: NodeJS.Timeout;
+  #relay: SourceRelay | undefined;
+  #stream: SourceStream | undefined;
+  #isFollowed = false;
+
+  private constructor(
+    kind: SourceKind,
+    local: LocalState,
+    connection: Connection,
+    dataDir: DataDir,
+  ) {
+    this.kind = kind;
+    this.local = local;
+    this.#connection = connection;
+    // An offline promotion uses these files to estimate how much data may be missing.
+    const { lastContact, lastCaughtUp } = dataDir;
+    this.#recording = setInterval(() => {
+      if (this.#stream === undefined) return;
+      const {
+        contact: { silentMs },
+        progress: sourceProgress,
+      } = this.#stream;
+      if (silentMs !== undefined) lastContact.record(silentMs);
+      if (sourceProgress.msSinceCaughtUp !== undefined)
+        lastCaughtUp.record(sourceProgress.msSinceCaughtUp, sourceProgress.rate);
+    }, RECORD_MS).unref();
+  }
+
+  /** Leaves nothing open if it throws. */
+  static async open(
+    context: RunContext,
+    connect: OpenConnection,
+    clusterId: bigint,
+  ): Promise<BufferedSource> {
+    const { dataDir, source } = context.config;
+    const local = await openLocalState(dataDir, clusterId, source);
+    try {
+      return new BufferedSource(source, local, await connect(context, clusterId, local), dataDir);
+    } catch (error) {
+      await closeLocalState(local);
+      throw error;
+    }
+  }
+
+  /**
+   * True if a follower has already started the stream, so the pipeline that takes it over only
+   * needs its positions.
+   */
+  get isFollowed(): boolean {
+    return this.#isFollowed;
+  }
+
+  /** True if no more entries will arrive. */
+  get hasFailed(): boolean {
+    return this.#relay?.hasFailed === true;
+  }
+
+  /** Returns the stream, and sends its events to the given consumer from now on. */
+  readonly open = (context: SourceConsumer): SourceStream => {
+    if (this.#relay === undefined) this.#relay = new SourceRelay(context);
+    else this.#relay.switchTo(context);
+    this.#stream ??= this.#connection.open(this.#relay);
+    return this.#stream;
+  };
+
+  /** Starts the stream for a passive instance. If that throws, the source counts as failed. */
+  async follow(consumer: SourceConsumer, signal: AbortSignal): Promise<SourceStream> {
+    const stream = this.open(consumer);
+    try {
+      await stream.start(signal);
+    } catch (error) {
+      this.#relay?.fail();
+      throw error;
+    }
+    this.#isFollowed = true;
+    return stream;
+  }
+
+  /** Stops following the source for good. */
+  async unfollow(): Promise<void> {
+    this.#relay?.fail();
+    this.#relay?.end();
+    await this.#stream?.stop();
+  }
+
+  async close(): Promise<void> {
+    clearInterval(this.#recording);
+    try {
+      await this.unfollow();
+    } finally {
+      this.#connection.close();
+      await closeLocalState(this.local);
+    }
+  }
+}
+
+/**
+ * Forwards a stream's calls to the current consumer, because a stream is bound to one consumer for
+ * its whole life.
+ */
+class SourceRelay implements SourceConsumer {
+  readonly #ended = new AbortController();
+  #consumer: SourceConsumer;
+  #hasFailed = false;
+
+  constructor(consumer: SourceConsumer) {
+    this.#consumer = consumer;
+    this.switchTo(consumer);
+  }
+
+  get hasFailed(): boolean {
+    return this.#hasFailed;
+  }
+
+  switchTo(consumer: SourceConsumer): void {
+    this.#consumer.signal.removeEventListener('abort', this.end);
+    this.#consumer = consumer;
+    if (consumer.signal.aborted) this.end();
+    else consumer.signal.addEventListener('abort', this.end);
+  }
+
+  readonly end = (): void => this.#ended.abort();
+
+  get signal(): AbortSignal {
+    return this.#ended.signal;
+  }
+
+  readonly isPassive = (): boolean => this.#consumer.isPassive();
+  readonly isCaughtUp = (): boolean => this.#consumer.isCaughtUp();
+  readonly checkpoint: SourceConsumer['checkpoint'] = () => this.#consumer.checkpoint();
+  readonly held: SourceConsumer['held'] = () => this.#consumer.held();
+  readonly onCommitted = (index: number): void => this.#consumer.onCommitted(index);
+  readonly onSourceProgress = (): void => this.#consumer.onSourceProgress();
+  readonly onSnapshotReady = (): void => this.#consumer.onSnapshotReady();
+  readonly onFailed: SourceConsumer['onFailed'] = error => {
+    this.fail();
+    this.#consumer.onFailed(error);
+  };
+
+  fail(): void {
+    this.#hasFailed = true;
+  }
+}

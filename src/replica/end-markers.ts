@@ -1,0 +1,44 @@
+import { rm } from 'node:fs/promises';
+import { errorText, SyncerError } from '../base/errors/errors.ts';
+import type { DataDir } from '../storage/data-dir/data-dir.ts';
+
+/**
+ * Writes a marker file saying that the standby has diverged, so that a restart does not resume
+ * replication. Also deletes the leader's record, so that all members are reseeded once an operator
+ * removes the marker. Returns the error to exit with. Never rejects.
+ */
+export async function markStandbyDiverged(
+  { standby, standbyDiverged }: DataDir,
+  { message }: SyncerError,
+): Promise<SyncerError> {
+  try {
+    await standbyDiverged.write(message);
+    await rm(standby, { force: true });
+    return new SyncerError('STANDBY_DIVERGED', `${message} (recorded in ${standbyDiverged.path})`);
+  } catch (cause) {
+    const text = `${message}; do not restart etcd-syncer, because the divergence could not be recorded: ${errorText(cause)}`;
+    return new SyncerError('STANDBY_DIVERGED', text, {}, { cause });
+  }
+}
+
+/** Writes a marker file saying that the standby has been promoted. */
+export async function markStandbyPromoted({ standbyPromoted }: DataDir): Promise<void> {
+  await standbyPromoted.write(`promoted at ${new Date().toISOString()}`);
+}
+
+/**
+ * Prevents a start if a marker file exists: throws STANDBY_DIVERGED after a divergence, and
+ * STANDBY_REMOVED after a promotion.
+ */
+export async function requireNoEndMarker({
+  standbyDiverged,
+  standbyPromoted,
+}: DataDir): Promise<void> {
+  for (const [file, code] of [
+    [standbyDiverged, 'STANDBY_DIVERGED'],
+    [standbyPromoted, 'STANDBY_REMOVED'],
+  ] as const) {
+    const marker = await file.read();
+    if (marker !== undefined) throw new SyncerError(code, `${file.path}: ${marker}`);
+  }
+}

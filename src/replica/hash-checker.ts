@@ -1,0 +1,291 @@
+import { errorText, SyncerError } from '../base/errors/errors.ts';
+import type { Logger } from '../base/logger.ts';
+import type { Member } from '../base/model/changes.ts';
+import { pause } from '../base/util/pause.ts';
+import { formatId, type PeerHttp, peerUrl } from '../transport/peer-http.ts';
+
+/**
+ * Delays between a compaction and the attempts to compare its hash. Members compact in the
+ * background, and have the hash only when they finish.
+ */
+const AFTER_COMPACTION_MS = [10_000, 40_000, 160_000];
+const POLL_MS = 1_000;
+/** Timeout for a hash request, for which a member may have to read all its keys. */
+const HASH_TIMEOUT_MS = 120_000;
+/** How long to wait for the remaining members once a majority has responded, since one may hang. */
+const STRAGGLER_MS = 3_000;
+/** How long to wait for a standby member to reach the revision being compared. */
+const CATCH_UP_TIMEOUT_MS = 30_000;
+/**
+ * Consecutive failed comparisons before an error is reported. A single failure may just be a member
+ * restarting.
+ */
+const MAX_FAILURES = 3;
+
+/** A cluster whose members are queried for hashes. */
+export interface HashedCluster {
+  readonly clusterId: bigint;
+  readonly http: PeerHttp;
+  readonly members: () => readonly Member[];
+}
+
+export interface HashCheckerOptions {
+  readonly source: HashedCluster;
+  readonly standby: HashedCluster;
+  /** Interval between full comparisons; 0 to compare only after compactions. */
+  readonly intervalSeconds: number;
+  readonly logger: Logger;
+  /** Reports a non-fatal error to the operator. */
+  readonly report: (error: SyncerError) => void;
+  /** Called when a standby member's hash differs from the source's. */
+  readonly onDiverged: (error: SyncerError) => void;
+  readonly signal: AbortSignal;
+}
+
+/** The hash of all keys up to `revision`, excluding the history before `compacted`. */
+interface Hash {
+  readonly hash: number;
+  readonly revision: number;
+  /** The member's current revision. */
+  readonly current: number;
+  readonly compacted: number;
+}
+
+/** A compaction whose hashes have not been compared yet. */
+interface Compaction {
+  readonly revision: number;
+  /** When the compaction was sent to the members. */
+  readonly atMs: number;
+  /** The remaining attempts, as delays after `atMs`. */
+  readonly waitsMs: readonly number[];
+}
+
+/**
+ * Detects divergence by comparing the key hashes that source and standby members serve on their
+ * peer ports. After a compaction, a member has the hash cached. At any other revision it has to
+ * read all its keys.
+ */
+export class HashChecker {
+  readonly #options: HashCheckerOptions;
+  /** Compactions to compare, oldest first. */
+  #compactions: Compaction[] = [];
+  /**
+   * The latest compaction in the source's log. It is reported once per member, but must be counted
+   * only once.
+   */
+  #lastCompaction = { index: 0, revision: 0 };
+  #comparedMs = performance.now();
+  #compared = 0;
+  #failures = 0;
+  #lastSuccess: Date | undefined;
+
+  constructor(options: HashCheckerOptions) {
+    this.#options = options;
+  }
+
+  /** The number of successful comparisons, and the time of the last one. */
+  get successes(): { readonly count: number; readonly at: Date | undefined } {
+    return { count: this.#compared, at: this.#lastSuccess };
+  }
+
+  /**
+   * Returns the highest revision among the standby's members. A member has to read all its keys to
+   * respond, unless it has cached the hash of the last known compaction. Throws STANDBY_UNREACHABLE
+   * unless a majority responds.
+   */
+  async highestRevision(): Promise<number> {
+    const { standby } = this.#options;
+    const members = standby.members();
+    const fetchHash = async (member: Member): Promise<Hash> =>
+      await this.#fetchHash(standby, member, this.#lastCompaction.revision).catch(() =>
+        this.#fetchHash(standby, member, 0),
+      );
+    const revisions: number[] = [];
+    const reasons: string[] = [];
+    const hasMajority = (): boolean => revisions.length > members.length / 2;
+    await new Promise<void>(resolve => {
+      const results = members.map(async member => {
+        await fetchHash(member).then(
+          ({ current }) => revisions.push(current),
+          (error: unknown) => reasons.push(errorText(error)),
+        );
+        if (hasMajority()) setTimeout(resolve, STRAGGLER_MS).unref();
+      });
+      void Promise.all(results).then(() => resolve());
+    });
+    if (hasMajority()) return Math.max(...revisions);
+    const text = `could not read the revision from a majority of the standby's members: ${reasons.join('; ')}`;
+    throw new SyncerError('STANDBY_UNREACHABLE', text);
+  }
+
+  /**
+   * Schedules a comparison for a compaction in the source's log. If etcd rejected the compaction,
+   * no member will have its hash.
+   */
+  compacted(index: number, revision: number): void {
+    if (this.#lastCompaction.index >= index) return;
+    this.#lastCompaction = { index, revision };
+    // Keep at most two compactions, since a later hash covers all earlier ones. The older slot
+    // advances to the next revision but keeps its due time. Otherwise a source that compacts every
+    // few seconds would never be compared.
+    const [oldest, newer] = this.#compactions;
+    const kept = oldest === undefined ? [] : [{ ...oldest, revision: (newer ?? oldest).revision }];
+    const newest = { revision, atMs: performance.now(), waitsMs: AFTER_COMPACTION_MS };
+    this.#compactions = [...kept, newest];
+  }
+
+  /** Compares hashes until the signal is aborted. */
+  async run(): Promise<void> {
+    const { signal, intervalSeconds } = this.#options;
+    while (!signal.aborted) {
+      try {
+        await pause(POLL_MS, signal);
+        await this.#compareDueCompaction();
+        const sinceMs = performance.now() - this.#comparedMs;
+        if (intervalSeconds > 0 && sinceMs >= intervalSeconds * 1_000) {
+          this.#comparedMs = performance.now();
+          await this.#compareAll();
+        }
+      } catch (error) {
+        if (!signal.aborted) this.#recordFailure(errorText(error));
+      }
+    }
+  }
+
+  #recordFailure(reason: string): void {
+    const { logger, report } = this.#options;
+    this.#failures += 1;
+    if (this.#failures % MAX_FAILURES === 0) {
+      const text = `${this.#failures} consecutive hash comparisons failed: ${reason}`;
+      report(new SyncerError('STANDBY_UNCOMPARED', text));
+    } else logger.info({ reason }, 'could not compare the hashes of source and standby');
+  }
+
+  /**
+   * Compares the oldest compaction if it is due. Only the latest compaction is retried when no
+   * member has its hash.
+   */
+  async #compareDueCompaction(): Promise<void> {
+    const [compaction] = this.#compactions;
+    const [waitMs = 0, ...waitsMs] = compaction?.waitsMs ?? [];
+    if (compaction === undefined || performance.now() < compaction.atMs + waitMs) return;
+    this.#compactions.shift();
+    const isDone = await this.#compareCompacted(compaction.revision);
+    if (isDone || waitsMs.length === 0 || this.#compactions.length > 0) return;
+    this.#compactions.push({ ...compaction, waitsMs });
+  }
+
+  /** Returns false if no standby member has cached the hash. */
+  async #compareCompacted(revision: number): Promise<boolean> {
+    const { source, standby } = this.#options;
+    const isCached = ({ compacted }: Hash): boolean => compacted < revision;
+    const hashes: (readonly [Member, Hash])[] = [];
+    for (const member of standby.members()) {
+      const hash = await this.#fetchHash(standby, member, revision).catch(() => undefined);
+      // A member without the cached hash has restarted since, or is still compacting.
+      if (hash !== undefined && isCached(hash)) hashes.push([member, hash]);
+    }
+    if (hashes.length === 0) return false;
+    // Query the source only for a hash that standby members had cached. The source compacted
+    // earlier, so it should have it cached too.
+    const expected = await this.#fetchFromAny(source, revision);
+    if (isCached(expected)) await this.#verifyHashes(hashes, expected);
+    return true;
+  }
+
+  async #compareAll(): Promise<void> {
+    const { source, standby, signal } = this.#options;
+    const expected = await this.#fetchFromAny(source, 0);
+    const hashes: (readonly [Member, Hash])[] = [];
+    for (const member of standby.members()) {
+      const untilMs = performance.now() + CATCH_UP_TIMEOUT_MS;
+      for (;;) {
+        try {
+          hashes.push([member, await this.#fetchHash(standby, member, expected.revision)]);
+          break;
+        } catch {
+          // The member has not reached the revision yet, or is unreachable.
+          if (performance.now() >= untilMs) break;
+          await pause(POLL_MS, signal);
+        }
+      }
+    }
+    if (hashes.length === 0) throw new Error('no standby member returned a hash');
+    await this.#verifyHashes(hashes, expected);
+  }
+
+  async #verifyHashes(hashes: readonly (readonly [Member, Hash])[], expected: Hash): Promise<void> {
+    // Hashes with different compact revisions cover different keys.
+    const comparable = hashes.filter(([, { compacted }]) => compacted === expected.compacted);
+    for (const [{ id, name }, { hash }] of comparable) {
+      if (hash === expected.hash || (await this.#isSourceInconsistent(hash, expected))) continue;
+      const memberName = name === '' ? id.toString(16) : name;
+      const text = `standby member ${memberName} has hash ${hash} at revision ${expected.revision}, but the source has ${expected.hash}`;
+      this.#options.onDiverged(new SyncerError('STANDBY_DIVERGED', text));
+      return;
+    }
+    if (comparable.length === 0) return;
+    this.#compared += 1;
+    this.#failures = 0;
+    this.#lastSuccess = new Date();
+    const fields = { revision: expected.revision, members: comparable.length };
+    this.#options.logger.debug(fields, 'standby and source hashes match');
+  }
+
+  /**
+   * Returns true, and reports it, if the source's members disagree with each other and one of them
+   * has the standby's hash.
+   */
+  async #isSourceInconsistent(hash: number, { revision, compacted }: Hash): Promise<boolean> {
+    const { source, report } = this.#options;
+    const results = await Promise.allSettled(
+      source.members().map(member => this.#fetchHash(source, member, revision)),
+    );
+    const hasMatch = results.some(
+      result =>
+        result.status === 'fulfilled' &&
+        result.value.hash === hash &&
+        result.value.compacted === compacted,
+    );
+    const text = `members of the source have different hashes at revision ${revision}`;
+    if (hasMatch) report(new SyncerError('STANDBY_SOURCE_DIVIDED', text));
+    return hasMatch;
+  }
+
+  async #fetchFromAny(cluster: HashedCluster, revision: number): Promise<Hash> {
+    const voters = cluster.members().filter(({ isLearner }) => !isLearner);
+    let failure: unknown = new Error('the cluster has no voting member to query');
+    for (const member of voters) {
+      try {
+        return await this.#fetchHash(cluster, member, revision);
+      } catch (error) {
+        failure = error;
+      }
+    }
+    throw failure;
+  }
+
+  /** @param revision 0 for the member's current revision */
+  async #fetchHash(
+    { clusterId, http }: HashedCluster,
+    member: Member,
+    revision: number,
+  ): Promise<Hash> {
+    const url = peerUrl(member.peerUrls[0] ?? '', '/members/hashkv');
+    const headers = { 'X-Etcd-Cluster-ID': formatId(clusterId) };
+    const request = Buffer.from(JSON.stringify({ revision }));
+    const { signal } = this.#options;
+    const { status, body } = await http.get(url, headers, request, {
+      limitMs: HASH_TIMEOUT_MS,
+      signal,
+    });
+    const text = body.toString('utf8');
+    if (status !== 200) throw new Error(`${url} returned status ${status}: ${text.trim()}`);
+    const { hash, compact_revision = 0, header } = JSON.parse(text);
+    const hashedRevision = revision === 0 ? header?.revision : revision;
+    if (typeof hash !== 'number' || typeof hashedRevision !== 'number')
+      throw new Error(`${url} returned no hash`);
+    const current = Number(header?.revision ?? hashedRevision);
+    return { hash, revision: hashedRevision, current, compacted: Number(compact_revision) };
+  }
+}

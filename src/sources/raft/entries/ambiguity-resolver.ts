@@ -1,0 +1,134 @@
+import {
+  findMatchingReading,
+  keysToCompare,
+  matchesPriorState,
+} from '../../../apply/resolve-ambiguity.ts';
+import { restrictToReading } from '../../../apply/semantics.ts';
+import type { SourceProfile } from '../../../apply/types.ts';
+import { errorText, toSyncerError } from '../../../base/errors/errors.ts';
+import type { Logger } from '../../../base/logger.ts';
+import type { Alternative, Applied, StateReader } from '../../../base/model/changes.ts';
+import { isEtcdError } from '../../../etcd/client/grpc-errors.ts';
+import { describeEntry } from '../../../etcd/wire/describe.ts';
+import type { Entry } from '../../../etcd/wire/types.ts';
+import type { SettledReadings } from '../../../storage/data-dir/settled-readings.ts';
+import type { ReferenceMember } from './reference-member.ts';
+
+/**
+ * How long to skip the reference member after a failed request, so that later entries do not each
+ * wait for it.
+ */
+const PAUSE_MS = 30_000;
+/**
+ * Maximum length of an entry's description in a log line. An entry may hold thousands of
+ * operations.
+ */
+const MAX_DESCRIPTION_LENGTH = 2_000;
+
+interface AmbiguityResolverOptions {
+  /** undefined without --reference-member. */
+  readonly reference: ReferenceMember | undefined;
+  readonly settled: SettledReadings;
+  readonly logger: Logger;
+}
+
+/**
+ * Settles ambiguous entries: those with several readings, because the source's members may have
+ * applied them differently. The reference member's reading wins. If it cannot be determined, the
+ * entry is reported and keeps its default reading.
+ */
+export class AmbiguityResolver {
+  readonly #options: AmbiguityResolverOptions;
+  #pausedUntilMs = 0;
+
+  constructor(options: AmbiguityResolverOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Returns the profile to apply an entry with. A reading that was already settled, before a
+   * restart or by the active instance, is final regardless of the versions that the members run
+   * now. Otherwise returns `profile`.
+   */
+  profileOf({ index, term }: Entry, profile: SourceProfile): SourceProfile {
+    const reading = this.#options.settled.get(index, term);
+    return reading === undefined ? profile : restrictToReading(reading, profile);
+  }
+
+  /**
+   * Returns the entry's effect on the reference member. If that is unknown, logs ENTRY_AMBIGUOUS
+   * and returns `applied`. Whenever a reference member is configured, the chosen reading is stored
+   * durably so that a replay does not ask again.
+   *
+   * @param durable index up to which entries are never replayed
+   */
+  async settle(
+    entry: Entry,
+    applied: Applied,
+    before: StateReader,
+    durable: number,
+  ): Promise<Applied> {
+    const { reference, settled, logger } = this.#options;
+    const answer = await this.#queryReference(entry, applied, before);
+    const { index, term } = entry;
+    const logFields = { index, term, entry: describeEntry(entry).slice(0, MAX_DESCRIPTION_LENGTH) };
+    if (typeof answer === 'string') {
+      this.#report(logFields, applied, answer);
+      const taken = applied.alternatives?.[0];
+      if (reference !== undefined && taken !== undefined) {
+        await settled.add({ index, term, reading: taken.reading }, durable);
+      }
+      return applied;
+    }
+    const { reading } = answer;
+    await settled.add({ index, term, reading }, durable);
+    logger.info({ ...logFields, reading }, 'settled an ambiguous entry using the reference member');
+    return answer.applied;
+  }
+
+  #report(logFields: object, { outcome }: Applied, reason: string): void {
+    if (outcome.kind !== 'ambiguous') return;
+    const { readings, taken } = outcome;
+    const reference = reason === '' ? {} : { reference: reason };
+    this.#options.logger.warn(
+      { code: 'ENTRY_AMBIGUOUS', ...logFields, readings, taken, ...reference },
+      'source members may have applied an entry differently',
+    );
+  }
+
+  /**
+   * Returns the reference member's reading, or the reason why there is none. The reason is '' if no
+   * reference member is configured.
+   */
+  async #queryReference(
+    entry: Entry,
+    applied: Applied,
+    before: StateReader,
+  ): Promise<Alternative | string> {
+    const { reference } = this.#options;
+    if (reference === undefined) return '';
+    const keys = keysToCompare(applied);
+    if (keys.length === 0) return 'the entry changes no keys under any reading';
+    if (performance.now() < this.#pausedUntilMs)
+      return 'not queried, because a recent request failed';
+    try {
+      await reference.waitForApplied(entry.index);
+      const { revision } = before;
+      if (!matchesPriorState(await reference.readAt(revision, keys), before)) {
+        return `its keys at revision ${revision} differ from the local state, so it diverged before this entry`;
+      }
+      const found = findMatchingReading(
+        applied,
+        await reference.readAt(revision + 1, keys),
+        before,
+      );
+      return found ?? 'its keys do not identify a reading';
+    } catch (error) {
+      // A compaction error shows that the member is up, and it may still have the next entry's
+      // revisions, so do not pause.
+      const isCompacted = isEtcdError(error, 'required revision has been compacted');
+      if (!isCompacted) this.#pausedUntilMs = performance.now() + PAUSE_MS;
+      return `${toSyncerError(error).code}: ${errorText(error)}`;
+    }
+  }
+}

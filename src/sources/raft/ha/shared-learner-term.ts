@@ -1,0 +1,196 @@
+import { errorText, SyncerError } from '../../../base/errors/errors.ts';
+import { retry } from '../../../base/util/retry.ts';
+import type { Context } from '../../../config/context.ts';
+import { advertiseUrls } from '../../../config/own-urls.ts';
+import type { Leadership } from '../../../mirror/ha/leadership.ts';
+import type { HandOver } from '../../../mirror/ha/learner-record.ts';
+import type { Term } from '../../../mirror/source/driver.ts';
+import { identityOf } from '../../../storage/data-dir/identity.ts';
+import { closeStorage, type Storage } from '../../../storage/data-dir/storage.ts';
+import type { SegmentedLog } from '../../../storage/log/segmented-log.ts';
+import type { LearnerMembership } from '../learner-member.ts';
+import { promotedLearnerError } from '../learner-promoted.ts';
+import type { SourceAccess } from '../source-access.ts';
+import {
+  acquireSharedLearner,
+  handOverLearner,
+  recordCaughtUp,
+  recordLearnerPromoted,
+} from './shared-learner.ts';
+
+interface AcquireOptions {
+  readonly source: SourceAccess;
+  readonly storage: Storage;
+  /**
+   * A learner that cannot be resumed, because the leader expects it to have entries that the local
+   * log lacks.
+   */
+  readonly lostLearnerId: bigint | undefined;
+  /**
+   * True if a promotion is waiting for the learner. Without one, the promotion would treat the
+   * source as dead.
+   */
+  readonly isUrgent: boolean;
+  readonly signal: AbortSignal;
+  readonly onRetry: (error: SyncerError) => void;
+  /**
+   * Called before a new learner is added to the source. Rejects if replication could not start
+   * anyway.
+   */
+  readonly checkReady: (clusterId: bigint) => Promise<void>;
+}
+
+/** Manages the learner that all --ha instances share, for one term as the active instance. */
+export class SharedLearnerTerm {
+  readonly leadership: Leadership;
+  readonly signal: AbortSignal;
+  readonly clusterId: bigint;
+  readonly #context: Context;
+  readonly #options: Term<Storage>;
+  /** Aborted once this instance may no longer write the learner record. */
+  readonly #handedOver = new AbortController();
+  #storage: Storage | undefined;
+
+  constructor(context: Context, options: Term<Storage>) {
+    this.#context = context;
+    this.#options = options;
+    this.#storage = options.data;
+    this.leadership = options.leadership;
+    this.signal = options.signal;
+    this.clusterId = options.clusterId;
+  }
+
+  /**
+   * Returns the storage that the instance kept while it was passive, on the first call only. The
+   * caller must close it.
+   */
+  takeStorage(): Storage | undefined {
+    const storage = this.#storage;
+    this.#storage = undefined;
+    return storage;
+  }
+
+  /** Returns true if this long without contact means that the instance has lost the source. */
+  hasLostSource(silentMs: number | undefined): boolean {
+    return this.#options.instance.hasLostSource(silentMs);
+  }
+
+  /**
+   * Steps down as the active instance. Call after all writes have stopped and the learner is handed
+   * over.
+   */
+  async resign(): Promise<void> {
+    await this.#options.resign();
+  }
+
+  /** Ends the term, closing the storage if `takeStorage` was never called. */
+  async close(): Promise<void> {
+    const storage = this.takeStorage();
+    if (storage !== undefined) await closeStorage(storage);
+  }
+
+  /** Resumes or replaces the shared learner, retrying while the source is unreachable. */
+  async acquire({ source, storage, ...options }: AcquireOptions): Promise<LearnerMembership> {
+    const { config, logger } = this.#context;
+    const { clusterId } = this;
+    const { client } = source;
+    if (client === undefined) {
+      throw new SyncerError('CONFIG_INVALID', '--source-endpoints is required with --ha');
+    }
+    const { log, state } = storage;
+    const knownPeers = [...state.membership.members.values()].flatMap(member => member.peerUrls);
+    // Back off only once. If an attempt fails after the wait, this instance must step down, because
+    // another one may have a better connection to the source.
+    let hasWaited = false;
+    const onWait = (delayMs: number): void => {
+      hasWaited = true;
+      this.#options.learnerDueIn(delayMs);
+    };
+    const attempt = () =>
+      acquireSharedLearner({
+        ...this.#recordOptions,
+        http: source.http,
+        source: client,
+        sourcePeers: config.sourcePeers,
+        knownPeers,
+        clusterId,
+        advertiseUrls: advertiseUrls(config),
+        name: config.name,
+        logger,
+        hasEntry: (index, term) => index <= log.base.index || log.termAt(index) === term,
+        lostLearnerId: options.lostLearnerId,
+        isUrgent: options.isUrgent || hasWaited,
+        onWait,
+        beforeAdding: options.checkReady,
+        explainPromoted: memberId => promotedLearnerError(config, client, memberId),
+        signal: options.signal,
+      });
+    const membership = await retry(attempt, {
+      logger,
+      signal: options.signal,
+      what: 'acquire the shared learner',
+      maxDelayMs: 2_000,
+      onRetry: options.onRetry,
+    });
+    this.#options.learnerDueIn(0);
+    if (membership.handOver !== undefined) await adoptHardState(log, membership.handOver);
+    await config.dataDir.identity.write(identityOf(membership));
+    return membership;
+  }
+
+  /**
+   * Records that the learner was promoted to voter, so that no instance adds another automatically.
+   */
+  async recordPromoted(memberId: bigint): Promise<void> {
+    await recordLearnerPromoted(this.#recordOptions, memberId);
+  }
+
+  /** Records that the learner has caught up, which resets the backoff for adding the next one. */
+  caughtUp(): void {
+    const { logger } = this.#context;
+    const signal = AbortSignal.any([this.signal, this.#handedOver.signal]);
+    const what = 'record that the learner caught up';
+    retry(() => recordCaughtUp(this.#recordOptions), { logger, signal, what }).catch(
+      (error: unknown) => {
+        if (!signal.aborted) logger.info({ reason: errorText(error) }, `could not ${what}`);
+      },
+    );
+  }
+
+  /**
+   * Hands the learner over to the next active instance. Call once acknowledgements have stopped and
+   * the log is durable. If this fails, the next instance just adds a new learner.
+   */
+  async handOver(membership: LearnerMembership, { log }: Storage): Promise<void> {
+    const { logger } = this.#context;
+    this.#handedOver.abort();
+    const { term, vote } = log.hardState;
+    const position = { index: log.lastIndex, term: log.lastTerm, hardTerm: term, vote };
+    try {
+      await handOverLearner(this.#recordOptions, membership.memberId, position);
+    } catch (error) {
+      logger.info({ reason: errorText(error) }, 'could not hand over the learner');
+    }
+  }
+
+  get #recordOptions() {
+    const { client, leadership, instance } = this.#options;
+    return {
+      client,
+      leadership,
+      recordKey: instance.recordKey,
+      instanceId: instance.self.id,
+    };
+  }
+}
+
+/**
+ * Adopts the previous instance's term and vote: a vote binds the member, whichever instance runs
+ * it.
+ */
+async function adoptHardState(log: SegmentedLog, { hardTerm, vote }: HandOver): Promise<void> {
+  const { hardState } = log;
+  if (hardTerm < hardState.term) return;
+  log.setHardState({ ...hardState, term: hardTerm, vote });
+  await log.sync();
+}

@@ -1,0 +1,219 @@
+import type { ByteString } from '../../base/model/bytes.ts';
+import type { AuthState } from '../../base/model/changes.ts';
+import { pause } from '../../base/util/pause.ts';
+import { PROXY_PAGE_BYTES } from '../../etcd/client/grpc-proxy.ts';
+import type { SnapshotReadProgress } from '../../mirror/source/stream.ts';
+import { buildSnapshot, type SnapshotSummary } from './build-snapshot.ts';
+import { copyKeys } from './copy-keys.ts';
+import { RangeReader } from './range-reader.ts';
+import type { WatchResources } from './resources.ts';
+import type { SourceAccess } from './source-access.ts';
+import { unverifiedGapError } from './source-history.ts';
+
+/** Interval at which an idle source is polled for its revision. */
+const POLL_MS = 500;
+const VERIFY = "verify the source's history";
+
+interface ComparisonOptions {
+  /** The last revision before the gap. */
+  readonly gapAfter: number;
+  /** Returns the revision of the destination's checkpoint; 0 = unknown. */
+  readonly destinationRevision: () => number;
+  /**
+   * Called when the source is idle at this revision and the local state differs. A repair needs a
+   * later revision.
+   */
+  readonly onIdleMismatch: (revision: number) => void;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Scans all keys of the source and fetches those that are missing or outdated locally, while the
+ * watches deliver new events. Used after a gap, and for a first copy that does not use the source's
+ * database.
+ */
+export class KeyComparison {
+  readonly #resources: WatchResources;
+  readonly #access: SourceAccess;
+  readonly #options: ComparisonOptions;
+  readonly #reader: RangeReader;
+  readonly #signal: AbortSignal;
+  readonly #startedMs = performance.now();
+  #done = 0;
+  #total = 0;
+  /**
+   * False when the gap cannot be distinguished from a restore. No key may be deleted in that case.
+   */
+  #isContinuous = true;
+
+  private constructor(resources: WatchResources, access: SourceAccess, options: ComparisonOptions) {
+    this.#resources = resources;
+    this.#access = access;
+    this.#options = options;
+    this.#reader = new RangeReader(resources.client.bulk);
+    this.#signal = options.signal;
+  }
+
+  /**
+   * Chooses the revision at which keys are read. A snapshot only replaces an older state, so the
+   * revision must be newer than everything in the local log; if necessary, this waits for the
+   * source's next write. The caller must then start the watches at the end of the log. Returns
+   * undefined if nothing turns out to be missing.
+   */
+  static async begin(
+    resources: WatchResources,
+    access: SourceAccess,
+    options: ComparisonOptions,
+  ): Promise<KeyComparison | undefined> {
+    const comparison = new KeyComparison(resources, access, options);
+    await comparison.#untilLoaded();
+    if (!(comparison.#isFirstCopy || (await comparison.#untilNewer()))) return undefined;
+    await comparison.#begin();
+    return comparison;
+  }
+
+  /**
+   * Waits until a pending first copy is loaded into the state: keys are compared with it, and its
+   * users are carried over.
+   */
+  async #untilLoaded(): Promise<void> {
+    const { state } = this.#resources.local;
+    const isLoaded = (): boolean => state.confirmed.index > 0 || this.#isFirstCopy;
+    await state.confirmedAdvanced.until(isLoaded, { signal: this.#signal });
+  }
+
+  /**
+   * Waits until the source is ahead of the log and the destination. Returns false if it is idle and
+   * the state equals it.
+   */
+  async #untilNewer(): Promise<boolean> {
+    const { client, log } = this.#resources;
+    const { state } = this.#resources.local;
+    const { destinationRevision, onIdleMismatch } = this.#options;
+    for (let isCompared = false; ; await pause(POLL_MS, this.#signal)) {
+      const reader = new RangeReader(client.bulk);
+      const revision = await this.#pinRevision(reader);
+      if (revision > Math.max(log.last, destinationRevision())) return true;
+      if (isCompared || state.confirmed.index !== revision) continue;
+      if (await this.#isStateEqual(reader)) return false;
+      isCompared = true;
+      onIdleMismatch(revision);
+    }
+  }
+
+  async #isStateEqual(reader: RangeReader): Promise<boolean> {
+    const { ranges } = this.#resources;
+    const { state } = this.#resources.local;
+    const discard = { add: async () => undefined };
+    let keys = 0;
+    const { fetched } = await copyKeys(discard, {
+      ranges,
+      reader,
+      localKeys: state.confirmedReader,
+      onProgress: done => {
+        keys = done;
+      },
+      retry: this.#retry,
+      signal: this.#signal,
+    });
+    return fetched === 0 && keys === state.keyCount && reader.last === reader.first;
+  }
+
+  async #pinRevision(reader: RangeReader): Promise<number> {
+    const { readableKey } = this.#resources;
+    const revision = await this.#retry("read the source's revision", () =>
+      reader.begin(readableKey),
+    );
+    this.#access.queries.recordContact();
+    return revision;
+  }
+
+  async #begin(): Promise<void> {
+    const { log } = this.#resources;
+    const { history } = this.#access;
+    const { gapAfter } = this.#options;
+    const isFirstCopy = this.#isFirstCopy;
+    await this.#pinRevision(this.#reader);
+    // Verify after choosing the revision and before advancing the log: the source may have been
+    // restored during the wait.
+    await this.#retry(VERIFY, async () => {
+      if (isFirstCopy) await history.verifyFirstCopy(this.#signal);
+      else this.#isContinuous = await history.verifyGap(gapAfter, this.#signal);
+    });
+    // The log may lack events up to this revision, so nothing is committed until all keys have been
+    // read.
+    if (isFirstCopy) await log.reset(this.#reader.first);
+    else log.append([], this.#reader.first);
+  }
+
+  /** Keys read so far, and their total. */
+  get progress(): SnapshotReadProgress {
+    const seconds = (performance.now() - this.#startedMs) / 1_000;
+    const index = this.#reader.last;
+    return { step: 'reading', index, done: this.#done, total: this.#total, seconds };
+  }
+
+  /**
+   * Builds the snapshot. Throws SOURCE_HISTORY_DIVERGED if it would delete keys and a restore
+   * cannot be ruled out.
+   *
+   * @param waitForLog resolves when the log has all events up to a revision
+   */
+  async run(waitForLog: (revision: number) => Promise<void>): Promise<SnapshotSummary> {
+    const { state } = this.#resources.local;
+    const { history, queries, leases } = this.#access;
+    const { gapAfter } = this.#options;
+    let survivors = 0;
+    const countSurvivor = (key: ByteString): void => {
+      if (state.confirmedReader.getKeyHead(key) !== undefined) survivors += 1;
+    };
+    // Deletions can only be counted once the state has stopped advancing.
+    if (!this.#isContinuous) {
+      const isAtGap = (): boolean => state.confirmed.index >= gapAfter;
+      await state.confirmedAdvanced.until(isAtGap, { signal: this.#signal });
+    }
+    return await buildSnapshot(this.#resources, {
+      ranges: this.#resources.ranges,
+      leases,
+      pageBytes: queries.isProxy ? PROXY_PAGE_BYTES : undefined,
+      onKey: this.#isContinuous ? undefined : countSurvivor,
+      verify: async () => {
+        await this.#retry(VERIFY, () => history.verify());
+        const deleted = state.keyCount - survivors;
+        if (this.#isContinuous || deleted <= 0) return;
+        throw unverifiedGapError(gapAfter, `continuing would delete ${deleted} of the keys`);
+      },
+      reader: this.#reader,
+      localKeys: this.#isFirstCopy ? undefined : state.confirmedReader,
+      waitForLog,
+      auth: () => this.#auth(),
+      onProgress: (done, total) => {
+        this.#done = done;
+        this.#total = total;
+      },
+      retry: this.#retry,
+      signal: this.#signal,
+    });
+  }
+
+  /**
+   * Returns the users and roles that were already replicated. Range reads do not include them, and
+   * a snapshot without them would delete them at the destination.
+   */
+  async #auth(): Promise<AuthState> {
+    const { state, former } = this.#resources.local;
+    const { logger } = this.#resources.context;
+    const before = this.#isFirstCopy ? await former.read(logger) : undefined;
+    // An auth revision from another history must not be mistaken for the source's.
+    return before === undefined ? state.auth : { ...before.auth, revision: 0 };
+  }
+
+  /** True when there is neither a state nor a pending snapshot yet. */
+  get #isFirstCopy(): boolean {
+    const { state, snapshots } = this.#resources.local;
+    return state.confirmed.index === 0 && snapshots.find() === undefined;
+  }
+
+  readonly #retry = <T>(what: string, attempt: () => Promise<T>): Promise<T> =>
+    this.#access.queries.retry(what, attempt, this.#signal);
+}

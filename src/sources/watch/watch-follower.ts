@@ -1,0 +1,382 @@
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import type { KeyRange } from '../../base/model/ranges.ts';
+import { Condition } from '../../base/util/condition.ts';
+import { pause } from '../../base/util/pause.ts';
+import type { SnapshotReadProgress, SourceConsumer } from '../../mirror/source/stream.ts';
+import type { SnapshotSummary } from './build-snapshot.ts';
+import { DatabaseCopy, isWholeKeyspace } from './database-copy.ts';
+import { KeyComparison } from './key-comparison.ts';
+import type { RevisionPart } from './messages.ts';
+import type { Gap } from './range-watch.ts';
+import type { WatchResources } from './resources.ts';
+import type { SourceAccess } from './source-access.ts';
+import type { SourceQueries } from './source-queries.ts';
+import { isRangeUnchanged } from './unchanged-range.ts';
+import { WatchFeed } from './watch-feed.ts';
+
+const GAP_TEXTS = {
+  compacted: 'the source compacted events before they were received',
+  'too large': "the source's next events do not fit into one watch response",
+  'events lost': 'events from the source are missing',
+} as const;
+
+/**
+ * Keeps the local log of the source's events complete. It reads all keys for the first copy.
+ * Whenever events are missing, it restarts the watches and fetches the keys that differ. WatchFeed
+ * receives the events; DatabaseCopy and KeyComparison read the keys.
+ */
+export class WatchFollower {
+  readonly #resources: WatchResources;
+  readonly #access: SourceAccess;
+  readonly #consumer: SourceConsumer;
+  readonly #queries: SourceQueries;
+  /**
+   * Notified when a full read starts, turns out to be unnecessary, or has to wait for a later
+   * revision.
+   */
+  readonly #gapAssessed = new Condition();
+  #feed: WatchFeed | undefined;
+  /** Aborted to stop the current set of watches. */
+  #watchAbort = new AbortController();
+  #committed = 0;
+  /** The full read in progress. */
+  #fullRead: KeyComparison | DatabaseCopy | undefined;
+  /** True when part of a revision arrived late during a key comparison. */
+  #hasLateParts = false;
+  /** The revision of the last full read or key comparison. */
+  #comparedAt = 0;
+  /** The source's revision at the last `poll` that found no missing events. */
+  #polledAt = 0;
+  /**
+   * If the state is known to differ at some revision, the next one. Replication is not caught up
+   * until that arrives.
+   */
+  #requiredRevision = 0;
+  /** The newest revision with events that this process has received. */
+  #writtenAt = 0;
+  #comparisons = 0;
+  #fullPauses = 0;
+  #receivedBytes = 0;
+  /** An early poll in flight, started because events are held back until it completes. */
+  #earlyPoll: Promise<void> | undefined;
+
+  constructor(resources: WatchResources, access: SourceAccess, consumer: SourceConsumer) {
+    this.#resources = resources;
+    this.#access = access;
+    this.#consumer = consumer;
+    this.#queries = access.queries;
+  }
+
+  /** The revision up to which the log may be read. */
+  get committed(): number {
+    return this.#committed;
+  }
+
+  /** The newest revision at which keys may have changed, as far as this process has seen. */
+  get changedAt(): number {
+    return Math.max(this.#writtenAt, this.#comparedAt);
+  }
+
+  /** Number of key comparisons, excluding the first copy. */
+  get comparisons(): number {
+    return this.#comparisons;
+  }
+
+  /** Number of times the watches were paused because the log was full. */
+  get fullPauses(): number {
+    return this.#fullPauses;
+  }
+
+  /** Progress of the current full read, if there is one. */
+  get progress(): SnapshotReadProgress | undefined {
+    return this.#fullRead?.progress;
+  }
+
+  get receivedBytes(): number {
+    return this.#receivedBytes + (this.#feed?.receivedBytes ?? 0);
+  }
+
+  /** The member that sent the last watch message; 0 = none yet. */
+  get memberId(): bigint {
+    return this.#feed?.header?.memberId ?? 0n;
+  }
+
+  /** True while all watches are open, or the source's database is being downloaded. */
+  get isOpen(): boolean {
+    return this.#feed?.isOpen === true || this.#fullRead instanceof DatabaseCopy;
+  }
+
+  /**
+   * Follows the source until the consumer's signal is aborted. Rejects on permanent client errors
+   * and on disk errors.
+   */
+  async run(): Promise<void> {
+    const { signal } = this.#consumer;
+    const { watchState, log } = this.#resources;
+    if (watchState.fullReadReason === undefined) this.#commit(log.last);
+    while (!signal.aborted) {
+      this.#watchAbort = new AbortController();
+      const watchSignal = AbortSignal.any([signal, this.#watchAbort.signal]);
+      try {
+        await this.#watch(watchSignal);
+      } catch (error) {
+        if (!watchSignal.aborted) throw error;
+      } finally {
+        this.#watchAbort.abort();
+        this.#receivedBytes += this.#feed?.receivedBytes ?? 0;
+        this.#feed = undefined;
+      }
+    }
+    await this.#earlyPoll;
+  }
+
+  /**
+   * Reads the source's revision and checks whether events may be missing. Some etcd versions
+   * silently lose events that are compacted before they were sent. If the revision that the log had
+   * at the previous poll is not compacted yet, every compacted event had already been received.
+   */
+  async poll(): Promise<number | undefined> {
+    const { errors } = this.#resources.context;
+    const { history } = this.#access;
+    const { signal } = this.#consumer;
+    try {
+      const revision = await history.check();
+      if (await this.#detectLostEvents()) return revision;
+      this.#polledAt = revision;
+      this.#feed?.requestProgress(revision);
+      return Math.max(revision, this.#requiredRevision);
+    } catch (error) {
+      if (!signal.aborted) errors.record(toSyncerError(error));
+      await pause(1_000, signal).catch(() => undefined);
+      return undefined;
+    }
+  }
+
+  /**
+   * Returns the revision that the log must reach to contain everything up to the source's
+   * `revision`. A promotion must not complete between a loss of events and the check that detects
+   * it, nor before it is known whether keys differ, so this waits for both.
+   */
+  async barrier(revision: number, signal: AbortSignal): Promise<number> {
+    const { watchState, log } = this.#resources;
+    await this.#detectLostEvents();
+    const isGapUnassessed = (): boolean =>
+      watchState.fullReadReason !== undefined &&
+      this.#fullRead === undefined &&
+      Math.max(revision, this.#requiredRevision) <= log.last;
+    await this.#gapAssessed.until(() => !isGapUnassessed(), { signal });
+    // The source's latest writes may be to unwatched keys, which produce no events.
+    this.#feed?.requestProgressUrgently(revision);
+    return Math.max(revision, this.#requiredRevision);
+  }
+
+  /**
+   * Handles an event that is missing before `revision`. Resolves once the gap is recorded on disk,
+   * so that it survives a restart. Returns undefined if a key comparison already covers the
+   * revision.
+   */
+  handleGapBefore(revision: number): Promise<void> | undefined {
+    if (revision <= this.#comparedAt) return undefined;
+    this.#handleGap('events lost');
+    return this.#resources.watchState.save();
+  }
+
+  /**
+   * Trims the log up to the state's durable position, and resumes watches that were waiting for
+   * space.
+   */
+  async trim(): Promise<void> {
+    const { local, log } = this.#resources;
+    await log.trim(local.state.durable.index);
+    this.#feed?.resumeIfSpace();
+  }
+
+  /** Runs one set of watches, together with a full read if one is needed. */
+  async #watch(signal: AbortSignal): Promise<void> {
+    const { watchState, ranges } = this.#resources;
+    if (watchState.fullReadReason === 'first copy' && isWholeKeyspace(ranges))
+      await this.#copyDatabase(signal);
+    let comparison: KeyComparison | undefined;
+    if (watchState.fullReadReason !== undefined) {
+      await watchState.save();
+      comparison = await this.#beginComparison(signal);
+    }
+    const feed = this.#openFeed(signal);
+    this.#feed = feed;
+    const watching = feed.run();
+    if (comparison === undefined) return await watching;
+    await Promise.all([watching, this.#compare(comparison, feed)]);
+  }
+
+  async #copyDatabase(signal: AbortSignal): Promise<void> {
+    const copy = new DatabaseCopy(this.#resources, this.#access);
+    await this.#readAll(copy, () => copy.run(signal));
+  }
+
+  async #beginComparison(signal: AbortSignal): Promise<KeyComparison | undefined> {
+    const { log, watchState } = this.#resources;
+    const { state } = this.#resources.local;
+    const { errors } = this.#resources.context;
+    const options = {
+      signal,
+      gapAfter: Math.max(this.#committed, state.confirmed.index),
+      destinationRevision: () => this.#consumer.checkpoint()?.index ?? 0,
+      onIdleMismatch: (revision: number) => {
+        this.#requiredRevision = revision + 1;
+        this.#gapAssessed.notify();
+        const text =
+          'keys differ from those of the source, which is idle: write any key at the source to trigger the repair';
+        errors.report(new SyncerError('SOURCE_EVENTS_LOST', text));
+      },
+    };
+    const comparison = await KeyComparison.begin(this.#resources, this.#access, options);
+    if (comparison === undefined) {
+      this.#comparisons += 1;
+      // `markResynced` takes effect immediately, even if its write to disk fails later.
+      const saved = watchState.markResynced(log.last, undefined);
+      this.#gapAssessed.notify();
+      await saved;
+      this.#commit(log.last);
+    }
+    return comparison;
+  }
+
+  #openFeed(signal: AbortSignal): WatchFeed {
+    const { client, ranges, log, watchState } = this.#resources;
+    const { errors, logger } = this.#resources.context;
+    const { history, leases } = this.#access;
+    const options = {
+      client,
+      ranges,
+      log,
+      leases,
+      logger,
+      signal,
+      answersProgress: () => !this.#queries.isProxy,
+      isUnchanged: (range: KeyRange, revisions: [number, number]) =>
+        isRangeUnchanged(client.bulk, range, revisions),
+      isProgressReliable: () => this.#queries.watchBugs?.progressOvertakes === false,
+      maxProgress: () => this.#maxProgress,
+      onHeldBack: () => {
+        this.#earlyPoll ??= this.poll().then(() => {
+          this.#earlyPoll = undefined;
+        });
+      },
+      onContact: () => this.#queries.recordContact(),
+      verify: () => history.verify(),
+      onAppended: (revision: number, parts: readonly RevisionPart[]) => {
+        watchState.recordAppended(parts);
+        this.#writtenAt = parts.at(-1)?.revision ?? this.#writtenAt;
+        if (watchState.fullReadReason === undefined) this.#commit(revision);
+      },
+      onFull: () => {
+        this.#fullPauses += 1;
+        errors.report(
+          new SyncerError(
+            'LOG_FULL',
+            'the local log is full: watches are paused until the destination catches up',
+          ),
+        );
+      },
+      onWaitingForSpace: () => {
+        this.trim().catch((error: unknown) => this.#consumer.onFailed(toSyncerError(error)));
+      },
+      onLate: () => this.#handleLateParts(),
+      onGap: (gap: Gap) => this.#handleGap(gap),
+      onError: (error: SyncerError) => {
+        errors.record(error);
+      },
+      onFailed: this.#consumer.onFailed,
+    };
+    return new WatchFeed(options, log.last);
+  }
+
+  /** Fetches the missing keys, while the watches deliver new events. */
+  async #compare(comparison: KeyComparison, feed: WatchFeed): Promise<void> {
+    this.#hasLateParts = false;
+    await this.#readAll(comparison, () => comparison.run(revision => feed.waitForLog(revision)));
+    if (this.#hasLateParts) this.#handleGap('events lost');
+  }
+
+  /** Runs a full read, and notifies the pipeline if it produces a snapshot. */
+  async #readAll(
+    fullRead: KeyComparison | DatabaseCopy,
+    run: () => Promise<SnapshotSummary | undefined>,
+  ): Promise<void> {
+    const { log, watchState } = this.#resources;
+    const { logger } = this.#resources.context;
+    const reason = watchState.fullReadReason;
+    this.#fullRead = fullRead;
+    this.#gapAssessed.notify();
+    try {
+      const snapshot = await run();
+      if (snapshot === undefined) return;
+      const { fingerprint, ...summary } = snapshot;
+      logger.info({ ...summary, reason }, 'read all keys of the source');
+      this.#comparedAt = summary.revision;
+      if (reason !== 'first copy') this.#comparisons += 1;
+      await watchState.markResynced(summary.revision, fingerprint);
+      this.#consumer.onSnapshotReady();
+      this.#commit(log.last);
+    } finally {
+      this.#fullRead = undefined;
+    }
+  }
+
+  #commit(revision: number): void {
+    if (revision <= this.#committed) return;
+    this.#committed = revision;
+    this.#consumer.onCommitted(revision);
+  }
+
+  /** Handles parts that arrived after their revision was appended to the log without them. */
+  #handleLateParts(): void {
+    // A comparison in progress may have read its keys before the late revision.
+    if (this.#resources.watchState.fullReadReason === undefined) this.#handleGap('events lost');
+    else this.#hasLateParts = true;
+  }
+
+  /** Handles missing events by restarting the watches and comparing all keys. */
+  #handleGap(reason: keyof typeof GAP_TEXTS): void {
+    const { watchState } = this.#resources;
+    if (this.#watchAbort.signal.aborted) return;
+    // A comparison in progress must restart too: without the events, changes to the keys it has
+    // already read are unknown.
+    watchState.fullReadReason ??= reason;
+    const text = `${GAP_TEXTS[reason]}: comparing all keys instead`;
+    this.#resources.context.errors.report(new SyncerError('SOURCE_EVENTS_LOST', text, { reason }));
+    this.#watchAbort.abort();
+  }
+
+  /**
+   * Returns true when an etcd version that can lose events has compacted past the last revision
+   * known to be complete.
+   */
+  async #detectLostEvents(): Promise<boolean> {
+    const { log, watchState } = this.#resources;
+    if (watchState.fullReadReason !== undefined || this.#queries.watchBugs?.losesEvents !== true)
+      return false;
+    const lastLogged = log.last;
+    const isCompacted = await this.#queries.isCompacted(watchState.completeUpTo);
+    // A concurrent check has already detected the loss.
+    if (watchState.fullReadReason !== undefined) return true;
+    if (isCompacted) {
+      this.#handleGap('events lost');
+      return true;
+    }
+    watchState.completeUpTo = lastLogged;
+    await watchState.save();
+    return false;
+  }
+
+  /**
+   * The highest revision for which a progress notification is accepted. If the source can lose
+   * events, the log must not reach the source's revision unchecked, because a key comparison needs
+   * a revision newer than the log's last.
+   */
+  get #maxProgress(): number {
+    return this.#queries.watchBugs?.losesEvents === false
+      ? Number.POSITIVE_INFINITY
+      : this.#polledAt;
+  }
+}

@@ -1,0 +1,100 @@
+import { access } from 'node:fs/promises';
+import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
+import { readIfExists, replaceFile } from '../../base/util/files.ts';
+
+/** Converts between a value and the text of its file. */
+export interface FileFormat<Value> {
+  /** Throws if the text is not a valid value. */
+  readonly parse: (text: string) => Value;
+  readonly print: (value: Value) => string;
+}
+
+/** A string followed by a newline. */
+export const LINE_FORMAT: FileFormat<string> = {
+  parse: text => text.trim(),
+  print: text => `${text}\n`,
+};
+
+/**
+ * A small file that is replaced atomically: after a crash it holds either the old value or the new
+ * one.
+ */
+export class AtomicFile<Value> {
+  readonly path: string;
+  readonly #format: FileFormat<Value>;
+
+  constructor(path: string, format: FileFormat<Value>) {
+    this.path = path;
+    this.#format = format;
+  }
+
+  /**
+   * Returns undefined if the file does not exist. Throws DATA_DIR if it cannot be read or parsed.
+   */
+  async read(): Promise<Value | undefined> {
+    try {
+      const text = await readIfExists(this.path);
+      return text === undefined ? undefined : this.#format.parse(text);
+    } catch (cause) {
+      throw fileError('read', this.path, cause);
+    }
+  }
+
+  async writeIfChanged(value: Value): Promise<void> {
+    const text = await readIfExists(this.path).catch(() => undefined);
+    if (text !== this.#format.print(value)) await this.write(value);
+  }
+
+  /** Resolves once the value is durable. Throws DATA_DIR. */
+  async write(value: Value): Promise<void> {
+    try {
+      await replaceFile(this.path, this.#format.print(value));
+    } catch (cause) {
+      throw fileError('write', this.path, cause);
+    }
+  }
+}
+
+/**
+ * A set of learner IDs, stored as one marker file each. The ID is in the file name because a
+ * command may run as a different user than the service, which then cannot read the file's content.
+ */
+export class LearnerMarkers {
+  readonly #prefix: string;
+  readonly #text: string;
+
+  /** @param text content for a person who opens the file */
+  constructor(prefix: string, text: string) {
+    this.#prefix = prefix;
+    this.#text = text;
+  }
+
+  pathOf(memberId: bigint): string {
+    return `${this.#prefix}${memberId.toString(16)}`;
+  }
+
+  async has(memberId: bigint): Promise<boolean> {
+    const path = this.pathOf(memberId);
+    try {
+      await access(path);
+      return true;
+    } catch (cause) {
+      if (systemCode(cause) === 'ENOENT') return false;
+      throw fileError('check for', path, cause);
+    }
+  }
+
+  /** Resolves once the marker is durable. Throws DATA_DIR. */
+  async add(memberId: bigint): Promise<void> {
+    await new AtomicFile(this.pathOf(memberId), LINE_FORMAT).write(this.#text);
+  }
+}
+
+function fileError(action: string, path: string, cause: unknown): SyncerError {
+  return new SyncerError(
+    'DATA_DIR',
+    `could not ${action} ${path}: ${errorText(cause)}`,
+    {},
+    { cause },
+  );
+}

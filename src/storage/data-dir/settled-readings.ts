@@ -1,0 +1,89 @@
+import type { AtomicFile, FileFormat } from './atomic-file.ts';
+
+/**
+ * Number of readings kept for entries that this instance will never replay. A passive instance may
+ * still need them.
+ */
+const KEPT_FOR_PASSIVE_INSTANCES = 1_000;
+
+/**
+ * Stores the reading (the interpretation) chosen for each ambiguous entry, in a small file in the
+ * data directory. A replay after a crash, or on a passive instance, must produce the result that
+ * the destination got, whatever the members would answer by then.
+ */
+export class SettledReadings {
+  readonly #file: AtomicFile<SettledEntries>;
+  #entries: SettledEntries;
+  #byIndex: ReadonlyMap<number, SettledReading>;
+
+  constructor(file: AtomicFile<SettledEntries>, entries: SettledEntries = NONE) {
+    this.#file = file;
+    this.#entries = entries;
+    this.#byIndex = byIndex(entries);
+  }
+
+  static async open(file: AtomicFile<SettledEntries>): Promise<SettledReadings> {
+    return new SettledReadings(file, await file.read());
+  }
+
+  /** All stored readings, for passive instances. Each change creates a new object. */
+  get entries(): SettledEntries {
+    return this.#entries;
+  }
+
+  /** Returns the reading chosen for an entry, or undefined if it was never settled. */
+  get(index: number, term: number): string | undefined {
+    const settled = this.#byIndex.get(index);
+    return settled?.term === term ? settled.reading : undefined;
+  }
+
+  /**
+   * Adds a reading durably. Of the readings up to index `durable`, only the most recent are kept.
+   */
+  async add(settled: SettledReading, durable: number): Promise<void> {
+    const { forgotten, readings } = this.#entries;
+    const past = readings.filter(({ index }) => index <= durable);
+    const dropped = past.slice(0, -KEPT_FOR_PASSIVE_INSTANCES);
+    await this.replace({
+      forgotten: dropped.at(-1)?.index ?? forgotten,
+      readings: [...readings.slice(dropped.length), settled],
+    });
+  }
+
+  /** Durably replaces all readings, for example with those of the active instance. */
+  async replace(entries: SettledEntries): Promise<void> {
+    await this.#file.write(entries);
+    this.#entries = entries;
+    this.#byIndex = byIndex(entries);
+  }
+}
+
+/** Indexes the readings, because every entry is looked up. */
+function byIndex({ readings }: SettledEntries): ReadonlyMap<number, SettledReading> {
+  return new Map(readings.map(settled => [settled.index, settled]));
+}
+
+/** The readings that ambiguous entries were applied with. Stored and sent as JSON. */
+export interface SettledEntries {
+  /** Readings up to this index may have been discarded. */
+  readonly forgotten: number;
+  /** Sorted by index. */
+  readonly readings: readonly SettledReading[];
+}
+
+interface SettledReading {
+  readonly index: number;
+  readonly term: number;
+  readonly reading: string;
+}
+
+const NONE: SettledEntries = { forgotten: 0, readings: [] };
+
+export const SETTLED_FORMAT: FileFormat<SettledEntries> = {
+  parse: text => {
+    const stored = JSON.parse(text);
+    // The older format is a plain list of readings.
+    return Array.isArray(stored) ? { forgotten: 0, readings: stored } : stored;
+  },
+  print: entries => `${JSON.stringify(entries)}\n`,
+};

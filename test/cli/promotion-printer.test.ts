@@ -1,0 +1,52 @@
+import { expect, test } from 'vitest';
+import type { Logger } from '../../src/base/logger.ts';
+import { PromotionPrinter } from '../../src/cli/promotion-printer.ts';
+import type { PromotionStatus } from '../../src/server/promotion/types.ts';
+
+const STEPS: readonly Partial<PromotionStatus>[] = [
+  { step: 'asking the source' },
+  { step: 'raising the revision', progress: { done: 5_000, total: 10_000, seconds_left: 2 } },
+  {
+    step: 'settling leases',
+    complete: true,
+    leases: { watched: 1_200, alive: 7, revoked: 3, gone: 0, unknown: 0 },
+  },
+  { step: 'done', complete: true },
+];
+
+/** Returns the screen output and the log lines when each step takes one second. */
+function render(isTTY: boolean): { readonly text: string; readonly lines: readonly string[] } {
+  const screen = {
+    isTTY,
+    text: '',
+    write(text: string) {
+      this.text += text;
+    },
+  };
+  const lines: string[] = [];
+  const info = ({ step }: { step: string }): number => lines.push(step);
+  const steps = new PromotionPrinter(screen, { info } as unknown as Logger);
+  for (const [i, status] of STEPS.entries()) steps.show(status as PromotionStatus, i * 1_000);
+  return { text: screen.text.replaceAll('\u001b[K', ''), lines };
+}
+
+test('a terminal shows each finished step and when clients can switch', () => {
+  const { text, lines } = render(true);
+  // Only the text after the last carriage return of a line stays visible.
+  expect(text.split('\n').map(line => line.split('\r').at(-1))).toEqual([
+    '✓ asking the source, 1.0 s',
+    '✓ raising the revision, 1.0 s',
+    'Clients may come now.',
+    '✓ settling leases, 1.0 s',
+    '',
+  ]);
+  expect(text).toContain('raising the revision: 5,000 of 10,000, 2 s left');
+  expect(text).toContain('settling leases: 10 of 1,200');
+  expect(lines).toEqual([]);
+});
+
+test('steps are logged when the output is not a terminal', () => {
+  const { text, lines } = render(false);
+  expect(text).toBe('Clients may come now.\n');
+  expect(lines).toEqual(STEPS.map(({ step }) => step));
+});
