@@ -1,23 +1,23 @@
-# /etc/etcd-syncer/config.yaml: every option by its flag's name (docs/options.md).
-# Where a cluster has no TLS: http:// in its URLs, and no line for its certificates and keys.
+# Install as /etc/etcd-syncer/config.yaml. Keys are flag names; see docs/reference/options.md.
+# For a cluster without TLS, use http:// URLs and remove its certificate and key lines.
 source-endpoints: [https://10.0.0.1:2379, https://10.0.0.2:2379, https://10.0.0.3:2379]
 source-cacert: /etc/etcd-syncer/tls/source-ca.pem
 source-cert: /etc/etcd-syncer/tls/source.pem
 listen-peer-urls: [https://0.0.0.0:2390]
-# How the members of the source reach this host; the seat has this URL.
+# The learner's peer URL. The source's members must be able to reach it.
 initial-advertise-peer-urls: [https://10.0.0.9:2390]
 peer-trusted-ca-file: /etc/etcd-syncer/tls/peer-ca.pem
 peer-cert-file: /etc/etcd-syncer/tls/peer.pem
 dest-endpoints: [https://10.1.0.1:2379]
 dest-cacert: /etc/etcd-syncer/tls/dest-ca.pem
 dest-cert: /etc/etcd-syncer/tls/dest.pem
-# As root sees them, for commands that are run by hand. The service is given copies (certificates.conf).
+# These paths are for commands that you run as root. The service gets copies through certificates.conf.
 source-key: /etc/etcd-syncer/tls/source.key
 peer-key-file: /etc/etcd-syncer/tls/peer.key
 dest-key: /etc/etcd-syncer/tls/dest.key
-# That of the service, for the same commands: `promote` when it is stopped, `leave`, `auth`.
+# Must match the unit's --data-dir, so that `status`, `promote`, `leave` and `auth` find the service's data.
 data-dir: /var/lib/etcd-syncer
-# What `promote` shows to the service, which is given a copy (operators.conf).
+# The token for admin requests over HTTP. The service gets a copy through operators.conf.
 http-token-file: /etc/etcd-syncer/http-token
-# With `ha: true` an address of this host that the others reach: standbys follow the writer there.
+# With `ha: true`, use an address that the other instances can reach.
 http-listen: 127.0.0.1:9380

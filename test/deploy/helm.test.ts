@@ -402,12 +402,12 @@ describe.runIf(HELM !== undefined)('what Helm makes of it', () => {
 
   test.each([
     ['a value that is not there', { sorce: 'http://a:2379' }, /sorce/],
-    ['no source', { source: '' }, /source: name the client URLs/],
+    ['no source', { source: '' }, /source is required: .* client URLs/],
     ['an option by the name of a variable', { config: { destPrefix: 'a' } }, /destPrefix/],
     ['a mistyped option', { config: { 'dest-prefx': 'a' } }, /dest-prefx/],
     ['a mistyped choice of an option', { config: { 'on-nonempty': 'purge' } }, /on-nonempty/],
     ['a mistyped source kind', { sourceKind: 'wach' }, /sourceKind/],
-    ['no destination', { destination: '' }, /destination: name the client URLs/],
+    ['no destination', { destination: '' }, /destination is required/],
     ['a contradiction', { mode: 'mirror', config: { mode: 'replica' } }, /remove config.mode/],
     [
       'a standby in mirror mode',
@@ -430,7 +430,7 @@ describe.runIf(HELM !== undefined)('what Helm makes of it', () => {
     ['replica', { tls: { standbyPeer: { secret: 'a' } } }, /would not be used/],
     ['replica', { config: { 'standby-listen-peer-urls': 'http://0.0.0.0:1' } }, /one URL more/],
     ['zookeeperClient', { replicas: 2 }, /need ZooKeeper's quorum ports/],
-    ['zookeeperClient', { zookeeper: {} }, /source: name the quorum ports/],
+    ['zookeeperClient', { zookeeper: {} }, /source is required: .* quorum ports/],
   ] as const)('%s with %j is refused', (kind, more, reason) => {
     expect(() => render({ ...CLUSTERS[kind].values, ...more })).toThrow(reason);
   });

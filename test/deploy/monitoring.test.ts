@@ -90,7 +90,7 @@ describe('alert rules', () => {
     );
     for (const { alert, annotations } of rules) {
       expect(annotations.runbook).toBe(`docs/runbooks.md#${alert.toLowerCase()}`);
-      for (const part of ['- Means: ', '- Look at: ', '- Do: ']) {
+      for (const part of ['- Meaning: ', '- Diagnosis: ', '- Action: ']) {
         expect(sections.get(alert), alert).toContain(part);
       }
     }

@@ -23,7 +23,7 @@ const expressions = readDashboard().panels.flatMap(({ title, targets }) =>
   targets.map(({ expr }) => ({ title, expr: fillIn(expr) })),
 );
 /** Of what is not there: a snapshot under way, an error, other instances, TLS. */
-const QUIET = ['Bootstrap', 'Errors by code', 'Replicas', 'First certificate ends in'];
+const QUIET = ['Bootstrap', 'Errors by code', 'Instances', 'Next certificate expiry'];
 /** Metrics that the pair of this test does not export. */
 const OF_OTHERS = Object.entries(METRICS).flatMap(([name, { appliesTo }]) =>
   appliesTo.includes('raft') ? [] : [name],

@@ -2,6 +2,6 @@ apiVersion: v2
 name: etcd-syncer
 description: Replicates an etcd cluster or a ZooKeeper ensemble to a standby etcd cluster
 type: application
-# Both are the version in package.json.
+# Both must match the version in package.json.
 version: 0.1.0
 appVersion: 0.1.0

@@ -1,18 +1,19 @@
-# Without TLS, three values are enough: helm install etcd-syncer deploy/helm/etcd-syncer \
-#   --set source=http://10.0.0.1:2379 --set destination=http://standby-etcd:2379 --set advertise=10.0.9.9
-# docs/kubernetes.md has the values for the other sources and for replica mode.
+# Without TLS, three values are enough:
+#   helm install etcd-syncer deploy/helm/etcd-syncer \
+#     --set source=http://10.0.0.1:2379 --set destination=http://standby-etcd:2379 --set advertise=10.1.0.9
+# See docs/install.md for more, and docs/choosing.md for the sources and modes.
 
-# How the source is read: raft, watch or zookeeper. Empty: `config.source`, or else raft.
+# How the source is read: raft, watch or zookeeper. Defaults to `config.source`, then raft.
 sourceKind: ''
-# How the standby is written: mirror or replica. Empty: `config.mode`, or else mirror.
+# How the standby is written: mirror or replica. Defaults to `config.mode`, then mirror.
 mode: ''
 
-# Client URLs of the source; several as a list. For ZooKeeper, the quorum ports of all servers: [zk1:2888, zk2:2888, zk3:2888].
+# The source's client URL, or a list of them. For ZooKeeper, the quorum ports of all servers: [zk1:2888, zk2:2888, zk3:2888].
 source: ''
 # Client URLs of the destination. Optional in replica mode, where only `check` and `probe` use them.
 destination: ''
-# Raft source: the name or address at which the source's members reach a pod on port 2390. $(POD_NAME) stands for the pod's name,
-# which several pods need. Empty: the pods' own names, for a source in this Kubernetes cluster.
+# Raft source: the host name or address at which the source's members reach a pod on port 2390. With several pods, include
+# $(POD_NAME), which expands to the pod's name. Defaults to the pod's DNS name, for a source in this Kubernetes cluster.
 advertise: ''
 
 zookeeper:
@@ -23,110 +24,111 @@ zookeeper:
 standby:
   # Peer URLs of the standby's n real members. The pod serves n + 1 virtual members, on ports 2480 and up.
   peers: []
-  # The name or address at which the real members reach those ports. It becomes part of their --initial-cluster and cannot be changed
-  # later. Empty: the Service NAME-standby-peer, for a standby in this Kubernetes cluster.
+  # The host name or address at which the real members reach those ports. It becomes part of their --initial-cluster and cannot
+  # be changed later. Defaults to the Service NAME-standby-peer, for a standby in this Kubernetes cluster.
   advertise: ''
   # Makes that Service a load balancer, for a standby outside this Kubernetes cluster.
   loadBalancer:
     enabled: false
     annotations: {}
 
-# Any other option, by its flag (docs/options.md): `dest-prefix: copy/`. It overrides what the chart sets.
+# Any other option, by flag name, such as `dest-prefix: copy/`. Overrides what the chart sets. See docs/reference/options.md.
 config: {}
 
-# Build it from deploy/Dockerfile, and push it to a registry that your nodes reach.
+# Build the image from deploy/Dockerfile, and push it to a registry that your nodes can reach.
 image:
   repository: etcd-syncer
-  # Empty: the version of the chart.
+  # Defaults to the chart's appVersion.
   tag: ''
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# The number of pods. One is active, and another takes over if it fails. At most 1 in replica mode, and with ZooKeeper's client ports only.
+# The number of pods. One is active, and another takes over if it fails. Must be at most 1 in replica mode, or if ZooKeeper is
+# read through its client ports.
 replicas: 1
 
-# Memory limit; Node.js gets five eighths of it for its heap. The mapped state file need not fit: see docs/performance.md.
+# Memory limit. The Node.js heap gets five eighths of it. The memory-mapped state file does not have to fit. See docs/sizing.md.
 memoryMiB: 1024
 cpu: 500m
-# Volume of each replica. The raft log may take two fifths of it: a snapshot and the state lie beside it.
+# Volume size per pod. The local log may use two fifths of it; the rest is for the state and a snapshot.
 storageGiB: 20
-# Empty: the default class.
+# Defaults to the cluster's default storage class.
 storageClass: ''
 nodeSelector: {}
 tolerations: []
 
-# Secret with the keys `source` and `destination`: the passwords of `source-user` and `dest-user` in `config`.
+# Name of a Secret with the passwords of `config.source-user` and `config.dest-user`, under the keys `source` and `destination`.
 passwordsSecret: ''
-# Secret with the key `token`, 16 bytes or more, for whoever may promote and repair. Empty: one is made.
+# Name of a Secret with the admin token (at least 16 bytes) under the key `token`. If empty, the chart generates one.
 tokenSecret: ''
-# Secrets for files that `config` names, each at /secrets/NAME: `http-client-ca-file: /secrets/operators/ca.crt`.
+# Extra Secrets to mount at /secrets/NAME, for use in `config`: `http-client-ca-file: /secrets/operators/ca.crt`.
 secrets: []
 
-# Each side has a secret with ca.crt, tls.crt and tls.key: name one of yours, or an issuer of cert-manager that makes it, as
-# `issuer: {name: etcd-ca, kind: ClusterIssuer}`. Neither: that side goes without certificates of ours.
+# For each connection, set either `secret`, an existing Secret with ca.crt, tls.crt and tls.key, or `issuer`, a cert-manager
+# issuer such as {name: etcd-ca, kind: ClusterIssuer}. With neither, no certificate is mounted for that connection.
 tls:
-  # For `source`; the common name is the user where the source takes users by certificate.
+  # Client connections to the source. If it authenticates by certificate, commonName is the etcd user.
   source:
     secret: ''
     issuer: {}
     commonName: etcd-syncer
-    # false: the secret has ca.crt only.
+    # Set to false if the Secret contains only ca.crt.
     clientCertificate: true
   destination:
     secret: ''
     issuer: {}
     commonName: etcd-syncer
     clientCertificate: true
-  # For the HTTP port. With the raft source also for the source's members, in both directions, so it must be signed by their peer CA.
+  # The HTTP port and, with the raft source, peer connections in both directions. In that case the source's peer CA must sign it.
   peer:
     secret: ''
     issuer: {}
     commonName: etcd-syncer
-    # Members refuse a certificate that does not name the address that they see us come from. The pods' names are in it; add what
-    # a gateway makes of them, as the addresses of the nodes for a source outside of this Kubernetes cluster.
+    # Extra names and IP addresses for the certificate; the pods' names are already included. etcd rejects a peer certificate
+    # that does not name the address the connection comes from. Behind NAT, add the addresses of the gateway or the nodes.
     names: []
     addresses: []
-  # Replica mode: the same for the standby's members, if `standby.peers` are https URLs. Without it, `peer` serves both clusters.
+  # Replica mode: peer connections to the standby, if `standby.peers` are https URLs. If unset, `peer` is used for both clusters.
   standbyPeer:
     secret: ''
     issuer: {}
     commonName: etcd-syncer
     names: []
     addresses: []
-# As members look up the name of a pod's address.
+# The cluster's DNS domain, as it appears in reverse lookups of pod addresses.
 clusterDomain: cluster.local
 
 # Raft source: a Service of type LoadBalancer for each pod, for a source that cannot reach the pods. `advertise` is its address.
 loadBalancer:
   enabled: false
-  # $(POD_NAME) works here, too: `external-dns.alpha.kubernetes.io/hostname: $(POD_NAME).standby.example`.
+  # $(POD_NAME) is expanded here too: `external-dns.alpha.kubernetes.io/hostname: $(POD_NAME).standby.example`.
   annotations: {}
 
 # Without TLS, the peer ports do not authenticate their clients.
 networkPolicy:
-  # Creates the policy. Setting `members` does so too.
+  # Creates a NetworkPolicy. Setting `members` also creates it.
   enabled: false
   # Raft source: the source's members, which may reach port 2390, as `from` of a NetworkPolicy: [{ipBlock: {cidr: 10.0.0.0/24}}].
   members: []
-  # Replica mode: the standby's members, which may reach the virtual members. Empty: the same as `members`.
+  # Replica mode: the standby's members, which may reach the virtual members. Defaults to `members`.
   standbyMembers: []
   # Clients that may reach the HTTP port, besides the pods themselves.
   clients:
     - namespaceSelector:
         matchLabels:
           kubernetes.io/metadata.name: monitoring
-  # Outgoing ports: the client and peer ports of both clusters. The ports of ZooKeeper and of `standby.peers` are added to them.
+  # Allowed egress ports: the client and peer ports of both clusters. The ports of ZooKeeper and `standby.peers` are added.
   etcdPorts: [2379, 2380]
 
 monitoring:
-  # ServiceMonitor and PrometheusRule, for the Prometheus operator.
+  # Creates a ServiceMonitor and a PrometheusRule for the Prometheus operator.
   enabled: false
-  # By which your Prometheus selects them: `release: kube-prometheus-stack`.
+  # Labels that your Prometheus selects them by, such as `release: kube-prometheus-stack`.
   labels: {}
-  # Where whoever is on call reads docs/ of this version, as https://git.example/etcd-syncer/docs. Each alert then links to its
-  # section by `runbook_url`.
+  # The URL at which you host docs/ for this version, such as https://git.example/etcd-syncer/docs. If set, each alert gets a
+  # `runbook_url` annotation.
   docsUrl: ''
-  # A ConfigMap that Grafana's sidecar finds by this label. One release is enough: the dashboard has them all.
+  # Creates a dashboard ConfigMap, which Grafana's sidecar finds by `dashboardLabels`. One dashboard covers all releases.
   dashboard: true
   dashboardLabels:
     grafana_dashboard: '1'

@@ -1,4 +1,4 @@
-# Options by their flag names (docs/options.md). Replace the endpoints in an overlay of your own.
+# Keys are flag names; see docs/reference/options.md. Set your own endpoints in an overlay.
 source-endpoints: [https://source-etcd-client:2379]
 source-cacert: /tls/source/ca.crt
 source-cert: /tls/source/tls.crt
@@ -7,18 +7,18 @@ listen-peer-urls: [https://0.0.0.0:2390]
 peer-trusted-ca-file: /tls/peer/ca.crt
 peer-cert-file: /tls/peer/tls.crt
 peer-key-file: /tls/peer/tls.key
-# As the members have it: else any certificate of that CA speaks for a member.
+# Use the same value as the source's members. Without it, any certificate from the peer CA is accepted as a member.
 # peer-cert-allowed-cn: [etcd-peer]
 dest-endpoints: [https://destination-etcd-client:2379]
 dest-cacert: /tls/destination/ca.crt
 dest-cert: /tls/destination/tls.crt
 dest-key: /tls/destination/tls.key
-# Two replicas: one writes, the other follows it through its HTTP port, with the token of operators.
+# Two instances. The passive one follows the active one through its HTTP port, using the admin token.
 ha: true
-# Pods are started again whatever they ended with: after a cut-over they finish what it left to do, and wait.
+# Kubernetes restarts a pod whatever its exit code. After a promotion, the pod finishes the remaining steps and waits.
 after-promote: true
 join: true
-# Less than the volume holds: log, state and a snapshot lie side by side.
+# Well below the volume size, because the volume also holds the state and a snapshot.
 log-max-size: 8GiB
 http-listen: 0.0.0.0:9380
 http-cert-file: /tls/peer/tls.crt

@@ -1,5 +1,4 @@
-# One at a time: the other takes over, and the budget waits until it is ready again. A pod that never became ready
-# holds up no drain.
+# Evict one pod at a time, so that another can take over. A pod that is not ready does not block a node drain.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -1,12 +1,12 @@
-# Whoever reaches the peer port speaks to a member of the source. The peer rule lets in pods that are called etcd, and
-# namespaces with the label below. Give it the source's own addresses in an overlay (docs/procedures.md), always when the
-# source is outside of this Kubernetes cluster.
+# The peer port carries the source's raft traffic, so only its members should reach it. The first rule admits
+# pods named etcd and namespaces labeled etcd-syncer/source. Add the source's addresses in an overlay
+# (docs/install.md); this is required if the source is outside this Kubernetes cluster.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: etcd-syncer
 spec:
-  # By name: an empty one would cut off everything in the namespace.
+  # An empty selector would isolate every pod in the namespace.
   podSelector:
     matchLabels:
       app.kubernetes.io/name: etcd-syncer
@@ -15,7 +15,7 @@ spec:
     - ports:
         - port: peer
       from:
-        # As an expression: kustomize puts its own labels over `matchLabels`, also here.
+        # Uses matchExpressions, because kustomize would overwrite matchLabels with its own labels.
         - podSelector:
             matchExpressions:
               - { key: app.kubernetes.io/name, operator: In, values: [etcd] }
@@ -28,18 +28,18 @@ spec:
         - namespaceSelector:
             matchLabels:
               kubernetes.io/metadata.name: monitoring
-        # The other replica.
+        # The other instance.
         - podSelector:
             matchLabels:
               app.kubernetes.io/name: etcd-syncer
   egress:
-    # Names.
+    # DNS.
     - ports:
         - port: 53
           protocol: UDP
         - port: 53
           protocol: TCP
-    # Clients and peers of etcd.
+    # etcd's client and peer ports.
     - ports:
         - port: 2379
         - port: 2380

@@ -2,5 +2,5 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: etcd-syncer
-# It never speaks to the Kubernetes API.
+# etcd-syncer does not use the Kubernetes API.
 automountServiceAccountToken: false

@@ -1,13 +1,12 @@
-# The name etcd-syncer-0.etcd-syncer-peer.<namespace>.svc stays when the pod's address changes: it stands in the peer
-# URL of the seat that this replica takes. A source outside of this Kubernetes cluster needs an address of each
-# replica that it can reach instead (docs/procedures.md).
+# Gives each pod a stable name for the learner's peer URL: etcd-syncer-0.etcd-syncer-peer.<namespace>.svc.
+# A source outside this Kubernetes cluster needs an external address for each pod instead (docs/install.md).
 apiVersion: v1
 kind: Service
 metadata:
   name: etcd-syncer-peer
 spec:
   clusterIP: None
-  # Members dial it while it catches up; only then can it become ready.
+  # The source's members must reach the pod before it can become ready.
   publishNotReadyAddresses: true
   ports:
     - name: peer

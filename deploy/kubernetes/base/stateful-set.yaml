@@ -3,9 +3,9 @@ kind: StatefulSet
 metadata:
   name: etcd-syncer
 spec:
-  # One writes, the other follows it and takes over (docs/several-replicas.md). They share one seat at the source.
+  # One active and one passive instance (docs/high-availability.md). They use one learner slot at the source.
   replicas: 2
-  # Both from the start: neither waits for the other to be ready.
+  # Start all pods at once, without waiting for the first to be ready.
   podManagementPolicy: Parallel
   serviceName: etcd-syncer-peer
   persistentVolumeClaimRetentionPolicy:
@@ -15,7 +15,7 @@ spec:
     spec:
       serviceAccountName: etcd-syncer
       automountServiceAccountToken: false
-      # Both on one node would go with it.
+      # Keep the pods on separate nodes, so that one node failure cannot stop them all.
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -30,7 +30,7 @@ spec:
                 labelSelector:
                   matchLabels:
                     app.kubernetes.io/name: etcd-syncer
-      # Draining takes 10 s at most; a seat that somebody has promoted takes up to 15 s more to leave.
+      # Draining takes up to 10 s. If the learner was promoted to a voter, removing it takes up to 15 s more.
       terminationGracePeriodSeconds: 45
       securityContext:
         runAsNonRoot: true
@@ -44,8 +44,8 @@ spec:
         - name: etcd-syncer
           image: etcd-syncer:0.1.0
           args: [run]
-          # Variables and not flags, so that commands by `kubectl exec` have them, too. Change one by a JSON patch: a strategic
-          # merge would put it first, where POD_NAME is not known yet (docs/procedures.md has an example).
+          # Set as variables, not flags, so that commands run with `kubectl exec` see them too. Change them with a JSON
+          # patch (see docs/install.md): a strategic merge would move the variable before POD_NAME, which it refers to.
           env:
             - name: POD_NAME
               valueFrom:
@@ -55,7 +55,7 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
-            # How the members of the source reach this replica.
+            # The URL at which the source's members reach this pod.
             - name: ETCD_SYNCER_INITIAL_ADVERTISE_PEER_URLS
               value: https://$(POD_NAME).etcd-syncer-peer.$(NAMESPACE).svc:2390
             - name: ETCD_SYNCER_CONFIG
@@ -64,16 +64,16 @@ spec:
               value: /data/etcd-syncer
             - name: ETCD_SYNCER_REPLICA_NAME
               value: $(POD_NAME)
-            # The same twice: where the other replica asks, and where commands ask.
+            # The other instance (--instance-url) and commands (--http-url) use the same URL.
             - name: ETCD_SYNCER_REPLICA_URL
               value: https://$(POD_NAME).etcd-syncer-peer.$(NAMESPACE).svc:9380
             - name: ETCD_SYNCER_HTTP_URL
               value: $(ETCD_SYNCER_REPLICA_URL)
-            # Of the memory limit below, of which Node.js takes half unless told. The rest is for Node.js itself, for buffers,
-            # and for pages of the state that are being written.
+            # Five eighths of the memory limit; Node.js would use half by default. The rest is for the runtime, buffers
+            # and dirty pages of the state file.
             - name: NODE_OPTIONS
               value: --max-old-space-size=640
-            # Used with --source-user and --dest-user only.
+            # Used only with --source-user and --dest-user.
             - name: ETCD_SYNCER_SOURCE_PASSWORD
               valueFrom:
                 secretKeyRef:
@@ -99,7 +99,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # Ready = caught up and the destination takes writes, or following who does. No traffic depends on it.
+          # Ready means caught up and replicating, or following the active instance. No Service waits for it.
           readinessProbe:
             httpGet:
               path: /readyz
@@ -140,12 +140,12 @@ spec:
         - name: config
           configMap:
             name: etcd-syncer
-        # Its key `token` holds 16 bytes or more: `head -c 24 /dev/urandom | base64`.
+        # The admin token, under the key `token`. At least 16 bytes: `head -c 24 /dev/urandom | base64`.
         - name: operator
           secret:
             secretName: etcd-syncer-operator
             defaultMode: 0440
-        # Each with ca.crt, tls.crt and tls.key, as cert-manager makes them; renewals are taken without a restart.
+        # Each secret holds ca.crt, tls.crt and tls.key, as cert-manager creates them. Renewals need no restart.
         - name: tls-source
           secret:
             secretName: etcd-syncer-source-tls

@@ -1,4 +1,4 @@
-# The base with what needs the Prometheus operator's resource definitions.
+# The base plus a ServiceMonitor. Requires the Prometheus operator's CRDs.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

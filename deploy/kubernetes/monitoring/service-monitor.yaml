@@ -5,7 +5,7 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-syncer
 spec:
-  # The job is the name of the service: etcd-syncer, which the alerts count on.
+  # Prometheus names the job after the Service. The alerts expect etcd-syncer.
   selector:
     matchLabels:
       app.kubernetes.io/name: etcd-syncer
@@ -13,7 +13,7 @@ spec:
   endpoints:
     - port: http
       scheme: https
-      # The certificates are made out to the pods' names, which a scrape by address does not use.
+      # The certificate names the pods, but Prometheus scrapes them by IP address.
       tlsConfig:
         insecureSkipVerify: true
       path: /metrics

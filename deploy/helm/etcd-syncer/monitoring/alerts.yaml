@@ -1,9 +1,9 @@
-# What each alert means and what to do: docs/runbooks.md. Where whoever is on call reads docs/ on the web, give each alert its link:
+# Each alert has a section in docs/runbooks.md. If you host docs/ on the web, add links with:
 #   sed -i -E 's|^( *)runbook: docs/(.*)|&\n\1runbook_url: https://git.example/etcd-syncer/docs/\2|' alerts.yaml
-# The Helm chart does so by itself (`monitoring.docsUrl`).
+# The Helm chart adds them when `monitoring.docsUrl` is set.
 #
-# The job has to be etcd-syncer. Where one Prometheus watches several
-# pairs of clusters, give each a label of its own at the scrape, and add it to every `(job)` and `(job, ...)` below.
+# The scrape job must be named etcd-syncer. If one Prometheus monitors several pairs of clusters, add a
+# target label that identifies the pair, and include it in every `(job)` and `(job, ...)` below.
 groups:
   - name: etcd-syncer
     rules:
@@ -12,16 +12,16 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: etcd-syncer does not answer {{ $labels.instance }}
-          description: The standby falls behind; what it may miss of the source's log without a snapshot is little (--snapshot-catchup-entries).
+          summary: etcd-syncer is down or unreachable {{ $labels.instance }}
+          description: Unless another instance has taken over, the standby is falling behind. Once the source discards the missed entries, catching up needs a snapshot.
           runbook: docs/runbooks.md#etcdsyncerdown
 
       - alert: EtcdSyncerRestarting
         expr: changes(process_start_time_seconds{job="etcd-syncer"}[30m]) > 3
         labels: { severity: critical }
         annotations:
-          summary: etcd-syncer starts again and again
-          description: It has met an error that a retry cannot fix; the last line of its log has the code.
+          summary: etcd-syncer is restarting repeatedly
+          description: Find the error code in the last log line before each exit, and run etcd-syncer explain with it.
           runbook: docs/runbooks.md#etcdsyncerrestarting
 
       - alert: EtcdSyncerNoSourceStream
@@ -34,18 +34,18 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: No connection to any server of the source
+          summary: etcd-syncer has no connection to the source
           runbook: docs/runbooks.md#etcdsyncernosourcestream
 
       - alert: EtcdSyncerSourceSilent
-        # Streams to members that do not lead may be up, and bring nothing: the lag stays 0.
+        # Streams to followers can be up without delivering entries, so the lag stays at 0.
         expr: |
           etcd_syncer_source_silent_seconds{job="etcd-syncer"} > 60
           unless on (job, instance) etcd_syncer_phase{job="etcd-syncer",phase="promoted"} == 1
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: Nothing was heard of the source's leader for {{ $value | humanizeDuration }}
+          summary: No message from the source's leader for {{ $value | humanizeDuration }}
           runbook: docs/runbooks.md#etcdsyncersourcesilent
 
       - alert: EtcdSyncerLagging
@@ -69,7 +69,7 @@ groups:
         for: 3m
         labels: { severity: critical }
         annotations:
-          summary: Entries wait, and the destination confirms none
+          summary: Replication is stalled with entries waiting
           runbook: docs/runbooks.md#etcdsyncerstalled
 
       - alert: EtcdSyncerNotReplicating
@@ -80,16 +80,16 @@ groups:
         for: 1h
         labels: { severity: warning }
         annotations:
-          summary: It has not caught up for an hour
+          summary: Replication has not caught up for an hour
           runbook: docs/runbooks.md#etcdsyncernotreplicating
 
       - alert: EtcdSyncerPromoted
-        # After a cut-over it is stopped within the day. Otherwise a mark of an earlier one keeps it from replicating.
+        # Allows a day to stop the service after a promotion. Also catches an old promotion record that blocks replication.
         expr: etcd_syncer_phase{job="etcd-syncer",phase="promoted"} == 1
         for: 1d
         labels: { severity: warning }
         annotations:
-          summary: The destination was promoted, and nothing is replicated into it
+          summary: The destination is promoted, so nothing is being replicated
           runbook: docs/runbooks.md#etcdsyncerpromoted
 
       - alert: EtcdSyncerNoWriter
@@ -97,11 +97,12 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: No replica writes
+          summary: No etcd-syncer instance is active
           runbook: docs/runbooks.md#etcdsyncernowriter
 
       - alert: EtcdSyncerNoStandby
-        # The role is told with --ha only. Where each replica follows the source for itself, the writer knows of no other.
+        # The role is exported only with --ha. With a watch or ZooKeeper source, the active instance does not count
+        # the passive ones, so their own metric is checked too.
         expr: |
           etcd_syncer_standbys{job="etcd-syncer"} == 0
           and on (job, instance) etcd_syncer_role{job="etcd-syncer",role="writer"} == 1
@@ -110,7 +111,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: No other replica follows the writer, nobody would take over
+          summary: No passive instance is ready to take over
           runbook: docs/runbooks.md#etcdsyncernostandby
 
       - alert: EtcdSyncerStandbyCold
@@ -121,14 +122,14 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: A standby does not follow the writer, a takeover would be slow
+          summary: A passive instance is out of sync, so a takeover would be slow
           runbook: docs/runbooks.md#etcdsyncerstandbycold
 
       - alert: EtcdSyncerTakeovers
         expr: sum by (job) (increase(etcd_syncer_takeovers_total{job="etcd-syncer"}[15m])) > 3
         labels: { severity: warning }
         annotations:
-          summary: Replicas take over from each other again and again
+          summary: The active instance changed more than three times in 15 minutes
           runbook: docs/runbooks.md#etcdsyncertakeovers
 
       - alert: EtcdSyncerDestinationRetries
@@ -136,7 +137,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: Requests to the destination fail and are made again
+          summary: Requests to the destination are failing and being retried
           runbook: docs/runbooks.md#etcdsyncerdestinationretries
 
       - alert: EtcdSyncerInconsistent
@@ -146,7 +147,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: Readers of the destination see a source transaction half done
+          summary: A source transaction is only partly written to the destination
           runbook: docs/runbooks.md#etcdsyncerinconsistent
 
       - alert: EtcdSyncerLogFull
@@ -155,16 +156,16 @@ groups:
           or increase(etcd_syncer_log_dropped_appends_total{job="etcd-syncer"}[5m]) > 0
         labels: { severity: critical }
         annotations:
-          summary: New entries are not taken, the local log is full or its disk hangs
+          summary: New entries are not accepted because the local log is full or its disk is hanging
           runbook: docs/runbooks.md#etcdsyncerlogfull
 
       - alert: EtcdSyncerLogGrowing
-        # Half of --log-max-size as it is without the flag.
+        # Half of the default --log-max-size. Adjust it if you change that option.
         expr: etcd_syncer_log_bytes{job="etcd-syncer"} > 4 * 1024 * 1024 * 1024
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: The local log holds {{ $value | humanize1024 }}B
+          summary: The local log has grown to {{ $value | humanize1024 }}B
           runbook: docs/runbooks.md#etcdsyncerloggrowing
 
       - alert: EtcdSyncerSlowDisk
@@ -174,7 +175,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: fsync of the local log takes {{ $value | humanizeDuration }}
+          summary: The p99 fsync latency of the local log is {{ $value | humanizeDuration }}
           runbook: docs/runbooks.md#etcdsyncerslowdisk
 
       - alert: EtcdSyncerEventLoopStall
@@ -182,18 +183,18 @@ groups:
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: The process stands still for {{ $value | humanizeDuration }}
+          summary: The etcd-syncer process paused for {{ $value | humanizeDuration }}
           runbook: docs/runbooks.md#etcdsyncereventloopstall
 
       - alert: EtcdSyncerSeatTrouble
-        # A counter that begins at 1 has no increase: its first appearance counts as one.
+        # increase() misses a counter that first appears at 1, so the second clause matches new series.
         expr: |
           increase(etcd_syncer_errors_total{job="etcd-syncer",code=~"SEAT_STOLEN|PEER_FORGED|PEER_NOT_DIALED|SNAPSHOT_REFUSED|SNAPSHOT_ROUNDS|SOURCE_SPACE|LOG_LOST|TLS_PEER_REFUSED"}[15m]) > 0
           or (etcd_syncer_errors_total{job="etcd-syncer",code=~"SEAT_STOLEN|PEER_FORGED|PEER_NOT_DIALED|SNAPSHOT_REFUSED|SNAPSHOT_ROUNDS|SOURCE_SPACE|LOG_LOST|TLS_PEER_REFUSED"} > 0
             unless etcd_syncer_errors_total{job="etcd-syncer"} offset 15m)
         labels: { severity: warning }
         annotations:
-          summary: The seat is contested, not reached, lost its log or gets no snapshot ({{ $labels.code }})
+          summary: Problem with the learner or a snapshot transfer ({{ $labels.code }})
           runbook: docs/runbooks.md#etcdsyncerseattrouble
 
       - alert: EtcdSyncerCertificates
@@ -203,18 +204,18 @@ groups:
             unless etcd_syncer_errors_total{job="etcd-syncer"} offset 15m)
         labels: { severity: warning }
         annotations:
-          summary: Trouble with certificates ({{ $labels.code }})
+          summary: A TLS handshake failed or a certificate file is unusable ({{ $labels.code }})
           runbook: docs/runbooks.md#etcdsyncercertificates
 
       - alert: EtcdSyncerCertificateEnds
-        # Put fewer days where certificates live for less than 90. cert-manager renews when a third of the time is left.
+        # Lower the 30 days for certificates valid for less than 90: cert-manager renews with a third of the lifetime left.
         expr: |
           (etcd_syncer_certificate_expiry_timestamp_seconds{job="etcd-syncer"}
             or etcd_syncer_server_certificate_expiry_timestamp_seconds{job="etcd-syncer"}) - time() < 30 * 24 * 3600
         for: 6h
         labels: { severity: warning }
         annotations:
-          summary: The certificate of {{ $labels.file }}{{ $labels.url }} ends in {{ $value | humanizeDuration }}
+          summary: The certificate of {{ $labels.file }}{{ $labels.url }} expires in {{ $value | humanizeDuration }}
           runbook: docs/runbooks.md#etcdsyncercertificateends
 
       - alert: EtcdSyncerNotCarriedOver
@@ -222,7 +223,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $value }} changes of users and roles are not at the destination'
+          summary: '{{ $value }} changes to users or roles were not applied to the destination'
           runbook: docs/runbooks.md#etcdsyncernotcarriedover
 
       - alert: EtcdSyncerAmbiguousEntry
@@ -232,34 +233,34 @@ groups:
             unless etcd_syncer_entries_total{job="etcd-syncer"} offset 1h)
         labels: { severity: warning }
         annotations:
-          summary: Members of the source may disagree on an entry
+          summary: Source members may have applied an entry differently
           runbook: docs/runbooks.md#etcdsyncerambiguousentry
 
       - alert: EtcdSyncerLeasesLost
-        # Most are found lost right after a long outage, before the first scrape: then the counter begins above 0.
+        # Lost leases are usually found right after a restart, before the first scrape, so the counter starts above 0.
         expr: |
           increase(etcd_syncer_leases_lost_total{job="etcd-syncer"}[15m]) > 0
           or (etcd_syncer_leases_lost_total{job="etcd-syncer"} > 0
             unless etcd_syncer_leases_lost_total{job="etcd-syncer"} offset 15m)
         labels: { severity: warning }
         annotations:
-          summary: Leases had expired at the destination and were granted again
+          summary: Leases expired at the destination and had to be restored
           runbook: docs/runbooks.md#etcdsyncerleaseslost
 
       - alert: EtcdSyncerEventsLost
-        # One after an outage is usual, and mends itself.
+        # One comparison after an outage is normal.
         expr: increase(etcd_syncer_source_comparisons_total{job="etcd-syncer"}[1h]) > 3
         labels: { severity: warning }
         annotations:
-          summary: Events of the source were missing again and again, and all its keys were compared each time
+          summary: The watch keeps missing events, forcing comparisons of all keys
           runbook: docs/runbooks.md#etcdsyncereventslost
 
       - alert: EtcdSyncerZooKeeperSnapshots
-        # One at each start is usual.
+        # One snapshot per start is normal.
         expr: increase(etcd_syncer_zookeeper_snapshots_total{job="etcd-syncer"}[1h]) > 3
         labels: { severity: warning }
         annotations:
-          summary: All nodes of ZooKeeper were read again and again
+          summary: The whole ZooKeeper tree was read more than three times in an hour
           runbook: docs/runbooks.md#etcdsyncerzookeepersnapshots
 
       - alert: EtcdSyncerMemberAbsent
@@ -269,7 +270,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $value }} members of the standby do not follow'
+          summary: '{{ $value }} standby members are down or waiting for a snapshot'
           runbook: docs/runbooks.md#etcdsyncermemberabsent
 
       - alert: EtcdSyncerAskedForVotes
@@ -281,11 +282,11 @@ groups:
           )
         labels: { severity: info }
         annotations:
-          summary: A member of the source asks the learner for its vote
+          summary: A source member asked the learner for a vote
           runbook: docs/runbooks.md#etcdsynceraskedforvotes
 
       - alert: EtcdSyncerDifferences
-        # One that wrote before and stands by now checks no more.
+        # An instance that has become passive still exports the result of its last check.
         expr: |
           sum by (job, instance) (etcd_syncer_check_differences{job="etcd-syncer"}) > 0
           unless on (job, instance) etcd_syncer_role{job="etcd-syncer",role="standby"} == 1
@@ -295,7 +296,7 @@ groups:
           runbook: docs/runbooks.md#etcdsyncerdifferences
 
       - alert: EtcdSyncerChecksFail
-        # The interval is 0 where no checks are made. A replica that takes over makes its first one within the hour.
+        # The interval is 0 when checks are off. `for` gives a newly active instance an hour to complete its first check.
         expr: |
           time() - (
             etcd_syncer_check_last_success_timestamp_seconds{job="etcd-syncer"} > 0
@@ -304,5 +305,5 @@ groups:
         for: 1h
         labels: { severity: warning }
         annotations:
-          summary: No check has gone through for {{ $value | humanizeDuration }}
+          summary: No scheduled check has completed for {{ $value | humanizeDuration }}
           runbook: docs/runbooks.md#etcdsyncerchecksfail

@@ -65,7 +65,7 @@ after-promote: true
 {{- if $isMirror }}
 {{- $endpoints := ternary (get $given "source-endpoints") .Values.source (hasKey $given "source-endpoints") }}
 {{- if or (ne $kind "zookeeper") $endpoints }}
-# Also for one pod, so that more can be added at any time.
+# Enabled even for one pod, so that more can be added at any time.
 ha: true
 {{- end }}
 
@@ -92,7 +92,7 @@ standby-peer-key-file: /tls/standby-peer/tls.key
 {{- end }}
 
 {{/*
-What the pods do, as YAML for `fromYaml`. It is derived from the final configuration, so an option under `config` has the same effect
+A summary of the deployment, as YAML for `fromYaml`. It is derived from the final configuration, so an option under `config` has the same effect
 on ports, Services and notes as the chart's own value for it.
 */}}
 {{- define "deployment" -}}

@@ -45,14 +45,14 @@ $(POD_NAME).{{ include "name" . }}-peer.{{ .Release.Namespace }}.svc
 {{- end }}
 {{- end }}
 
-{{/* Converts a list option, which may also be text with commas, to a JSON array. */}}
+{{/* Converts a list option, which may also be a comma-separated string, to a JSON array. */}}
 {{- define "items" -}}
 {{ regexSplit `\s*,\s*` (join "," (. | default list)) -1 | compact | toJson }}
 {{- end }}
 
 {{/*
-The ports of a list of addresses, as a JSON array. Takes `addresses`, and `default` for those without a port. It reads URLs and the
-ZooKeeper forms of docs/zookeeper.md; `isClient` selects the client port of a server line from zoo.cfg.
+The ports of a list of addresses, as a JSON array. Takes `addresses`, and `default` for those without a port. It reads URLs and
+ZooKeeper's address forms; `isClient` selects the client port of a server line from zoo.cfg.
 */}}
 {{- define "portsOf" -}}
 {{- $text := regexReplaceAll `\[[^\]]*\]` (join "," (.addresses | default list)) "ipv6" }}

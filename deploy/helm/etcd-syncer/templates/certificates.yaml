@@ -18,7 +18,7 @@ spec:
   privateKey:
     rotationPolicy: Always
   {{- if has $side (list "peer" "standbyPeer") }}
-  {{- /* Members dial the pods by these names, and look them up when a pod dials them. */}}
+  {{- /* etcd members connect to the pods by these names, and resolve them to verify incoming connections. */}}
   {{- $hosts := $tls.names | default list }}
   {{- range $i := until (int $.Values.replicas) }}
   {{- $pod := printf "%s-%d" $name $i }}
@@ -33,7 +33,7 @@ spec:
   {{- $addresses := $tls.addresses | default list }}
   usages: [digital signature, key encipherment, server auth, client auth]
   dnsNames:
-    # etcd compares a wildcard only with the name that a pod's address leads back to, which ends in the cluster's domain.
+    # etcd matches a wildcard only against the pod's reverse DNS name, which ends in the cluster domain.
     - '*.{{ $service }}.{{ $.Values.clusterDomain }}'
     {{- range uniq $hosts }}
     {{- if regexMatch "^[0-9.]+$|:" . }}

@@ -8,7 +8,8 @@ data:
     {{- include "config" . | nindent 4 }}
 {{- if not .Values.tokenSecret }}
 ---
-# Made once. Where the chart is rendered without a look at the cluster the token changes each time, and counts at once.
+# The token is generated once and reused on upgrades. Without cluster access (`helm template`), every render
+# generates a new token, which takes effect immediately.
 {{- $name := printf "%s-operator" (include "name" .) }}
 {{- $made := lookup "v1" "Secret" .Release.Namespace $name }}
 apiVersion: v1

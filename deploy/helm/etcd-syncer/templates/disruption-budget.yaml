@@ -1,5 +1,5 @@
 {{- if gt (int .Values.replicas) 1 }}
-# One at a time: another takes over, and the budget waits until it is ready again. A pod that never became ready holds up no drain.
+# Evict one pod at a time, so that another can take over. A pod that is not ready does not block a node drain.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -21,12 +21,12 @@ spec:
       interval: 15s
       {{- if eq (include "scheme" $) "https" }}
       scheme: https
-      # The certificate is made out to the pods' names, which a scrape by address does not use.
+      # The certificate names the pods, but Prometheus scrapes them by IP address.
       tlsConfig:
         insecureSkipVerify: true
       {{- end }}
 ---
-{{- /* The job is the name of the service: each release has alerts of its own. */}}
+{{- /* Prometheus names the job after the Service, so each release gets its own alerts. */}}
 {{- $job := printf "job=%q,namespace=%q" $name $.Release.Namespace }}
 {{- $rules := $.Files.Get "monitoring/alerts.yaml" | replace "job=\"etcd-syncer\"" $job | fromYaml }}
 apiVersion: monitoring.coreos.com/v1
@@ -44,7 +44,7 @@ spec:
     - name: {{ .name }}
       rules:
         {{- range .rules }}
-        {{- /* One replica has no other that could follow it. */}}
+        {{- /* With a single pod, this alert would always fire. */}}
         {{- if or (ne .alert "EtcdSyncerNoStandby") (gt (int $.Values.replicas) 1) }}
         {{- if $.Values.monitoring.docsUrl }}
         {{- $url := .annotations.runbook | replace "docs/" (printf "%s/" (trimSuffix "/" $.Values.monitoring.docsUrl)) }}

@@ -40,7 +40,7 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
   egress:
-    # Names.
+    # DNS.
     - ports:
         - port: 53
           protocol: UDP

@@ -5,10 +5,10 @@ kind: ServiceAccount
 metadata:
   name: {{ $name }}
   labels: {{- include "labels" . | nindent 4 }}
-# It never speaks to the Kubernetes API.
+# etcd-syncer does not use the Kubernetes API.
 automountServiceAccountToken: false
 ---
-# Gives each pod a name that stays when its address changes.
+# Gives each pod a stable DNS name.
 apiVersion: v1
 kind: Service
 metadata:
@@ -16,7 +16,7 @@ metadata:
   labels: {{- include "labels" . | nindent 4 }}
 spec:
   clusterIP: None
-  # Members dial it while it catches up; only then can it become ready.
+  # The source's members must reach the pod before it can become ready.
   publishNotReadyAddresses: true
   selector: {{- include "selector" . | nindent 4 }}
   ports:

@@ -8,7 +8,7 @@ metadata:
   labels: {{- include "labels" . | nindent 4 }}
 spec:
   replicas: {{ .Values.replicas }}
-  # All from the start: none waits for another to be ready.
+  # Start all pods at once, without waiting for the first to be ready.
   podManagementPolicy: Parallel
   serviceName: {{ $name }}-peer
   persistentVolumeClaimRetentionPolicy:
@@ -20,7 +20,7 @@ spec:
     metadata:
       labels: {{- include "labels" . | nindent 8 }}
       annotations:
-        # New options start the pods anew.
+        # Restarts the pods when the configuration changes.
         checksum/config: {{ include "config" . | sha256sum }}
     spec:
       serviceAccountName: {{ $name }}
@@ -34,7 +34,7 @@ spec:
       {{- with .Values.tolerations }}
       tolerations: {{- toYaml . | nindent 8 }}
       {{- end }}
-      # Two on one node would go with it.
+      # Keep the pods on separate nodes, so that one node failure cannot stop them all.
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -47,7 +47,7 @@ spec:
                 topologyKey: topology.kubernetes.io/zone
                 labelSelector:
                   matchLabels: {{- include "selector" . | nindent 20 }}
-      # Draining takes 10 s at most; a seat that somebody has promoted takes up to 15 s more to leave.
+      # Draining takes up to 10 s. If the learner was promoted to a voter, removing it takes up to 15 s more.
       terminationGracePeriodSeconds: 45
       securityContext:
         runAsNonRoot: true
@@ -62,7 +62,7 @@ spec:
           image: {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args: [run]
-          # What differs between the replicas. Variables and not flags, so that commands by `kubectl exec` have them, too.
+          # Per-pod options. Set as variables, not flags, so that commands run with `kubectl exec` see them too.
           env:
             - name: POD_NAME
               valueFrom:
@@ -96,7 +96,7 @@ spec:
                 secretKeyRef:
                   name: {{ $.Values.passwordsSecret }}
                   key: {{ $key }}
-                  # A side without users has none.
+                  # A cluster without auth needs no password.
                   optional: true
             {{- end }}
             {{- end }}
@@ -169,7 +169,7 @@ spec:
             defaultMode: 0440
         {{- range $side := $sides }}
         {{- with include "secretOf" (dict "root" $ "side" $side) }}
-        # Renewals are taken without a restart.
+        # Renewed certificates are reloaded without a restart.
         - name: tls-{{ kebabcase $side }}
           secret:
             secretName: {{ . }}

@@ -1,4 +1,4 @@
-{{- /* Renders nothing. It refuses values that cannot work together; values.schema.json checks each value by itself. */}}
+{{- /* Renders nothing. Rejects invalid combinations of values; values.schema.json validates individual values. */}}
 {{- $deployment := include "deployment" . | fromYaml }}
 {{- $config := include "config" . | fromYaml }}
 {{- $standby := .Values.standby | default dict }}
@@ -14,7 +14,7 @@
 
 {{- if eq $deployment.sourceKind "zookeeper" }}
 {{- if not (or $deployment.sourceEndpoints $deployment.clientEndpoints) }}
-{{- fail "source: name the quorum ports of all ZooKeeper servers, or set zookeeper.clientEndpoints if only the client ports are open" }}
+{{- fail "source is required: set it to the quorum ports of all ZooKeeper servers, or set zookeeper.clientEndpoints if only the client ports are open" }}
 {{- end }}
 {{- if and (not $deployment.sourceEndpoints) (or $deployment.isHa (gt (int .Values.replicas) 1)) }}
 {{- fail "replicas: several pods (ha) need ZooKeeper's quorum ports in `source`. With client ports only, run one pod without config.ha" }}
@@ -22,7 +22,7 @@
 {{- else if (.Values.zookeeper).clientEndpoints }}
 {{- fail "zookeeper.clientEndpoints needs sourceKind: zookeeper" }}
 {{- else if not (or .Values.source $deployment.sourceEndpoints) }}
-{{- fail "source: name the client URLs of the cluster to follow" }}
+{{- fail "source is required: set it to the client URLs of the source cluster" }}
 {{- end }}
 
 {{- if $deployment.isReplicaMode }}
@@ -30,7 +30,7 @@
 {{- fail (printf "replica mode needs sourceKind: raft, not %s" $deployment.sourceKind) }}
 {{- end }}
 {{- if or $deployment.isHa (gt (int .Values.replicas) 1) }}
-{{- fail "replicas: replica mode runs one pod, because only one process can lead the standby. Set replicas to 1 and leave out config.ha" }}
+{{- fail "replicas: replica mode runs one pod, because only one process can lead the standby. Set replicas to 1 and remove config.ha" }}
 {{- end }}
 {{- if not $deployment.standbyPeers }}
 {{- fail "standby.peers: replica mode needs the peer URLs of the standby's real members" }}
@@ -51,11 +51,11 @@
 {{- if $isSet }}{{ fail (printf "%s needs mode: replica" $value) }}{{ end }}
 {{- end }}
 {{- if not $deployment.destEndpoints }}
-{{- fail "destination: name the client URLs of the cluster to write" }}
+{{- fail "destination is required: set it to the client URLs of the standby cluster" }}
 {{- end }}
 {{- end }}
 
 {{- /* An ingress rule with an empty `from` would admit everyone. */}}
 {{- if and $deployment.hasLearner (or $policy.enabled $policy.standbyMembers) (not $policy.members) }}
-{{- fail "networkPolicy.members: name the source's members, which have to reach the learner on port 2390" }}
+{{- fail "networkPolicy.members is required: list the source's members, which must reach the learner on port 2390" }}
 {{- end }}
