@@ -205,7 +205,7 @@ export class ReplicaMode implements Mode {
       offlineSession = running.catch((failure: unknown) => joining.abort(failure));
     };
     // A cluster usually allows only one learner, so join only if the learner can be used.
-    const ready = async (): Promise<void> => {
+    const checkReady = async (): Promise<void> => {
       await stopOffline();
       if (isPromoted()) throw new SyncerError('STANDBY_REMOVED', 'the standby has been promoted');
       await this.#checkListenUrls(parts.standbyTls);

@@ -404,12 +404,12 @@ describe.runIf(HELM !== undefined)('the rendered chart', () => {
 
   test.each([
     ['an unknown value', { sorce: 'http://a:2379' }, /sorce/],
-    ['no source', { source: '' }, /source: name the client URLs/],
+    ['no source', { source: '' }, /source is required: .* client URLs/],
     ['an option in camel case', { config: { destPrefix: 'a' } }, /destPrefix/],
     ['a mistyped option', { config: { 'dest-prefx': 'a' } }, /dest-prefx/],
     ['a mistyped option value', { config: { 'on-nonempty': 'purge' } }, /on-nonempty/],
     ['a mistyped source kind', { sourceKind: 'wach' }, /sourceKind/],
-    ['no destination', { destination: '' }, /destination: name the client URLs/],
+    ['no destination', { destination: '' }, /destination is required/],
     ['a contradictory mode', { mode: 'mirror', config: { mode: 'replica' } }, /remove config.mode/],
     [
       'a standby in mirror mode',
@@ -432,7 +432,7 @@ describe.runIf(HELM !== undefined)('the rendered chart', () => {
     ['replica', { tls: { standbyPeer: { secret: 'a' } } }, /would not be used/],
     ['replica', { config: { 'standby-listen-peer-urls': 'http://0.0.0.0:1' } }, /one URL more/],
     ['zookeeperClient', { replicas: 2 }, /need ZooKeeper's quorum ports/],
-    ['zookeeperClient', { zookeeper: {} }, /source: name the quorum ports/],
+    ['zookeeperClient', { zookeeper: {} }, /source is required: .* quorum ports/],
   ] as const)('%s with %j is rejected', (kind, more, reason) => {
     expect(() => render({ ...CLUSTERS[kind].values, ...more })).toThrow(reason);
   });
