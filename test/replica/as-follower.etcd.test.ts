@@ -91,7 +91,7 @@ test("the source's NOSPACE alarm can be disarmed at the standby, and does not su
   await pair.ctl(['alarm', 'disarm']);
   expect(await pair.source.etcdctl(['alarm', 'list'])).not.toContain('NOSPACE');
   await raise();
-  expect(await promote(pair)).toContain('nothing is lost');
+  expect(await promote(pair)).toContain('no writes were lost');
   expect(await pair.ctl(['put', 'a', '1'])).toBe('OK\n');
 });
 
@@ -112,7 +112,7 @@ test('a standby that has lost the source loses its leader, recovers, and can be 
   expect(await syncer.code('/readyz')).toBe(200);
   await source.members[0]?.stop('SIGKILL');
   await waitForHasLeader(false);
-  expect(await promote(pair, '--accept-loss')).toMatch(/up to 2, the destination is at \d{4}/);
+  expect(await promote(pair, '--accept-loss')).toMatch(/source up to 2, destination at \d{4}/);
   expect(await pair.ctl(['put', 'a', '2'])).toBe('OK\n');
 });
 
@@ -140,7 +140,7 @@ test('a switchover detects clients of the source that write rarely or only renew
     await new Promise(resolve => lease.once('keepaliveSucceeded', resolve));
     await pair.ctl(['put', 'forwarded', '1']);
     const refusal = await promote(pair);
-    expect(refusal).toMatch(/PROMOTE_SOURCE_WRITTEN.*masterleases\/a.*renew leases/);
+    expect(refusal).toMatch(/PROMOTE_SOURCE_WRITTEN.*masterleases\/a.*renewing leases/);
     expect((await syncer.status()).replica?.last_direct_write_at).toBeDefined();
     expect(await syncer.get('/metrics')).toMatch(/^etcd_syncer_source_direct_write_\w+ [1-9]/m);
     lease.release();

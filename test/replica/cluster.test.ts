@@ -28,7 +28,7 @@ function classify(members: readonly Member[], peers = [REAL]) {
 
 describe('the members of a standby', () => {
   test('are virtual unless --standby-peers names them', () => {
-    expect(classify([real, ...own])).toEqual({ clusterId: 7n, real: [real], own });
+    expect(classify([real, ...own])).toEqual({ clusterId: 7n, real: [real], virtual: own });
   });
 
   test.each([

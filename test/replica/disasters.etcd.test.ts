@@ -81,7 +81,7 @@ test('replication resumes when the source comes back', async () => {
   await pair.source.etcdctl(['put', 'a', '2']);
   await pair.syncer.caughtUp();
   await pair.untilEqual();
-  expect(pair.syncer.output.split('the standby begins with a database')).toHaveLength(2);
+  expect(pair.syncer.output.split('seeding the standby from a snapshot')).toHaveLength(2);
 });
 
 test.each([1, 2, 3])(
@@ -159,7 +159,7 @@ test('a hung member blocks neither the other members nor a promotion', async () 
   await pair.syncer.caughtUp();
   await using command = new Program(['promote', ...pair.operatorArgs]);
   await command.exited();
-  expect(`${command.stdout}${command.stderr}`).toContain('nothing is lost');
+  expect(`${command.stdout}${command.stderr}`).toContain('no writes were lost');
   expect(await pair.ctl(['put', 'b', '2'], pair.members[1])).toBe('OK\n');
   hanging?.signal('SIGCONT');
   await until(
@@ -194,6 +194,6 @@ test.skipIf(noDisk !== undefined)(
     syncer.start();
     await syncer.caughtUp();
     await pair.untilEqual();
-    expect(syncer.output.split('the standby begins with a database')).toHaveLength(2);
+    expect(syncer.output.split('seeding the standby from a snapshot')).toHaveLength(2);
   },
 );

@@ -126,6 +126,6 @@ test.concurrent('a promotion right after a restart does not mistake a live sourc
   await pair.syncer.until(() => true);
   await using command = new Program(['promote', '--accept-loss', ...pair.operatorArgs]);
   await command.exited();
-  expect(command.stdout).toContain('nothing is lost');
+  expect(command.stdout).toContain('no writes were lost');
   expect(await pair.ctl(['get', 'meanwhile', '--print-value-only'])).toBe('1\n');
 });

@@ -24,7 +24,7 @@ async function underLoad(size: number) {
 
 /** Counts how often all members of the standby were seeded from a snapshot. */
 function countSeedings({ syncer }: ReplicaPair): number {
-  return syncer.output.split('the standby begins with a database').length - 1;
+  return syncer.output.split('seeding the standby from a snapshot').length - 1;
 }
 
 describe.concurrent('SIGKILL at any time', () => {

@@ -49,16 +49,16 @@ describe('a membership change at the standby', () => {
       'a change with two different member IDs',
       change(AddNode, NEW, contextOf(NEW + 1n)),
       lacksOne,
-      'names no',
+      'inconsistent',
     ],
-    ['a change without a member ID', change(AddNode, NEW, '{}'), lacksOne, 'names no'],
+    ['a change without a member ID', change(AddNode, NEW, '{}'), lacksOne, 'is missing'],
     [
       'a change without a peer URL',
       change(AddNode, NEW, contextOf(NEW, { peerURLs: [] })),
       lacksOne,
-      'names no',
+      'does not describe a voting member',
     ],
-    ['a malformed change', Uint8Array.of(0xff, 0xff), lacksOne, 'not understood'],
+    ['a malformed change', Uint8Array.of(0xff, 0xff), lacksOne, 'cannot be decoded'],
   ])('refused: %s', (_, data, members, reason) => {
     expect(validateMemberChange(data, members)).toContain(reason);
   });

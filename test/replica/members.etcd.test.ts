@@ -55,7 +55,7 @@ test('a machine is replaced by removing its member and adding a new one', async 
   await pair.syncer.caughtUp();
   await using command = new Program(['promote', ...pair.operatorArgs]);
   await command.exited();
-  expect(command.stdout).toContain('nothing is lost');
+  expect(command.stdout).toContain('no writes were lost');
   expect(await pair.ctl(['put', 'b', '2'], replacement)).toBe('OK\n');
   const list = (await pair.ctl(['member', 'list'], first)).trim().split('\n');
   expect(list.map(line => line.split(', ')[2]).toSorted()).toEqual(['s0', 's1', 's3']);

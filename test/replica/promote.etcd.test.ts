@@ -28,7 +28,7 @@ describe.concurrent.each([1, 3])('a standby of %i members', size => {
     await pair.untilEqual();
     const { revision } = await pair.hashOf(pair.source.endpoints[0] ?? '');
     const { stdout, stderr } = await promote(pair);
-    expect(`${stdout}${stderr}`).toContain('nothing is lost');
+    expect(`${stdout}${stderr}`).toContain('no writes were lost');
     expect(await pair.ctl(['put', 'b', '2'])).toBe('OK\n');
     expect(await pair.ctl(['get', 'a', '--print-value-only'])).toBe('1\n');
     expect((await pair.hashOf(pair.members[0]?.clientUrl ?? '')).revision).toBe(revision + 1);
@@ -58,7 +58,7 @@ test.each([1, 3])('clients of a standby of %i keep writing through a switchover'
   await using writers = new Writers(url, 4);
   await until(() => writers.acknowledged.length > 200, 'some writes');
   const { stdout, stderr } = await promote(pair);
-  expect(`${stdout}${stderr}`).toContain('nothing is lost');
+  expect(`${stdout}${stderr}`).toContain('no writes were lost');
   const before = writers.acknowledged.length;
   await until(() => writers.acknowledged.length > before + 200, 'more writes');
   await writers.stop();
@@ -139,7 +139,7 @@ test('a client that still writes to the source blocks a switchover, and a failov
     await until(() => known > 0, 'a write');
     const refused = await promote(pair);
     expect(refused.stdout + refused.stderr).toContain('PROMOTE_SOURCE_WRITTEN');
-    expect((await promote(pair, '--accept-loss')).stdout).not.toContain('nothing is lost');
+    expect((await promote(pair, '--accept-loss')).stdout).not.toContain('no writes were lost');
   } finally {
     isStopped = true;
     await writing;

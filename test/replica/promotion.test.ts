@@ -124,7 +124,7 @@ test('removing the learner does not wait long for a source that was already sile
 test('promotes a standby that has no leader yet because the source died first', async () => {
   const standby = new CaughtUpStandby(0, false);
   expect(await promote(standby, true)).toMatchObject({ step: 'done' });
-  const gap = Object.assign(new CaughtUpStandby(0, false), { isWhole: false });
+  const gap = Object.assign(new CaughtUpStandby(0, false), { hasCompleteLog: false });
   expect(await promote(gap, true)).toMatchObject({ error: { code: 'PROMOTE_INCONSISTENT' } });
 });
 
@@ -133,7 +133,7 @@ test('warns if the source may have issued more revisions than are skipped', asyn
   const standby = new CaughtUpStandby(0);
   standby.lost = { skipped: 100_000, excess: 20_000 };
   const { warnings } = await promote(standby, true);
-  expect(warnings).toEqual([{ text: expect.stringContaining('given out 120,000') }]);
+  expect(warnings).toEqual([{ text: expect.stringContaining('issued 120,000') }]);
 });
 
 test('the report has the revisions of both sides', async () => {
@@ -178,7 +178,7 @@ test.concurrent.each<[string, Partial<CaughtUpStandby>, string, string | undefin
     'done',
     'masterleases/a',
   ],
-  ['a keepalive stream', { streams: streams({ keepalives: 1 }) }, 'refused', 'renew leases'],
+  ['a keepalive stream', { streams: streams({ keepalives: 1 }) }, 'refused', 'renewing leases'],
   ['a watch', { streams: streams({ watches: 2 }) }, 'done', 'still watch'],
   ['unknown streams', { streams: streams({ isPartial: true }) }, 'done', '/metrics'],
 ])('a source with %s', async (_, use, step, text) => {
@@ -203,7 +203,10 @@ test('--accept-loss skips revisions for a slow writer at the source', async () =
 test('members that never fully catch up under steady writes do not block a promotion', async () => {
   const standby = new CaughtUpStandby(3);
   const isIdle = () => standby.done.includes('hold');
-  Object.defineProperties(standby, { isLevel: { get: isIdle }, isSafe: { get: isIdle } });
+  Object.defineProperties(standby, {
+    areAllCaughtUp: { get: isIdle },
+    isMajorityCaughtUp: { get: isIdle },
+  });
   expect(await promote(standby)).toMatchObject({ step: 'done', complete: true });
 });
 
@@ -233,7 +236,7 @@ test('queued and later requests are refused at once if the standby is already pr
   queue.begin({ ...FINISH_REQUEST });
   promoter.onAlreadyPromoted();
   expect(queue.current?.status?.error?.code).toBe('STANDBY_REMOVED');
-  expect(() => queue.begin({ ...FINISH_REQUEST })).toThrow('promoted earlier');
+  expect(() => queue.begin({ ...FINISH_REQUEST })).toThrow('already been promoted');
 });
 
 test('a waiting promotion that was cancelled does not start with the session', async () => {

@@ -3,9 +3,9 @@ import { decodePayload } from '../../src/etcd/wire/internal-raft-request.ts';
 import { estimateLostRevisions, skipRevisions } from '../../src/replica/promote/skip-revisions.ts';
 
 test('skips twice as many revisions as the source may have issued, within bounds', () => {
-  expect(estimateLostRevisions()).toEqual({ skipped: 1_000, beyond: 0 });
-  expect(estimateLostRevisions(200, 9)).toEqual({ skipped: 4_000, beyond: 0 });
-  expect(estimateLostRevisions(100, 599)).toEqual({ skipped: 100_000, beyond: 20_000 });
+  expect(estimateLostRevisions()).toEqual({ skipped: 1_000, excess: 0 });
+  expect(estimateLostRevisions(200, 9)).toEqual({ skipped: 4_000, excess: 0 });
+  expect(estimateLostRevisions(100, 599)).toEqual({ skipped: 100_000, excess: 20_000 });
 });
 
 test('each request consumes one revision, and the last one compacts the history', () => {

@@ -71,7 +71,7 @@ describe("rewriting source entries for the standby's log", () => {
   });
 
   test('an unknown request is not passed on, since it would crash every member at each start', () => {
-    expect(() => rewritten(entry(request(5000, new Uint8Array(0))))).toThrow(/no kind/);
+    expect(() => rewritten(entry(request(5000, new Uint8Array(0))))).toThrow(/unknown kind/);
   });
 
   test('a read that can fail its transaction is repeated once, in a nested transaction', () => {

@@ -261,7 +261,10 @@ describe('signals', () => {
     for (let i = 0; i < 20; i += 1) await pair.source.etcdctl(['put', `k${i}`, 'v']);
     await pair.syncer.until(status => status.lag.entries >= 20);
     pair.syncer.signal('SIGTERM');
-    await until(async () => pair.syncer.output.includes('draining'), 'the drain to start');
+    await until(
+      async () => pair.syncer.output.includes('shutting down after the writes in flight'),
+      'the drain to start',
+    );
     expect(await pair.syncer.kill('SIGTERM')).toBe(3);
     expect(pair.syncer.output).not.toContain('"msg":"stopped"');
     pair.destination.members[0]?.signal('SIGCONT');

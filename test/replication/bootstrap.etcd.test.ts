@@ -25,7 +25,7 @@ import {
 const releases = (await releasesForLongSuites(1)).filter(({ version }) => version !== '3.5.16');
 /** Enough keys for a test to intervene while they are loaded and written. */
 const MANY_KEYS = RUNS_ALL_VERSIONS ? 200_000 : 100_000;
-const PENDING = 'a snapshot of the leader is pending';
+const PENDING = 'received a snapshot from the leader';
 
 class Folder {
   readonly path = mkdtempSync(join(tmpdir(), 'etcd-syncer-bootstrap-'));
@@ -100,7 +100,7 @@ describe.each(releases.map(programs => [programs.version, programs] as const))(
       const before = await dumpKeys(pair.destination);
       const again = await bootstrap(pair, `--snapshot=${file}`);
       expect(again.code, again.output).toBe(0);
-      expect(again.output).toContain('; 0 puts and deletes were made.');
+      expect(again.output).toContain('; 0 puts and deletes were applied.');
       expect(keysIn(await dumpKeys(pair.destination))).toEqual(keysIn(before));
 
       pair.syncer.start();
@@ -113,7 +113,7 @@ describe.each(releases.map(programs => [programs.version, programs] as const))(
       // The state was created from this file, and has moved past it since.
       const preview = await bootstrap(pair, `--snapshot=${file}`, '--dry-run');
       expect(preview.code, preview.output).toBe(0);
-      expect(preview.output).toContain('; 0 puts and deletes were made.');
+      expect(preview.output).toContain('; 0 puts and deletes were applied.');
       // A new data directory would not roll the destination back to the file either.
       const withNewDataDir = [
         `--snapshot=${file}`,
@@ -121,7 +121,7 @@ describe.each(releases.map(programs => [programs.version, programs] as const))(
         `--data-dir=${folder.file('anew')}`,
       ];
       expect((await bootstrap(pair, ...withNewDataDir)).output).toContain(
-        '; 0 puts and deletes were made.',
+        '; 0 puts and deletes were applied.',
       );
 
       // The source discards the entries that the learner needs, so it has to send a snapshot.
@@ -245,13 +245,13 @@ describe('bootstrap from a file', () => {
     const predicted = await bootstrap(pair, ...prune, '--dry-run');
     expect([predicted.code, predicted.stdout], predicted.output).toEqual([
       0,
-      expect.stringMatching(/has to be compared .* too old to tell/s),
+      expect.stringMatching(/must be compared .* too old to show/s),
     ]);
     expect(predicted.stdout).not.toContain('0 puts');
     const pruned = await bootstrap(pair, ...prune);
     expect([pruned.code, pruned.stdout], pruned.output).toEqual([
       0,
-      expect.stringMatching(/; 0 puts and deletes were made\..* still to be compared .* `run`/s),
+      expect.stringMatching(/; 0 puts and deletes were applied\..* still be compared .* `run`/s),
     ]);
   });
 
@@ -387,7 +387,7 @@ describe('--from-source', () => {
       bootstrap(pair, '--from-source', `--snapshot-out=${folder.file(name)}`);
     const missingDir = await keepAs('none/kept.db');
     expect([missingDir.code, missingDir.output.includes('SNAPSHOT_WRITE: ')]).toEqual([3, true]);
-    expect(missingDir.output).not.toContain('took the seat');
+    expect(missingDir.output).not.toContain('joined the source as a learner');
     // The name is valid, but too long with its temporary suffix. Checking the directory does not
     // reveal that.
     const result = await keepAs('x'.repeat(250));

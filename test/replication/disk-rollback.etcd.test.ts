@@ -73,8 +73,8 @@ test("when the source's disk is rolled back, replication stops and the source ke
     ...endpointFlags,
     '--accept-loss',
   ]);
-  expect(output).toContain('the source has another history by now');
-  expect(output).not.toContain('nothing is lost');
+  expect(output).toContain('the destination has the earlier history');
+  expect(output).not.toContain('no writes were lost');
 });
 
 test('a rollback is also detected when it takes the source back to an earlier term', async () => {

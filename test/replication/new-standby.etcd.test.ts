@@ -96,7 +96,7 @@ describe.each(releases.map(programs => [programs.version, programs] as const))(
 
       syncer.start([`--dest-endpoints=${standby.endpoints.join()}`]);
       await syncer.caughtUp();
-      expect(syncer.output).not.toMatch(/"seeding"|a snapshot of the leader is pending/);
+      expect(syncer.output).not.toMatch(/"seeding"|received a snapshot from the leader/);
       expect(await settledDifferences(source, standby)).toEqual([]);
 
       await using check = new Program([
@@ -198,7 +198,7 @@ describe('a standby that is created from a snapshot file', () => {
     );
     await using _standby = standby;
     await syncer.caughtUp();
-    expect(syncer.output).not.toContain('a snapshot of the leader is pending');
+    expect(syncer.output).not.toContain('received a snapshot from the leader');
     expect(await settledDifferences(source, standby)).toEqual([]);
 
     // Use a separate data directory, which has no record of how the first standby was created.

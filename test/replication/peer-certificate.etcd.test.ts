@@ -40,7 +40,10 @@ test(
       );
     syncer.start();
     await waitForError('TLS_PEER_CERTIFICATE', 'for clients only');
-    await waitForError('TLS_REFUSED', 'whoever dialed the peer port refuses our certificate');
+    await waitForError(
+      'TLS_REFUSED',
+      "a client of the peer port rejected etcd-syncer's certificate",
+    );
 
     expect(await syncer.kill('SIGTERM')).toBe(0);
     await issue({ uses: ['serverAuth'] });
@@ -51,7 +54,10 @@ test(
     await issue({ hosts: ['etcd-syncer.example'] });
     syncer.start();
     await waitForError('TLS_PEER_CERTIFICATE', 'does not name 127.0.0.1');
-    await waitForError('TLS_REFUSED', 'does not name 127.0.0.1, the address that we come from');
+    await waitForError(
+      'TLS_REFUSED',
+      'does not name 127.0.0.1, the address that etcd-syncer connects from',
+    );
 
     await issue({});
     await syncer.caughtUp();
@@ -77,7 +83,7 @@ test(
     certs.write('members.crt', await certificateAt(source.members[0]?.peerUrl ?? ''));
     syncer.start();
     await syncer.caughtUp();
-    expect(syncer.output).toContain('a snapshot of the leader is pending');
+    expect(syncer.output).toContain('received a snapshot from the leader');
     expect(await pair.settledDifferences()).toEqual([]);
   },
   TIMEOUT_MS,

@@ -114,7 +114,7 @@ describe.concurrent('promote', () => {
     expect(await program.exited()).toBe(0);
     const status = reportOf(program, 0);
     expect(status).toMatchObject({ step: 'done', complete: false });
-    expect(status.seat).toContain('is given up');
+    expect(status.seat).toContain('was removed');
     expect(status.warnings.map(({ text }) => text).join()).toContain('more writes');
     await syncer.kill('SIGTERM');
     expect((await setup.promote()).status).toMatchObject({ step: 'done', complete: false });
@@ -133,7 +133,7 @@ describe.concurrent('promote', () => {
     const { status } = await setup.promote();
     expect(syncer.output).toContain('SOURCE_PERMISSION');
     expect(status).toMatchObject({ step: 'done', complete: true });
-    expect(status.seat).toContain('is given up');
+    expect(status.seat).toContain('was removed');
   });
 
   test('applies the held auth changes that have become possible', async () => {
@@ -173,7 +173,7 @@ describe.concurrent('promote', () => {
     ]);
     expect(await program.exited(), program.stdout).toBe(3);
     expect(program.stderr).toContain('DATA_DIR');
-    expect(program.stderr).not.toContain('took the seat');
+    expect(program.stderr).not.toContain('joined the source as a learner');
     await source.etcdctl(['put', 'key', 'later']);
     expect(await setup.pair.settledDifferences()).toEqual([]);
     expect((await syncer.status()).phase).toBe('replicating');
@@ -287,7 +287,9 @@ describe.concurrent('promote', () => {
     await syncer.kill('SIGKILL');
     const offline = await setup.promote(['--dry-run']);
     expect(offline.status).toMatchObject({ ready: true, source_answers: true });
-    expect(offline.status.warnings.map(({ text }) => text).join()).toContain('the seat is taken');
+    expect(offline.status.warnings.map(({ text }) => text).join()).toContain(
+      'will first connect to the source',
+    );
     clearInterval(keepaliveTimer);
     keepalives.cancel();
     owner.close();
@@ -426,7 +428,7 @@ describe.concurrent('promote', () => {
     await using second = setup.startPromote();
     expect(reportOf(second, await second.exited())).toMatchObject({ complete: true, step: 'done' });
     // --lease-limit=0 still applies to the resumed promotion.
-    expect(second.stderr).not.toContain('leases have their own lifetimes');
+    expect(second.stderr).not.toContain('restored the source TTLs of leases');
   });
 
   test.each(['raft', 'watch'])(
@@ -464,7 +466,7 @@ describe.concurrent('promote', () => {
     };
     expect((await promoteAt(passive)).stderr).toContain(`PROMOTE_STANDBY`);
     const { stdout, stderr } = await promoteAt(active);
-    expect(stdout, stderr).toContain('nothing is lost');
+    expect(stdout, stderr).toContain('no writes were lost');
     expect(await destination.etcdctl(['get', 'key', '--print-value-only'])).toBe('v\n');
     expect(await passive.exited()).toBe(3);
     expect(passive.output).toContain('DEST_PROMOTED');

@@ -91,7 +91,7 @@ describe.concurrent.each(few)('--publish-name (etcd $version)', source => {
       pair.syncer.output = '';
       pair.syncer.start();
       await expectPublished(pair);
-      expect(pair.syncer.output).not.toContain('proposed our name');
+      expect(pair.syncer.output).not.toContain("proposed the learner's name");
       expect(await pair.settledDifferences()).toEqual([]);
     },
   );

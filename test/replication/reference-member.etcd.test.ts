@@ -49,7 +49,7 @@ test('where members disagree, the destination is what the reference member is', 
     const keys = [...expected.keys.keys()].map(key => Buffer.from(key, 'hex').toString());
     expect(keys.filter(key => key.startsWith('by-0'))).toEqual([]);
     expect(keys.filter(key => key.startsWith('by-1'))).toHaveLength(ROUNDS);
-    expect(pair.syncer.output).toContain('settled by the reference member');
+    expect(pair.syncer.output).toContain('settled an ambiguous entry using the reference member');
     expect(pair.syncer.output).not.toContain('ENTRY_AMBIGUOUS');
     expect(pair.syncer.output).not.toContain('of all but the proposer');
   } finally {

@@ -52,7 +52,7 @@ async function expectEqual(haPair: HaPair): Promise<void> {
     SETTLE_MS,
   );
   expect(await haPair.settledDifferences(SETTLE_MS)).toEqual([]);
-  await until(async () => (await command(haPair, 'check')).includes('Nothing differs'), 'check');
+  await until(async () => (await command(haPair, 'check')).includes('No differences'), 'check');
   expect(await destination.etcdctl(['role', 'list'])).toBe(await source.etcdctl(['role', 'list']));
 }
 
@@ -107,7 +107,7 @@ describe.each((await releasesForLongSuites(1)).map(release => [release.version, 
       await passive.kill('SIGTERM');
       await loseSource(haPair, restored);
       expect(await command(haPair, 'resync', '--dry-run')).toContain('Nothing was changed');
-      expect(await command(haPair, 'resync')).toContain('begins anew by itself');
+      expect(await command(haPair, 'resync')).toContain('starts over automatically');
       await expectEqual(haPair);
       await expect(command(haPair, 'resync')).rejects.toThrow('RESYNC_NOT_NEEDED');
       // Its log and state belong to the old history, so it must not use them, whether passive or
@@ -120,7 +120,7 @@ describe.each((await releasesForLongSuites(1)).map(release => [release.version, 
       await expectEqual(haPair);
       // Force a resync twice while the instance is healthy, then kill it midway.
       await command(haPair, 'resync', '--force');
-      expect(await command(haPair, 'resync', '--force')).toContain('still to be done');
+      expect(await command(haPair, 'resync', '--force')).toContain('is still pending');
       await passive.kill();
       passive.start();
       await write(haPair.source, 'forced');

@@ -30,7 +30,7 @@ import {
 const sourceFlags = shortLog(release);
 const options = { ...both, sourceFlags };
 const KILLS = RUNS_ALL_VERSIONS ? 10 : 5;
-const PENDING = 'a snapshot of the leader is pending';
+const PENDING = 'received a snapshot from the leader';
 /** A disk size that fits a small snapshot and the required free space. */
 const ROOMY_MIB = 600;
 
@@ -104,7 +104,9 @@ describe('faults during a snapshot', () => {
     await until(async () => Promise.resolve(proxy.cuts >= 2), 'the transfer to be cut off twice');
     await until(
       async () =>
-        Promise.resolve(countInLastRun(pair.syncer.output, 'a snapshot was broken off') > 0),
+        Promise.resolve(
+          countInLastRun(pair.syncer.output, 'a snapshot transfer was interrupted') > 0,
+        ),
       'the failure to be logged',
     );
     await pair.source.members[0]?.stop('SIGKILL');
@@ -199,7 +201,7 @@ describe('faults during a snapshot', () => {
       await outgrowLog(pair.source, release);
       pair.syncer.start();
       await expectReported(pair.syncer, 'SNAPSHOT_REFUSED');
-      expect(pair.syncer.output).toContain('no room to receive it');
+      expect(pair.syncer.output).toContain('not enough disk space for the snapshot');
       // A source that receives writes still compacts its log, so its memory stays bounded. From 3.6
       // on it tries every 100 entries, and does not log that.
       if (['3.4', '3.5'].includes(release.line)) {

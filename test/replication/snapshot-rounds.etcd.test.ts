@@ -16,7 +16,7 @@ const SLOW: LinkFaults = { bytesPerSecond: 160 * 1024 };
  * restart.
  */
 const MAX_ROUNDS = 6;
-const PENDING = 'a snapshot of the leader is pending';
+const PENDING = 'received a snapshot from the leader';
 
 test('backs off after repeated snapshots, and needs only one more once the log gets through', async () => {
   await using fromSource = await FaultLink.start();

@@ -25,7 +25,7 @@ describe.each(releases.map(release => [release.version, release] as const))(
       await outgrowLog(pair.source, source);
       pair.syncer.start();
       await pair.syncer.caughtUp();
-      expect(pair.syncer.output).toContain('a snapshot of the leader is pending');
+      expect(pair.syncer.output).toContain('received a snapshot from the leader');
       expect(await pair.settledDifferences()).toEqual([]);
 
       await pair.syncer.kill('SIGTERM');

@@ -81,7 +81,7 @@ test.each(releases)(
       status.last_errors.some(({ code }) => code === 'SOURCE_SPACE');
     await syncer.until(isReported, 120_000);
     expect(syncer.output).toMatch(
-      /broke off the snapshot .* of 57\.2 MiB, and .* more each second/,
+      /aborted the snapshot .* of 57\.2 MiB, and grows by .* per second/,
     );
     const before = writes.done;
     await sleep(2_000);

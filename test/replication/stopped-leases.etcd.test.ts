@@ -57,7 +57,7 @@ test.concurrent.each(['raft', 'watch'])(
       expect(await syncer.exited()).toBe(3);
       expect(await remaining()).toBeGreaterThan(before);
       expect(syncer.output).toContain('\nSOURCE_HISTORY_DIVERGED: ');
-      expect(syncer.output).toContain('leased keys begin to expire in 600 s');
+      expect(syncer.output).toContain('leased keys will start to expire in 600 s');
     }
   },
 );

@@ -99,7 +99,7 @@ describe('mutual TLS on all ports', () => {
     const other = await authority.issue({ name: 'other' });
     const key = certs.write('our.key', other.key);
     await expectReported(pair.syncer, 'TLS_FILES');
-    expect(await pair.syncer.get('/status')).toContain(`${key} is not the key of `);
+    expect(await pair.syncer.get('/status')).toContain(`the key in ${key} does not match `);
     expect(await pair.syncer.get('/metrics')).toMatch(/errors_total\{code="TLS_FILES"\} [1-9]/);
     await restart(pair);
     await pair.source.etcdctl(['put', 'still', 'here']);
@@ -121,10 +121,10 @@ describe('mutual TLS on all ports', () => {
     await pair.syncer.caughtUp();
     const waitForLog = (words: string): Promise<void> =>
       until(() => pair.syncer.output.includes(words), `the log to contain: ${words}`);
-    await waitForLog(`the certificate in ${cert} (CN=ours) ends in 6 days`);
+    await waitForLog(`the certificate in ${cert} (CN=ours) expires in 6 days`);
     const [source, destination] = [pair.source.members[0], pair.destination.members[0]];
     for (const url of [source?.clientUrl, source?.peerUrl, destination?.clientUrl]) {
-      await waitForLog(`${url} shows the certificate of CN=server, which ends in 7 days`);
+      await waitForLog(`the certificate of ${url} (CN=server) expires in 7 days`);
     }
     expect(await pair.syncer.get('/metrics')).toContain(
       `etcd_syncer_certificate_expiry_timestamp_seconds{file="${cert}"} `,
@@ -234,8 +234,8 @@ describe('TLS failures', () => {
     const garbage = certs.write('garbage.crt', 'garbage');
     await using pair = await Pair.start(both);
     for (const [flag, words] of [
-      [`--dest-cert=${cert}`, 'go together'],
-      [`--dest-cacert=${garbage}`, 'holds no certificate'],
+      [`--dest-cert=${cert}`, 'must be set together'],
+      [`--dest-cacert=${garbage}`, 'contains no certificate'],
       ['--peer-trusted-ca-file=/nowhere/ca.crt', '/nowhere/ca.crt'],
     ] as const) {
       pair.syncer.output = '';
@@ -355,7 +355,7 @@ class Writer {
 /** Waits until all three sets of TLS files have been reloaded this many times. */
 async function waitForReloads({ syncer }: Pair, times: number): Promise<void> {
   await until(
-    async () => syncer.output.split('certificate files have changed').length - 1 >= 3 * times,
+    async () => syncer.output.split('reloaded certificate files').length - 1 >= 3 * times,
     `reload number ${times} of the TLS files`,
   );
 }

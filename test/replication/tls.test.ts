@@ -52,8 +52,8 @@ test('the error for an untrusted server names the CAs that were tried', async ()
   await once(server, 'listening');
   const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
   for (const [files, words] of [
-    [{}, "which none of the system's CAs vouches for"],
-    [{ ca }, `which ${ca} (CN=ours) does not vouch for`],
+    [{}, 'which is not trusted by any system CA'],
+    [{ ca }, `which is not trusted by the CAs in ${ca} (CN=ours)`],
   ] as const) {
     const source = await TlsSource.open(files, logTo([]));
     expect((await source.explain(url, new Error('failed')))?.message).toContain(words);
@@ -72,13 +72,16 @@ describe('certificate files', () => {
     const truncated = certs.write('cut.key', certs.read(key).slice(0, 60));
     const logger = logTo([]);
     for (const [files, words] of [
-      [{ ca: garbage }, `${garbage} holds no certificate`],
-      [{ ca: key }, `${key} holds no certificate`],
-      [{ cert }, `${cert} is given alone`],
-      [{ key }, `${key} is given alone`],
-      [{ cert, key: other.key }, `${other.key} is not the key of ${cert} (CN=a)`],
-      [{ cert, key: truncated }, `${truncated} holds no private key`],
-      [{ cert: key, key: cert }, `${key} holds no certificate`],
+      [{ ca: garbage }, `${garbage} contains no certificate`],
+      [{ ca: key }, `${key} contains no certificate`],
+      [{ cert }, `only ${cert} is given`],
+      [{ key }, `only ${key} is given`],
+      [
+        { cert, key: other.key },
+        `the key in ${other.key} does not match the certificate in ${cert} (CN=a)`,
+      ],
+      [{ cert, key: truncated }, `${truncated} contains no private key`],
+      [{ cert: key, key: cert }, `${key} contains no certificate`],
       [{ ca: `${ca}.gone` }, `${ca}.gone`],
     ] as const) {
       const error: unknown = await TlsSource.open(files, logger).catch((reason: unknown) => reason);

@@ -76,7 +76,7 @@ describe.each(RUNS_ALL_VERSIONS ? steps : few)('from $from to $to', ({ older, ne
     expect(await pair.settledDifferences()).toEqual([]);
     // The same learner and log were used throughout.
     expect(syncer.output).not.toContain('received a snapshot');
-    expect(syncer.output.split('took the seat')).toHaveLength(2);
+    expect(syncer.output.split('joined the source as a learner')).toHaveLength(2);
   });
 });
 
