@@ -36,7 +36,7 @@ test('a terminal shows each finished step and when clients can switch', () => {
   expect(text.split('\n').map(line => line.split('\r').at(-1))).toEqual([
     '✓ asking the source, 1.0 s',
     '✓ raising the revision, 1.0 s',
-    'Clients may come now.',
+    'Promotion complete. Switch clients to the destination now.',
     '✓ settling leases, 1.0 s',
     '',
   ]);
@@ -47,6 +47,6 @@ test('a terminal shows each finished step and when clients can switch', () => {
 
 test('steps are logged when the output is not a terminal', () => {
   const { text, lines } = render(false);
-  expect(text).toBe('Clients may come now.\n');
+  expect(text).toBe('Promotion complete. Switch clients to the destination now.\n');
   expect(lines).toEqual(STEPS.map(({ step }) => step));
 });

@@ -36,7 +36,7 @@ test('the console log and the promotion report escape names', () => {
   const promotion = new WaitingPromotion(FINISH_REQUEST);
   promotion.cancel();
   const status = { ...(promotion.status as PromotionStatus), warnings: [{ text: NAME }] };
-  expect(promotionText(status)).toContain(`note: ${ESCAPED}\n`);
+  expect(promotionText(status)).toContain(`warning: ${ESCAPED}\n`);
 });
 
 test('a printed shell command has no control characters, and the shell restores them', () => {

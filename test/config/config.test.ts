@@ -92,7 +92,7 @@ test.each([
   { sourcePeers: ['http://root:secret@10.0.0.1:2380'] },
   { replicaUrl: 'http://root:secret@10.0.0.1:9380' },
 ])('rejects credentials in a URL, naming the flags to use and hiding the password: %j', flags => {
-  const message = expect.stringMatching(/--source-user and --dest-user$/);
+  const message = expect.stringMatching(/--source-user or --dest-user$/);
   const refusal = expect.objectContaining({ code: 'CONFIG_INVALID', message });
   expect(() => loadConfig(flags, {})).toThrow(refusal);
   expect(() => loadConfig(flags, {})).not.toThrow('secret');
@@ -100,10 +100,10 @@ test.each([
 
 test.each([
   [{ haLeaseTtl: '1500ms' }, 'whole seconds'],
-  [{ haLeaseTtl: '0' }, '1s or more'],
+  [{ haLeaseTtl: '0' }, 'at least 1s'],
   [{ leaseTtlFloor: '2500ms' }, 'whole seconds'],
   [{ checkInterval: '720h' }, '596h or less'],
-  [{ sourceElectionTimeout: '5000' }, 'milliseconds need their unit: 5000ms'],
+  [{ sourceElectionTimeout: '5000' }, 'write milliseconds with their unit, as in 5000ms'],
 ])('the error for an unusable duration says what is allowed: %j', (flags, allowed) => {
   expect(() => loadConfig(flags, {})).toThrow(expect.objectContaining({ code: 'CONFIG_INVALID' }));
   expect(() => loadConfig(flags, {})).toThrow(allowed);
@@ -138,14 +138,14 @@ test('refuses to advertise a wildcard address, at which members would dial thems
 });
 
 test.each<[GivenFlags, string]>([
-  [{ ...RUNNABLE, destEndpoints: [] }, '--dest-endpoints names the destination and is missing'],
+  [{ ...RUNNABLE, destEndpoints: [] }, '--dest-endpoints is required: set it to the client URLs of the destination'],
   [{ ...RUNNABLE, prefix: ['a/', 'a/b/'] }, '--prefix'],
   [{ ...RUNNABLE, destPrefix: 'b/', noDestPrefix: 'true' }, '--no-dest-prefix'],
   [{ ...RUNNABLE, maxTxnOps: '1' }, '--max-txn-ops'],
-  [{ ...RUNNABLE, peerCertAllowedCn: 'a', peerCertAllowedHostname: 'b' }, 'exclude each other'],
+  [{ ...RUNNABLE, peerCertAllowedCn: 'a', peerCertAllowedHostname: 'b' }, 'cannot be used together'],
   [{ ...RUNNABLE, peerCertAllowedCn: 'a' }, '--peer-trusted-ca-file'],
   [{ ...RUNNABLE, destUser: 'root' }, '--dest-password-file'],
-  [{ ...RUNNABLE, destCert: 'our.crt' }, 'our.crt is given alone'],
+  [{ ...RUNNABLE, destCert: 'our.crt' }, 'only our.crt is given'],
   [{ ...RUNNABLE, sourceEndpoints: [], checkInterval: '6h' }, '--check-interval'],
   [{ ...HA_INSTANCE, join: 'false' }, '--join'],
   [{ ...HA_INSTANCE, sourceEndpoints: [] }, '--source-endpoints'],
@@ -190,7 +190,7 @@ test.each<[GivenFlags, Readonly<Record<string, unknown>>]>([
 
 test.each([
   [{ httpListen: 'https://127.0.0.1:9380' }, '--http-cert-file'],
-  [{ dataDir: '~operator/standby' }, 'whole path'],
+  [{ dataDir: '~operator/standby' }, 'full path'],
   [{ leaseTtlFloor: '10m5' }, '1h30m'],
   [{ logLevel: 'loud' }, 'trace, debug, info, warn or error'],
 ])('the error for an ambiguous value says what is allowed: %j', (flags, allowed) => {
@@ -227,10 +227,10 @@ test.each([
 
 test.each([
   ['name: a\ndata-dir: “/var/lib/x”\n', /:2:11: data-dir has typographic quotes/],
-  ['name: a\ndata-dir: $HOME/x\n', /:2:11: data-dir .*variables are not replaced/],
+  ['name: a\ndata-dir: $HOME/x\n', /:2:11: data-dir .*variables are not expanded/],
   ['prefix: [“a”]\n', /:1:9: prefix has typographic quotes/],
-  ['sourceEndpoints: a:1\n', /:1:18: there is no option sourceEndpoints: it is called source-endp/],
-  ['name: a\n---\nname: b\n', /:2:.*take out the line ---/],
+  ['sourceEndpoints: a:1\n', /:1:18: unknown option sourceEndpoints: it is called source-endp/],
+  ['name: a\n---\nname: b\n', /:2:.*remove the --- line/],
   ['My standby\nname: a\n', /:1:.*is not `name: value`/],
 ])(
   'rejects a file that does not mean what it appears to, and reports the line: %j',

@@ -70,7 +70,7 @@ async function measurePromotion(
   const { seconds = Number.NaN, warnings } = reportOf(program, await program.exited());
   findings.figure(`${name}: seconds`, `${seconds.toFixed(1)} (${stepsOf(syncer.output)})`);
   const lowRevisionWarnings = warnings.filter(({ code }) => code === 'DEST_REVISION_LOW').length;
-  const raised = warnings.find(({ text }) => text.includes('live longer'))?.text ?? 'none';
+  const raised = warnings.find(({ text }) => text.includes('have a longer TTL'))?.text ?? 'none';
   findings.figure(
     `${name}: revision, leases with a raised TTL`,
     `${lowRevisionWarnings === 0 ? 'high' : 'low'}, ${raised}`,

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { doAtEnd, killOnExit } from '../kit/at-end.ts';
+import { killOnExit, runOnExit } from '../kit/at-end.ts';
 import { freePort } from '../kit/ports.ts';
 import type { PatroniPrograms } from './patroni-programs.ts';
 
@@ -27,7 +27,7 @@ export class PatroniMember {
     this.name = name;
     this.#dir = dir;
     [this.port = 0, this.#restPort = 0] = ports;
-    this.#unregisterCleanup = doAtEnd(this.#killPostgres);
+    this.#unregisterCleanup = runOnExit(this.#killPostgres);
   }
 
   static async create(programs: PatroniPrograms, name: string): Promise<PatroniMember> {

@@ -40,7 +40,7 @@ function instanceFault(
   name: string,
   which: (rig: FaultRig) => LinkedInstance,
   signal: 'SIGKILL' | 'SIGSTOP',
-): Omit<Fault, 'needsStandby'> {
+): Omit<Fault, 'needsPassive'> {
   return {
     name: `${name}: ${signal}`,
     begin: async rig => {
@@ -284,7 +284,7 @@ const isAtStep: Readonly<Record<SnapshotStep, (instance: LinkedInstance) => bool
     return existsSync(dir) && readdirSync(dir).some(name => name.startsWith('receiving-'));
   },
   loaded: ({ syncer }) => {
-    const lastRun = syncer.output.split('"msg":"took the seat"').at(-1) ?? '';
+    const lastRun = syncer.output.split('"msg":"joined the source as a learner"').at(-1) ?? '';
     return (
       /"msg":"(loading a snapshot|seeding)"/.test(lastRun) && !lastRun.includes('"msg":"seeded"')
     );

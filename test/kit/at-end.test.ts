@@ -9,8 +9,8 @@ const AT_END = new URL('./at-end.ts', import.meta.url).href;
  */
 const STOPPED_TWICE = `
   const { writeSync } = await import('node:fs');
-  const { doAtEnd } = await import('${AT_END}');
-  doAtEnd(() => {
+  const { runOnExit } = await import('${AT_END}');
+  runOnExit(() => {
     process.kill(process.pid, 'SIGTERM');
     writeSync(1, 'cleaned up');
   });

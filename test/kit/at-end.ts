@@ -31,7 +31,7 @@ export function removeOnExit(file: string): void {
 }
 
 /** Runs any other clean-up when this process exits. Returns a function that unregisters it. */
-export function doAtEnd(action: () => void): () => void {
+export function runOnExit(action: () => void): () => void {
   actions.add(action);
   return () => actions.delete(action);
 }

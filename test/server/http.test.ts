@@ -293,6 +293,6 @@ describe('requests', () => {
     const table = new RouteTable();
     const route = ROUTES[0] as Route;
     table.add(route);
-    expect(() => table.add(route)).toThrow('GET /open is taken');
+    expect(() => table.add(route)).toThrow('GET /open is already registered');
   });
 });

@@ -39,10 +39,10 @@ interface State {
  */
 const ABSENT: Readonly<Record<Configuration, { figures: readonly Figure[]; words: RegExp }>> = {
   raft: { figures: [], words: /ZooKeeper|--standby/ },
-  watch: { figures: [], words: /peer URL|peer cert|--source-peers|msgapp|seat|ZooKeeper/ },
+  watch: { figures: [], words: /peer URL|peer cert|--source-peers|msgapp|seat|learner|ZooKeeper/ },
   zookeeper: {
     figures: ['positions.durable', 'positions.source_revision', 'auth_held'],
-    words: /peer URL|peer cert|--source-peers|msgapp|seat|=SOURCE|revision|^durable/m,
+    words: /peer URL|peer cert|--source-peers|msgapp|seat|learner|=SOURCE|revision|^durable/m,
   },
   replica: {
     figures: [
@@ -73,7 +73,7 @@ const BACKLOG_ALERTS = ['EtcdSyncerStalled', 'EtcdSyncerLagging', 'EtcdSyncerNot
 
 const HEALTHY: Expected = {
   readyz: 200,
-  verdict: /^The destination follows the source$/,
+  verdict: /^The destination is keeping up with the source$/,
   text: /^lag +0 entries/m,
   status: { verdict: { state: 'good' }, source: { connected: true }, log_full: false },
   metrics: { source_connected: 1, log_full: 0, lag_entries: 0 },
@@ -110,13 +110,13 @@ const STATES: readonly State[] = [
     expected: configuration => {
       const common = {
         readyz: 503,
-        text: /takes NO writes/,
+        text: /NOT accepting writes/,
         status: { verdict: { state: 'bad', side: 'destination' }, destination: { blocked: true } },
       } as const;
       return configuration === 'replica'
         ? {
             ...common,
-            verdict: /^No majority of the standby is connected$/,
+            verdict: /^The standby has no quorum: too few members are connected$/,
             advice: /--standby-listen-peer-urls/,
             // Stalls in mirror mode are tested in mirror/source/contract.etcd.test.ts.
             metrics: { replica_members_absent: 1, 'phase{phase="stalled"}': 1 },
@@ -126,7 +126,7 @@ const STATES: readonly State[] = [
           }
         : {
             ...common,
-            verdict: /^The destination takes no writes$/,
+            verdict: /^The destination is not accepting writes$/,
             advice: /--dest-endpoints/,
             metrics: { source_connected: 1, log_full: 0 },
             alerts: ['EtcdSyncerDestinationRetries'],
@@ -181,7 +181,7 @@ const STATES: readonly State[] = [
     expected: configuration => ({
       // Only in replica mode does the standby stop serving without its source.
       readyz: configuration === 'replica' ? 503 : 200,
-      verdict: /^No member of the source answers/,
+      verdict: /^No source member is responding/,
       advice: DEAD_SOURCE_ADVICE[configuration],
       text: /^lag +unknown$/m,
       status: {

@@ -52,7 +52,7 @@ if (chromium === undefined) {
     await browser.open(`http://${pair.syncer.httpAddress}/`);
     await expect
       .poll(() => textOf(browser, 'verdict-text'), POLL_OPTIONS)
-      .toMatch(/destination follows/);
+      .toMatch(/destination is keeping up/);
     await expect.poll(() => textOf(browser, 'chart-lag'), POLL_OPTIONS).toMatch(/behind \d/);
     const { positions } = await pair.syncer.status();
     const digits = (await textOf(browser, 'confirmed')).replaceAll(',', '');
@@ -60,14 +60,14 @@ if (chromium === undefined) {
     expect(await textOf(browser, 'peers')).toMatch(/http:\/\/127\.0\.0\.1:\d+.*streams up/);
     // The page must report the lost source even though there is no known lag.
     for (const member of pair.source.members) await member.stop('SIGKILL');
-    await expect.poll(() => textOf(browser, 'verdict-text'), POLL_OPTIONS).toMatch(/No member/);
+    await expect.poll(() => textOf(browser, 'verdict-text'), POLL_OPTIONS).toMatch(/No source member/);
     expect(await textOf(browser, 'verdict-action')).toContain('promote --accept-loss --dry-run');
     await pair.syncer.kill('SIGKILL');
     await expect
       .poll(() => textOf(browser, 'verdict-text'), POLL_OPTIONS)
-      .toMatch(/does not answer/);
+      .toMatch(/is not responding/);
     expect(await browser.evaluate('document.title')).toBe(
-      '! etcd-syncer does not answer · etcd-syncer',
+      '! etcd-syncer is not responding · etcd-syncer',
     );
     const complaints = browser.problems.filter(text => !text.includes('ERR_CONNECTION_REFUSED'));
     expect(complaints).toEqual([]);
@@ -92,7 +92,7 @@ if (chromium === undefined) {
       await browser.size(width, height, scheme);
       expect((await takeScreenshot(browser, name)).length).toBeGreaterThan(10_000);
       const label = `document.querySelector('#chart-entries svg').getAttribute('aria-label')`;
-      expect(await browser.evaluate(label)).toMatch(/^Entries confirmed: entries .*at most .*\/s/);
+      expect(await browser.evaluate(label)).toMatch(/^Entries confirmed: entries .*peak .*\/s/);
     }
     expect(browser.problems).toEqual([]);
   });
@@ -112,7 +112,7 @@ if (chromium === undefined) {
     const members = [{ id: 'abc', state: 'away', index: 0 }];
     for (const [sections, panel, text, positions] of [
       [{ watch: { comparisons: 0, all_leases: true, auth: false } }, 'source', 'not readable', 6],
-      [{ zookeeper: { way: 'client', ...counts } }, 'source', "ZooKeeper's client", 5],
+      [{ zookeeper: { way: 'client', ...counts } }, 'source', 'ZooKeeper client', 5],
       [
         { replica: { leading: true, term: 1, index: 1, committed: 1, compared: 0, members } },
         'destination',

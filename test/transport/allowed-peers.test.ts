@@ -100,7 +100,7 @@ describe('the peer port', () => {
     expect(warn).toHaveBeenCalledOnce();
     expect(warn.mock.lastCall?.[0]).toMatchObject({
       code: 'TLS_PEER_REFUSED',
-      reason: 'the certificate of m0.example is not an allowed one',
+      reason: 'the certificate of m0.example does not match the allowed names',
     });
     expect(onUntrustedPeer.mock.calls).toMatchObject([[{ code: 'TLS_PEER_REFUSED' }]]);
     expect(await requestWith(member)).toBe(200);

@@ -16,5 +16,5 @@ test('a message whose body is discarded does not count toward the limit on bytes
     message: { type: 8, from: 1n, term: 2 },
     bytes: head.length + 2 * MIB,
   });
-  await expect(receiver.receive(requestOf(body()))).rejects.toThrow('too many messages at once');
+  await expect(receiver.receive(requestOf(body()))).rejects.toThrow('too many messages in flight');
 });

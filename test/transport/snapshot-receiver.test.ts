@@ -40,7 +40,7 @@ test("stops reading an oversized snapshot, because the sender's database grows d
   try {
     const request = requestOf(body(), socket);
     const receiving = receiveSnapshot(request, { dir, ...limits, isPeer: () => true });
-    await expect(receiving).rejects.toThrow('a snapshot of more than 1048576 bytes');
+    await expect(receiving).rejects.toThrow('the snapshot exceeds the limit of 1048576 bytes');
     expect(sent).toBe(1);
     expect(socket.destroy).toHaveBeenCalled();
     expect(readdirSync(dir)).toEqual([]);
@@ -121,7 +121,7 @@ test.runIf(fault === undefined)(
       maxSnapshotBytes: 100 * MIB,
       isPeer: () => true,
     });
-    await expect(receiving).rejects.toThrow(/no room to receive it: .* free/);
+    await expect(receiving).rejects.toThrow(/not enough disk space for the snapshot: .* free/);
     expect(readdirSync(dataDir)).toEqual([]);
   },
 );

@@ -53,7 +53,7 @@ describe('a WAL of one file', () => {
     const at = image.length;
     folder.write(image.entry(4, 1, 'd').bytes(), fileName(0, 0));
     expect(await entriesOf(folder)).toBe(
-      `WAL_DAMAGED: ${fileName(0, 0)}: offset ${at}: entry 4 comes behind entry 2`,
+      `WAL_DAMAGED: ${fileName(0, 0)}: offset ${at}: gap in the log: entry 4 follows entry 2`,
     );
   });
 
@@ -130,7 +130,7 @@ describe('a WAL of several files', () => {
     using folder = new Folder();
     const [first, , third] = files();
     for (const file of [first, third]) if (file !== undefined) folder.write(file[1], file[0]);
-    expect(await entriesOf(folder)).toMatch(/^WAL_DAMAGED: .*offset 0: the file before it/);
+    expect(await entriesOf(folder)).toMatch(/^WAL_DAMAGED: .*offset 0: the preceding file is missing/);
   });
 
   test('is damaged if a file before the last is truncated or comes from another WAL', async () => {
@@ -140,15 +140,15 @@ describe('a WAL of several files', () => {
     folder.write(first[1], first[0]);
     folder.write(third[1], third[0]);
     folder.write(second[1].subarray(0, second[1].length - 8), second[0]);
-    expect(await entriesOf(folder)).toMatch(/^WAL_DAMAGED: .*goes past the end of the file/);
+    expect(await entriesOf(folder)).toMatch(/^WAL_DAMAGED: .*extends past the end of the file/);
     folder.write(new WalImage().begin().entry(3, 1, 'foreign').bytes(0), second[0]);
-    expect(await entriesOf(folder)).toMatch(/^WAL_DAMAGED: .*fails its checksum/);
+    expect(await entriesOf(folder)).toMatch(/^WAL_DAMAGED: .*record checksum mismatch/);
   });
 });
 
 test('reports a directory that contains no WAL', async () => {
   using folder = new Folder();
-  expect(await entriesOf(folder)).toMatch(/^WAL_READ: .*there are no .wal files/);
+  expect(await entriesOf(folder)).toMatch(/^WAL_READ: .*no .wal files found/);
   const outcome = await WalDirectory.open(folder.path('nowhere')).catch(toSyncerError);
   expect(outcome).toMatchObject({ code: 'WAL_READ' });
 });

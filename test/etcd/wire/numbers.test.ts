@@ -19,7 +19,7 @@ describe('numbers at the boundaries between decoding paths', () => {
 
   test('rejects a varint that reaches 2^53 or is longer than 10 bytes', () => {
     const beyond = new Writer().int64(2n ** 53n).finish();
-    expect(() => new Reader(beyond).uint()).toThrow('beyond 2^53');
+    expect(() => new Reader(beyond).uint()).toThrow('exceeds 2^53');
     expect(() => new Reader(new Uint8Array(11).fill(0x80)).uint()).toThrow('longer than 10 bytes');
   });
 
@@ -39,6 +39,6 @@ describe('numbers at the boundaries between decoding paths', () => {
   test('treats a u64 with all bits set as over any limit', () => {
     const buffer = new FrameBuffer();
     buffer.push(new Uint8Array(8).fill(0xff));
-    expect(() => buffer.takeLength(Number.MAX_SAFE_INTEGER, 'length')).toThrow('over the limit');
+    expect(() => buffer.takeLength(Number.MAX_SAFE_INTEGER, 'length')).toThrow('exceeds the limit');
   });
 });

@@ -162,7 +162,7 @@ test('rejects a snapshot with an excessive number of members', () => {
   const snapshot = (voters: number): Buffer =>
     field(0x4a, field(0x12, field(0x0a, field(0x0a, Buffer.alloc(voters, 1)))));
   expect(() => decodeMessage(new Reader(snapshot(60_000)))).not.toThrow();
-  expect(() => decodeMessage(new Reader(snapshot(70_000)))).toThrow('metadata of a snapshot');
+  expect(() => decodeMessage(new Reader(snapshot(70_000)))).toThrow('snapshot metadata');
 });
 
 describe('the decoders', () => {

@@ -75,12 +75,12 @@ test('exports the expiry of the certificates in use, and logs those that expire 
   await watch.check(now + 1.1 * DAY_MS);
   await watch.check(now + 1.2 * DAY_MS);
   expect(lines).toEqual([
-    expect.stringMatching(`${url} shows the certificate of CN=theirs, which ends in 7 days, on `),
+    expect.stringMatching(`the certificate of ${url} \\(CN=theirs\\) expires in 7 days, on `),
   ]);
   await watch.check(now + 6.2 * DAY_MS);
   expect(lines.slice(1)).toEqual([
-    expect.stringMatching(/ours\.crt \(CN=ours\) ends in 28 days, on /),
-    expect.stringMatching(/ends in 2 days/),
+    expect.stringMatching(/ours\.crt \(CN=ours\) expires in 28 days, on /),
+    expect.stringMatching(/expires in 2 days/),
   ]);
 
   // The local certificate is renewed, and the member leaves the source.
@@ -93,5 +93,5 @@ test('exports the expiry of the certificates in use, and logs those that expire 
   certs.write('ours.crt', 'half');
   await watch.check(now + 6.4 * DAY_MS);
   expect(await exported()).toEqual([[`file="${localCert.cert}"`, 80]]);
-  expect(lines.at(-1)).toContain('holds no certificate');
+  expect(lines.at(-1)).toContain('contains no certificate');
 });

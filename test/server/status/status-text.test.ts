@@ -26,7 +26,7 @@ const BUSY: Status = {
 describe('the human-readable status', () => {
   const verdict = {
     state: 'bad',
-    text: 'The destination takes no writes',
+    text: 'The destination is not accepting writes',
     detail: 'Every entry known committed is confirmed.',
     since: '2026-01-01T00:00:00.000Z',
     code: 'DEST_NOSPACE',
@@ -36,7 +36,7 @@ describe('the human-readable status', () => {
   test('starts with the problem and the advice, wrapped to the terminal width', () => {
     const text = formatStatus({ ...BUSY, verdict }, { columns: 60 });
     expect(text.split('\n').slice(0, 6)).toEqual([
-      '✗ The destination takes no writes',
+      '✗ The destination is not accepting writes',
       '  Since 2026-01-01T00:00:00.000Z. Every entry known',
       '  committed is confirmed. DEST_NOSPACE.',
       '  What to do: Compact, defragment, then disarm the alarm.',
@@ -44,12 +44,12 @@ describe('the human-readable status', () => {
       expect.stringMatching(/^phase +replicating/),
     ]);
     for (const line of text.split('\n')) expect(line.length).toBeLessThan(60);
-    expect(formatStatusLine({ ...BUSY, verdict })).toMatch(/^The destination takes no writes: /);
+    expect(formatStatusLine({ ...BUSY, verdict })).toMatch(/^The destination is not accepting writes: /);
   });
 
   test('fits the most important figures on one line', () => {
     expect(formatStatusLine(BUSY)).toBe(
-      'replicating  two, standby: one writes (http://one)  lag 123,456 entries, 190.7 MiB, 3.250 s  100,000 entries/s, 50.0 MiB/s  confirmed 90112  last error DEST_UNREACHABLE 2026-01-01T00:00:01.000Z',
+      'replicating  two, standby: one is active (http://one)  lag 123,456 entries, 190.7 MiB, 3.250 s  100,000 entries/s, 50.0 MiB/s  confirmed 90112  last error DEST_UNREACHABLE 2026-01-01T00:00:01.000Z',
     );
   });
 
@@ -59,13 +59,13 @@ describe('the human-readable status', () => {
       destination: { ...EMPTY.destination, blocked: true, consistent: false },
     });
     expect(line).toBe(
-      'replicating  no stream from the source  NO writes to the destination  NOT consistent',
+      'replicating  NOT connected to the source  destination NOT accepting writes  NOT consistent',
     );
   });
 
   test('reports a silent leader even though other members have streams', () => {
     const silent: Status = { ...BUSY, source: { ...BUSY.source, silent_seconds: 61.2 } };
-    expect(formatStatusLine(silent)).toContain('NOTHING heard of the source for 61 s');
+    expect(formatStatusLine(silent)).toContain('NO messages from the source for 61 s');
   });
 
   test('reports that no member can connect to the peer URL, even though outbound streams work', () => {
@@ -73,9 +73,9 @@ describe('the human-readable status', () => {
     if (peer === undefined) throw new Error('no peer');
     const peers = [{ ...peer, servedMessageStream: false }];
     const unreachable: Status = { ...BUSY, source: { ...BUSY.source, peers } };
-    expect(formatStatus(unreachable)).toContain('NO member reaches our peer URL');
+    expect(formatStatus(unreachable)).toContain('NO source member reaches the advertised peer URL');
     expect(formatStatusLine(unreachable)).toContain('not reached by the source');
-    expect(formatStatus(BUSY)).not.toContain('NO member');
+    expect(formatStatus(BUSY)).not.toContain('NO source member');
   });
 
   test('infers the configuration from the status of an older release', () => {
@@ -97,8 +97,8 @@ describe('the human-readable status', () => {
   });
 
   test('has rows for the last check and the active instance', () => {
-    expect(formatStatus(BUSY)).toMatch(/^check +2026.*, 1,000,000 keys: nothing differs$/m);
-    expect(formatStatus(BUSY)).toMatch(/^replica +two, standby: one writes/m);
+    expect(formatStatus(BUSY)).toMatch(/^check +2026.*, 1,000,000 keys: no differences$/m);
+    expect(formatStatus(BUSY)).toMatch(/^replica +two, standby: one is active/m);
     const failed: Status = {
       ...BUSY,
       check: {
@@ -109,7 +109,7 @@ describe('the human-readable status', () => {
         failed_at: '2027',
       },
     };
-    expect(formatStatus(failed)).toMatch(/^check +2026, 1 keys: 3 DIFFERENCES; the one of 2027 f/m);
+    expect(formatStatus(failed)).toMatch(/^check +2026, 1 keys: 3 DIFFERENCES; a later check failed at 2027/m);
   });
 
   test.each([

@@ -19,11 +19,11 @@ describe('the verdict', () => {
   test('is good when the lag is small', () => {
     expect(verdictOf(healthy)).toEqual({
       state: 'good',
-      text: 'The destination follows the source',
-      detail: 'All that the source is known to have committed is at the destination.',
+      text: 'The destination is keeping up with the source',
+      detail: 'The destination has every entry that the source is known to have committed.',
     });
     const { detail } = verdictOf({ ...healthy, lag: { entries: 1, bytes: 9, seconds: 0.003 } });
-    expect(detail).toBe('1 entry is on the way, the oldest for 3 ms.');
+    expect(detail).toBe('1 entry is pending, the oldest for 3 ms.');
   });
 
   test('allows two heartbeat intervals of silence when the source has a long interval', () => {
@@ -65,7 +65,7 @@ describe('the verdict', () => {
     const members = [{ id: 'a', state: 'installing', index: 0 }];
     const replica = { term: 1, leading: true, index: 9, committed: 0, compared: 0, members };
     const { state, text } = verdictOf({ ...healthy, phase: 'catching-up', replica });
-    expect([state, text]).toEqual(['warning', expect.stringContaining('A database')]);
+    expect([state, text]).toEqual(['warning', expect.stringContaining('Sending a snapshot')]);
   });
 
   test('relies on `connected` when the status has it', () => {
@@ -81,7 +81,7 @@ describe('the verdict', () => {
     const auth_held = [{ code: 'AUTH_HELD', what: '', subject: '', since: '' }];
     const { text, detail } = verdictOf({ ...healthy, check, auth_held });
     expect(text).toContain('2 differences');
-    expect(detail).toContain('are held');
+    expect(detail).toContain('have not been applied');
   });
 
   test('treats an unreachable cluster as a fault while catching up, except just after startup', () => {
@@ -100,7 +100,7 @@ describe('the verdict', () => {
       state: 'bad',
       side: 'destination',
       code: 'ZOOKEEPER_LEFT',
-      text: expect.stringContaining('queue in memory is full'),
+      text: expect.stringContaining('in-memory queue is full'),
     });
   });
 
@@ -173,7 +173,7 @@ describe('the verdict', () => {
       expect(watch.verdictOf({ ...blocked, last_errors }, AT_MS + 300_000)).toMatchObject({
         state: 'bad',
         side: 'destination',
-        text: 'The destination takes no writes',
+        text: 'The destination is not accepting writes',
         since: '2026-01-01T03:00:00.000Z',
         code: 'DEST_NOSPACE',
         action: ERROR_CODES.DEST_NOSPACE.action,
@@ -207,9 +207,9 @@ describe('the verdict', () => {
       const last_errors = [error('02:59:59', 'PROMOTE_SOURCE_WRITTEN')];
       expect(verdictOf({ ...healthy, phase: 'promoted', last_errors })).toEqual({
         state: 'good',
-        text: 'The destination has taken over: clients may come',
-        detail: 'Replication has ended for good.',
-        action: 'Stop etcd-syncer, and keep it from starting again.',
+        text: 'Promotion complete: switch clients to the destination',
+        detail: 'Replication has ended permanently.',
+        action: 'Stop etcd-syncer and disable it, so that it does not restart.',
       });
     });
   });

@@ -139,11 +139,11 @@ describe('snapshot inspect', () => {
     // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what may not be there
     expect(printed).not.toMatch(/[\x00-\x09\x0b-\x1f]/);
     for (const line of [
-      /^database +\d+ bytes, pages of 4096, no SHA-256$/m,
+      /^database +\d+ bytes, page size 4096, no SHA-256$/m,
       /^revision +5, compacted never$/m,
       /^index +99, term 3$/m,
       /^keys +2 live, 13 bytes of values$/m,
-      /^leases +1, TTL 30 to 30 s, 1 keys bound to them$/m,
+      /^leases +1, TTL 30 to 30 s, 1 keys attached$/m,
       /^ {2}root\\x07 +set +root$/m,
       /^ {2}all +readwrite +\[\\x00, end\)$/m,
       /^ {2}fedcba9876543210 +m\\x1b\[2J +learner +http:\/\/a:1$/m,
@@ -217,7 +217,7 @@ describe('snapshot export', () => {
     symlinkSync(folder.path('nowhere'), out);
     await expect(
       run('export', `--snapshot=${folder.write(database)}`, `--out=${out}`),
-    ).rejects.toMatchObject({ code: 'SNAPSHOT_WRITE', message: `${out} is there already` });
+    ).rejects.toMatchObject({ code: 'SNAPSHOT_WRITE', message: `${out} already exists` });
     expect(readdirSync(folder.dir).sort()).toEqual(['file.db', 'out.db']);
   });
 
@@ -231,7 +231,7 @@ describe('snapshot export', () => {
     // Simulate the member's next transaction by writing its meta page.
     const meta = { pageSize: 4_096, root: 2n, highWater: 4n, transaction: 8n };
     folder.write(Buffer.concat([metaPage(0, meta), database.subarray(META_BYTES)]));
-    const refused = { code: 'SNAPSHOT_DAMAGED', message: expect.stringContaining('member runs') };
+    const refused = { code: 'SNAPSHOT_DAMAGED', message: expect.stringContaining('member is still running') };
     await expect(chunks.next()).rejects.toMatchObject(refused);
     await expect(file.verify()).rejects.toMatchObject(refused);
     const rows = file.rows();

@@ -51,9 +51,9 @@ describe('input that is not a database', () => {
   });
 
   test.each([
-    ['it is empty', Buffer.alloc(0)],
-    ['packed with gzip: unpack it first, with gunzip', gzipSync(plain().build())],
-    ['packed with zip: unpack it first, with unzip', Buffer.from('PK\x03\x04 and so on')],
+    ['the file is empty', Buffer.alloc(0)],
+    ['compressed with gzip: decompress it with gunzip first', gzipSync(plain().build())],
+    ['compressed with zip: decompress it with unzip first', Buffer.from('PK\x03\x04 and so on')],
   ])('the error identifies a recognizable file: %s', async (text, data) => {
     expect(await failureOf(data)).toContain(text);
   });
@@ -74,16 +74,16 @@ describe('meta pages', () => {
   };
 
   test.each([
-    ['an unknown version', { version: 1 }, 'no meta page is valid'],
-    ['a root past the end', { root: 1_000_000n }, 'the root should be page 1000000'],
-    ['a root that is a meta page', { root: 1n }, 'the root should be page 1 '],
-    ['a root beyond 2^53', { root: 2n ** 60n }, 'the root should be page 1152921504606846976'],
-    ['a freelist past the end', { freelist: 99_999n }, 'the freelist should be page 99999'],
-    ['more pages than the file has', { highWater: 5_000n }, '5000 pages should be used'],
-    ['no pages', { highWater: 0n }, '0 pages should be used'],
-    ['a page size of zero', { pageSize: 0 }, 'no meta page is valid|pages of 0 bytes'],
-    ['a huge page size', { pageSize: 2 ** 31 }, 'pages of 2147483648 bytes'],
-    ['a page size that is not a power of two', { pageSize: 4_095 }, 'pages of 4095 bytes'],
+    ['an unknown version', { version: 1 }, 'neither meta page is valid'],
+    ['a root past the end', { root: 1_000_000n }, 'root page 1000000 is out of range'],
+    ['a root that is a meta page', { root: 1n }, 'root page 1 is out of range'],
+    ['a root beyond 2^53', { root: 2n ** 60n }, 'root page 1152921504606846976 is out of range'],
+    ['a freelist past the end', { freelist: 99_999n }, 'freelist page 99999 is out of range'],
+    ['more pages than the file has', { highWater: 5_000n }, 'the meta page claims 5000 pages in use'],
+    ['no pages', { highWater: 0n }, 'the meta page claims 0 pages in use'],
+    ['a page size of zero', { pageSize: 0 }, 'neither meta page is valid|unsupported page size of 0 bytes'],
+    ['a huge page size', { pageSize: 2 ** 31 }, 'unsupported page size of 2147483648 bytes'],
+    ['a page size that is not a power of two', { pageSize: 4_095 }, 'unsupported page size of 4095 bytes'],
   ])('%s', async (_, meta, text) => {
     expect(await failureOf(changed(meta))).toMatch(
       new RegExp(`^SNAPSHOT_DAMAGED: FILE: page 0: (${text})`),
@@ -94,7 +94,7 @@ describe('meta pages', () => {
     const data = plain().build();
     data.writeUInt8(1, 60);
     data.writeUInt8(1, 4_096 + 60);
-    expect(await failureOf(data)).toBe('SNAPSHOT_DAMAGED: FILE: page 0: no meta page is valid');
+    expect(await failureOf(data)).toBe('SNAPSHOT_DAMAGED: FILE: page 0: neither meta page is valid');
   });
 
   test.each([
@@ -143,7 +143,7 @@ describe('the length of the file', () => {
       data.subarray(0, data.length - 4_096),
       withTrailer(data).subarray(-32),
     ]);
-    expect(await failureOf(cut)).toMatch(/^SNAPSHOT_DAMAGED: .* pages should be used/);
+    expect(await failureOf(cut)).toMatch(/^SNAPSHOT_DAMAGED: .* claims \d+ pages in use/);
   });
 
   test('rejects a file that is truncated while it is read', async () => {
@@ -161,15 +161,15 @@ describe('the length of the file', () => {
 
 describe('pages', () => {
   test.each<[string, PageOptions, string]>([
-    ['the wrong page ID', { id: 77 }, 'it says that it is page 77'],
-    ['a page ID beyond 2^53', { id: 2 ** 60 }, 'it says that it is page 11529215'],
-    ['no flags', { flags: 0 }, 'neither branch nor leaf'],
-    ['both flags', { flags: 3 }, 'neither branch nor leaf'],
-    ['the freelist flag', { flags: 0x10 }, 'neither branch nor leaf'],
+    ['the wrong page ID', { id: 77 }, 'its header has page ID 77'],
+    ['a page ID beyond 2^53', { id: 2 ** 60 }, 'its header has page ID 11529215'],
+    ['no flags', { flags: 0 }, 'neither a branch nor a leaf'],
+    ['both flags', { flags: 3 }, 'neither a branch nor a leaf'],
+    ['the freelist flag', { flags: 0x10 }, 'neither a branch nor a leaf'],
     ['more elements than fit', { count: 60_000 }, '60000 elements do not fit'],
-    ['an element count that is too high', { count: 4 }, 'element 0 stands at byte'],
-    ['overflow pages past the end', { overflow: 9 }, 'it has 9 further pages'],
-    ['the maximum overflow count', { overflow: 0xffff_ffff }, 'it has 4294967295 further pages'],
+    ['an element count that is too high', { count: 4 }, 'element 0 starts at byte'],
+    ['overflow pages past the end', { overflow: 9 }, 'its 9 overflow pages extend past'],
+    ['the maximum overflow count', { overflow: 0xffff_ffff }, 'its 4294967295 overflow pages extend past'],
   ])('rejects a leaf with %s', async (_, options, text) => {
     expect(await failureOf(withChangedLeaf(() => undefined, options))).toMatch(
       new RegExp(`^SNAPSHOT_DAMAGED: FILE: page 2: ${text}`),
@@ -181,30 +181,30 @@ describe('pages', () => {
     [
       'at an offset past the page',
       page => page.writeUInt32LE(0xffff_ff00, 36),
-      'element 1 stands at byte 4294',
+      'element 1 starts at byte 4294',
     ],
     [
       'among the element headers',
       page => page.writeUInt32LE(0, 36),
-      'element 1 stands at byte 32, not',
+      'element 1 starts at byte 32, expected',
     ],
     [
       'that overlaps another',
       page => page.writeUInt32LE(page.readUInt32LE(36) - 1, 36),
-      'element 1 stands at byte',
+      'element 1 starts at byte',
     ],
     [
       'with an oversized key',
       page => page.writeUInt32LE(0xffff_ffff, 40),
-      'element 1 goes past the end',
+      'element 1 extends past the end',
     ],
     [
       'with an oversized value',
       page => page.writeUInt32LE(0xffff_ffff, 44),
-      'element 1 goes past the end',
+      'element 1 extends past the end',
     ],
     ['without a key', page => page.writeUInt32LE(0, 40), 'element 1 has no key'],
-    ['with unknown flags', page => page.writeUInt32LE(2, 32), 'element 1 is of no kind'],
+    ['with unknown flags', page => page.writeUInt32LE(2, 32), 'element 1 has invalid flags'],
   ])('rejects an element %s', async (_, change, text) => {
     expect(await failureOf(withChangedLeaf(change))).toMatch(
       new RegExp(`^SNAPSHOT_DAMAGED: FILE: page 2: .*${text}`),
@@ -216,7 +216,7 @@ describe('pages', () => {
     ['repeat', [row(2, 'a'), row(2, 'b')]],
   ])('rejects a leaf whose keys %s', async (_, rows) => {
     expect(await failureOf(withLeaf(id => leafPage(id, rows)))).toBe(
-      'SNAPSHOT_DAMAGED: FILE: page 2: key 1 is not above the one before',
+      'SNAPSHOT_DAMAGED: FILE: page 2: key 1 is not greater than the previous key',
     );
   });
 
@@ -232,7 +232,7 @@ describe('pages', () => {
     };
     expect(await failure(pages(2))).toBe('nothing failed');
     expect(await failure(pages(1))).toMatch(
-      /^SNAPSHOT_DAMAGED: FILE: page 2: it has \d+ bytes, 4194304 are/,
+      /^SNAPSHOT_DAMAGED: FILE: page 2: its size of \d+ bytes exceeds the limit of 4194304/,
     );
   });
 });
@@ -260,7 +260,7 @@ describe('trees', () => {
         [revision(2), a],
         [revision(4), self],
       ],
-      'page 4: it is used twice',
+      'page 4: it is referenced twice',
     ],
     [
       'children in the wrong order',
@@ -268,7 +268,7 @@ describe('trees', () => {
         [revision(2), b],
         [revision(4), a],
       ],
-      'page 2: a key below those of its branch',
+      'page 2: a key is below the lower bound set by the parent branch',
     ],
     [
       'a child whose keys are below its range',
@@ -276,7 +276,7 @@ describe('trees', () => {
         [revision(3), a],
         [revision(4), b],
       ],
-      'page 2: a key below those of its branch',
+      'page 2: a key is below the lower bound set by the parent branch',
     ],
     [
       "a child whose keys are in the next child's range",
@@ -284,7 +284,7 @@ describe('trees', () => {
         [revision(2), a],
         [revision(3), b],
       ],
-      'page 2: a key that belongs into a later page',
+      'page 2: a key belongs in a later page',
     ],
     [
       'descending keys',
@@ -292,7 +292,7 @@ describe('trees', () => {
         [revision(4), a],
         [revision(2), b],
       ],
-      'page 4: key 1 is not above',
+      'page 4: key 1 is not greater',
     ],
     [
       'a child past the end',
@@ -300,7 +300,7 @@ describe('trees', () => {
         [revision(2), a],
         [revision(4), 4_000],
       ],
-      'page 4000: it is named',
+      'page 4000: the page ID is outside the valid range',
     ],
     [
       'a meta page as a child',
@@ -308,7 +308,7 @@ describe('trees', () => {
         [revision(2), a],
         [revision(4), 1],
       ],
-      'page 1: it is named',
+      'page 1: the page ID is outside the valid range',
     ],
     [
       'the root page as a child',
@@ -316,9 +316,9 @@ describe('trees', () => {
         [revision(2), a],
         [revision(4), 5],
       ],
-      'page 5: it is used twice',
+      'page 5: it is referenced twice',
     ],
-    ['no children', () => [], 'page 4: a branch without children'],
+    ['no children', () => [], 'page 4: the branch has no children'],
   ])('rejects a branch with %s', async (_, make, text) => {
     expect(await failureOf(withBranch(make))).toContain(`SNAPSHOT_DAMAGED: FILE: ${text}`);
   });
@@ -331,7 +331,7 @@ describe('trees', () => {
       ['l', leaf],
     ]);
     etcdBuckets(image, { foreign: bucketValue(top) });
-    expect(await failureOf(image.build())).toMatch(/page 2: it is used twice/);
+    expect(await failureOf(image.build())).toMatch(/page 2: it is referenced twice/);
   });
 
   test('rejects an empty leaf below a branch', async () => {
@@ -342,7 +342,7 @@ describe('trees', () => {
       [revision(3), image.leaf([])],
     ]);
     etcdBuckets(image, { key: bucketValue(top) });
-    expect(await failureOf(image.build())).toMatch(/page 3: an empty leaf/);
+    expect(await failureOf(image.build())).toMatch(/page 3: the leaf is empty/);
   });
 
   test('rejects a branch whose elements do not fit in the page', async () => {
@@ -368,7 +368,7 @@ describe('trees', () => {
       [revision(8), image.leaf([row(10, 'c')])],
     ]);
     etcdBuckets(image, { key: bucketValue(top) });
-    expect(await failureOf(image.build())).toMatch(/page 2: a key that belongs into a later page/);
+    expect(await failureOf(image.build())).toMatch(/page 2: a key belongs in a later page/);
   });
 
   test('rejects a tree that is too deep', async () => {
@@ -383,18 +383,18 @@ describe('trees', () => {
     const image = new Image();
     const shared = image.leaf([{ key: 'k', value: 'v' }]);
     etcdBuckets(image, { one: bucketValue(shared), two: bucketValue(shared) });
-    expect(await failureOf(image.build())).toMatch(/page 2: it is used twice/);
+    expect(await failureOf(image.build())).toMatch(/page 2: it is referenced twice/);
   });
 
   test("rejects a freelist that is a bucket's page or extends past the end", async () => {
     const image = plain();
     image.meta = { freelist: 2n };
-    expect(await failureOf(image.build())).toMatch(/page 2: no freelist/);
+    expect(await failureOf(image.build())).toMatch(/page 2: not a freelist page/);
     const other = plain();
     const id = other.allocate();
     other.set(id, leafPage(id, [], { flags: 0x10, overflow: 40 }));
     other.meta = { freelist: BigInt(id) };
-    expect(await failureOf(other.build())).toMatch(/it goes past the end/);
+    expect(await failureOf(other.build())).toMatch(/the freelist extends past the last page/);
   });
 
   test('accepts a valid freelist', async () => {
@@ -427,18 +427,18 @@ describe('buckets', () => {
   });
 
   test.each([
-    ['has a short value', withBucket(Buffer.alloc(15)), 'bucket 5 has 15 bytes'],
+    ['has a short value', withBucket(Buffer.alloc(15)), 'the header of bucket 5 is truncated \\(15 bytes\\)'],
     [
       'has a truncated inline page',
       withBucket(Buffer.alloc(20)),
-      'the page in bucket 5 has 4 bytes',
+      'the inline page of bucket 5 is truncated \\(4 bytes\\)',
     ],
-    ['has a root past the end', withBucket(bucketValue(500)), 'page 500: it is named'],
-    ['has a root beyond 2^53', withBucket(bucketValue(2n ** 63n)), 'it is named'],
+    ['has a root past the end', withBucket(bucketValue(500)), 'page 500: the page ID is outside the valid range'],
+    ['has a root beyond 2^53', withBucket(bucketValue(2n ** 63n)), 'the page ID is outside the valid range'],
     [
       'has a branch as its inline page',
       withBucket(Buffer.concat([bucketValue(0), branchPage(0, [['a', 2]])])),
-      'the page in bucket 5 is a branch',
+      'the inline page of bucket 5 is a branch',
     ],
     [
       'has more elements than fit in its inline page',
@@ -448,7 +448,7 @@ describe('buckets', () => {
     [
       'has a bucket in its inline page',
       withBucket(inlineValue([{ key: 'a', value: bucketValue(2), isBucket: true }])),
-      'bucket 5 has one inside',
+      'inline bucket 5 contains another bucket',
     ],
   ])('rejects a bucket that %s', async (_, data, text) => {
     expect(await failureOf(data)).toMatch(new RegExp(`^SNAPSHOT_DAMAGED: FILE: .*${text}`));
@@ -461,7 +461,7 @@ describe('buckets', () => {
       next = image.leaf([{ key: 'b', value: bucketValue(next), isBucket: true }]);
     }
     etcdBuckets(image, { foreign: bucketValue(next) });
-    expect(await failureOf(image.build())).toMatch(/SNAPSHOT_DAMAGED: .*nested too deep/);
+    expect(await failureOf(image.build())).toMatch(/SNAPSHOT_DAMAGED: .*nested too deeply/);
   });
 
   test('rejects user records that would exhaust memory', async () => {
@@ -472,7 +472,7 @@ describe('buckets', () => {
     });
     const root = image.tree([large('a'), large('b'), large('c')], 1);
     etcdBuckets(image, { authUsers: bucketValue(root) });
-    expect(await failureOf(image.build())).toMatch(/SNAPSHOT_DAMAGED: .*hold more than/);
+    expect(await failureOf(image.build())).toMatch(/SNAPSHOT_DAMAGED: .*metadata buckets exceed/);
   });
 
   test('rejects more than 1,000 buckets', async () => {
@@ -487,41 +487,41 @@ describe('records', () => {
   const bad = (key: Buffer | string, value: Buffer | string): LeafElement => ({ key, value });
 
   test.each<[string, Parameters<typeof etcdImage>[0], string]>([
-    ['a row whose key is short', { key: [bad('short', 'x')] }, 'no revision'],
-    ['a row whose key has no separator', { key: [bad(Buffer.alloc(17), 'x')] }, 'no revision'],
+    ['a row whose key is short', { key: [bad('short', 'x')] }, 'is not a revision'],
+    ['a row whose key has no separator', { key: [bad(Buffer.alloc(17), 'x')] }, 'is not a revision'],
     [
       'a row with an unknown marker',
       { key: [bad(revision(2, 0, 'x'), field(1, 'k'))] },
-      'no revision',
+      'is not a revision',
     ],
-    ['a row beyond 2^53', { key: [bad(revision(2n ** 60n), field(1, 'k'))] }, 'no revision'],
+    ['a row beyond 2^53', { key: [bad(revision(2n ** 60n), field(1, 'k'))] }, 'is not a revision'],
     ['a row that is not valid protobuf', { key: [bad(revision(2), '\xff')] }, 'element 0: '],
     [
       'a row with a field of the wrong type',
       { key: [bad(revision(2), field(1, 5))] },
       'element 0: ',
     ],
-    ['a row without a key', { key: [bad(revision(2), field(3, 2))] }, 'names no key'],
-    ['a tombstone without a key', { key: [bad(revision(2, 0, 't'), '')] }, 'names no key'],
+    ['a row without a key', { key: [bad(revision(2), field(3, 2))] }, 'has an empty key'],
+    ['a tombstone without a key', { key: [bad(revision(2, 0, 't'), '')] }, 'has an empty key'],
     [
       'a row with a mismatched mod revision',
       { key: [row(2, 'k', { mod: 3 })] },
-      'it is of revision 3',
+      'its mod revision is 3',
     ],
-    ['a row created after its mod revision', { key: [row(2, 'k', { create: 3 })] }, 'created at 3'],
-    ['a row with create revision 0', { key: [row(2, 'k', { create: 0 })] }, 'created at 0'],
+    ['a row created after its mod revision', { key: [row(2, 'k', { create: 3 })] }, 'invalid create revision 3'],
+    ['a row with create revision 0', { key: [row(2, 'k', { create: 0 })] }, 'invalid create revision 0'],
     ['a row with version 0', { key: [row(2, 'k', { version: 0 })] }, 'version 0'],
-    ['a lease with a short key', { lease: [bad('x', '')] }, 'no ID'],
-    ['a lease with a mismatched ID', { lease: [bad(uint64(1), lease(2n, 5).value)] }, 'another ID'],
+    ['a lease with a short key', { lease: [bad('x', '')] }, 'is not a lease ID'],
+    ['a lease with a mismatched ID', { lease: [bad(uint64(1), lease(2n, 5).value)] }, 'the ID of lease .* does not match its key'],
     ['a lease that is not valid protobuf', { lease: [bad(uint64(1), '\x08')] }, 'element 0: '],
     [
       'a lease with a TTL beyond 2^53',
       { lease: [bad(uint64(1), Buffer.concat([field(1, 1), field(2, 2n ** 60n)]))] },
-      'beyond 2\\^53',
+      'exceeds 2\\^53',
     ],
-    ['a user with a mismatched name', { authUsers: [bad('a', field(1, 'b'))] }, 'another name'],
+    ['a user with a mismatched name', { authUsers: [bad('a', field(1, 'b'))] }, 'name of a user or role does not match its key'],
     ['a user that is not valid protobuf', { authUsers: [bad('a', '\x0a\xff')] }, 'element 0: '],
-    ['a role with a mismatched name', { authRoles: [bad('a', field(1, 'b'))] }, 'another name'],
+    ['a role with a mismatched name', { authRoles: [bad('a', field(1, 'b'))] }, 'name of a user or role does not match its key'],
     [
       'a role with a malformed permission',
       { authRoles: [bad('a', Buffer.concat([field(1, 'a'), field(2, '\xff')]))] },
@@ -530,23 +530,23 @@ describe('records', () => {
     ['an alarm that is not valid protobuf', { alarm: [bad('\xff', '')] }, 'element 0: '],
     ['a member that is not JSON', { members: [bad('ab', '{')] }, 'not JSON'],
     ['a member that is a list', { members: [bad('ab', '[]')] }, 'not an object'],
-    ['a member without an ID', { members: [bad('xyz', '{}')] }, 'no member ID'],
-    ['a removed member without an ID', { members_removed: [bad('AB', 'removed')] }, 'no member ID'],
+    ['a member without an ID', { members: [bad('xyz', '{}')] }, 'invalid member ID'],
+    ['a removed member without an ID', { members_removed: [bad('AB', 'removed')] }, 'invalid member ID'],
     [
       'a truncated index',
       { meta: [bad('consistent_index', 'x')] },
-      'consistent_index is no number',
+      'consistent_index is not a valid number',
     ],
-    ['a term beyond 2^53', { meta: [bad('term', uint64(2n ** 60n))] }, 'term is no number'],
+    ['a term beyond 2^53', { meta: [bad('term', uint64(2n ** 60n))] }, 'term is not a valid number'],
     [
       'a malformed compaction revision',
       { meta: [bad('finishedCompactRev', 'x')] },
-      'finishedCompactRev is no revision',
+      'finishedCompactRev is not a valid revision',
     ],
     [
       'a truncated auth revision',
       { auth: [bad('authRevision', 'x')] },
-      'authRevision is no number',
+      'authRevision is not a valid number',
     ],
   ])('%s', async (_, contents, text) => {
     expect(await failureOf(etcdImage(contents).build())).toMatch(
