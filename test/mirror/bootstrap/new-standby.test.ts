@@ -121,7 +121,7 @@ describe('the snapshot file of a new standby', () => {
     expect([auth.enabled, [...auth.users.keys()]]).toEqual([true, ['ann', 'root']]);
     expect(report).toMatchObject({
       isAuthOn: true,
-      held: ["user root is kept: the source's is not replicated"],
+      held: ["user root is kept: the source's user of that name is not replicated"],
     });
     expect(readdirSync(folder.path('data/auth-held'))).toHaveLength(1);
   });

@@ -31,7 +31,7 @@ describe('the initial auth state of a standby', () => {
     expect(held).toEqual([
       {
         code: 'AUTH_HELD',
-        what: "user root is kept: the source's is not replicated",
+        what: "user root is kept: the source's user of that name is not replicated",
         subject: 'root',
       },
     ]);

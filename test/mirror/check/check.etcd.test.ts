@@ -178,7 +178,7 @@ test(
     const outside = await runCheck([...endpointsOf(pair), ...filter, '--only-prefix=/b/']);
     expect([outside.code, outside.stderr]).toEqual([
       2,
-      expect.stringContaining('--only-prefix names keys'),
+      expect.stringContaining('--only-prefix matches no keys'),
     ]);
   },
   TIMEOUT_MS,
@@ -288,13 +288,15 @@ test(
     const behind = await runCheck([...endpointsOf(pair), '--wait=1', '--no-auth']);
     expect([behind.code, behind.stdout]).toEqual([
       3,
-      expect.stringContaining('The source, or its snapshot, is 1 revisions beyond that.'),
+      expect.stringContaining('The source, or its snapshot, is 1 revisions ahead of that.'),
     ]);
-    expect(behind.stdout).toContain('Nothing differs up to there.');
+    expect(behind.stdout).toContain('No differences up to that point.');
     await pair.source.etcdctl(['compact', String(await revisionOf(pair.source))]);
     const compacted = await runCheck([...endpointsOf(pair), '--wait=1']);
     expect([compacted.code, compacted.stdout]).toEqual([3, '']);
-    expect(compacted.stderr).toContain('CHECK_NO_PAIR: the source has compacted revision');
+    expect(compacted.stderr).toContain(
+      "CHECK_NO_PAIR: the source has compacted the checkpoint's revision",
+    );
 
     const none = await runCheck(endpointsOf(pair).slice(0, 1));
     expect([none.code, none.stderr]).toEqual([2, expect.stringContaining('--dest-endpoints')]);

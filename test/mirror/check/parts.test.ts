@@ -292,10 +292,10 @@ describe('report', () => {
     expect(checkText(report, 20)).toBe(
       [
         'Source revision 7 (entry 9), destination revision 5.',
-        'The source, or its snapshot, is 3 revisions beyond that.',
+        'The source, or its snapshot, is 3 revisions ahead of that.',
         'Compared 4 keys, 3 values, 2 leases, 1 users and 1 roles in 1.3 s.',
-        'Only the destination has 0 keys and 1 leases, which it may.',
-        'Only the destination has these users: mallory, eve. Delete what should be gone.',
+        '0 keys and 1 leases exist only at the destination, which is allowed.',
+        'These users exist only at the destination: mallory, eve. Delete any that are not wanted.',
         '2 differences: 1 key-extra, 1 value.',
         '  value  /\\x00\\x1b\\xff  source: 3 bytes, sha256 0123456789ab; destination: 4 bytes, sha256 0123456789ac',
         '  and 1 more (--limit)',
@@ -326,7 +326,7 @@ describe('report', () => {
     const stale = { ...report, total: 0, isStale: true };
     expect(exitCodeOf(stale)).toBe(3);
     expect(checkText(stale, 20)).toMatch(
-      /Nothing differs up to there\.\nThe destination is not up to date: .*\n$/,
+      /No differences up to that point\.\nThe destination is not up to date: .*\n$/,
     );
     expect(JSON.parse(checkJson(stale, 20))).toMatchObject({ result: 'unknown', stale: true });
   });

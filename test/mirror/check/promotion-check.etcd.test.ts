@@ -24,6 +24,8 @@ test('promote --check treats a missing user as a definite blocker and ignores ex
   await destination.etcdctl(['user', 'delete', 'ann']);
   const { status } = await promotion.promote(checkArgs);
   expect(status.hindrances).toMatchObject([{ code: 'PROMOTE_DIFFERENT' }]);
-  const compared = syncer.output.split('\n').findLast(line => line.includes('compared for the'));
+  const compared = syncer.output
+    .split('\n')
+    .findLast(line => line.includes('compared the source and the destination before'));
   expect(JSON.parse(compared ?? '')).toMatchObject({ differences: 1, unsettled: 0 });
 }, 300_000);

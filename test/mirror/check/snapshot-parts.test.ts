@@ -112,7 +112,7 @@ describe('aligned pairs', () => {
       [[2, { revision: 4 }]],
       4,
       'CHECK_NO_PAIR',
-      'has compacted revision 4',
+      "has compacted the checkpoint's revision, 4",
     ],
   ] as const)('explains why there is no pair: %s', async (_, writes, beyond, code, text) => {
     const taken = pairsOf(new Destination(writes as Writes, 9)).take(beyond);
@@ -220,7 +220,7 @@ describe('pairs for a snapshot', () => {
     expect(await take(new Destination(marked, 4_000), 600)).toMatchObject({
       destinationRevision: 302,
     });
-    const message = expect.stringMatching(/promoted.*before/);
+    const message = expect.stringMatching(/promoted.*no earlier consistent state/);
     const compacted = new Destination(marked, 4_000, 3_002);
     await expect(take(compacted, 6_000)).rejects.toMatchObject({ code: 'CHECK_NO_PAIR', message });
   });

@@ -127,7 +127,7 @@ describe('an active instance', () => {
     expect(watch.writers).toBe(2);
     // It may first notice either that another instance is active or that its learner was removed.
     expect(writer.output).toMatch(/DEST_FENCED|SEAT_REMOVED/);
-    expect(writer.output).toContain('standing by again');
+    expect(writer.output).toContain('this instance is passive again');
     expect((await instances.learners()).map(({ url }) => url)).toEqual([passive.peerUrl]);
   });
 
@@ -141,7 +141,7 @@ describe('an active instance', () => {
     const before = await instances.learners();
     const [member] = instances.destination.members;
     await member?.stop('SIGKILL');
-    await writer.until(() => writer.output.includes('our leadership has lapsed'));
+    await writer.until(() => writer.output.includes('leader lease has lapsed'));
     const { positions } = await writer.status();
     await fill({ endpoints, from: 0, to: 300 }, number => `value ${number}`);
     await writer.until(status => status.positions.durable > positions.durable);

@@ -20,7 +20,7 @@ test('backs off from challenging an active instance that still reaches the sourc
     format: 'json',
     destination: {
       write: line => {
-        if (line.includes('asked the writer')) answers += 1;
+        if (line.includes('asked the active instance')) answers += 1;
       },
     },
   });

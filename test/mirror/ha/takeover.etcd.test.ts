@@ -58,7 +58,7 @@ describe.each(versions)('takeover on etcd %s', (_, release) => {
     const passive = instances.at(1);
     passive.start();
     await passive.until(isWarm, 60_000);
-    expect(passive.output).toContain('took a copy of the state of the writer');
+    expect(passive.output).toContain("installed a copy of the active instance's state");
     await writer.kill('SIGKILL');
     await fill({ endpoints, from: 950, to: 1_050 }, number => `changed ${number}`);
     await passive.until(isActive, 60_000);

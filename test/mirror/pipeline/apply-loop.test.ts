@@ -281,7 +281,7 @@ test('fails on a gap in the log before applying anything after it', async () => 
   dirs.push(dir);
   const state = await State.open(dir, CLUSTER);
   const withGap = loop(state, {}, ENTRIES.toSpliced(1, 1));
-  await expect(withGap.run(CHECKPOINT)).rejects.toThrow('entry 3 in place of 2');
+  await expect(withGap.run(CHECKPOINT)).rejects.toThrow('entry 3 instead of 2');
   expect(state.resolved.index).toBe(0);
   await state.close();
 });

@@ -101,7 +101,7 @@ test('names a mistyped variable without its value, and ignores Kubernetes Servic
     {
       check: 'environment',
       state: 'warning',
-      text: 'there is no option for ETCD_SYNCER_DEST_PASWORD',
+      text: 'no option matches ETCD_SYNCER_DEST_PASWORD',
     },
   ]);
 });
@@ -145,7 +145,7 @@ describe('preflight', () => {
       'source v2 API': 'ok',
       'source space': 'ok',
       'snapshot space': 'ok',
-      'source reaches us': 'ok',
+      'inbound from source': 'ok',
       'without a seat': 'ok',
       'destination members': 'ok',
       'destination clocks': 'ok',
@@ -160,7 +160,7 @@ describe('preflight', () => {
     expect(first.code).toBe(0);
     expect([await revisionOf(pair.source), await revisionOf(pair.destination)]).toEqual(before);
     const bytes = first.findings.find(({ check }) => check === 'limit of bytes');
-    expect(bytes?.text).toContain('destination takes 1.5 MiB, the source takes 1.5 MiB');
+    expect(bytes?.text).toContain('destination accepts 1.5 MiB, the source accepts 1.5 MiB');
 
     pair.syncer.start();
     await pair.syncer.caughtUp();
@@ -168,7 +168,7 @@ describe('preflight', () => {
     expect(second.code).toBe(0);
     expect(second.states).toMatchObject({
       'http port': 'unknown',
-      'source reaches us': 'unknown',
+      'inbound from source': 'unknown',
     });
     const contents = second.findings.find(({ check }) => check === 'destination contents');
     expect(contents?.text).toMatch(/checkpoint of this source at index \d/);
@@ -208,7 +208,7 @@ describe('preflight', () => {
     expect(taken.states).toMatchObject({
       'source managed by': 'SEAT_PROMOTED',
       seat: 'SEAT_SLOT_TAKEN',
-      'source reaches us': 'unknown',
+      'inbound from source': 'unknown',
       'destination contents': 'DEST_NOT_EMPTY',
       'limit of operations': 'DEST_LIMITS',
       'limit of bytes': 'DEST_LIMITS',

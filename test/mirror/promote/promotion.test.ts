@@ -84,7 +84,7 @@ test('only warns about a low revision if --bump-revision is given after clients 
     signal,
   );
   const warningText = promotion.status.warnings.map(({ text }) => text).join();
-  expect(warningText).toContain("the destination's revision, 70, is not above the source's, 100");
+  expect(warningText).toContain("the destination's revision (70) is not above the source's (100)");
   expect(warningText).not.toContain('--bump-revision');
 });
 
@@ -116,8 +116,8 @@ test('never promotes an empty destination if the source died before sending anyt
   const { ready, hindrances, warnings } = promotion.status;
   expect([ready, hindrances.map(({ code }) => code)]).toEqual([false, ['PROMOTE_INCONSISTENT']]);
   const warningText = warnings.map(({ text }) => text).join();
-  expect(warningText).toContain('900 entries that the source has committed never came');
-  expect(warningText).toContain('nothing tells when all that it had was here');
+  expect(warningText).toContain('900 entries that the source has committed never arrived');
+  expect(warningText).toContain('it is not known when replication was last caught up');
 });
 
 /** A pipeline that has fully caught up. */
@@ -195,7 +195,7 @@ test('does not claim that replication continues if stopped while writing the pro
   const running = promotion.run(replication, signal);
   promotion.failed(toSyncerError(await running.catch((error: unknown) => error)));
   expect(promotion.status.error).toMatchObject({ code: 'INTERRUPTED' });
-  expect(promotionText(promotion.status)).not.toContain('replication goes on');
+  expect(promotionText(promotion.status)).not.toContain('replication continues');
 });
 
 test('can be cancelled while it waits for the last entries', async () => {
@@ -431,7 +431,7 @@ test('warns about leases that expire within --lease-grace, whatever the current 
     await promotion.run(replication, new AbortController().signal);
     return promotion.status.warnings.map(({ text }) => text).join();
   };
-  expect(await warningsOf(0)).toContain('2 leases end before --lease-grace is over');
+  expect(await warningsOf(0)).toContain('2 leases will expire before --lease-grace is over');
   // Recreated leases are kept alive for the grace period.
-  expect(await warningsOf(30)).toContain('1 leases end before --lease-grace is over');
+  expect(await warningsOf(30)).toContain('1 leases will expire before --lease-grace is over');
 });

@@ -24,10 +24,10 @@ const DONE: PromotionStatus = {
   seconds: 3,
 };
 const BEFORE =
-  /^The destination was promoted before, at 2026-01-02T.*: nothing has been replicated since then/;
+  /^The destination was already promoted at 2026-01-02T.*: nothing has been replicated since then/;
 
 test('does not claim that nothing is lost if the destination was already promoted', () => {
-  expect(promotionText(statusToReport(DONE, {}, false))).toContain('nothing is lost');
+  expect(promotionText(statusToReport(DONE, {}, false))).toContain('no writes were lost');
   const found = [
     // Promoted by another process, or by this one, possibly months ago.
     statusToReport({ ...DONE, promoted_before: true }, {}, false),
@@ -35,12 +35,12 @@ test('does not claim that nothing is lost if the destination was already promote
   ];
   for (const status of found) {
     expect(promotionText(status)).toMatch(BEFORE);
-    expect(promotionText(status)).not.toContain('nothing is lost');
+    expect(promotionText(status)).not.toContain('no writes were lost');
     // The command may be repeated after its own success.
     expect(status.ready).toBe(true);
   }
   const lossy = statusToReport({ ...DONE, complete: false }, DONE, false);
-  expect(promotionText(lossy)).toMatch(/since then\. Writes .* may be missing/);
+  expect(promotionText(lossy)).toMatch(/since then\. The last writes .* may be missing/);
 });
 
 test('a dry run is not ready if the destination was already promoted', () => {
@@ -53,12 +53,12 @@ test('after a refusal, says that replication continues only if a running instanc
   const { promoted_at, complete, promoted_before, ...rest } = DONE;
   const refused: PromotionStatus = { ...rest, step: 'refused', ready: false };
   const viaInstance = promotionText(refused, 'http://c:9380');
-  expect(viaInstance).toContain('Not promoted; replication goes on.');
+  expect(viaInstance).toContain('Not promoted; replication continues.');
   // The report identifies the pair, so that it is not mistaken for another's.
   expect(viaInstance).toMatch(
     /asked +http:\/\/c:9380\n +source +cluster a, .*\n +destination +b:2379\n/,
   );
   const standalone = promotionText(refused);
-  expect(standalone).toContain('Nothing replicates now');
-  expect(standalone).not.toContain('goes on');
+  expect(standalone).toContain('Replication is not running');
+  expect(standalone).not.toContain('continues');
 });

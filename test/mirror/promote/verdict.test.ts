@@ -169,7 +169,7 @@ describe('the verdict', () => {
     expect(codes(other, { acceptLoss: true })).toEqual([]);
     const text = warningsOf(other, { acceptLoss: true });
     expect(text).toContain('entry 5 differs from ours');
-    expect(text).toContain('at its revision 50');
+    expect(text).toContain('up to source revision 50');
   });
 
   test('counts entries received after replication ended as unapplied', () => {
@@ -187,17 +187,19 @@ describe('the verdict', () => {
     const low = { destinationRevision: 50, work: work(3, 1) };
     expect(warningsOf({ destinationRevision: 51 })).toBe('');
     expect(warningsOf(low, { bumpLimit: 4 })).toMatch(
-      / 30,000 revisions .* 1,000 keys once more, in some 4 s/,
+      / 30,000 revisions .* 1,000 keys rewritten .*, which takes about 4 s/,
     );
     const overLimit = warningsOf(low, { bumpLimit: 3 });
     expect(overLimit).toMatch(
-      /^DEST_REVISION_LOW .* 50, is not above the source's, 50: .*Kubernetes/,
+      /^DEST_REVISION_LOW .* \(50\) is not above the source's \(50\): .*Kubernetes/,
     );
     expect(overLimit).toContain('--bump-limit=8');
-    expect(overLimit).toContain('restart all clients that keep revisions');
+    expect(overLimit).toContain('restart all clients that cache revisions');
     // So little work is always done, whatever rates were measured.
     const few = { ...work(0.1, 1), rates: { revisions: 1, keys: 1 } };
-    expect(warningsOf({ ...low, work: few })).toContain('are written before clients come');
+    expect(warningsOf({ ...low, work: few })).toMatch(
+      /will be written .* before clients can switch/,
+    );
     // The bump is disabled, so nothing was measured.
     expect(warningsOf({ destinationRevision: 50 }, { bumpLimit: 0 })).toContain('--bump-limit=0');
     const ended = { ...low, endedAt: 100 };
@@ -207,18 +209,18 @@ describe('the verdict', () => {
 
   test('rewrites or reports old keys at a destination whose revision is already high', () => {
     const lifted = { destinationRevision: 1e12, work: work(0, 6) };
-    expect(warningsOf(lifted, { bumpLimit: 7 })).toMatch(/ 0 revisions .* 6,000 keys once more/);
+    expect(warningsOf(lifted, { bumpLimit: 7 })).toMatch(/ 0 revisions .* 6,000 keys rewritten/);
     expect(warningsOf(lifted, { bumpLimit: 2 })).toMatch(/^DEST_REVISION_LOW up to 6,000 keys/);
     expect(warningsOf({ ...lifted, work: work(0, 0) })).toBe('');
   });
 
   test('estimates the time for leases once rates are measured, and how many fit in the limit', () => {
     const raised = { leasesRaised: 30_000 };
-    expect(warningsOf(raised)).toMatch(/30,000 leases .* as many as can be done in 30 s/);
+    expect(warningsOf(raised)).toMatch(/30,000 leases .* as many as fit into 30 s/);
     const rates = { revisions: 9_000, keys: 90_000 };
-    expect(warningsOf({ ...raised, rates })).toMatch(/come, in some 10 s$/);
+    expect(warningsOf({ ...raised, rates })).toMatch(/switch, which takes about 10 s$/);
     expect(warningsOf({ ...raised, rates }, { leaseLimit: 5 })).toMatch(
-      /some 15,000 of them within/,
+      /only about 15,000 fit into/,
     );
   });
 
@@ -226,11 +228,11 @@ describe('the verdict', () => {
     const low = { destinationRevision: 50, mayCompact: false };
     const few = work(0.1, 1);
     expect(warningsOf({ ...low, work: few })).toMatch(
-      /are written .*\nDEST_PERMISSION .*etcdctl compact/,
+      /will be written .*\nDEST_PERMISSION .*etcdctl compact/,
     );
     const many = { ...few, keys: 60_000, rates: undefined };
     expect(warningsOf({ ...low, work: many })).toMatch(
-      /^DEST_REVISION_LOW .*grant our user the role root/,
+      /^DEST_REVISION_LOW .*grant the destination user the root role/,
     );
   });
 
@@ -243,7 +245,7 @@ describe('the verdict', () => {
     const long = { ...written, msSinceCaughtUp: 3_600_000 };
     expect(revisionTarget(long, request)).toBe(20_050);
     const raised = { ...long, endedAt: 100, isRaised: true, destinationRevision: 20_060 };
-    expect(warningsOf(raised, { acceptLoss: true })).toContain('revisions up to some 721,050');
+    expect(warningsOf(raised, { acceptLoss: true })).toContain('about revision 721,050');
     expect(
       warningsOf({ ...raised, destinationRevision: 1e12 }, { acceptLoss: true }),
     ).not.toContain('721');

@@ -47,7 +47,9 @@ function transfer({ quota, used, file = used, growth, link }: Source) {
 test('aborts within seconds a transfer that cannot finish before the quota is reached', () => {
   const hopeless = transfer({ quota: 200, used: 84, growth: 4, link: 1 });
   expect(hopeless?.second).toBe(5);
-  expect(hopeless?.reason).toMatch(/takes 99\.2 MiB of 190\.7 MiB, and 3\.8 MiB more each second/);
+  expect(hopeless?.reason).toMatch(
+    /uses 99\.2 MiB of 190\.7 MiB, and grows by 3\.8 MiB per second/,
+  );
 });
 
 test('allows a transfer of any duration if there is enough room', () => {

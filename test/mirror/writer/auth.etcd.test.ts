@@ -365,7 +365,7 @@ describe('credentials', () => {
 
   test('repairs the effect of a timed-out request that is applied after later ones', async () => {
     await using cluster = await EtcdCluster.start({ programs: release });
-    await using rig = new Rig({ endpoints: cluster.endpoints, lateAuthMs: 2_000 });
+    await using rig = new Rig({ endpoints: cluster.endpoints, authRecheckMs: 2_000 });
     await rig.start();
     const [alice, reader] = [user('alice'), bytes('reader')];
     const write = (mutation: AuthMutation, roles: User['roles'] = []): Promise<void> => {

@@ -75,7 +75,7 @@ test.each([
   const whole = { clusterId: 1n, index: 1, term: 1, revision: 1, writer: 'w', partsDone: 0 };
   const json = JSON.parse(Buffer.from(encodeCheckpoint(whole)).toString()) as object;
   const forged = Buffer.from(JSON.stringify({ ...json, seeding: mark }));
-  expect(() => decodeCheckpoint(forged)).toThrow('the checkpoint has no usable seeding');
+  expect(() => decodeCheckpoint(forged)).toThrow('the checkpoint has a missing or invalid seeding');
 });
 
 const WHOLE = { clusterId: 1n, index: 1, term: 1, revision: 1, writer: 'w', partsDone: 0 };
@@ -145,10 +145,10 @@ test.each([
 });
 
 test.each([
-  [{ format: 9, index: 'x' }, 'has format 9'],
-  [{ source: 'consul' }, 'is of a source of another kind: "consul"'],
-  [{ known: { id: 'a' } }, 'has no usable known.index'],
-  [{ history: null }, 'has no usable history'],
+  [{ format: 9, index: 'x' }, 'has an unsupported format: 9'],
+  [{ source: 'consul' }, 'is for an unsupported kind of source: "consul"'],
+  [{ known: { id: 'a' } }, 'has a missing or invalid known.index'],
+  [{ history: null }, 'has a missing or invalid history'],
 ])('rejects a checkpoint with %j', (fields, problem) => {
   expect(() => decodeWith(fields)).toThrow(`the checkpoint ${problem}`);
 });

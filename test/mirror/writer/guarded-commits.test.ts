@@ -330,7 +330,7 @@ describe('guarded commits', () => {
     Object.assign(destination, { version, checkpoint });
     await expect(commits.commit(at(3, 'w'), put('3'))).rejects.toMatchObject({
       code: 'DEST_FENCED',
-      message: expect.stringContaining('put back to an older state'),
+      message: expect.stringContaining('restored to an older state'),
     });
   });
 

@@ -39,7 +39,7 @@ export interface RigOptions {
   readonly keepUsers?: readonly string[];
   /** As with --auth=skip. */
   readonly skipsAuth?: boolean;
-  readonly lateAuthMs?: number;
+  readonly authRecheckMs?: number;
   /** Timeout of each request to the destination. */
   readonly deadlineMs?: number;
 }
@@ -117,7 +117,7 @@ export class Rig {
         this.#confirmedIndex = position.index;
         this.confirmedIndexes.push(position.index);
       },
-      authRecheckMs: options.lateAuthMs,
+      authRecheckMs: options.authRecheckMs,
       onBatch: batch => this.batchSizes.push(batch.ops.size),
     });
   }

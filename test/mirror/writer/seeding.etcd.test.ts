@@ -392,7 +392,7 @@ test('after a merge, keeps and warns about keys from an interrupted seeding that
     const warnings = rig.logged.filter(({ level }) => level === 'warn').map(({ msg }) => msg);
     return { warnings, state: rig.confirmed };
   };
-  const warned = [expect.stringContaining('broke off')];
+  const warned = [expect.stringContaining('was interrupted')];
   await interrupt(1);
   const { warnings, state } = await seeded(2);
   expect(warnings).toEqual(warned);

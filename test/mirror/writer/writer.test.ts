@@ -118,7 +118,7 @@ test('warns once after a prefix change that keys outside the new prefixes remain
   });
   await writerTo(destination, [], { filter, logger }).open(LOCAL);
   await writerTo(destination, [], { filter, logger }).open(LOCAL);
-  expect(lines).toEqual([expect.stringContaining('delete them by hand')]);
+  expect(lines).toEqual([expect.stringContaining('delete them manually')]);
 });
 
 test('runs concurrent requests one after the other', async () => {

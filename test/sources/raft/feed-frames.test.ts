@@ -59,7 +59,7 @@ describe("the active instance's log stream", () => {
       try {
         frames = decode([changed]);
       } catch (error) {
-        expect(String(error)).toContain('the stream of the writer holds');
+        expect(String(error)).toContain('corrupt stream from the active instance');
         continue;
       }
       expect(frames.length).toBeLessThan(FRAMES.length);
@@ -69,11 +69,13 @@ describe("the active instance's log stream", () => {
   test('is rejected on an oversized frame length, before memory is allocated', () => {
     const huge = Buffer.alloc(9);
     huge.writeUInt32BE(600 * 1024 * 1024, 0);
-    expect(() => decode([huge])).toThrow(/a frame of 629145600 bytes/);
+    expect(() => decode([huge])).toThrow(/oversized frame of 629145600 bytes/);
   });
 
   test('is rejected when a positions frame lacks a number', () => {
     const { commit: _, ...rest } = POSITIONS;
-    expect(() => decode([positionsFrame(rest as FeedPositions)])).toThrow(/without a number/);
+    expect(() => decode([positionsFrame(rest as FeedPositions)])).toThrow(
+      /missing or invalid number/,
+    );
   });
 });

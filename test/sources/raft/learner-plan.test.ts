@@ -59,7 +59,7 @@ describe('choosing the learner for a newly active instance', () => {
     const server = { ...member(2n, MINE, false), clientUrls: ['http://10.0.0.1:2379'] };
     for (const isLearner of [true, false]) {
       const members = [VOTER, { ...server, isLearner }];
-      expect(() => plan({ members })).toThrow(/is member 2, an etcd server/);
+      expect(() => plan({ members })).toThrow(/belongs to member 2, which is an etcd server/);
       expect(() => plan({ members, record: record({ peerUrls: [MINE] }) })).toThrow('etcd server');
     }
   });
@@ -115,7 +115,7 @@ describe('choosing the learner for a newly active instance', () => {
     const attempt = () => plan({ members, record: record({}) });
     expect(attempt).toThrow(/etcdctl member remove 7$/);
     // A one-member source cannot remove the voter, because the removal needs its vote.
-    expect(attempt).toThrow(`start the replica at ${OTHER} again with its data directory`);
+    expect(attempt).toThrow(`restart the instance at ${OTHER} with its data directory`);
   });
 
   test("keeps the instance's own learner after it became a voter, so that it can remove itself", () => {
@@ -155,7 +155,7 @@ describe('the learner record', () => {
   test.each(['', 'null', '{}', '{"format":2}', '{"format":1,"replica_id":"a","peer_urls":[]}'])(
     'is rejected if malformed: %s',
     text => {
-      expect(() => decodeLearnerRecord(Buffer.from(text), 5n)).toThrow(/cannot be read/);
+      expect(() => decodeLearnerRecord(Buffer.from(text), 5n)).toThrow(/is malformed/);
     },
   );
 

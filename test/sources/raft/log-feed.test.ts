@@ -52,7 +52,7 @@ test('refuses to make a state copy that would use the disk space the log needs',
   storage.state.copyBytes = async () => statfsSync(dataDir).bavail * statfsSync(dataDir).bsize;
   await expect(send()).rejects.toMatchObject({
     code: 'STANDBY_EARLY',
-    message: expect.stringContaining('no room to copy its state'),
+    message: expect.stringContaining('lacks the disk space to copy its state'),
   });
   expect(feed.unneededUpTo).toBe(Number.POSITIVE_INFINITY);
   await closeStorage(storage);

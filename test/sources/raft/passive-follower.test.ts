@@ -286,7 +286,7 @@ test('stays cold when this release cannot read the state copy', async () => {
   const { standby, errors } = follow(url, dataDir, await storageOf(dataDir, []));
   await until(() => errors.recent.length > 0, 'the error to be reported');
   expect(errors.recent).toMatchObject([
-    { code: 'STANDBY_COLD', message: expect.stringContaining('does not begin as a store does') },
+    { code: 'STANDBY_COLD', message: expect.stringContaining('does not have a valid lmdb header') },
   ]);
   expect(standby.failure).toBeUndefined();
 });

@@ -76,31 +76,34 @@ describe('deciding whether to publish', () => {
 
   test.each<[string, PublishInputs]>([
     [
-      'seat was removed',
+      'learner was removed',
       survey({ membership: { ...membershipOf(ALL), removed: new Set([LEARNER_ID]) } }),
     ],
-    ['not applied here', survey({ membership: membershipOf(ALL.slice(0, 3)) })],
+    ['has not been applied locally', survey({ membership: membershipOf(ALL.slice(0, 3)) })],
     ['promoted', survey({ membership: membershipOf([...ALL.slice(0, 3), member(LEARNER_ID)]) })],
     ['membership is changing', survey({ others: [1n, 2n] })],
     ['membership is changing', survey({ others: [1n, 2n, 4n] })],
-    ['member 2 was not asked', withAnswer(undefined)],
+    ['member 2 was not queried', withAnswer(undefined)],
     ['member 2 does not answer: refused', withAnswer({ failure: 'refused' })],
-    ['holds 3.6.0 for the cluster version', withAnswer({ ...HEALTHY, cluster: '3.6.0' })],
-    ['holds not_decided', withAnswer({ ...HEALTHY, cluster: 'not_decided' })],
-    ['downgrade is under way', withAnswer({ ...HEALTHY, downgrade: true })],
+    ['reports cluster version 3.6.0', withAnswer({ ...HEALTHY, cluster: '3.6.0' })],
+    ['reports cluster version not_decided', withAnswer({ ...HEALTHY, cluster: 'not_decided' })],
+    ['downgrade in progress', withAnswer({ ...HEALTHY, downgrade: true })],
     [
-      'does not list our seat',
+      'does not list etcd-syncer',
       withAnswer({ ...HEALTHY, members: new Map([...LISTED].filter(([id]) => id !== LEARNER_ID)) }),
     ],
     [
-      'does not list our seat as a learner',
+      'does not list etcd-syncer as a learner',
       withAnswer({ ...HEALTHY, members: new Map(LISTED).set(LEARNER_ID, false) }),
     ],
-    ['lists other members', withAnswer({ ...HEALTHY, members: new Map(LISTED).set(9n, false) })],
+    [
+      'member list that differs',
+      withAnswer({ ...HEALTHY, members: new Map(LISTED).set(9n, false) }),
+    ],
     ['oldest member runs 3.4', withAnswer({ ...HEALTHY, server: '3.4.23' })],
-    ['cannot be in one cluster', withAnswer({ ...HEALTHY, server: '3.7.1' })],
-    ['not known here', withAnswer({ ...HEALTHY, server: '3.8.0' })],
-    ['the log says none', survey({ membership: membershipOf(ALL, '') })],
+    ['more than one minor version apart', withAnswer({ ...HEALTHY, server: '3.7.1' })],
+    ['does not recognize', withAnswer({ ...HEALTHY, server: '3.8.0' })],
+    ['the log has none', survey({ membership: membershipOf(ALL, '') })],
   ])('refuses: %s', (reason, given) => {
     const verdict = decidePublish(given);
     expect(verdict.kind === 'refused' ? verdict.reason : verdict.kind).toContain(reason);
@@ -277,7 +280,7 @@ describe('the publisher', () => {
     harness.start();
     await harness.waitForPolls(10);
     expect(harness.errors).toEqual([
-      'PUBLISH_REFUSED not published: member 1 does not answer: connection refused',
+      "PUBLISH_REFUSED did not publish the learner's name: member 1 does not answer: connection refused",
     ]);
     expect(harness.publisher.status).toEqual({
       state: 'refused',

@@ -43,11 +43,11 @@ test('reports missed writes as unknown if the source is lost before it removes t
 test('does not fail the promotion when the log is unreadable', async () => {
   const writesAfter = () => Promise.reject(new SyncerError('LOG_DAMAGED', 'it cannot be read'));
   const result = await retire({ leave: async () => true, writesAfter });
-  expect(result).toEqual({ text: '9 is given up', missed: undefined });
+  expect(result).toEqual({ text: '9 was removed', missed: undefined });
 });
 
 test("does not fail the promotion when the source's certificates are no longer readable", async () => {
   const flags = { sourceEndpoints: 'https://127.0.0.1:1', sourceCacert: '/nowhere/ca.pem' };
   const result = await retire({ leave: async () => true }, flags);
-  expect(result).toEqual({ text: '9 is given up', missed: 0 });
+  expect(result).toEqual({ text: '9 was removed', missed: 0 });
 });

@@ -34,6 +34,6 @@ test('rejects a snapshot before offering it to raft if there is no disk space to
     snapshot: { index, term, data: Buffer.from('{}') },
   } as unknown as Message;
   const taking = new SnapshotIntake(options as SnapshotIntakeOptions).accept(message, file);
-  await expect(taking).rejects.toThrow(/no room to load it: .* free/);
+  await expect(taking).rejects.toThrow(/not enough disk space to load it: .* free/);
   expect(pending.find()).toBeUndefined();
 });

@@ -16,12 +16,12 @@ test('estimates from the current write rate whether the source has room to send 
   const quotaBytes = 200 * MIB;
   expect(verdictFor({ quotaBytes })).toEqual({
     verdict: 'ok',
-    text: 'the database takes 84.0 MiB of 200.0 MiB; nothing is written just now',
+    text: 'the database uses 84.0 MiB of 200.0 MiB; the source is currently idle',
   });
   const busy = verdictFor({ quotaBytes }, 1_000);
   expect(busy.verdict).toBe('SOURCE_SPACE');
   expect(busy.text).toBe(
-    'the database takes 84.0 MiB of 200.0 MiB; at 1,000 writes a second a snapshot has to come within 13 s: over a link of less than 52 Mbit/s raise --quota-backend-bytes, or seed from a backup file',
+    'the database uses 84.0 MiB of 200.0 MiB; at 1,000 writes per second, a snapshot must transfer within 13 s: if the link is slower than 52 Mbit/s, raise --quota-backend-bytes or seed from a backup file',
   );
   expect(verdictFor({ quotaBytes: 4_096 * MIB }, 1_000).verdict).toBe('ok');
   expect(verdictFor({ quotaBytes, usedBytes: 180 * MIB }).verdict).toBe('SOURCE_SPACE');
@@ -30,7 +30,7 @@ test('estimates from the current write rate whether the source has room to send 
 test('assumes the default quota when no member reports one, and mentions the assumption', () => {
   const { verdict, text } = verdictFor({ quotaBytes: undefined });
   expect(verdict).toBe('ok');
-  expect(text).toContain('of 2.0 GiB, which is assumed: no member tells its quota');
+  expect(text).toContain('of 2.0 GiB (assumed, because no member reports its quota)');
   expect(verdictFor({ quotaBytes: Number.POSITIVE_INFINITY }, 9_000).verdict).toBe('ok');
   expect(evaluateSpace([], [], 1_000).state).toBe('unknown');
 });

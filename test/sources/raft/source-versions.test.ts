@@ -187,7 +187,7 @@ test('warns once at runtime about members that could not be upgraded to 3.6 with
   // One member is downgraded.
   for (let polls = 0; polls < 3; polls += 1) versions.update(['3.5.30', '3.5.30', '3.5.16']);
   expect(warnings).toEqual([
-    expect.stringMatching(/^a member runs 3\.5\.16: before it goes to 3\.6/),
+    expect.stringMatching(/^a member runs 3\.5\.16: before upgrading to 3\.6/),
   ]);
   versions.update(['3.5.30', '3.6.14', '3.6.14']);
   expect(warnings).toHaveLength(1);

@@ -12,7 +12,7 @@ import { until } from '../../kit/until.ts';
 const releases = await availableReleases();
 const release = await binariesFor('3.5');
 const watched = { source: release, destination: release, isWatched: true };
-const IN_PAGES = 'reads its keys instead';
+const IN_PAGES = 'reading its keys instead';
 const SLOW_BYTES = 1_000_000;
 
 /** Deletes, changes and adds keys at both ends of the range that `fill` wrote, then compacts. */

@@ -92,7 +92,7 @@ test('an active instance that was frozen writes nothing when it resumes, and bec
   await watch.complete();
   expect(watch.faults()).toEqual([]);
   expect(watch.writers).toBe(2);
-  expect(active.output).toContain('standing by again');
+  expect(active.output).toContain('this instance is passive again');
 }, 300_000);
 
 test('keys deleted after the active instance was killed during the initial copy do not reappear', async () => {

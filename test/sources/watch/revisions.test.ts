@@ -41,12 +41,12 @@ test('decodes the created and canceled fields of a watch response', () => {
 });
 
 test('rejects a message whose revisions decrease', () => {
-  expect(() => readWatchMessage(watchResponse([put('a', 6), put('b', 5)]))).toThrow('behind 6');
+  expect(() => readWatchMessage(watchResponse([put('a', 6), put('b', 5)]))).toThrow('after 6');
 });
 
 test('a fragment is refused, since none was requested', () => {
   const fragment = watchResponse([put('a', 5)], { fragment: true });
-  expect(() => readWatchMessage(fragment)).toThrow('not requested');
+  expect(() => readWatchMessage(fragment)).toThrow('unexpected fragmented');
 });
 
 test('events up to a revision that a read has covered are dropped', () => {

@@ -34,7 +34,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)(
       const http = `--http-listen=${syncer.httpAddress}`;
       const all = [...pair.args, http, `--data-dir=${syncer.dataDir}`];
       await using shell = await shellWith(pair.ensemble, '/dubbo', '/dubbo/config', '/other');
-      expect(await run('preflight', ...all)).toContain('lets us watch as a client');
+      expect(await run('preflight', ...all)).toContain('can be watched as a client');
       syncer.start();
       await syncer.caughtUp();
       await shell.run('multi a create:/dubbo2:1 create:/dubbo2/x:1 create:/dubbo/config/x:1');
@@ -42,12 +42,12 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)(
       for (let round = 0; round < 2; round += 1) {
         await shell.run('create a EPHEMERAL /dubbo/p 1');
         await waitForKeys(pair, '/dubbo', '/dubbo/p', '/dubbo2', '/dubbo2/x');
-        expect(await run('check', ...pair.args, http)).toContain('Nothing differs');
+        expect(await run('check', ...pair.args, http)).toContain('No differences');
         await shell.run('delete a /dubbo/p');
         const leases = (): Promise<string> => destination.etcdctl(['lease', 'list']);
         await until(async () => (await leases()).includes('found 0'), 'the lease to be revoked');
       }
-      expect(await run('status', http, token.flag)).toContain('followed as a client');
+      expect(await run('status', http, token.flag)).toContain('connected as a client');
       await run('promote', ...all);
       await waitForKeys(pair, '/dubbo', '/dubbo2', '/dubbo2/x');
     });

@@ -153,7 +153,7 @@ test('a list above the limit is refused by its length, with the name of the pare
     code: 'ZOOKEEPER_LIST_TOO_LARGE',
     message: expect.stringContaining('"/a"'),
   });
-  await expect((await open(address)).read(PATH)).rejects.toThrow('impossible length');
+  await expect((await open(address)).read(PATH)).rejects.toThrow('invalid length');
 });
 
 // Only Linux has more than one loopback address by default.
@@ -182,7 +182,7 @@ test('times out on a hung server that still accepts pings', async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const client = await open(address);
-  const asked = expect(client.sync()).rejects.toThrow('said nothing');
+  const asked = expect(client.sync()).rejects.toThrow('sent nothing');
   await vi.advanceTimersByTimeAsync(30_000);
   await asked;
 });

@@ -75,7 +75,9 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)(
       const [clients, elections] = [ports(ensemble, 'clientPort'), ports(ensemble, 'electionPort')];
       expect(await command(pair, 'preflight', `--source-endpoints=${ensemble.quorum}`)).toEqual({
         code: 0,
-        text: expect.stringContaining(`127.0.0.1:${leader.quorumPort} of 3 accepts observers`),
+        text: expect.stringContaining(
+          `127.0.0.1:${leader.quorumPort} accepts observers (addresses tried: 3)`,
+        ),
       });
       const wrong = [
         [`--source-endpoints=${clients}`, 'a client port', ['preflight', 'run']],

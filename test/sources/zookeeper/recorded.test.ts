@@ -170,13 +170,17 @@ describe('input that no known release sends', () => {
 
   test.each([
     ['an unknown packet type', packet(20, Buffer.alloc(0)), 'packet of type 20'],
-    ['an unknown transaction type', packet(8, transaction(0, 22)), 'a transaction of type 22'],
-    ['a record with trailing bytes', packet(8, transaction(0, -10, Buffer.alloc(30))), 'too many'],
-    ['a truncated record', packet(8, transaction(0, 1)), 'cut off'],
+    ['an unknown transaction type', packet(8, transaction(0, 22)), 'unknown transaction type 22'],
+    [
+      'a record with trailing bytes',
+      packet(8, transaction(0, -10, Buffer.alloc(30))),
+      'trailing bytes',
+    ],
+    ['a truncated record', packet(8, transaction(0, 1)), 'a transaction is truncated'],
     [
       'an impossible length',
       Buffer.from('00000008000000000000000040000000', 'hex'),
-      'impossible length',
+      'invalid length',
     ],
   ])('%s stops the observer instead of being skipped', async (_, invalid, text) => {
     const { error, history } = await observe(Buffer.concat([bytes, invalid]));
