@@ -9,37 +9,63 @@ import { VERSION } from '../src/base/version.ts';
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const PAGES = [
   'README.md',
-  'test/README.md',
+  'CONTRIBUTING.md',
+  'SECURITY.md',
+  ...readdirSync(join(root, 'src'), { withFileTypes: true })
+    .filter(entry => entry.isDirectory())
+    .map(({ name }) => join('src', name, 'README.md')),
   ...readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
     .filter(name => name.endsWith('.md'))
     .map(name => join('docs', name)),
 ];
-describe('deliberate faults', () => {
+const COVERAGE_PAGE = 'docs/internals/test-coverage.md';
+
+describe('mutation tables', () => {
   const tables = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
     .filter(name => name.endsWith('mutations.json'))
     .map(name => [name] as const);
 
-  test.each(tables)('%s: each fault matches its source file exactly once', name => {
-    const faults = JSON.parse(readFileSync(join(root, 'test', name), 'utf8')) as {
+  test.each(tables)('%s: each mutation matches its source file exactly once', name => {
+    const mutations = JSON.parse(readFileSync(join(root, 'test', name), 'utf8')) as {
       readonly what: string;
       readonly file: string;
       readonly search: string;
     }[];
-    const misplaced = faults.filter(
+    const misplaced = mutations.filter(
       ({ file, search }) => readFileSync(join(root, file), 'utf8').split(search).length !== 2,
     );
     expect(misplaced.map(({ what }) => what)).toEqual([]);
   });
 });
 
-/** Parses the table of traps in test/README.md into each trap's number and the tests it names. */
-function traps(): { readonly trap: number; readonly tests: readonly string[] }[] {
-  const page = readFileSync(join(root, 'test', 'README.md'), 'utf8');
-  const [list = ''] = page.split("## Traps in etcd's apply").slice(1).join('').split('\n## ');
-  return [...list.matchAll(/^\| (\d+)a? [^|]*\| ([^|]*) \|$/gm)].map(([, trap, tests = '']) => ({
-    trap: Number(trap),
-    tests: tests.split(/; (?=`|\S)/),
-  }));
+/**
+ * Returns the cells of each table row under a heading of the coverage page, including its
+ * subsections. Throws if there are no rows or a row has the wrong number of cells, so that a
+ * renamed heading or a changed layout cannot disable a check.
+ */
+function tableRows(heading: string, columns: number): string[][] {
+  const sections = readFileSync(join(root, COVERAGE_PAGE), 'utf8').split('\n## ');
+  const lines = sections.find(section => section.startsWith(`${heading}\n`))?.split('\n') ?? [];
+  const isRule = (line = ''): boolean => line.startsWith('|---');
+  const rows = lines
+    .filter((line, i) => line.startsWith('|') && !isRule(line) && !isRule(lines[i + 1]))
+    .map(line => line.slice(1, -1).split('|'))
+    .map(cells => cells.map(cell => cell.trim()));
+  if (rows.length === 0) throw new Error(`${COVERAGE_PAGE} has no table under "${heading}"`);
+  const malformed = rows.find(cells => cells.length !== columns);
+  if (malformed !== undefined) throw new Error(`expected ${columns} cells: ${malformed.join('|')}`);
+  return rows;
+}
+
+/** Returns every code span in a table cell. */
+function codeSpans(cell: string): string[] {
+  return [...cell.matchAll(/`([^`]+)`/g)].map(([, text = '']) => text);
+}
+
+/** Parses "`FILE`: TITLE (NOTE)". A missing file or title is returned as ''. */
+function parseTest(text: string): { readonly file: string; readonly title: string } {
+  const [, file = '', title = ''] = /^(?:`([^`]+)`(?:: )?)?(.*?)(?: \([^)]*\))?$/.exec(text) ?? [];
+  return { file, title };
 }
 
 /** Whether the file has a test with this title. `...` in the title matches any text. */
@@ -58,79 +84,71 @@ function hasTitle(file: string, title: string): boolean {
     });
 }
 
-describe("traps in etcd's apply", () => {
+describe('the table of invariants', () => {
+  const named = tableRows('Invariants', 3).flatMap(([, , tests = '']) => tests.split('; '));
+
+  test.each(named.map(text => [text] as const))('%s', text => {
+    const { file, title } = parseTest(text);
+    expect(file).toMatch(/\.test\.ts$/);
+    if (title !== '') expect(hasTitle(file, title)).toBe(true);
+  });
+});
+
+describe("traps in etcd's apply logic", () => {
+  const rows = tableRows("Traps in etcd's apply logic", 3);
+  const named = rows.flatMap(([trap = '', , tests = '']) =>
+    tests.split('; ').map(text => [trap, text] as const),
+  );
+
   test('every trap has a row', () => {
-    const numbers = new Set(traps().map(({ trap }) => trap));
+    const numbers = new Set(rows.map(([trap = '']) => Number.parseInt(trap, 10)));
     expect([...numbers]).toEqual(Array.from({ length: 28 }, (_, i) => i + 1));
   });
 
-  test.each(traps().flatMap(({ trap, tests }) => tests.map(named => [trap, named] as const)))(
-    '%i: %s',
-    (_, named) => {
-      const [, file = 'apply/traps.test.ts', title = ''] =
-        /^(?:`([^`]+)`: )?(.+?)(?: \([^)]*\))?$/.exec(named) ?? [];
-      expect(hasTitle(file, title)).toBe(true);
-    },
-  );
+  test.each(named)('%s: %s', (_, text) => {
+    const { file, title } = parseTest(text);
+    expect(title).not.toBe('');
+    expect(hasTitle(file || 'apply/traps.test.ts', title)).toBe(true);
+  });
 });
 
-/**
- * Parses the table of failures in test/README.md into each error code and the test files that cover
- * it.
- */
-function failures(): (readonly [code: string, files: readonly string[]])[] {
-  const page = readFileSync(join(root, 'test', 'README.md'), 'utf8');
-  const [list = ''] = page.split('## What fails, its code').slice(1).join('').split('\n## ');
-  const rows = [...list.matchAll(/^\| [^|]* \| ([^|]*) \| [^|]* \| ([^|]*) \|$/gm)];
-  return rows.flatMap(([, codes = '', tests = '']) => {
-    let before = '';
-    const files = [...tests.matchAll(/`([^`]+)`/g)].map(match => match[1] ?? '');
-    return [...codes.matchAll(/`([A-Z_]+)`/g)].map(([, code = '']) => {
-      before = code.startsWith('_') ? fullCode(before, code) : code;
-      return [before, files] as const;
-    });
-  });
-}
-
-/** Expands an abbreviated code: `_B` after `X_A` is `X_B`, and after `X_Y_A` it may be `X_Y_B`. */
-function fullCode(previous: string, suffix: string): string {
-  const words = previous.split('_');
-  const known = words.map((_, i) => words.slice(0, i).join('_') + suffix);
-  return known.find(code => code in ERROR_CODES) ?? `${previous}...${suffix}`;
-}
-
 describe('the table of failures', () => {
-  test.each(failures())('%s is covered by %j', (code, files) => {
+  const covered = tableRows('Failures and their error codes', 4).flatMap(
+    ([, codes = '', , tests = '']) => codeSpans(codes).map(code => [code, tests] as const),
+  );
+
+  test('names error codes', () => expect(covered.length).toBeGreaterThan(50));
+
+  test.each(covered)('%s is covered by %s', (code, tests) => {
     expect(ERROR_CODES).toHaveProperty(code);
-    const texts = files.flatMap(name => {
-      const full = name.endsWith('.ts') ? [name] : [`${name}.etcd.test.ts`, `${name}.test.ts`];
-      return full
-        .flatMap(file => [file, join('replication', file)])
-        .map(file => join(root, 'test', file))
-        .filter(path => existsSync(path))
-        .map(path => readFileSync(path, 'utf8'));
-    });
+    const texts = codeSpans(tests).map(file => readFileSync(join(root, 'test', file), 'utf8'));
     expect(texts.some(text => text.includes(code))).toBe(true);
   });
 });
 
-describe('ways to kill the source', () => {
-  const page = readFileSync(join(root, 'test', 'README.md'), 'utf8');
-  const [table = ''] = page.split('## Ways to kill the source').slice(1).join('').split('\n## ');
-  const rows = [...table.matchAll(/^\| ([^|]*) \| [^|]* \| ([^|]*`[^|]*) \|$/gm)];
-  const named = rows.flatMap(([, what = '', tests = '']) =>
-    [...tests.matchAll(/`([a-z][\w/-]*\w)`/g)].map(([, name = '']) => [what, name] as const),
-  );
+describe.each([
+  ['Ways to harm an etcd source', 'transport', 10],
+  ['Ways to harm a ZooKeeper source', 'sources/zookeeper', 5],
+] as const)('%s', (heading, folder, minRows) => {
+  const rows = tableRows(heading, 3);
 
-  test('the table is not empty', () => expect(rows.length).toBeGreaterThan(10));
+  test('the table is not empty', () => expect(rows.length).toBeGreaterThan(minRows));
 
-  test.each(named)('%s: %s exists', (_, name) => {
-    const path = name.includes('/') ? name : `transport/${name}`;
-    const found = ['.etcd.test.ts', '.test.ts'].filter(end =>
-      existsSync(join(root, 'test', path + end)),
-    );
-    expect(found.length).toBeGreaterThan(0);
+  test.each(rows.map(([what = '', , tests = '']) => [what, tests] as const))('%s', (_, tests) => {
+    const names = codeSpans(tests);
+    const missing = names.filter(name => {
+      const path = join(root, 'test', name.includes('/') ? name : join(folder, name));
+      return !existsSync(`${path}.test.ts`) && !existsSync(`${path}.etcd.test.ts`);
+    });
+    expect(names).not.toEqual([]);
+    expect(missing).toEqual([]);
   });
+});
+
+test('every test file named on the coverage page exists', () => {
+  const page = readFileSync(join(root, COVERAGE_PAGE), 'utf8');
+  const files = [...page.matchAll(/`([\w/.-]+\.test\.ts)`/g)].map(([, file = '']) => file);
+  expect(files.filter(file => !existsSync(join(root, 'test', file)))).toEqual([]);
 });
 
 describe('documents match the code', () => {
