@@ -1,4 +1,4 @@
-// npm run bench: see "Method" in docs/performance.md.
+// npm run bench: see docs/internals/benchmarks.md.
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { cpus, totalmem } from 'node:os';

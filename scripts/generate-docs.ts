@@ -10,25 +10,29 @@ import { describeConfigurations } from '../src/base/model/configuration.ts';
 import { describeNeed, type Option } from '../src/config/option.ts';
 import { environmentName, optionsByHeading } from '../src/config/options.ts';
 import { CHART_SCHEMA, withConfigSchema } from './chart-schema.ts';
+import { commandReference } from './command-reference.ts';
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
+const COMMANDS_PAGE = await commandReference();
+
 export function generatedPages(): ReadonlyMap<string, string> {
   return new Map([
-    ['errors.md', errors()],
-    ['options.md', options()],
-    ['metrics.md', metrics()],
+    ['reference/commands.md', COMMANDS_PAGE],
+    ['reference/errors.md', errors()],
+    ['reference/options.md', options()],
+    ['reference/metrics.md', metrics()],
   ]);
 }
 
 const SUBJECTS: Readonly<Record<ErrorSubject, string>> = {
-  request: 'What was asked for',
+  request: 'Options, commands and input files',
   source: 'The source',
-  seat: 'Our seat at the source',
+  learner: 'The learner',
   destination: 'The destination',
-  connection: 'Certificates of servers',
-  local: 'This host, and the replicas beside it',
-  promotion: 'Why nothing was promoted',
+  connection: 'Server certificates',
+  local: 'This host and other instances',
+  promotion: 'Promotion',
 };
 
 function errors(): string {
@@ -38,30 +42,39 @@ function errors(): string {
       .map(([code, description]) => errorEntry(code, description));
     return `## ${heading}\n\n${entries.join('\n')}`;
   });
-  return `# Error codes\n\nGenerated from \`src/base/errors/error-codes.ts\`; \`etcd-syncer explain CODE\` prints the same. "Applies to" names the [configurations](configuration.md#where-an-option-applies) in which an error can occur.\n\n${groups.join('\n')}`;
+  return `# Error codes\n\nGenerated from \`src/base/errors/error-codes.ts\`; \`etcd-syncer explain CODE\` prints the same. "Applies to" names the [configurations](../configuration.md#where-an-option-applies) in which an error can occur.\n\n${groups.join('\n')}`;
 }
 
 function errorEntry(code: string, description: ErrorDescription): string {
   const { what, why, action, effect, isUsage, appliesTo } = description;
   const actions = [action, ...otherActionsOf(description)].join('\n  - ');
   const effects = {
-    retried: 'goes on trying',
-    stops: `stops, exit ${isUsage === true ? 2 : 3}`,
-    reported: 'goes on, and says so',
+    retried: 'etcd-syncer retries',
+    stops: `the command that reports it exits with code ${isUsage === true ? 2 : 3}`,
+    reported: 'etcd-syncer reports it and continues',
   };
-  return `### ${code}\n\n${what}\n\n- Applies to: ${describeConfigurations(appliesTo)}\n- Why: ${why}\n- What to do: ${actions}\n- etcd-syncer ${effects[effect]}.\n`;
+  return `### ${code}\n\n${what}\n\n- Applies to: ${describeConfigurations(appliesTo)}\n- Why: ${why}\n- What to do: ${actions}\n- Effect: ${effects[effect]}.\n`;
 }
 
 function options(): string {
   const sections = new Map<string, string[]>();
   for (const [, option, heading] of optionsByHeading()) {
-    sections.set(heading, [...(sections.get(heading) ?? []), optionRow(option)]);
+    sections.set(heading, [...(sections.get(heading) ?? []), ...optionRows(option)]);
   }
   const tables = [...sections].map(
     ([heading, rows]) =>
       `## ${heading}\n\n| Flag | Environment | Default | Commands | Applies to | Meaning |\n|---|---|---|---|---|---|\n${rows.join('\n')}\n`,
   );
-  return `# Options\n\nGenerated from \`src/config/options.ts\`. [Configuration](configuration.md) explains flags, variables and the file, the forms of values, and the four configurations under "Applies to".\n\n${tables.join('\n')}`;
+  return `# Options\n\nGenerated from \`src/config/options.ts\`. [Configuration](../configuration.md) explains flags, variables and the file, the forms of values, and the four configurations under "Applies to". \`preflight\`, \`config\`, \`resync\` and \`lift\` take the options of \`run\`, and \`log-level\` takes those of \`status\`.\n\n${tables.join('\n')}`;
+}
+
+function optionRows(option: Option): string[] {
+  const rows = [optionRow(option)];
+  if (option.alias === undefined) return rows;
+  return [
+    ...rows,
+    optionRow({ ...option, flag: option.alias, help: `same as \`--${option.flag}\`` }),
+  ];
 }
 
 function optionRow(option: Option): string {
@@ -86,7 +99,7 @@ function metrics(): string {
     const where = describeConfigurations(metric.appliesTo);
     return `| \`${name}\` | ${metric.kind} | ${metric.labels.join(', ')} | ${where} | ${metric.help} |`;
   });
-  return `# Metrics\n\nGenerated from \`src/base/metric-names.ts\`. Beside these, the process metrics of prom-client are exported.\n\nA metric is exported only in the configurations that it applies to: mirror mode with the source \`raft\`, \`watch\` or \`zookeeper\`, and \`replica\` mode.\nPositions, revisions, lag and sizes have no series while they are unknown, as before the source is reached or on a passive instance.\n\n| Name | Kind | Labels | Applies to | Meaning |\n|---|---|---|---|---|\n${rows.join('\n')}\n`;
+  return `# Metrics\n\nGenerated from \`src/base/metric-names.ts\`. The process metrics of prom-client are exported too.\n\nA metric is exported only in the configurations that it applies to: mirror mode with the source \`raft\`, \`watch\` or \`zookeeper\`, and \`replica\` mode.\nPositions, revisions, lag and sizes have no series while they are unknown, as before the source is reached or on a passive instance.\n\n| Name | Kind | Labels | Applies to | Meaning |\n|---|---|---|---|---|\n${rows.join('\n')}\n`;
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {

@@ -1,6 +1,6 @@
 // Reads the public surface of a built checkout from the outside: from its generated pages, its
 // deploy files and its program.
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parse } from 'yaml';
@@ -40,11 +40,13 @@ export function programOf(checkout: string): string {
 
 /** Reads the pages that are generated from the tables of options, error codes and metrics. */
 export function readDocumentedSurface(checkout: string): DocumentedSurface {
+  const reference = join(checkout, 'docs', 'reference');
+  // Release 370c6cc has these pages directly in docs/.
+  const folder = existsSync(reference) ? reference : join(checkout, 'docs');
   const [errors = '', metrics = '', options = ''] = ['errors', 'metrics', 'options'].map(name =>
-    readFileSync(join(checkout, 'docs', `${name}.md`), 'utf8'),
+    readFileSync(join(folder, `${name}.md`), 'utf8'),
   );
-  const effects =
-    /^#+ ([A-Z\d_]+)\n[\s\S]*?^- etcd-syncer (goes on trying|stops, exit \d|goes on)/gm;
+  const effects = /^#+ ([A-Z\d_]+)\n[\s\S]*?^- (?:Effect:|etcd-syncer) (.*)/gm;
   return {
     options: Object.fromEntries(
       tableRows(options).map(([flag = '', , byDefault = '', commands = '']) => [
@@ -54,7 +56,7 @@ export function readDocumentedSurface(checkout: string): DocumentedSurface {
     ),
     variables: [...new Set(options.match(/ETCD_SYNCER_[A-Z_]+/g))],
     errors: Object.fromEntries(
-      [...errors.matchAll(effects)].map(([, code = '', effect = '']) => [code, effect]),
+      [...errors.matchAll(effects)].map(([, code = '', effect = '']) => [code, effectOf(effect)]),
     ),
     metrics: Object.fromEntries(
       tableRows(metrics).map(([name = '', kind = '', labels = '']) => [
@@ -63,6 +65,13 @@ export function readDocumentedSurface(checkout: string): DocumentedSurface {
       ]),
     ),
   };
+}
+
+/** Returns an error's effect as testdata/surface.json spells it, from the wording of any release. */
+function effectOf(sentence: string): string {
+  const exitCode = /exit.* (\d)/.exec(sentence)?.[1];
+  if (exitCode !== undefined) return `stops, exit ${exitCode}`;
+  return /retries|trying/.test(sentence) ? 'goes on trying' : 'goes on';
 }
 
 function tableRows(page: string): string[][] {

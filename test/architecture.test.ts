@@ -27,8 +27,8 @@ const FOLDERS = [
 /** These serve the learner. The server and mirror mode know sources only through mirror/source. */
 const LEARNER_ONLY = ['apply', 'raft', 'transport'];
 const PURE = /^(base\/model|etcd\/wire|raft|apply|mirror\/writer\/planner|replica\/core)\//;
-/** A file longer than this almost certainly has a second job. */
-const MAX_LINES = 640;
+/** A file with more code than this almost certainly has a second job. Comments do not count. */
+const MAX_CODE_LINES = 490;
 
 function textOf(file: string): string {
   return readFileSync(join(src, file), 'utf8');
@@ -104,5 +104,6 @@ test('there are no import cycles, types included', () => {
 });
 
 test('no file is too long', () => {
-  expect(files.filter(file => textOf(file).split('\n').length > MAX_LINES)).toEqual([]);
+  const codeLines = (file: string): number => textOf(file).match(/^ *[^\s/*]/gm)?.length ?? 0;
+  expect(files.filter(file => codeLines(file) > MAX_CODE_LINES)).toEqual([]);
 });

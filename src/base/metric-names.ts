@@ -31,7 +31,7 @@ function appliesTo<Rows extends Record<string, object>>(
 
 /**
  * All metrics, grouped by the configurations that export them. Dashboards, alerts and
- * docs/metrics.md are checked against this table.
+ * docs/reference/metrics.md are checked against this table.
  */
 export const METRICS = {
   ...appliesTo(APPLIES.always, {

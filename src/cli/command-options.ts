@@ -4,8 +4,8 @@ import {
   InvalidArgumentError,
 } from 'commander';
 import { type GivenFlags, type LoadedConfig, loadSettings } from '../config/load.ts';
-import type { Command, Option } from '../config/option.ts';
-import { type Config, optionsByHeading } from '../config/options.ts';
+import { type Command, namesOf, type Option } from '../config/option.ts';
+import { type Config, type OptionName, optionsByHeading } from '../config/options.ts';
 import { configureOptionHelp } from './option-help.ts';
 
 /**
@@ -28,21 +28,25 @@ type IsUsed = (option: Option) => boolean;
 
 function addTable(commander: Commander, isUsed: IsUsed): void {
   for (const [name, option, heading] of optionsByHeading()) {
-    const flags = `--${option.flag}${option.placeholder === undefined ? '' : ` ${option.placeholder}`}`;
-    const flagOption = new CommanderOption(flags, describe(option));
-    if (option.kind === 'list') {
-      flagOption.argParser((value: string, previous: readonly string[] = []) => [
-        ...previous,
-        value,
-      ]);
+    for (const flag of namesOf(option)) {
+      const flagOption = toCommanderOption(name, option, flag);
+      commander.addOption(flagOption.helpGroup(`${heading}:`).hideHelp(!isUsed(option)));
     }
-    // Commander treats --no-x as the negation of --x, but in the option table it is a separate
-    // option.
-    flagOption.negate = false;
-    flagOption.attributeName = () => name;
-    commander.addOption(flagOption.helpGroup(`${heading}:`).hideHelp(!isUsed(option)));
   }
   commander.hook('preAction', () => dropUnusedFlags(commander, isUsed));
+}
+
+function toCommanderOption(name: OptionName, option: Option, flag: string): CommanderOption {
+  const flags = `--${flag}${option.placeholder === undefined ? '' : ` ${option.placeholder}`}`;
+  const help = flag === option.flag ? describe(option) : `same as --${option.flag}`;
+  const result = new CommanderOption(flags, help);
+  if (option.kind === 'list') {
+    result.argParser((value: string, previous: readonly string[] = []) => [...previous, value]);
+  }
+  // Commander treats --no-x as the negation of --x, but in the option table it is a separate option.
+  result.negate = false;
+  result.attributeName = () => name;
+  return result;
 }
 
 function dropUnusedFlags(commander: Commander, isUsed: IsUsed): void {

@@ -2,7 +2,7 @@ import { type Command as Commander, type Option as CommanderOption, Help } from 
 import { SyncerError } from '../base/errors/errors.ts';
 import { type Configuration, configurationOf, flagsOf } from '../base/model/configuration.ts';
 import { loadSettings } from '../config/load.ts';
-import type { Command, Option } from '../config/option.ts';
+import { type Command, namesOf, type Option } from '../config/option.ts';
 import { environmentName, OPTIONS } from '../config/options.ts';
 
 /** Commander's heading for options that are not in a group. */
@@ -13,7 +13,9 @@ Options outside the "Options:" list can also be set in the --config file, or by 
 ${environmentName('data-dir')} for --data-dir.`;
 
 const BY_FLAG: ReadonlyMap<string | undefined, Option> = new Map(
-  Object.values(OPTIONS).map(option => [`--${option.flag}`, option]),
+  Object.values(OPTIONS).flatMap(option =>
+    namesOf(option).map(flag => [`--${flag}`, option] as const),
+  ),
 );
 
 /** The configuration that the help describes. */

@@ -19,12 +19,22 @@ const LABEL = {
 } as const;
 const LABEL_WIDTH = 7;
 const CHECK_WIDTH = 20;
+/** Display names of checks. `--json` keeps the released names, because scripts select by them. */
+const CHECK_LABELS: Readonly<Record<string, string>> = {
+  seat: 'learner',
+  'without a seat': 'watch fallback',
+  'our certificates': 'local certificates',
+  'source reaches us': 'inbound from source',
+  'standby reaches us': 'inbound from standby',
+  'limit of bytes': 'max request bytes',
+  'limit of operations': 'max txn ops',
+};
 
 const EXAMPLES = `
 Examples:
   etcd-syncer preflight --config=/etc/etcd-syncer/config.yaml
   etcd-syncer preflight --source-endpoints=10.0.0.1:2379 --dest-endpoints=10.1.0.1:2379 \\
-    --listen-peer-urls=http://0.0.0.0:2390 --initial-advertise-peer-urls=http://10.0.0.9:2390 --json
+    --listen-peer-urls=http://0.0.0.0:2390 --initial-advertise-peer-urls=http://10.1.0.9:2390 --json
 
 Use the same host and options as for \`run\`, either before starting it or while it is running. Neither cluster
 is changed.
@@ -73,5 +83,6 @@ async function runChecks(
 function printFinding({ check, state, code, text }: Finding): void {
   const message = code === undefined ? text : `${code}: ${text}`;
   const label = LABEL[state].padEnd(LABEL_WIDTH);
-  process.stdout.write(`${label}  ${check.padEnd(CHECK_WIDTH)}  ${printable(message)}\n`);
+  const name = (CHECK_LABELS[check] ?? check).padEnd(CHECK_WIDTH);
+  process.stdout.write(`${label}  ${name}  ${printable(message)}\n`);
 }

@@ -1,11 +1,15 @@
 import { printable } from '../base/util/printable.ts';
 import { formatEntries } from '../base/util/units.ts';
-import type { PromotionIssue, PromotionStatus } from '../server/promotion/types.ts';
+import {
+  describeStep,
+  type PromotionIssue,
+  type PromotionStatus,
+} from '../server/promotion/types.ts';
 
 type Row = readonly [name: string, value: string | undefined];
 
 const REPLICATION_ENDED =
-  'replication to the destination has ended; to restart it, see "The way back" in docs/cut-over.md';
+  'replication to the destination has ended; to restart it, see "Failback" in docs/failover.md';
 
 /**
  * Returns the status to report, flagged if the destination had been promoted before this command.
@@ -50,7 +54,7 @@ export function promotionText(status: PromotionStatus, url?: string): string {
     [
       'not applied',
       status.unapplied === 0
-        ? 'nothing'
+        ? 'none'
         : `${formatEntries(status.unapplied)}, not known to be committed or received after replication ended`,
     ],
     [
@@ -59,11 +63,11 @@ export function promotionText(status: PromotionStatus, url?: string): string {
         ? `source up to ${status.highest_revision}, destination at ${status.destination_revision}`
         : undefined,
     ],
-    ['seat', status.seat],
+    ['learner', status.seat],
     ['leases', status.leases && leasesText(status.leases)],
   ];
   // A promotion that ended before it contacted the source or the standby has no positions.
-  const all: readonly Row[] = [['asked', url], ...(status.cluster_id === '0' ? [] : positions)];
+  const all: readonly Row[] = [['instance', url], ...(status.cluster_id === '0' ? [] : positions)];
   const rows = all.flatMap(([name, value]) => (value === undefined ? [] : [{ name, value }]));
   const width = Math.max(...rows.map(({ name }) => name.length));
   return [
@@ -93,7 +97,7 @@ function headline(status: PromotionStatus, isOffline: boolean): string {
     const next = dry_run ? '. To finish, run the same command without --dry-run' : '';
     return `Promoted at ${promoted_at}, but the promotion is not complete: do not switch clients yet${next}.`;
   }
-  const rest = step === 'done' ? '' : ` (${step})`;
+  const rest = step === 'done' ? '' : ` (${describeStep(step)})`;
   if (promoted_at !== undefined && promoted_before === true) {
     const loss =
       complete === true

@@ -17,6 +17,7 @@ import { CANCEL_PROMOTION_PATH, PROMOTE_PATH, promotionBody } from '../server/pr
 import {
   BUMP_LIMIT_SECONDS,
   defaultBumpLimit,
+  describeStep,
   EXPLICIT_BUMP_LIMIT_SECONDS,
   LEASE_LIMIT_SECONDS,
   type PromotionRequest,
@@ -265,7 +266,7 @@ async function cancelPromotion(running: RunningSyncer, body: unknown): Promise<P
     throw new SyncerError('INTERRUPTED', `the promotion is no longer in progress: ${STATUS_HINT}`);
   }
   if (hasEnded(promotion)) return promotion;
-  const text = `too late to cancel: the promotion continues in the background (${promotion.step}); ${STATUS_HINT}`;
+  const text = `too late to cancel: the promotion continues in the background (${describeStep(promotion.step)}); ${STATUS_HINT}`;
   throw new SyncerError('INTERRUPTED', text);
 }
 

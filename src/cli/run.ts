@@ -17,7 +17,7 @@ import { chosenConfiguration } from './option-help.ts';
 const EXAMPLES: Readonly<Record<Configuration, string>> = {
   raft: `--join --source-endpoints=10.0.0.1:2379 --dest-endpoints=10.1.0.1:2379 \\
     --data-dir=/var/lib/etcd-syncer --listen-peer-urls=http://0.0.0.0:2390 \\
-    --initial-advertise-peer-urls=http://10.0.0.9:2390`,
+    --initial-advertise-peer-urls=http://10.1.0.9:2390`,
   watch: `--source=watch --source-endpoints=10.0.0.1:2379 --dest-endpoints=10.1.0.1:2379 \\
     --data-dir=/var/lib/etcd-syncer`,
   zookeeper: `--source=zookeeper --source-endpoints=zk1:2888,zk2:2888,zk3:2888 \\

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { type Document, isCollection, isScalar, LineCounter, parseDocument, Scalar } from 'yaml';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { closestNames, normalizeName } from '../base/util/closest.ts';
+import { namesOf } from './option.ts';
 import { OPTIONS } from './options.ts';
 
 /** An unparsed value and its origin, for error messages and `etcd-syncer config`. */
@@ -12,7 +13,7 @@ export interface RawSetting {
   readonly from: string;
 }
 
-const NAMES = Object.values(OPTIONS).map(option => option.flag);
+const NAMES = Object.values(OPTIONS).flatMap(namesOf);
 /**
  * Matches an option name at the start of a line, followed by a colon. Text pasted from editors and
  * chats may have a full-width colon, non-ASCII spaces, or no space after the colon. YAML would not

@@ -2,7 +2,7 @@ import { SyncerError } from '../base/errors/errors.ts';
 import { readSecretFile } from '../base/secret-file.ts';
 import type { TlsFiles } from '../base/tls/tls-files.ts';
 import { type RawSetting, readConfigFile } from './config-file.ts';
-import type { Option } from './option.ts';
+import { namesOf, type Option } from './option.ts';
 import type { LearnerConfig } from './options/learner.ts';
 import type { ReplicaModeConfig } from './options/replica.ts';
 import { type Config, environmentName, OPTIONS, type OptionName } from './options.ts';
@@ -92,7 +92,7 @@ function toConfig(settings: readonly Setting[]): Config {
 
 /** Returns the ETCD_SYNCER_* variables that match no option, and are probably misspelled. */
 export function unknownVariables(environment: NodeJS.ProcessEnv): readonly string[] {
-  const flags = Object.values(OPTIONS).map(option => option.flag);
+  const flags = Object.values(OPTIONS).flatMap(namesOf);
   const known = new Set([...flags, ...PASSWORDS].map(environmentName));
   return Object.keys(environment).filter(
     name =>
@@ -196,10 +196,12 @@ function findRawSetting(
       origin: 'flag',
       from: `--${option.flag}`,
     };
-  const variable = environmentName(option.flag);
-  const text = readVariable(environment, variable);
-  if (text !== undefined) return { value: text, origin: 'variable', from: variable };
-  return file.get(option.flag) ?? { value: option.default, origin: 'default', from: 'default' };
+  for (const variable of namesOf(option).map(environmentName)) {
+    const text = readVariable(environment, variable);
+    if (text !== undefined) return { value: text, origin: 'variable', from: variable };
+  }
+  const [inFile] = namesOf(option).flatMap(key => file.get(key) ?? []);
+  return inFile ?? { value: option.default, origin: 'default', from: 'default' };
 }
 
 function readVariable(environment: NodeJS.ProcessEnv, name: string): string | undefined {

@@ -11,12 +11,12 @@ export function advertiseUrls(config: LearnerConfig): readonly string[] {
 }
 
 /** The URL at which passive instances reach this instance while it is active. */
-export function replicaUrl({
-  replicaUrl,
+export function instanceUrl({
+  instanceUrl,
   httpListen,
   httpCertFile,
 }: HaConfig & HttpConfig): string {
-  return replicaUrl ?? `${httpCertFile === undefined ? 'http' : 'https'}://${httpListen}`;
+  return instanceUrl ?? `${httpCertFile === undefined ? 'http' : 'https'}://${httpListen}`;
 }
 
 /**
@@ -25,9 +25,9 @@ export function replicaUrl({
  * over.
  */
 export function isInstanceReachable(config: LearnerConfig & HaConfig & HttpConfig): boolean {
-  const url = replicaUrl(config);
-  // Trust an explicit --replica-url: the operator knows where the other instances run.
-  if (config.replicaUrl !== undefined) return !isWildcard(url);
+  const url = instanceUrl(config);
+  // Trust an explicit --instance-url: the operator knows where the other instances run.
+  if (config.instanceUrl !== undefined) return !isWildcard(url);
   // Loopback peer URLs mean that the source runs on this host, so the other instances must too.
   const isSingleHost = advertiseUrls(config).every(isLoopback);
   return !isWildcard(url) && (isSingleHost || !isLoopback(url));

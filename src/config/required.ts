@@ -4,7 +4,7 @@ import { keyFilterOf } from './key-filter.ts';
 import { loadLogin, type Side, tlsFilesOf } from './load.ts';
 import type { LearnerConfig } from './options/learner.ts';
 import type { Config } from './options.ts';
-import { isInstanceReachable, replicaUrl } from './own-urls.ts';
+import { instanceUrl, isInstanceReachable } from './own-urls.ts';
 import { txnLimits } from './txn-limits.ts';
 import { isWildcard } from './values.ts';
 
@@ -142,7 +142,7 @@ function findHaProblem(config: Config): string | undefined {
     return '--ha needs --http-token-file or --http-client-ca-file, so that the instances can authenticate to each other';
   }
   if (!isInstanceReachable(config)) {
-    return `--ha needs --replica-url, or an address in --http-listen that other hosts can reach: they cannot reach ${replicaUrl(config)}`;
+    return `--ha needs --instance-url, or an address in --http-listen that other hosts can reach: they cannot reach ${instanceUrl(config)}`;
   }
   return undefined;
 }

@@ -29,7 +29,7 @@ export interface Ready {
   readonly events: readonly RaftEvent[];
 }
 
-/** Events for the operator or the rest of the process. */
+/** Events for the operator or for other components. */
 export type RaftEvent =
   | { readonly kind: 'leader-changed'; readonly leader: bigint; readonly term: number }
   /**

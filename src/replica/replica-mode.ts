@@ -48,7 +48,7 @@ type SessionParts = Parts & Pick<ReplicaSessionOptions, 'learner' | 'isOffline' 
 /*
  * In replica mode, etcd-syncer is the raft leader of a dedicated standby and replicates the
  * source's log to its members, so both clusters have the same revisions. Read this file, then
- * session.ts and core/leader.ts. The invariants are in docs/internals/standby.md.
+ * session.ts and core/leader.ts. The invariants are in docs/internals/replica-mode.md.
  */
 
 /**
@@ -309,7 +309,7 @@ export class ReplicaMode implements Mode {
   }
 }
 
-/** Rebuilds the seat as it was at the last contact with the source. */
+/** Rebuilds the learner's membership as it was at the last contact with the source. */
 function previousLearner(
   { clusterId, memberId, peerUrls }: Identity,
   members: readonly bigint[],

@@ -36,7 +36,9 @@ describe('the commands that restore members from a snapshot file', () => {
     's1=a:2380',
     's1=https://a:2380,',
     's1=https://a/b',
-  ])('reject the member list %j', text => expect(() => parseMembers(text)).toThrow('must have the form'));
+  ])('reject the member list %j', text =>
+    expect(() => parseMembers(text)).toThrow('must have the form'),
+  );
 });
 
 describe('the suggested run command', () => {

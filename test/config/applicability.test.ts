@@ -55,7 +55,7 @@ test('each row of the option table is consistent', () => {
 test.each<[Configuration, GivenFlags, string]>([
   ['raft', { standbyPeers: 'http://b:2380' }, '--standby-peers has no effect with --source=raft'],
   ['raft', { sourceName: 'x' }, '--source-name has no effect with'],
-  ['raft', { replicaName: 'x' }, '--replica-name has no effect without --ha'],
+  ['raft', { instanceName: 'x' }, '--instance-name has no effect without --ha'],
   ['raft', { checkSample: '10' }, '--check-sample has no effect without --check-interval'],
   ['raft', { auth: 'skip', destKeepUsers: 'bob' }, 'without --auth=replicate'],
   ['watch', { join: true }, '--join has no effect with --source=watch'],

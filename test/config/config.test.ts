@@ -3,7 +3,13 @@ import { homedir, tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { keyFilterOf } from '../../src/config/key-filter.ts';
-import { type GivenFlags, loadConfig, loadLogin, loadPassword } from '../../src/config/load.ts';
+import {
+  type GivenFlags,
+  loadConfig,
+  loadLogin,
+  loadPassword,
+  unknownVariables,
+} from '../../src/config/load.ts';
 import { advertiseUrls } from '../../src/config/own-urls.ts';
 import { requireMirrorConfig, requireReplicaOptions } from '../../src/config/required.ts';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
@@ -35,6 +41,19 @@ test('the order of precedence is flag, environment, file, default', () => {
       auth: 'replicate',
     });
   });
+});
+
+test("an option's alias works in the file and the environment, with the usual precedence", () => {
+  withFile('replica-name: from-file\ninstance-url: http://file:1\n', path => {
+    const environment = { ETCD_SYNCER_REPLICA_URL: 'http://environment:1' };
+    expect(loadConfig({ config: path }, environment)).toMatchObject({
+      instanceName: 'from-file',
+      instanceUrl: 'http://environment:1',
+    });
+    expect(unknownVariables(environment)).toEqual([]);
+  });
+  const both = { ETCD_SYNCER_REPLICA_NAME: 'old', ETCD_SYNCER_INSTANCE_NAME: 'new' };
+  expect(loadConfig({}, both).instanceName).toBe('new');
 });
 
 test.each([
@@ -90,7 +109,7 @@ test.each([
   { sourceEndpoints: ['root:secret@10.0.0.1:2379'] },
   { referenceMember: 'https://root:secret@10.0.0.1:2379' },
   { sourcePeers: ['http://root:secret@10.0.0.1:2380'] },
-  { replicaUrl: 'http://root:secret@10.0.0.1:9380' },
+  { instanceUrl: 'http://root:secret@10.0.0.1:9380' },
 ])('rejects credentials in a URL, naming the flags to use and hiding the password: %j', flags => {
   const message = expect.stringMatching(/--source-user or --dest-user$/);
   const refusal = expect.objectContaining({ code: 'CONFIG_INVALID', message });
@@ -138,11 +157,17 @@ test('refuses to advertise a wildcard address, at which members would dial thems
 });
 
 test.each<[GivenFlags, string]>([
-  [{ ...RUNNABLE, destEndpoints: [] }, '--dest-endpoints is required: set it to the client URLs of the destination'],
+  [
+    { ...RUNNABLE, destEndpoints: [] },
+    '--dest-endpoints is required: set it to the client URLs of the destination',
+  ],
   [{ ...RUNNABLE, prefix: ['a/', 'a/b/'] }, '--prefix'],
   [{ ...RUNNABLE, destPrefix: 'b/', noDestPrefix: 'true' }, '--no-dest-prefix'],
   [{ ...RUNNABLE, maxTxnOps: '1' }, '--max-txn-ops'],
-  [{ ...RUNNABLE, peerCertAllowedCn: 'a', peerCertAllowedHostname: 'b' }, 'cannot be used together'],
+  [
+    { ...RUNNABLE, peerCertAllowedCn: 'a', peerCertAllowedHostname: 'b' },
+    'cannot be used together',
+  ],
   [{ ...RUNNABLE, peerCertAllowedCn: 'a' }, '--peer-trusted-ca-file'],
   [{ ...RUNNABLE, destUser: 'root' }, '--dest-password-file'],
   [{ ...RUNNABLE, destCert: 'our.crt' }, 'only our.crt is given'],
@@ -150,7 +175,7 @@ test.each<[GivenFlags, string]>([
   [{ ...HA_INSTANCE, join: 'false' }, '--join'],
   [{ ...HA_INSTANCE, sourceEndpoints: [] }, '--source-endpoints'],
   [{ ...HA_INSTANCE, httpTokenFile: undefined }, '--http-token-file'],
-  [{ ...HA_INSTANCE, httpListen: '0.0.0.0:9380' }, '--replica-url'],
+  [{ ...HA_INSTANCE, httpListen: '0.0.0.0:9380' }, '--instance-url'],
 ])('rejects incomplete or conflicting options before starting: %j', async (flags, expectedText) => {
   await validateFlags(RUNNABLE);
   await validateFlags(HA_INSTANCE);

@@ -5,7 +5,7 @@ import { parse } from 'yaml';
 import { modeOf } from '../../src/cli/modes.ts';
 import { refuseUnsafeOptions } from '../../src/config/applicability.ts';
 import { loadConfig, loadSettings } from '../../src/config/load.ts';
-import type { Option } from '../../src/config/option.ts';
+import { namesOf, type Option } from '../../src/config/option.ts';
 import { environmentName, OPTIONS } from '../../src/config/options.ts';
 import { optionWarnings } from '../../src/config/warnings.ts';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
@@ -16,8 +16,8 @@ const RUN_FLAGS = OPTION_LIST.filter(({ commands }) => commands.includes('run'))
   ({ flag }) => flag,
 );
 const ENVIRONMENT = [
-  ...OPTION_LIST.map(({ flag }) => environmentName(flag)),
-  // Passwords are never flags (src/config/options.ts).
+  ...OPTION_LIST.flatMap(namesOf).map(environmentName),
+  // Passwords have variables, but no flags of their own.
   'ETCD_SYNCER_SOURCE_PASSWORD',
   'ETCD_SYNCER_DEST_PASSWORD',
 ];

@@ -66,7 +66,7 @@ export class HaPair {
         '--join',
         '--ha',
         `--http-token-file=${tokenFile}`,
-        `--replica-name=r${i}`,
+        `--instance-name=r${i}`,
         ...syncerArgs,
       ];
       syncers.push(await Syncer.create(args, shared === undefined ? {} : { peerUrl: shared }));

@@ -7,7 +7,7 @@ import { runHostile } from './hostile-run.ts';
 import { runFailover, runSwitchover } from './promotion-runs.ts';
 
 /*
- * Long-running tests of replica mode: see "Campaigns" in docs/internals/standby.md. Prints one line
+ * Long-running tests of replica mode: see "Campaigns" in docs/internals/replica-mode.md. Prints one line
  * for each promotion round and each run, and exits with code 1 if any of them failed.
  */
 

@@ -23,7 +23,7 @@ const TIMEOUT_MS = 60_000;
 
 /**
  * Replicates one cluster into another with its own data directory, using the commands from
- * `docs/cut-over.md`.
+ * `docs/failover.md`.
  */
 class Direction {
   readonly syncer: Syncer;

@@ -60,7 +60,9 @@ if (chromium === undefined) {
     expect(await textOf(browser, 'peers')).toMatch(/http:\/\/127\.0\.0\.1:\d+.*streams up/);
     // The page must report the lost source even though there is no known lag.
     for (const member of pair.source.members) await member.stop('SIGKILL');
-    await expect.poll(() => textOf(browser, 'verdict-text'), POLL_OPTIONS).toMatch(/No source member/);
+    await expect
+      .poll(() => textOf(browser, 'verdict-text'), POLL_OPTIONS)
+      .toMatch(/No source member/);
     expect(await textOf(browser, 'verdict-action')).toContain('promote --accept-loss --dry-run');
     await pair.syncer.kill('SIGKILL');
     await expect

@@ -11,7 +11,7 @@ import { SOURCE_ERRORS } from './codes/source.ts';
 import { ZOOKEEPER_ERRORS } from './codes/zookeeper.ts';
 
 /**
- * The catalogue of every error that an operator can see. `docs/errors.md` and `etcd-syncer explain`
+ * The catalogue of every error that an operator can see. `docs/reference/errors.md` and `etcd-syncer explain`
  * are generated from it. Error handling must depend on an entry's `about` and `effect`, never on
  * how its code is spelled.
  */
@@ -19,7 +19,7 @@ export const ERROR_CODES = {
   ...about('request', REQUEST_ERRORS),
   ...about('source', SOURCE_ERRORS),
   ...about('source', ZOOKEEPER_ERRORS),
-  ...about('seat', LEARNER_ERRORS),
+  ...about('learner', LEARNER_ERRORS),
   ...about('destination', DESTINATION_ERRORS),
   ...about('destination', REPLICA_ERRORS),
   ...about('connection', CONNECTION_ERRORS),
@@ -65,7 +65,7 @@ export function isSourceAccessDenied(code: ErrorCode): boolean {
 
 /** True if the error concerns the source, or the learner in it. */
 export function isAboutSource(code: ErrorCode): boolean {
-  return ['source', 'seat'].includes(ERROR_CODES[code].about);
+  return ['source', 'learner'].includes(ERROR_CODES[code].about);
 }
 
 /** True if the source, or the connection to it (including TLS), can cause this error. */

@@ -2,10 +2,7 @@ import { APPLIES } from '../../base/model/configuration.ts';
 import type { OptionTable, ValuesOf } from '../option.ts';
 import { flag, httpUrl, text, timer, wholeSeconds } from '../values.ts';
 
-/**
- * Options for running several instances, of which one is active. The released names say "replica"
- * for an instance.
- */
+/** Options for running several instances, of which one is active. */
 export const HA_OPTIONS = {
   ha: {
     schema: flag,
@@ -18,7 +15,8 @@ export const HA_OPTIONS = {
         'only one process can lead the standby; give its virtual members host names that another host can take over',
     },
   },
-  replicaName: {
+  instanceName: {
+    alias: 'replica-name',
     schema: text.optional(),
     placeholder: '<name>',
     help: 'name of this instance with --ha (default: the host name)',
@@ -26,7 +24,8 @@ export const HA_OPTIONS = {
     appliesTo: APPLIES.mirror,
     needs: { option: 'ha' },
   },
-  replicaUrl: {
+  instanceUrl: {
+    alias: 'replica-url',
     schema: httpUrl.optional(),
     placeholder: '<url>',
     help: "URL at which other instances reach this instance's HTTP port with --ha (default: --http-listen)",

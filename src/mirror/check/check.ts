@@ -277,7 +277,7 @@ export class Check {
       if (atSource.checkpoint?.writer === atDestination.checkpoint?.writer)
         throw sameClusterError(clusterId);
     } catch (error) {
-      // The source's checkpoint was overwritten by hand (docs/cut-over.md). The destination's is
+      // The source's checkpoint was overwritten by hand (docs/failover.md). The destination's is
       // readable, so the clusters differ.
       if (!(error instanceof SyncerError) || error.code !== 'DEST_CHECKPOINT_FORMAT') throw error;
     }

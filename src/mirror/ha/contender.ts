@@ -6,7 +6,7 @@ import type { Logger } from '../../base/logger.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { Config } from '../../config/options.ts';
-import { replicaUrl } from '../../config/own-urls.ts';
+import { instanceUrl } from '../../config/own-urls.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { HaStatus, Role } from '../../server/status/ha-status.ts';
 import { checkpointKey, readCheckpoint } from '../writer/checkpoint.ts';
@@ -163,8 +163,8 @@ export class Contender<Has> {
     this.recordKey = learnerRecordKey(prefix, clusterId);
     this.self = {
       id: instanceId,
-      name: config.replicaName ?? hostname(),
-      url: replicaUrl(config),
+      name: config.instanceName ?? hostname(),
+      url: instanceUrl(config),
     };
   }
 

@@ -1,4 +1,4 @@
-import { setTimeout as byClock } from 'node:timers/promises';
+import { setTimeout as realSleep } from 'node:timers/promises';
 import { type ByteString, EMPTY_BYTES } from '../../base/model/bytes.ts';
 import type { Applied } from '../../base/model/changes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
@@ -125,7 +125,7 @@ export class ApplyLoop {
 
   /** Applies entries until stopped. Rejects with the first error that a retry cannot fix. */
   async run(checkpoint: Checkpoint): Promise<void> {
-    const { writer, state, install, sleep = byClock } = this.#options;
+    const { writer, state, install, sleep = realSleep } = this.#options;
     await writer.keepLeases(state.confirmedReader);
     await this.#replayToCheckpoint(checkpoint);
     if (this.#abort.signal.aborted) return;

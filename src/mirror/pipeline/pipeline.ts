@@ -473,7 +473,11 @@ export class Pipeline {
     this.#catchUp.confirmed(this.confirmed);
     const { memberId, isMemberProven } = this.source.identity;
     const { writer } = this.destination;
-    if (memberId !== undefined && isMemberProven === true && writer.checkpoint?.seat !== memberId)
+    if (
+      memberId !== undefined &&
+      isMemberProven === true &&
+      writer.checkpoint?.learnerId !== memberId
+    )
       writer.setLearnerId(memberId);
   }
 

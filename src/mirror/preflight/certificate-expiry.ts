@@ -22,7 +22,7 @@ export async function checkLocalCertificates(
   const others = expiries.filter(
     ({ location, expiresAtMs }) => location !== config.peerCertFile || expiresAtMs > nowMs,
   );
-  return expiryFindings('local certificates', others, nowMs);
+  return expiryFindings('our certificates', others, nowMs);
 }
 
 /**

@@ -35,7 +35,7 @@ export async function* hostPreflight(options: SourcePreflightOptions): AsyncGene
   yield* checkRemoteAdmin(config);
   // `run` already holds the port when it runs these checks.
   if (options.withInbound) yield* await collectFindings('http port', () => checkHttpPort(config));
-  yield* await collectFindings('local certificates', () => checkLocalCertificates(config));
+  yield* await collectFindings('our certificates', () => checkLocalCertificates(config));
 }
 
 export async function* mirrorPreflight(

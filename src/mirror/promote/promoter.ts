@@ -183,7 +183,7 @@ export class Promoter {
       'promoting without a connection to the source',
     );
     const noLearnerReason =
-      ERROR_CODES[code].about === 'seat' ? { code, text: message } : undefined;
+      ERROR_CODES[code].about === 'learner' ? { code, text: message } : undefined;
     const diverged = code === 'SOURCE_HISTORY_DIVERGED' ? message : undefined;
     const isResumed = code === 'DEST_PROMOTED';
     return this.#create(request, clusterId, { noLearnerReason, diverged, isResumed });
@@ -278,7 +278,7 @@ export class Promoter {
 
   #emptyDataDir(reason: string, cause?: unknown): SyncerError {
     const { dataDir } = this.#context.config;
-    const text = `${reason}, and ${dataDir} has no data to promote from: point --http-url at the running etcd-syncer, or --data-dir at the directory of the stopped one. If that directory is lost, start \`etcd-syncer run\` first; if the source is also down, see "By hand" in docs/cut-over.md`;
+    const text = `${reason}, and ${dataDir} has no data to promote from: point --http-url at the running etcd-syncer, or --data-dir at the directory of the stopped one. If that directory is lost, start \`etcd-syncer run\` first; if the source is also down, see "Manual promotion" in docs/failover.md`;
     return new SyncerError('DATA_DIR', text, {}, { cause });
   }
 

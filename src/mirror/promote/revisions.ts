@@ -164,7 +164,7 @@ function remedy(
   const lift =
     work.revisions === 0
       ? ''
-      : 'raise the revision in advance, as described under "Lift the revision of a standby" in docs/procedures.md; or ';
+      : 'raise the revision in advance, as described under "Raise the revision of a standby" in docs/maintenance.md; or ';
   return `${lift}${wait}; or, after the promotion, ${RESTART_ADVICE}`;
 }
 

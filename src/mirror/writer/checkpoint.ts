@@ -87,7 +87,7 @@ export function encodeCheckpoint(checkpoint: Checkpoint): Uint8Array {
     history: checkpoint.history,
     diverged: checkpoint.diverged,
     successor: checkpoint.successor?.toString(16),
-    seat: checkpoint.seat?.toString(16),
+    seat: checkpoint.learnerId?.toString(16),
     upstream:
       upstream.length === 0
         ? undefined
@@ -218,7 +218,7 @@ export function decodeCheckpoint(bytes: Uint8Array): Checkpoint {
     history: fields.history,
     diverged: fields.diverged,
     successor: fields.successor,
-    seat: fields.seat,
+    learnerId: fields.seat,
     upstream: fields.upstream,
   };
 }

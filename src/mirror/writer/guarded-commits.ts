@@ -83,7 +83,7 @@ export type CheckpointScope = Pick<
 >;
 
 /** Checkpoint fields that a claim inherits from the existing checkpoint. */
-type Lineage = Pick<Checkpoint, 'source' | 'history' | 'diverged' | 'seat'>;
+type Lineage = Pick<Checkpoint, 'source' | 'history' | 'diverged' | 'learnerId'>;
 
 type PutOp = Extract<KeyOp, { readonly kind: 'put' }>;
 
@@ -191,8 +191,8 @@ export class GuardedCommits {
       const { seeding, ...prepared } = await prepare(existing);
       const source = local.source === 'raft' ? undefined : local.source;
       const scope = { ...prepared, source };
-      const { history, diverged, seat: learnerId, upstream = [] } = existing ?? {};
-      this.#scope = { ...scope, upstream, history, diverged, seat: learnerId };
+      const { history, diverged, learnerId, upstream = [] } = existing ?? {};
+      this.#scope = { ...scope, upstream, history, diverged, learnerId };
       const claimed: Checkpoint = {
         ...(existing ?? { clusterId, index: 0, term: 0, revision: 1, partsDone: 0 }),
         ...scope,
@@ -318,8 +318,8 @@ export class GuardedCommits {
    * immediately.
    */
   setLearnerId(learnerId: bigint | undefined): void {
-    if (learnerId === this.#scope.seat) return;
-    this.#scope = { ...this.#scope, seat: learnerId };
+    if (learnerId === this.#scope.learnerId) return;
+    this.#scope = { ...this.#scope, learnerId };
     this.#checkpointAtMs = Number.NEGATIVE_INFINITY;
   }
 

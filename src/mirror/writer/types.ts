@@ -111,7 +111,7 @@ export interface Checkpoint {
    * The ID of a learner of etcd-syncer that the source's log contained up to this position (see
    * `verifyFormerLearner`). It distinguishes the histories of a source.
    */
-  readonly seat?: bigint | undefined;
+  readonly learnerId?: bigint | undefined;
   /** Clusters whose changes the source receives through other etcd-syncers; see upstreamOf. */
   readonly upstream?: readonly bigint[] | undefined;
 }

@@ -585,29 +585,29 @@ export class Leader {
 
   #requestRecord(
     term: number,
-    places: LogMap | undefined,
+    logMap: LogMap | undefined,
     apply: () => void,
     ended?: number,
   ): void {
-    this.#record = { term, places: places?.record, ...this.#promotion.record(ended) };
+    this.#record = { term, places: logMap?.record, ...this.#promotion.record(ended) };
     this.#onRecorded = apply;
   }
 
   /** Requests the next pending record. Only one record is written at a time. */
   #requestNextRecord(): void {
-    const places = this.#logMap;
-    if (places === undefined || this.#onRecorded !== undefined) return;
+    const logMap = this.#logMap;
+    if (logMap === undefined || this.#onRecorded !== undefined) return;
     if (!this.#promotion.wantsEnd || this.hasEnded) {
       if (!this.#isLeading) return;
       if (this.#promotion.wantsReset) this.#reset();
-      else this.#appendInjected(places);
+      else this.#appendInjected(logMap);
       return;
     }
     const ended = this.#lastMapped;
     const apply = (): void => {
       this.#promotion.ended = ended;
     };
-    this.#requestRecord(Math.max(this.#term, places.lastTerm), places, apply, ended);
+    this.#requestRecord(Math.max(this.#term, logMap.lastTerm), logMap, apply, ended);
   }
 
   /**
@@ -646,7 +646,7 @@ export class Leader {
     );
   }
 
-  #appendInjected(places: LogMap): void {
+  #appendInjected(logMap: LogMap): void {
     const [next] = this.#injected;
     if (next === undefined) return;
     const term = this.#nextTerm();
@@ -655,8 +655,8 @@ export class Leader {
     const batch = this.#injected.splice(0, other < 0 ? this.#injected.length : other);
     if (batch.some(({ isRevisionSkip }) => isRevisionSkip)) this.#promotion.owed = 0;
     const data = batch.map(each => each.data);
-    const span = places.next(term, data, this.#lastMapped, next.type);
-    const extended = places.with(span);
+    const span = logMap.next(term, data, this.#lastMapped, next.type);
+    const extended = logMap.with(span);
     const isSeeding = this.#followers.connected.some(({ state }) => state !== 'following');
     const maxSpans = isSeeding ? MAX_SPANS_WHILE_SEEDING : MAX_SPANS;
     const kept = extended.size > maxSpans ? extended.trimmed(this.#minMatch) : extended;
@@ -664,16 +664,16 @@ export class Leader {
   }
 
   #replaceLog(
-    places: LogMap,
+    logMap: LogMap,
     leadershipStart: number,
     source: number,
     onLeading?: () => void,
   ): void {
-    const { lastTerm: term } = places;
-    this.#requestRecord(term, places, () => {
+    const { lastTerm: term } = logMap;
+    this.#requestRecord(term, logMap, () => {
       // Another process may be the leader by now. The record is still valid, because none of its
       // new entries has been sent.
-      this.#logMap = places;
+      this.#logMap = logMap;
       this.#mustReplaceLog = false;
       if (!this.#isLeading || leadershipOf(this.#term) !== leadershipOf(term)) return;
       this.#term = Math.max(this.#term, term);
@@ -703,12 +703,12 @@ export class Leader {
   }
 
   #answerReads(): void {
-    const places = this.#logMap;
-    if (this.#reads.length === 0 || this.#onRecorded !== undefined || places === undefined) return;
+    const logMap = this.#logMap;
+    if (this.#reads.length === 0 || this.#onRecorded !== undefined || logMap === undefined) return;
     const known = this.#reads.filter(({ source }) => source <= this.#lastMapped);
     this.#reads = this.#reads.filter(({ source }) => source > this.#lastMapped);
     for (const { member, context, source } of known) {
-      const { index } = places.positionOf(source) ?? places.base;
+      const { index } = logMap.positionOf(source) ?? logMap.base;
       const entries = [{ type: EntryType.Normal, term: 0, index: 0, data: context }];
       const to = { from: this.#options.id, to: member, term: this.term };
       this.#messages.push(raftMessage({ type: MessageType.ReadIndexResp, ...to, index, entries }));

@@ -120,7 +120,7 @@ function render(status) {
   const verdict = status.verdict ?? { state: 'warning', text: status.phase, detail: '' };
   showVerdict(verdict);
   // Showing the phase "replicating" would suggest that all is well.
-  setText('phase', verdict.state === 'bad' ? 'trouble' : status.phase);
+  setText('phase', verdict.state === 'bad' ? 'unhealthy' : status.phase);
   document.body.dataset.phase = status.phase;
   const from = source.kind === 'zookeeper' ? 'ZooKeeper' : `cluster ${source.cluster_id}`;
   setText('route', source.cluster_id === '0' ? '' : `${from} → ${destination.endpoint}`);
@@ -202,7 +202,7 @@ function timeOf(ms) {
 /** @param {Status} status */
 function renderPositions(status) {
   const { received, committed, durable, resolved, confirmed, checkpoint } = status.positions;
-  /** @type {[keyof Status['positions'], string, number, number][]} name, meaning, index, what it is to reach */
+  /** @type {[keyof Status['positions'], string, number, number][]} name, meaning, index, target index */
   const rows = [
     ['received', 'read from the source', received, received],
     ['committed', "by the source's quorum", committed, committed],
@@ -357,7 +357,9 @@ function renderDestination(status) {
     ...row('destination.guard_failures', 'guard failures', exact(destination.guard_failures)),
     ...log,
     ...checkRows(check),
-    .../** @type {[string, string][]} */ (publish === undefined ? [] : [['name', publish.state]]),
+    .../** @type {[string, string][]} */ (
+      publish === undefined ? [] : [['member name', publish.state]]
+    ),
   ]);
 }
 
@@ -369,8 +371,8 @@ function haRows(ha) {
   if (ha === undefined) return [];
   const writer = ha.writer === undefined ? 'none known' : linkTo(ha.writer);
   return [
-    ['this instance', `${ha.replica}, ${ha.role}`],
-    ['writer', writer],
+    ['this instance', `${ha.replica}, ${ha.role === 'writer' ? 'active' : 'passive'}`],
+    ['active instance', writer],
     .../** @type {[string, string][]} */ (
       ha.standby === undefined
         ? []
@@ -390,7 +392,8 @@ function haRows(ha) {
  */
 function checkRows(check) {
   if (check === undefined) return [['last check', 'none yet']];
-  const found = check.differences === 0 ? 'nothing' : `${exact(check.differences)} differences`;
+  const found =
+    check.differences === 0 ? 'no differences' : `${exact(check.differences)} differences`;
   return [
     ['last check', ago((Date.now() - Date.parse(check.at)) / 1_000)],
     ['check found', `${found} in ${count(check.keys)} keys`],

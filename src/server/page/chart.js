@@ -32,7 +32,7 @@ export class Chart {
   #max = 1;
   #interval = 5;
   #window = windowFor(HOUR);
-  /** @type {number | undefined} Time that is read; undefined = the newest. */
+  /** @type {number | undefined} The selected time; undefined = the newest point. */
   #cursor;
 
   /**

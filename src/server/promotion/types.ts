@@ -62,6 +62,20 @@ const STEPS = [
 ] as const;
 export type PromotionStep = (typeof STEPS)[number];
 
+const STEP_LABELS: Readonly<Partial<Record<PromotionStep, string>>> = {
+  'asking the source': 'querying the source',
+  measuring: 'measuring the write rate',
+  'writing keys once more': 'rewriting keys',
+  'giving leases their own lifetimes': 'restoring lease TTLs',
+  'ending our keepalives': 'stopping lease keepalives',
+  'settling leases': 'revoking unused leases',
+};
+
+/** Returns the text to display for a step. The step names themselves are released JSON values. */
+export function describeStep(step: PromotionStep): string {
+  return STEP_LABELS[step] ?? step;
+}
+
 /** A blocker or a warning, with advice on what to do. */
 export interface PromotionIssue {
   /** undefined = the issue has no code in the error catalogue. */

@@ -1,6 +1,5 @@
 import { formatBytes, formatCount, formatEntries } from '../../base/util/units.ts';
-import type { PromotionStatus } from '../promotion/types.ts';
-import { describeStepProgress } from '../promotion/types.ts';
+import { describeStep, describeStepProgress, type PromotionStatus } from '../promotion/types.ts';
 import { figureFilter, hasLearner, isConnected, isSilent, POSITIONS } from './figures.ts';
 import type { HaStatus } from './ha-status.ts';
 import { describeProgress } from './phase.ts';
@@ -69,7 +68,7 @@ function formatTable(status: Status, { columns }: Terminal): string {
   const { publish, check, watch, zookeeper, v2_keys, auth_held, replica } = status;
   const all: readonly Row[] = [
     ['phase', status.phase],
-    ['replica', ha && describeInstance(ha)],
+    ['instance', ha && describeInstance(ha)],
     ['bootstrap', bootstrap && describeProgress(bootstrap)],
     ['promotion', promotion && describePromotion(promotion)],
     ['lag', available('lag', describeLag(status))],
@@ -92,7 +91,7 @@ function formatTable(status: Status, { columns }: Terminal): string {
           ? 'not compared yet'
           : `matched at ${replica.compared_at}`),
     ],
-    ['name', publish && describePublish(publish)],
+    ['member name', publish && describePublish(publish)],
     ['leases', available('destination.leases', String(destination.leases))],
     ['check', check && describeCheck(check)],
     [
@@ -259,7 +258,7 @@ function describeCheck({ at, keys, differences, failed_at: failed }: CheckStatus
 
 function describePromotion(promotion: PromotionStatus): string {
   const { step, progress, dry_run, ready, hindrances, leases } = promotion;
-  const parts = [dry_run ? `dry run: ${ready ? 'ready' : 'not ready'}` : step];
+  const parts = [dry_run ? `dry run: ${ready ? 'ready' : 'not ready'}` : describeStep(step)];
   if (progress !== undefined) parts.push(describeStepProgress(progress));
   if (!ready && !dry_run) parts.push(...hindrances.map(({ text }) => text));
   if (leases !== undefined && leases.watched > 0) {
@@ -276,10 +275,10 @@ function describeInstance({ role, replica, writer, standby, standbys }: HaStatus
   }
   const active =
     writer === undefined ? 'no instance is active' : `${writer.name} is active (${writer.url})`;
-  if (standby === undefined) return `${replica}, ${role}: ${active}`;
+  if (standby === undefined) return `${replica}, passive: ${active}`;
   const { warm, durable, lag_entries } = standby;
   const position = warm ? `${formatEntries(lag_entries)} behind it` : 'not following it';
-  return `${replica}, ${role}: ${active}, ${position}, log up to ${durable}`;
+  return `${replica}, passive: ${active}, ${position}, log up to ${durable}`;
 }
 
 function describePublish({ state, reason }: PublishStatus): string {

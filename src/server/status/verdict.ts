@@ -6,7 +6,7 @@ import {
 } from '../../base/errors/error-codes.ts';
 import type { Configuration } from '../../base/model/configuration.ts';
 import { formatBytes, formatCount, formatEntries, formatSeconds } from '../../base/util/units.ts';
-import { describeStepProgress } from '../promotion/types.ts';
+import { describeStep, describeStepProgress } from '../promotion/types.ts';
 import { configurationIn, isConnected, isSilent } from './figures.ts';
 import type { Phase } from './phase.ts';
 import { describeStall } from './stall.ts';
@@ -137,7 +137,7 @@ function assess(status: Status, isConnecting: boolean): Assessment {
       side: 'destination',
       state: lag.seconds > LAG_ALERT_SECONDS ? 'bad' : 'warning',
       text: `The destination is ${formatSeconds(lag.seconds)} behind the source`,
-      detail: `${formatEntries(lag.entries)} ${lag.entries === 1 ? 'waits' : 'wait'}, ${formatBytes(lag.bytes)}.`,
+      detail: `${formatEntries(lag.entries)} pending, ${formatBytes(lag.bytes)}.`,
       action: 'If the lag is shrinking, wait. Otherwise see EtcdSyncerLagging in docs/runbooks.md.',
     };
   }
@@ -324,7 +324,7 @@ function assessPassive(ha: Status['ha']): Assessment {
   if (writer === undefined) {
     const halted = ha?.halted;
     return {
-      kind: 'nobody writes',
+      kind: 'no active instance',
       side: 'destination',
       state: 'bad',
       text: 'No instance is active: nothing is being replicated',
@@ -356,7 +356,7 @@ function assessPromoting(promotion: Status['promotion']): Assessment {
     kind: 'promoting',
     state: 'warning',
     text,
-    detail: `${capitalize(step)}${progressText}.`,
+    detail: `${capitalize(describeStep(step))}${progressText}.`,
     side: 'source',
   };
 }

@@ -119,7 +119,7 @@ export class LearnerSession implements SourceSession {
         this.#join(start, source, storage, signal),
       );
       const isKnown = last !== undefined && storage !== undefined && hadMember(storage, last);
-      for (const id of new Set([start.checkpoint?.seat, isKnown ? last : undefined])) {
+      for (const id of new Set([start.checkpoint?.learnerId, isKnown ? last : undefined])) {
         if (id === undefined) continue;
         await start.awaitSource(signal => this.#verifyHistory(id, membership, source, signal));
       }
@@ -198,7 +198,7 @@ export class LearnerSession implements SourceSession {
         recording = this.#recordPromoted(membership.memberId);
       },
       checkFormerLearner: async formerId => {
-        if (formerId === start.checkpoint?.seat) return;
+        if (formerId === start.checkpoint?.learnerId) return;
         const { sourcePeers } = config;
         const { http } = source;
         await verifyFormerLearner({ http, sourcePeers, membership, formerId, signal }).catch(

@@ -23,7 +23,7 @@ interface LearnerWatchOptions {
 /**
  * Reacts to membership changes that affect the learner. A learner that is promoted to voter counts
  * towards the source's quorum, so it removes itself immediately (invariant 7 of
- * docs/internals/way-of-the-data.md).
+ * docs/internals/architecture.md).
  */
 export class LearnerWatch {
   readonly #options: LearnerWatchOptions;

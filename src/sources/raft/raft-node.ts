@@ -73,7 +73,7 @@ export interface RaftNodeOptions {
 /**
  * Performs the I/O for the pure `Learner` state machine: feeds it messages and ticks, writes its
  * entries and hard state, and sends acknowledgements only for durable entries (invariant 1 of
- * docs/internals/way-of-the-data.md).
+ * docs/internals/architecture.md).
  */
 export class RaftNode {
   readonly #options: RaftNodeOptions;

@@ -181,9 +181,9 @@ export class RaftSource implements SourceStream {
     return this.#storage.log.termAt(index) === term;
   }
 
-  async verify({ index, seat }: Checkpoint): Promise<void> {
+  async verify({ index, learnerId }: Checkpoint): Promise<void> {
     this.#link.node.checkpointClaimed();
-    if (seat !== undefined) await this.#options.checkFormerLearner(seat);
+    if (learnerId !== undefined) await this.#options.checkFormerLearner(learnerId);
     // Not awaited, because the source may be down.
     void this.#link.verifyHistory(index);
   }

@@ -14,7 +14,7 @@ export class JuteError extends Error {
 
 /** The data ends in the middle of a record. The rest may still be in flight. */
 export class TruncatedRecordError extends Error {
-  override readonly name = 'CutOff';
+  override readonly name = 'TruncatedRecordError';
   /** The minimum length that the data must have. */
   readonly end: number;
 

@@ -5,6 +5,7 @@ import { restoreOwnership } from '../../base/util/files.ts';
 import { type SocketPath, socketPath } from '../../base/util/socket-path.ts';
 
 const SETTLE_MS = 50;
+const STALE_SOCKET_CODES: readonly unknown[] = ['ECONNREFUSED', 'ENOENT', 'ENOTSOCK'];
 
 /** Holds the data directory until it is released or the process exits for any reason. */
 export interface DirectoryLock extends AsyncDisposable {
@@ -92,8 +93,8 @@ function isAlive(path: string): Promise<boolean> {
       socket.destroy();
       resolve(true);
     });
-    // The connection was refused or the socket is gone, so its owner is dead.
-    socket.once('error', () => resolve(false));
+    // Only these errors prove that the owner is gone. A frozen owner's backlog fills up: EAGAIN.
+    socket.once('error', error => resolve(!STALE_SOCKET_CODES.includes(systemCode(error))));
   });
 }
 

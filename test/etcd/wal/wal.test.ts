@@ -130,7 +130,9 @@ describe('a WAL of several files', () => {
     using folder = new Folder();
     const [first, , third] = files();
     for (const file of [first, third]) if (file !== undefined) folder.write(file[1], file[0]);
-    expect(await entriesOf(folder)).toMatch(/^WAL_DAMAGED: .*offset 0: the preceding file is missing/);
+    expect(await entriesOf(folder)).toMatch(
+      /^WAL_DAMAGED: .*offset 0: the preceding file is missing/,
+    );
   });
 
   test('is damaged if a file before the last is truncated or comes from another WAL', async () => {

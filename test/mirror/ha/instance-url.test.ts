@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { loadConfig } from '../../../src/config/load.ts';
-import { isInstanceReachable, replicaUrl } from '../../../src/config/own-urls.ts';
+import { instanceUrl, isInstanceReachable } from '../../../src/config/own-urls.ts';
 
 const ELSEWHERE = 'http://10.0.0.9:2390';
 
@@ -20,8 +20,8 @@ test.each([
     url: 'http://10.0.0.9:9380',
   },
   {
-    what: 'any explicit --replica-url',
-    flags: { initialAdvertisePeerUrls: ELSEWHERE, replicaUrl: 'http://127.0.0.1:9381' },
+    what: 'any explicit --instance-url',
+    flags: { initialAdvertisePeerUrls: ELSEWHERE, instanceUrl: 'http://127.0.0.1:9381' },
     url: 'http://127.0.0.1:9381',
   },
   {
@@ -31,6 +31,6 @@ test.each([
   },
 ])('passive instances can reach $what', ({ flags, url }) => {
   const config = loadConfig(flags, {});
-  expect(replicaUrl(config)).toBe(url);
+  expect(instanceUrl(config)).toBe(url);
   expect(isInstanceReachable(config)).toBe(true);
 });

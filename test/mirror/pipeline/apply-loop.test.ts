@@ -56,7 +56,7 @@ function loop(
     base: { index: 0, term: 0 },
     read: async (from, to) => entries.slice(from - 1, to),
   };
-  const entries = new RaftEntries({
+  const raftEntries = new RaftEntries({
     log: log as SegmentedLog,
     state,
     profile: () => sourceProfile(['3.5.30'], 1, 2),
@@ -68,7 +68,7 @@ function loop(
     ...more,
   });
   const options = {
-    entries,
+    entries: raftEntries,
     state,
     writer: { keepLeases: async () => undefined, ...writer } as ApplyLoopOptions['writer'],
     filter: new KeyFilter({

@@ -360,7 +360,7 @@ test('keeps leases alive while it waits for the source to remove the learner', a
     committed: 5,
     retire: async () => {
       await sleep(50);
-      events.push('seat');
+      events.push('retired');
       return { text: '', missed: 0 };
     },
     storage: {
@@ -403,7 +403,7 @@ test('keeps leases alive while it waits for the source to remove the learner', a
     signal,
   );
   await expect(resumed).rejects.toThrow('enough');
-  expect(events).toEqual(['seat', 'renewed', 'paused']);
+  expect(events).toEqual(['retired', 'renewed', 'paused']);
 });
 
 test('warns about leases that expire within --lease-grace, whatever the current TTL floor', async () => {

@@ -56,7 +56,7 @@ test('after a refusal, says that replication continues only if a running instanc
   expect(viaInstance).toContain('Not promoted; replication continues.');
   // The report identifies the pair, so that it is not mistaken for another's.
   expect(viaInstance).toMatch(
-    /asked +http:\/\/c:9380\n +source +cluster a, .*\n +destination +b:2379\n/,
+    /instance +http:\/\/c:9380\n +source +cluster a, .*\n +destination +b:2379\n/,
   );
   const standalone = promotionText(refused);
   expect(standalone).toContain('Replication is not running');

@@ -262,7 +262,7 @@ describe('credentials', () => {
     expect([...(await rig.client.userNames())].sort()).toEqual(['alice', 'bob', 'root']);
     expect([...(await rig.client.roleNames())].sort()).toEqual(['reader', 'root']);
     expect(rig.auth.held.map(({ code, what }) => `${code}: ${what}`)).toContain(
-      'AUTH_HELD: user-grant-role: the name is not valid UTF-8',
+      'AUTH_HELD: user-grant-role for alice: the name is not valid UTF-8',
     );
   });
 

@@ -46,7 +46,7 @@ const checkpoint: fc.Arbitrary<Checkpoint> = fc
     keepsForeign: fc.option(fc.constant(true), { nil: undefined }),
     history: fc.option(number, { nil: undefined }),
     diverged: fc.option(fc.string(), { nil: undefined }),
-    seat: fc.option(fc.bigInt({ min: 0n, max: 0xffff_ffff_ffff_ffffn }), { nil: undefined }),
+    learnerId: fc.option(fc.bigInt({ min: 0n, max: 0xffff_ffff_ffff_ffffn }), { nil: undefined }),
     successor: fc.option(fc.bigInt({ min: 0n, max: 0xffff_ffff_ffff_ffffn }), { nil: undefined }),
   })
   .map(

@@ -212,10 +212,10 @@ describe('guarded commits', () => {
   });
 
   test.each([
-    ['it lists the learner, so it is the source', { seat: 7n }, false],
+    ['it lists the learner, so it is the source', { learnerId: 7n }, false],
     ['there is no learner to tell it from the source', {}, false],
-    ['it does not list the learner, so it is a clone', { seat: 8n }, true],
-    ['it is a proxy that lists itself without an ID', { seat: 8n, members: [0n] }, false],
+    ['it does not list the learner, so it is a clone', { learnerId: 8n }, true],
+    ['it is a proxy that lists itself without an ID', { learnerId: 8n, members: [0n] }, false],
     ['the source is gone', { isGone: true }, true],
   ])(
     "decide before the first write whether a destination with the source's cluster ID is usable: %s",
@@ -281,13 +281,13 @@ describe('guarded commits', () => {
     const second = commitsOf(destination, 'second');
     await second.claim(LOCAL, async () => ({}));
     await second.commit(at(2, 'second'), put('2'));
-    const seat = (): unknown => decodeCheckpoint(destination.checkpoint).seat;
-    expect(seat()).toBe(5n);
+    const learnerId = (): unknown => decodeCheckpoint(destination.checkpoint).learnerId;
+    expect(learnerId()).toBe(5n);
     second.setLearnerId(5n);
     expect(second.ageMs).toBeLessThan(60_000);
     second.setLearnerId(undefined);
     await second.commit(at(3, 'second'), put('3'));
-    expect(seat()).toBeUndefined();
+    expect(learnerId()).toBeUndefined();
   });
 
   test('report an older or lost checkpoint, not fencing, when the destination is restored', async () => {

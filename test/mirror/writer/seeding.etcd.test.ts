@@ -325,7 +325,7 @@ test('holds users and roles whose names are not valid UTF-8 and seeds the rest',
     rig.preload([{ kind: 'auth', auth, mutation: { kind: 'disable' } }, rig.put('k', 'v')]);
     await rig.seed();
     expect(rig.auth.held.map(({ what }) => what)).toContain(
-      'user-add: the name is not valid UTF-8',
+      'user-add for u\ufffd\ufffd: the name is not valid UTF-8',
     );
     expect([...(await client.userNames())].sort()).toEqual(['alice', name]);
     expect([...(await client.roleNames())].sort()).toEqual(['role of alice', name]);

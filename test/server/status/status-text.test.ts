@@ -44,12 +44,14 @@ describe('the human-readable status', () => {
       expect.stringMatching(/^phase +replicating/),
     ]);
     for (const line of text.split('\n')) expect(line.length).toBeLessThan(60);
-    expect(formatStatusLine({ ...BUSY, verdict })).toMatch(/^The destination is not accepting writes: /);
+    expect(formatStatusLine({ ...BUSY, verdict })).toMatch(
+      /^The destination is not accepting writes: /,
+    );
   });
 
   test('fits the most important figures on one line', () => {
     expect(formatStatusLine(BUSY)).toBe(
-      'replicating  two, standby: one is active (http://one)  lag 123,456 entries, 190.7 MiB, 3.250 s  100,000 entries/s, 50.0 MiB/s  confirmed 90112  last error DEST_UNREACHABLE 2026-01-01T00:00:01.000Z',
+      'replicating  two, passive: one is active (http://one)  lag 123,456 entries, 190.7 MiB, 3.250 s  100,000 entries/s, 50.0 MiB/s  confirmed 90112  last error DEST_UNREACHABLE 2026-01-01T00:00:01.000Z',
     );
   });
 
@@ -98,7 +100,7 @@ describe('the human-readable status', () => {
 
   test('has rows for the last check and the active instance', () => {
     expect(formatStatus(BUSY)).toMatch(/^check +2026.*, 1,000,000 keys: no differences$/m);
-    expect(formatStatus(BUSY)).toMatch(/^replica +two, standby: one is active/m);
+    expect(formatStatus(BUSY)).toMatch(/^instance +two, passive: one is active/m);
     const failed: Status = {
       ...BUSY,
       check: {
@@ -109,7 +111,9 @@ describe('the human-readable status', () => {
         failed_at: '2027',
       },
     };
-    expect(formatStatus(failed)).toMatch(/^check +2026, 1 keys: 3 DIFFERENCES; a later check failed at 2027/m);
+    expect(formatStatus(failed)).toMatch(
+      /^check +2026, 1 keys: 3 DIFFERENCES; a later check failed at 2027/m,
+    );
   });
 
   test.each([

@@ -53,7 +53,7 @@ test('events up to a revision that a read has covered are dropped', () => {
   const merger = new RevisionMerger(1, 4);
   merger.skipTo(0, 7);
   merger.add(0, partsOf(['a', 6], ['b', 8]));
-  expect(merger.release()).toMatchObject({ whole: [{ revision: 8 }], late: [] });
+  expect(merger.release()).toMatchObject({ complete: [{ revision: 8 }], late: [] });
 });
 
 test('holds back a revision until the watch of every range has reached it', () => {

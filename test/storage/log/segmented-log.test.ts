@@ -1,4 +1,5 @@
-import { spawnSync } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import {
   chownSync,
   cpSync,
@@ -493,6 +494,26 @@ test.each(['linux', 'darwin'])(
     } finally {
       Object.defineProperty(process, 'platform', { value: realPlatform });
       vi.unstubAllEnvs();
+    }
+  },
+);
+
+test.runIf(process.platform === 'linux')(
+  'the lock of a frozen process is not taken when its connection backlog is full',
+  async () => {
+    const dir = folder();
+    const script = `require('node:net').createServer().listen({ path: 'lock', backlog: 1 }, () => {
+      require('node:fs').writeSync(1, 'listening');
+      process.kill(process.pid, 'SIGSTOP');
+    })`;
+    const owner = spawn(process.execPath, ['-e', script], { cwd: dir });
+    try {
+      await once(owner.stdout, 'data');
+      for (let attempt = 0; attempt < 5; attempt += 1) {
+        await expect(lockDirectory(dir)).rejects.toMatchObject({ code: 'LOG_LOCKED' });
+      }
+    } finally {
+      owner.kill('SIGKILL');
     }
   },
 );

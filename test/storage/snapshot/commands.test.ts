@@ -231,7 +231,10 @@ describe('snapshot export', () => {
     // Simulate the member's next transaction by writing its meta page.
     const meta = { pageSize: 4_096, root: 2n, highWater: 4n, transaction: 8n };
     folder.write(Buffer.concat([metaPage(0, meta), database.subarray(META_BYTES)]));
-    const refused = { code: 'SNAPSHOT_DAMAGED', message: expect.stringContaining('member is still running') };
+    const refused = {
+      code: 'SNAPSHOT_DAMAGED',
+      message: expect.stringContaining('member is still running'),
+    };
     await expect(chunks.next()).rejects.toMatchObject(refused);
     await expect(file.verify()).rejects.toMatchObject(refused);
     const rows = file.rows();

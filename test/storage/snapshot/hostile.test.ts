@@ -79,11 +79,23 @@ describe('meta pages', () => {
     ['a root that is a meta page', { root: 1n }, 'root page 1 is out of range'],
     ['a root beyond 2^53', { root: 2n ** 60n }, 'root page 1152921504606846976 is out of range'],
     ['a freelist past the end', { freelist: 99_999n }, 'freelist page 99999 is out of range'],
-    ['more pages than the file has', { highWater: 5_000n }, 'the meta page claims 5000 pages in use'],
+    [
+      'more pages than the file has',
+      { highWater: 5_000n },
+      'the meta page claims 5000 pages in use',
+    ],
     ['no pages', { highWater: 0n }, 'the meta page claims 0 pages in use'],
-    ['a page size of zero', { pageSize: 0 }, 'neither meta page is valid|unsupported page size of 0 bytes'],
+    [
+      'a page size of zero',
+      { pageSize: 0 },
+      'neither meta page is valid|unsupported page size of 0 bytes',
+    ],
     ['a huge page size', { pageSize: 2 ** 31 }, 'unsupported page size of 2147483648 bytes'],
-    ['a page size that is not a power of two', { pageSize: 4_095 }, 'unsupported page size of 4095 bytes'],
+    [
+      'a page size that is not a power of two',
+      { pageSize: 4_095 },
+      'unsupported page size of 4095 bytes',
+    ],
   ])('%s', async (_, meta, text) => {
     expect(await failureOf(changed(meta))).toMatch(
       new RegExp(`^SNAPSHOT_DAMAGED: FILE: page 0: (${text})`),
@@ -94,7 +106,9 @@ describe('meta pages', () => {
     const data = plain().build();
     data.writeUInt8(1, 60);
     data.writeUInt8(1, 4_096 + 60);
-    expect(await failureOf(data)).toBe('SNAPSHOT_DAMAGED: FILE: page 0: neither meta page is valid');
+    expect(await failureOf(data)).toBe(
+      'SNAPSHOT_DAMAGED: FILE: page 0: neither meta page is valid',
+    );
   });
 
   test.each([
@@ -169,7 +183,11 @@ describe('pages', () => {
     ['more elements than fit', { count: 60_000 }, '60000 elements do not fit'],
     ['an element count that is too high', { count: 4 }, 'element 0 starts at byte'],
     ['overflow pages past the end', { overflow: 9 }, 'its 9 overflow pages extend past'],
-    ['the maximum overflow count', { overflow: 0xffff_ffff }, 'its 4294967295 overflow pages extend past'],
+    [
+      'the maximum overflow count',
+      { overflow: 0xffff_ffff },
+      'its 4294967295 overflow pages extend past',
+    ],
   ])('rejects a leaf with %s', async (_, options, text) => {
     expect(await failureOf(withChangedLeaf(() => undefined, options))).toMatch(
       new RegExp(`^SNAPSHOT_DAMAGED: FILE: page 2: ${text}`),
@@ -427,14 +445,26 @@ describe('buckets', () => {
   });
 
   test.each([
-    ['has a short value', withBucket(Buffer.alloc(15)), 'the header of bucket 5 is truncated \\(15 bytes\\)'],
+    [
+      'has a short value',
+      withBucket(Buffer.alloc(15)),
+      'the header of bucket 5 is truncated \\(15 bytes\\)',
+    ],
     [
       'has a truncated inline page',
       withBucket(Buffer.alloc(20)),
       'the inline page of bucket 5 is truncated \\(4 bytes\\)',
     ],
-    ['has a root past the end', withBucket(bucketValue(500)), 'page 500: the page ID is outside the valid range'],
-    ['has a root beyond 2^53', withBucket(bucketValue(2n ** 63n)), 'the page ID is outside the valid range'],
+    [
+      'has a root past the end',
+      withBucket(bucketValue(500)),
+      'page 500: the page ID is outside the valid range',
+    ],
+    [
+      'has a root beyond 2^53',
+      withBucket(bucketValue(2n ** 63n)),
+      'the page ID is outside the valid range',
+    ],
     [
       'has a branch as its inline page',
       withBucket(Buffer.concat([bucketValue(0), branchPage(0, [['a', 2]])])),
@@ -488,7 +518,11 @@ describe('records', () => {
 
   test.each<[string, Parameters<typeof etcdImage>[0], string]>([
     ['a row whose key is short', { key: [bad('short', 'x')] }, 'is not a revision'],
-    ['a row whose key has no separator', { key: [bad(Buffer.alloc(17), 'x')] }, 'is not a revision'],
+    [
+      'a row whose key has no separator',
+      { key: [bad(Buffer.alloc(17), 'x')] },
+      'is not a revision',
+    ],
     [
       'a row with an unknown marker',
       { key: [bad(revision(2, 0, 'x'), field(1, 'k'))] },
@@ -508,20 +542,40 @@ describe('records', () => {
       { key: [row(2, 'k', { mod: 3 })] },
       'its mod revision is 3',
     ],
-    ['a row created after its mod revision', { key: [row(2, 'k', { create: 3 })] }, 'invalid create revision 3'],
-    ['a row with create revision 0', { key: [row(2, 'k', { create: 0 })] }, 'invalid create revision 0'],
+    [
+      'a row created after its mod revision',
+      { key: [row(2, 'k', { create: 3 })] },
+      'invalid create revision 3',
+    ],
+    [
+      'a row with create revision 0',
+      { key: [row(2, 'k', { create: 0 })] },
+      'invalid create revision 0',
+    ],
     ['a row with version 0', { key: [row(2, 'k', { version: 0 })] }, 'version 0'],
     ['a lease with a short key', { lease: [bad('x', '')] }, 'is not a lease ID'],
-    ['a lease with a mismatched ID', { lease: [bad(uint64(1), lease(2n, 5).value)] }, 'the ID of lease .* does not match its key'],
+    [
+      'a lease with a mismatched ID',
+      { lease: [bad(uint64(1), lease(2n, 5).value)] },
+      'the ID of lease .* does not match its key',
+    ],
     ['a lease that is not valid protobuf', { lease: [bad(uint64(1), '\x08')] }, 'element 0: '],
     [
       'a lease with a TTL beyond 2^53',
       { lease: [bad(uint64(1), Buffer.concat([field(1, 1), field(2, 2n ** 60n)]))] },
       'exceeds 2\\^53',
     ],
-    ['a user with a mismatched name', { authUsers: [bad('a', field(1, 'b'))] }, 'name of a user or role does not match its key'],
+    [
+      'a user with a mismatched name',
+      { authUsers: [bad('a', field(1, 'b'))] },
+      'name of a user or role does not match its key',
+    ],
     ['a user that is not valid protobuf', { authUsers: [bad('a', '\x0a\xff')] }, 'element 0: '],
-    ['a role with a mismatched name', { authRoles: [bad('a', field(1, 'b'))] }, 'name of a user or role does not match its key'],
+    [
+      'a role with a mismatched name',
+      { authRoles: [bad('a', field(1, 'b'))] },
+      'name of a user or role does not match its key',
+    ],
     [
       'a role with a malformed permission',
       { authRoles: [bad('a', Buffer.concat([field(1, 'a'), field(2, '\xff')]))] },
@@ -531,13 +585,21 @@ describe('records', () => {
     ['a member that is not JSON', { members: [bad('ab', '{')] }, 'not JSON'],
     ['a member that is a list', { members: [bad('ab', '[]')] }, 'not an object'],
     ['a member without an ID', { members: [bad('xyz', '{}')] }, 'invalid member ID'],
-    ['a removed member without an ID', { members_removed: [bad('AB', 'removed')] }, 'invalid member ID'],
+    [
+      'a removed member without an ID',
+      { members_removed: [bad('AB', 'removed')] },
+      'invalid member ID',
+    ],
     [
       'a truncated index',
       { meta: [bad('consistent_index', 'x')] },
       'consistent_index is not a valid number',
     ],
-    ['a term beyond 2^53', { meta: [bad('term', uint64(2n ** 60n))] }, 'term is not a valid number'],
+    [
+      'a term beyond 2^53',
+      { meta: [bad('term', uint64(2n ** 60n))] },
+      'term is not a valid number',
+    ],
     [
       'a malformed compaction revision',
       { meta: [bad('finishedCompactRev', 'x')] },

@@ -115,6 +115,8 @@ test("refuses a snapshot whose index differs from the message's", async () => {
   const { index, term } = snapshot.meta;
   expect(() => checkPosition(snapshot, { index, term })).not.toThrow();
   for (const other of [index - 1, index + 1]) {
-    expect(() => checkPosition(snapshot, { index: other, term })).toThrow('the database is at index');
+    expect(() => checkPosition(snapshot, { index: other, term })).toThrow(
+      'the database is at index',
+    );
   }
 });

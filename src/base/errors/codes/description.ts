@@ -1,10 +1,10 @@
 import type { Configuration } from '../../model/configuration.ts';
 
-/** The part of the system that an error concerns. 'seat' is etcd-syncer's learner in the source. */
+/** The part of the system that an error concerns. */
 export type ErrorSubject =
   | 'request'
   | 'source'
-  | 'seat'
+  | 'learner'
   | 'destination'
   | 'connection'
   | 'local'

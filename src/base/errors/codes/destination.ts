@@ -107,7 +107,7 @@ export const DESTINATION_ERRORS = {
     what: 'The checkpoint at the destination belongs to a different history of the source.',
     why: "The source was restored from a backup or recreated: the checkpoint's entry has a different term in the source's log, or the checkpoint was written for another cluster.",
     action:
-      'If the source is up, run `etcd-syncer resync --force` with the same options as `run`. The destination is then compared with the current source and updated to match. If the source is down, change nothing, because the destination may be the only copy: fail over manually, as docs/cut-over.md describes.',
+      'If the source is up, run `etcd-syncer resync --force` with the same options as `run`. The destination is then compared with the current source and updated to match. If the source is down, change nothing, because the destination may be the only copy: fail over manually, as docs/failover.md describes.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
@@ -115,7 +115,7 @@ export const DESTINATION_ERRORS = {
     what: 'The checkpoint at the destination is older than the last write that the destination confirmed.',
     why: 'The destination was restored from a backup.',
     action:
-      'If the source is up, run `etcd-syncer resync --force` with the same options as `run`. The destination is then compared with the current source and updated to match; you do not need to empty it. If the source is down, change nothing, because the destination may be the only copy: fail over manually, as docs/cut-over.md describes.',
+      'If the source is up, run `etcd-syncer resync --force` with the same options as `run`. The destination is then compared with the current source and updated to match; you do not need to empty it. If the source is down, change nothing, because the destination may be the only copy: fail over manually, as docs/failover.md describes.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
@@ -131,7 +131,7 @@ export const DESTINATION_ERRORS = {
     what: 'The checkpoint at the destination cannot be read.',
     why: 'It was written by a newer version of etcd-syncer, or edited manually.',
     action:
-      'Use the version that wrote it. If the checkpoint was overwritten for a manual failover (docs/cut-over.md), replication is blocked on purpose: stop this etcd-syncer.',
+      'Use the version that wrote it. If the checkpoint was overwritten for a manual failover (docs/failover.md), replication is blocked on purpose: stop this etcd-syncer.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
@@ -147,7 +147,7 @@ export const DESTINATION_ERRORS = {
     what: 'The destination has been promoted, so replication to it has ended.',
     why: 'After `etcd-syncer promote`, clients write to the destination, and replication would overwrite their data. The promotion record may also be left over from an earlier promotion, if clients have since moved back to the source. With --after-promote the process stays up instead of exiting, but replicates nothing.',
     action:
-      'Stop this etcd-syncer. To finish an interrupted promotion, run `promote` again, or `run --after-promote`. To replicate to this cluster again, delete the promotion record: see "The way back" in docs/cut-over.md.',
+      'Stop this etcd-syncer. To finish an interrupted promotion, run `promote` again, or `run --after-promote`. To replicate to this cluster again, delete the promotion record: see "Failback" in docs/failover.md.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
@@ -202,7 +202,7 @@ export const DESTINATION_ERRORS = {
     what: 'Other etcd-syncer processes also write to the destination.',
     why: 'Several sources are replicated to one destination.',
     action:
-      'No action is needed if each has its own --dest-prefix and meets the other conditions under "Several pairs" in docs/procedures.md.',
+      'No action is needed if each has its own --dest-prefix and meets the other conditions under "Several pairs" in docs/maintenance.md.',
     effect: 'reported',
     appliesTo: APPLIES.mirror,
   },
@@ -210,7 +210,7 @@ export const DESTINATION_ERRORS = {
     what: "The destination's revision is below the source's, or the source will soon overtake it.",
     why: 'Each cluster counts its own revisions, and a new cluster starts at 1. This is harmless until a promotion. After one, the revisions that clients remember from the source refer to different writes: Kubernetes caches go stale without an error, other watches miss events, and a `mod_revision` compare lets an old object overwrite a newer one. Clients that do not remember revisions, such as Dubbo and Patroni, are not affected.',
     action:
-      'No action is needed if no client remembers revisions. Otherwise raise the revision before the promotion. `etcd-syncer lift` prints the commands, which take seconds and need no new copy of the source ("Lift the revision of a standby" in docs/procedures.md). If the destination is still empty, recreate it with a high revision instead ("A new standby" on the same page). `promote` raises the revision itself if that is quick, and otherwise tells you what to do.',
+      'No action is needed if no client remembers revisions. Otherwise raise the revision before the promotion. `etcd-syncer lift` prints the commands, which take seconds and need no new copy of the source ("Raise the revision of a standby" in docs/maintenance.md). If the destination is still empty, recreate it with a high revision instead ("A new standby" on the same page). `promote` raises the revision itself if that is quick, and otherwise tells you what to do.',
     effect: 'reported',
     appliesTo: APPLIES.etcdMirror,
   },

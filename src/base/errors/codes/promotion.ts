@@ -23,7 +23,7 @@ export const PROMOTION_ERRORS = {
     what: 'The promotion was refused because the destination does not match any single revision of the source.',
     why: 'Nothing has been replicated yet, or a snapshot or large transaction is only partly written and the rest is not available locally.',
     action:
-      'If the source is up, let `etcd-syncer run` catch up. If it is lost and this was a dry run, try the real promotion: it first finishes any write for which the data directory has all the data, and is refused otherwise. If it is refused, restore the latest backup of the source, or use the destination as it is: see "By hand" in docs/cut-over.md.',
+      'If the source is up, let `etcd-syncer run` catch up. If it is lost and this was a dry run, try the real promotion: it first finishes any write for which the data directory has all the data, and is refused otherwise. If it is refused, restore the latest backup of the source, or use the destination as it is: see "Manual promotion" in docs/failover.md.',
     actionIn: {
       replica:
         'Start the members of the standby that are down, and run the command again. If they cannot catch up, see "Without etcd-syncer" in docs/replica-mode.md.',
@@ -43,7 +43,7 @@ export const PROMOTION_ERRORS = {
     what: "The promotion was refused because raising the destination's revision above the source's would take too long.",
     why: 'Each revision takes one write. The message gives the estimated time.',
     action:
-      'Raise the revision before the promotion ("Lift the revision of a standby" in docs/procedures.md), or allow more time with --bump-limit. Alternatively, promote without --bump-revision: the revision then stays low, and the report says which clients must be restarted.',
+      'Raise the revision before the promotion ("Raise the revision of a standby" in docs/maintenance.md), or allow more time with --bump-limit. Alternatively, promote without --bump-revision: the revision then stays low, and the report says which clients must be restarted.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },

@@ -93,7 +93,7 @@ export const REQUEST_ERRORS = {
     what: 'Replication would form a loop: writes to the destination are replicated back to the source.',
     why: 'Another etcd-syncer replicates in the opposite direction, directly or through other clusters. Separate prefixes do not make this safe: leases and users still loop, which can delete the keys of live clients. It is also possible that the opposite direction was stopped without a promotion, and left its checkpoint at the source.',
     action:
-      'Choose one direction and stop the other permanently. Then mark its checkpoint as ended, using the key in the message: `etcdctl --endpoints=$SOURCE put KEY \'ended\'`. If the destination is only a clone that shares its cluster ID with a cluster upstream of the source, pass --dest-is-clone. See "Several pairs" in docs/procedures.md.',
+      'Choose one direction and stop the other permanently. Then mark its checkpoint as ended, using the key in the message: `etcdctl --endpoints=$SOURCE put KEY \'ended\'`. If the destination is only a clone that shares its cluster ID with a cluster upstream of the source, pass --dest-is-clone. See "Several pairs" in docs/maintenance.md.',
     effect: 'stops',
     appliesTo: APPLIES.etcdMirror,
   },
@@ -125,7 +125,7 @@ export const REQUEST_ERRORS = {
     what: 'An admin request over HTTP is not allowed.',
     why: 'The running etcd-syncer has neither --http-token-file nor --http-client-ca-file, a web page of another origin sent the request, or the token would have been sent over plain HTTP although TLS is configured.',
     action:
-      'Run the command on the same host as etcd-syncer, as root or the user that runs it, with its --data-dir and without --http-url: that needs no token. For remote access, start etcd-syncer with --http-token-file or --http-client-ca-file. With TLS, use https in --http-url and --replica-url.',
+      'Run the command on the same host as etcd-syncer, as root or the user that runs it, with its --data-dir and without --http-url: that needs no token. For remote access, start etcd-syncer with --http-token-file or --http-client-ca-file. With TLS, use https in --http-url and --instance-url.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },

@@ -68,8 +68,10 @@ export class AuthWriter {
    */
   async apply(mutation: AuthMutation, after?: AuthState): Promise<void> {
     if (!namesOf(mutation).every(isUtf8Name)) {
-      const what = `${mutation.kind}: the name is not valid UTF-8`;
-      this.#requests.hold('AUTH_HELD', what, subjectOf(mutation));
+      // Held changes with the same text count as one, so the text must name the subject.
+      const subject = subjectOf(mutation);
+      const what = `${mutation.kind} for ${subject}: the name is not valid UTF-8`;
+      this.#requests.hold('AUTH_HELD', what, subject);
       return;
     }
     switch (mutation.kind) {

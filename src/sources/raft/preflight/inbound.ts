@@ -5,7 +5,7 @@ import { type Finding, ok, unknown, warning } from '../../../base/errors/finding
 import { Condition } from '../../../base/util/condition.ts';
 
 /** The default check name, and the code to report if no member connects. */
-const SOURCE_CHECK = { check: 'inbound from source', code: 'PEER_NOT_DIALED' } as const;
+const SOURCE_CHECK = { check: 'source reaches us', code: 'PEER_NOT_DIALED' } as const;
 /**
  * Members redial an unreachable learner ten times a second, and their prober does so every five
  * seconds.

@@ -65,8 +65,8 @@ async function* checkSourceCluster(
   yield* await collectFindings('source certificates', () =>
     checkServerCertificates('source', serversOfSource(config, urls)),
   );
-  const seat = checkLearner(config, cluster);
-  yield seat;
+  const learner = checkLearner(config, cluster);
+  yield learner;
   yield* await collectFindings('data directory', () => checkDataDirIdentity(config, cluster));
   yield* await collectFindings('source rights', () => checkSourcePermissions(source.client));
   // Skip this check if the source user may not read the keys.
@@ -82,7 +82,7 @@ async function* checkSourceCluster(
   const ownUrls = advertiseUrls(config);
   const own = ownMember(cluster.members, ownUrls);
   if (withInbound) {
-    yield* await collectFindings('inbound from source', () =>
+    yield* await collectFindings('source reaches us', () =>
       checkInbound(config.listenPeerUrls, ownUrls.join(', '), own !== undefined, signal),
     );
   }
