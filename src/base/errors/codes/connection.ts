@@ -5,17 +5,17 @@ import type { ErrorSection } from './description.ts';
 export const CONNECTION_ERRORS = {
   TLS_UNTRUSTED: {
     what: "The server's certificate is not signed by a trusted CA.",
-    why: 'The CA file is out of date, or the URL points to the wrong server. The message names the subject, the issuer and the CA file.',
+    why: 'The CA file that etcd-syncer uses for this connection is out of date, or the URL points to the wrong server. The message names the subject, the issuer and the CA file. etcd-syncer reloads that file when it changes.',
     action:
-      "Check the URL, then add the server's CA to the CA file. The file is reloaded when it changes.",
+      "If the URL points to the wrong server, correct it. Otherwise add the server's CA to the CA file that the message names.",
     effect: 'retried',
     appliesTo: APPLIES.always,
   },
   TLS_EXPIRED: {
     what: 'A certificate has expired or is not valid yet.',
-    why: "It was not renewed in time, or a clock is wrong. The message names its subject, and whether it is a local file or a server's certificate.",
+    why: "It was not renewed in time, or a clock is wrong. The message names its subject, and whether it is one of etcd-syncer's files or a server's certificate. etcd-syncer reloads its files when they change.",
     action:
-      'Renew the certificate, or correct the clock. etcd-syncer reloads its certificate files when they change.',
+      "Check the clock of etcd-syncer's host with `date -u`. If it is wrong, correct it. Otherwise renew the certificate that the message names.",
     effect: 'retried',
     appliesTo: APPLIES.always,
   },
@@ -28,17 +28,17 @@ export const CONNECTION_ERRORS = {
     appliesTo: APPLIES.always,
   },
   TLS_REFUSED: {
-    what: "A server, or a member that connects to the peer port, rejected etcd-syncer's certificate or requires one.",
+    what: "A server, or a member that connects to etcd-syncer's peer port, rejected etcd-syncer's certificate or requires one.",
     why: "The other side trusts a different CA, or the certificate is missing, has expired or lacks the extended key usage for this direction. etcd members also close the connection if the certificate's alternative names do not include the address it comes from. Behind NAT, that is the gateway's address.",
     action:
-      'Fix the certificate named in the message, or the CA that the other side trusts. For etcd members, and for ZooKeeper with `sslQuorum`, the certificate must also name the address that etcd-syncer connects from.',
+      "Inspect etcd-syncer's certificate with `openssl x509 -noout -text -in FILE`. If it is missing, has expired or lacks the key usage, issue a new one. If the other side does not trust its CA, add the CA there. For etcd members, and for ZooKeeper with `sslQuorum`, the certificate must also name the address that etcd-syncer connects from.",
     effect: 'retried',
     appliesTo: APPLIES.always,
   },
   TLS_MISMATCH: {
     what: 'One side of a connection uses TLS and the other does not.',
     why: 'The URL starts with http:// but the server expects https://, or the reverse.',
-    action: 'Correct the scheme of the URL.',
+    action: 'Change the URL in the message from http:// to https://, or the reverse.',
     effect: 'retried',
     appliesTo: APPLIES.always,
   },

@@ -8,72 +8,72 @@ import type { ErrorSection } from './description.ts';
 export const LEARNER_ERRORS = {
   SEAT_MISSING: {
     what: "The source has no learner with etcd-syncer's peer URL.",
-    why: 'The learner was never added, or was added with a different URL.',
+    why: "etcd-syncer receives the source's log as a learner (a non-voting member). That learner was never added, or was added with a different URL.",
     action:
       'Run the `etcdctl member add ... --learner` command in the message, or start with --join. If the source rejects that because it already has a learner, see SEAT_SLOT_TAKEN.',
     effect: 'stops',
     appliesTo: APPLIES.learner,
   },
   SEAT_REMOVED: {
-    what: "etcd-syncer's learner was removed from the source.",
+    what: "etcd-syncer's learner (its non-voting membership) was removed from the source.",
     why: 'It was removed with `etcdctl member remove` or `etcd-syncer leave`, and etcd never readmits a removed member ID. Restoring the source from a backup also drops its learners.',
     action:
-      'To resume from the checkpoint, add a new learner with the same peer URL and restart etcd-syncer. If the source was restored or started with --force-new-cluster, its history has changed: see SOURCE_HISTORY_DIVERGED.',
+      'If the source was restored or started with --force-new-cluster, see SOURCE_HISTORY_DIVERGED first. If the removal was intended, disable the etcd-syncer service. Otherwise restart etcd-syncer with --join, or first run `etcdctl member add NAME --learner --peer-urls=URL` at the source, with the same peer URL.',
     effect: 'stops',
     appliesTo: APPLIES.learner,
   },
   SEAT_LEFT: {
-    what: 'The learner was removed on purpose, so --join does not add a new one.',
+    what: "etcd-syncer's learner (its non-voting membership in the source) was removed on purpose, so --join does not add a new one.",
     why: 'The service was started again after `etcd-syncer leave`.',
     action:
-      'Disable the service. To resume replication from the checkpoint instead, delete the file that the message names and start the service.',
+      'Disable the etcd-syncer service. To resume replication instead, delete the file that the message names and start the service.',
     effect: 'stops',
     appliesTo: APPLIES.learner,
   },
   SEAT_PROMOTED: {
-    what: "etcd-syncer's learner was promoted to a voting member of the source.",
-    why: 'It was promoted with `etcdctl member promote`, or by `member update`, which turns a learner into a voter in etcd up to 3.4.45, 3.5.30 and 3.6.11. Some cluster managers promote every learner: k3s and RKE2 do so every 15 s, as do operators such as the one in OpenShift. etcd-syncer is not an etcd server, so as a voter it reduces the fault tolerance of the source.',
+    what: "etcd-syncer's learner (its non-voting membership) was promoted to a voting member of the source.",
+    why: 'It was promoted with `etcdctl member promote`, or by `member update`, which turns a learner into a voter in etcd up to 3.4.45, 3.5.30 and 3.6.11. Some cluster managers promote every learner: k3s and RKE2 do so every 15 s, as do operators such as the one in OpenShift. etcd-syncer is not an etcd server, so as a voter it reduces the fault tolerance of the source. It therefore removes itself from the source, and then exits. --join does not add another learner, because that one might be promoted too.',
     action:
-      'etcd-syncer acts as a safe follower until it has removed itself from the source. --join does not add another learner, which might be promoted too. If the promotion was a mistake, run the `etcdctl member add ... --learner` command in the message and restart. If a cluster manager promotes every learner, disable that, use `--source=watch`, which needs no learner (docs/watch.md), or run etcd yourself (k3s accepts an external one with --datastore-endpoint). With --ha, only the instance that owned the learner can remove it, so restart that instance with its data directory. Until then a single-member source has no leader, and `etcdctl member remove` gets no response.',
+      'A single-member source has no leader while the promoted etcd-syncer is down, so first run `etcdctl member list` at the source. If the member is still listed, keep the etcd-syncer at its peer URL running, or start it with its data directory, until the member is gone. If that host or directory is lost, see "The learner was promoted" in docs/maintenance.md. Then, if the promotion was a mistake, run the `etcdctl member add ... --learner` command in the message and restart etcd-syncer. If a cluster manager promotes every learner, disable that, use `--source=watch`, which needs no learner (docs/watch.md), or run etcd yourself (k3s: --datastore-endpoint).',
     effect: 'stops',
     appliesTo: APPLIES.learner,
   },
   SEAT_STOLEN: {
-    what: "Another process appears to be using this learner's member ID.",
+    what: "Another process appears to be using the member ID of etcd-syncer's learner (its non-voting membership in the source).",
     why: 'The raft streams keep being replaced, which happens when two processes connect with the same member ID.',
-    action: 'Stop the other process. Only one etcd-syncer may use a learner at a time.',
+    action:
+      'Look for a second etcd-syncer with the same peer URL or a copy of this data directory, and stop it.',
     effect: 'reported',
     appliesTo: APPLIES.learner,
   },
   SEAT_SLOT_TAKEN: {
-    what: 'The source cannot accept another learner.',
+    what: 'The source cannot accept another learner (non-voting member), so etcd-syncer cannot join it.',
     why: 'etcd allows only one learner, unless --max-learners is raised (3.6 and later).',
     action:
-      'Find the other learner with `etcdctl member list`. If etcd-syncer left it behind under an earlier peer URL, remove it. If it is a running etcd server, promote it. Alternatively, raise --max-learners on a 3.6+ source, or switch to `--source=watch` with the same --data-dir, which needs only client URLs (docs/watch.md).',
+      'Find the other learner with `etcdctl member list` at the source. Never promote a learner that belongs to an etcd-syncer. If one was left behind under an earlier peer URL, run `etcdctl member remove ID`. If it is a running etcd server, run `etcdctl member promote ID`. Alternatively, raise --max-learners on a 3.6+ source, or switch to `--source=watch` with the same --data-dir, which needs only client URLs (docs/watch.md).',
     effect: 'stops',
     appliesTo: APPLIES.learner,
   },
   LOG_LOST: {
-    what: "The local log lacks entries that the source's leader has recorded as acknowledged.",
-    why: 'The local log was lost or truncated, or the learner was used with another data directory. Leaders up to etcd 3.5 resend the missing entries; from 3.6 on they never do.',
+    what: "etcd-syncer's log lacks entries that the source's leader has recorded as acknowledged.",
+    why: "The log in --data-dir was lost or truncated, or etcd-syncer's learner (its non-voting membership in the source) was used with another data directory. Leaders up to etcd 3.5 resend the missing entries. From 3.6 on they never do, so etcd-syncer keeps running but replicates nothing until the leader changes or the learner is replaced. With --join and --source-endpoints, etcd-syncer replaces the learner automatically.",
     action:
-      'With --join and --source-endpoints, etcd-syncer replaces the learner automatically. Otherwise transfer leadership (`etcdctl move-leader`), or remove the learner (`etcdctl member remove`) and add a new one with the same peer URL. Replication resumes from the checkpoint at the destination.',
+      'No action is needed if the source runs etcd 3.5 or older, or if etcd-syncer already runs with --join and --source-endpoints. Otherwise restart it with both, or run `etcdctl move-leader` at the source. You can also remove the learner (`etcdctl member remove ID`) and add a new one with the same peer URL.',
     effect: 'reported',
     appliesTo: APPLIES.learner,
   },
   PUBLISH_REFUSED: {
-    what: "Publishing the learner's name has been postponed.",
-    why: '--publish-name proposes an entry that would crash a member of a different minor version, so etcd-syncer waits until that is ruled out. The message gives the reason: a member that does not respond, or an upgrade, downgrade or membership change in progress.',
-    action:
-      'No action is needed: the check is repeated every few seconds. Replication does not depend on the name. Until it is published, the learner is listed as unstarted.',
+    what: "Publishing the name of etcd-syncer's learner (its non-voting membership in the source) has been postponed.",
+    why: '--publish-name proposes an entry that would crash a member of a different minor version, so etcd-syncer waits until that is ruled out. The message gives the reason: a member that does not respond, or an upgrade, downgrade or membership change in progress. The check is repeated every few seconds. Until the name is published, `etcdctl member list` shows the learner as unstarted.',
+    action: 'No action is needed. Replication does not depend on the name.',
     effect: 'reported',
     appliesTo: ['raft'],
   },
   PEER_NOT_DIALED: {
     what: "No member of the source has connected to etcd-syncer's peer URL.",
-    why: "The learner's peer URL does not reach this process, because of DNS, a firewall, a network policy or --listen-peer-urls. If `TLS_PEER_REFUSED` is among the recent errors, the members do connect, but etcd-syncer rejects their certificates.",
+    why: "The peer URL of etcd-syncer's learner (its non-voting membership in the source) does not reach this process, because of DNS, a firewall, a network policy or --listen-peer-urls. etcd-syncer can still follow the log, but cannot receive a snapshot, which the leader keeps trying to send.",
     action:
-      "Test the URL from a member's host with `curl -v`, and fix what blocks it. Until then etcd-syncer can follow the log but cannot receive a snapshot, which the leader keeps trying to send. If inbound connections are not possible, use `--source=watch`.",
+      "If `etcd-syncer status` lists `TLS_PEER_REFUSED`, fix that first: the members do connect, but their certificates are rejected. Otherwise test the URL from a source member's host with `curl -v`, and fix what blocks it. If inbound connections are not possible, use `--source=watch`.",
     effect: 'reported',
     appliesTo: APPLIES.learner,
   },

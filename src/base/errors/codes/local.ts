@@ -2,7 +2,7 @@ import { APPLIES } from '../../model/configuration.ts';
 import type { ErrorSection } from './description.ts';
 
 const EMPTY_DATA_DIR =
-  'Check the disk, empty the data directory and restart. The destination is compared with the source, and only differences are written.';
+  'Check the disk of --data-dir (`dmesg`). If the source is down, keep the directory and see docs/failover.md. Otherwise empty --data-dir and restart etcd-syncer.';
 
 /**
  * Errors of this process, its host, data directory and ports, and of other instances under --ha. In
@@ -10,65 +10,70 @@ const EMPTY_DATA_DIR =
  */
 export const LOCAL_ERRORS = {
   DATA_DIR: {
-    what: 'The data directory cannot be used.',
-    why: 'It cannot be created, read or written, contains files that etcd-syncer did not write, or lacks data that the command needs.',
+    what: "etcd-syncer's data directory (--data-dir) cannot be used.",
+    why: 'It cannot be created, read or written, contains files that etcd-syncer did not write, or lacks data that the command needs. The message says which. With a new directory, `run` may have to fetch a full snapshot of the source.',
     action:
-      'Check the owner, permissions and free space of --data-dir, or choose another directory. `promote` and `leave` need the directory that `run` used.',
+      'If the message quotes a system error, check the owner and permissions of --data-dir with `ls -ld`, and its free space with `df -h`. If the directory holds unrelated files, choose an empty one. If it lacks data, pass the directory that `run` used: `promote` and `leave` need it.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   DISK_SPACE: {
-    what: "The data directory's disk may be too small for the local log or for a snapshot of the source.",
-    why: "The free space is less than --log-max-size, or less than twice the size of the source's database. A snapshot needs twice its size, because it stays on disk while the local state is built from it.",
-    action: 'Give --data-dir more space, or lower --log-max-size.',
+    what: "The disk of etcd-syncer's data directory may be too small for its log or for a snapshot of the source.",
+    why: "The free space is less than --log-max-size, or less than twice the size of the source's database. A snapshot needs twice its size, because it stays on disk while etcd-syncer builds its own copy of the data from it.",
+    action:
+      'Give --data-dir more space. If only the log does not fit, you can lower --log-max-size instead.',
     effect: 'reported',
     appliesTo: APPLIES.always,
   },
   DISK_SLOW: {
-    what: "fsync is slow on the data directory's disk.",
-    why: 'The disk is slow or busy. Entries are acknowledged only after they are on disk, so the source sees a slow learner.',
+    what: "fsync is slow on the disk of etcd-syncer's data directory.",
+    why: 'The disk is slow or busy. etcd-syncer acknowledges entries only after they are on disk, so replication slows down.',
     action: 'Put --data-dir on an SSD that has no other writers.',
     effect: 'reported',
     appliesTo: APPLIES.always,
   },
   LOG_LOCKED: {
-    what: 'The data directory is in use.',
+    what: "etcd-syncer's data directory is in use.",
     why: 'Another etcd-syncer process holds its lock.',
-    action: 'Stop the other process, or use another --data-dir.',
+    action:
+      'Find the other process with `pgrep -af etcd-syncer`. If it should not be running, stop it. Otherwise give this one another --data-dir.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   LOG_DAMAGED: {
-    what: 'The local raft log is damaged.',
-    why: 'A record in the middle fails its checksum: the disk lost or changed data.',
+    what: "etcd-syncer's raft log in --data-dir is damaged.",
+    why: 'A record in the middle fails its checksum: the disk lost or changed data. etcd-syncer can rebuild its data directory as long as the source is up.',
     action:
-      'Check the disk. Remove the learner from the source, empty the data directory, add a new learner and restart. The checkpoint at the destination is kept.',
+      'Check the disk of --data-dir (`dmesg`). If the source is down, keep the directory and see docs/failover.md. Otherwise empty --data-dir and restart etcd-syncer with --join, which replaces its learner (non-voting membership in the source) if needed. See "The disk is lost" in docs/maintenance.md.',
     actionIn: {
       watch: EMPTY_DATA_DIR,
       replica:
-        'Check the disk. Run `etcd-syncer leave`, empty the data directory and restart. The members of the standby receive a new snapshot.',
+        'Check the disk of --data-dir (`dmesg`). If the source is down, keep the directory and see "Without etcd-syncer" in docs/replica-mode.md. Otherwise run `etcd-syncer leave`, empty --data-dir and restart with --join. Every member of the standby then receives a new snapshot.',
     },
     effect: 'stops',
     appliesTo: APPLIES.etcdSource,
   },
   LOG_WRITE: {
-    what: 'The local raft log cannot be written.',
-    why: 'The disk is full or has failed. Every acknowledged entry is already on disk.',
-    action: 'Free some space or repair the disk, then restart.',
+    what: "etcd-syncer's raft log cannot be written.",
+    why: 'The disk that holds --data-dir is full or has failed. Every acknowledged entry is already on disk.',
+    action:
+      'Check the disk of --data-dir with `df -h` and `dmesg`. If it is full, free some space. If it has failed, repair it. Then restart etcd-syncer.',
     effect: 'stops',
     appliesTo: APPLIES.etcdSource,
   },
   LOG_FORMAT: {
-    what: 'The local raft log is not compatible with this version or this source.',
-    why: 'Its file header was not written by etcd-syncer, has a different format version, or names another cluster.',
-    action: 'Use the version that wrote it, or another --data-dir.',
+    what: "etcd-syncer's raft log in --data-dir is not compatible with this version.",
+    why: 'The file in the message was not written by etcd-syncer, or has a different format version.',
+    action:
+      'Use the version of etcd-syncer that wrote the log. If the source is up, you can use an empty --data-dir instead: see "The disk is lost" in docs/maintenance.md.',
     effect: 'stops',
     appliesTo: APPLIES.etcdSource,
   },
   LOG_FULL: {
-    what: 'The local log has reached its configured size.',
-    why: 'The destination is slow or down, so entries have accumulated locally. New entries stay at the source: the leader treats the learner as slow, and a watch is paused.',
-    action: 'Get the destination working again, or raise --log-max-size.',
+    what: "etcd-syncer's log of received entries has reached its configured size.",
+    why: 'The destination is slow or down, so entries have accumulated in --data-dir. New entries stay at the source until the log has space again, and a failover would lose them.',
+    action:
+      'Check the destination with `etcdctl endpoint health`, and get it working again. If the disk of --data-dir has room, you can also raise --log-max-size.',
     actionIn: {
       replica: "Get a majority of the standby's members working again, or raise --log-max-size.",
     },
@@ -76,17 +81,18 @@ export const LOCAL_ERRORS = {
     appliesTo: APPLIES.etcdSource,
   },
   STATE_WRITE: {
-    what: 'The local state cannot be written.',
-    why: 'The disk is full or has failed.',
-    action: 'Free some space or repair the disk, then restart.',
+    what: "etcd-syncer's state (its copy of the source's data in --data-dir) cannot be written.",
+    why: 'The disk that holds --data-dir is full or has failed. The message quotes the error.',
+    action:
+      'Check the disk of --data-dir with `df -h` and `dmesg`. If it is full, free some space. If it has failed, repair it. Then restart etcd-syncer.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   STATE_DAMAGED: {
-    what: 'The local state is damaged.',
-    why: 'A record cannot be read back.',
+    what: "etcd-syncer's state (its copy of the source's data in --data-dir) is damaged.",
+    why: 'A record cannot be read back. etcd-syncer can rebuild its data directory as long as the source is up.',
     action:
-      'Remove the learner from the source, empty the data directory, add a new learner and restart.',
+      'Check the disk of --data-dir (`dmesg`). If the source is down, keep the directory and see docs/failover.md. Otherwise empty --data-dir and restart etcd-syncer with --join, which replaces its learner (non-voting membership in the source) if needed. See "The disk is lost" in docs/maintenance.md.',
     actionIn: {
       watch: EMPTY_DATA_DIR,
       zookeeper: EMPTY_DATA_DIR,
@@ -95,105 +101,108 @@ export const LOCAL_ERRORS = {
     appliesTo: APPLIES.always,
   },
   STATE_FORMAT: {
-    what: 'The local state is not compatible with this version or this source.',
-    why: 'It has a different format version, or belongs to another source cluster.',
-    action: 'Use the version that wrote it, or another --data-dir.',
+    what: "etcd-syncer's state (its copy of the source's data in --data-dir) is not compatible with this version or this source.",
+    why: 'It has a different format version, or belongs to another source cluster or another kind of --source. The message says which.',
+    action:
+      'If the format differs, use the version of etcd-syncer that wrote it. If the source differs, correct --source and its URLs, or use another --data-dir.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   STATE_BEHIND_CHECKPOINT: {
-    what: 'The local state is older than the checkpoint, and the log entries in between are gone.',
-    why: 'The data directory, or part of it, was restored from an older copy.',
+    what: "etcd-syncer's state (its copy of the source's data) is older than the checkpoint (its progress record at the destination), and the log entries in between are gone.",
+    why: "etcd-syncer's data directory, or part of it, was restored from an older copy. After a start with an empty directory, the destination keeps its data and receives what it lacks.",
     action:
-      'Empty the data directory and restart. The destination keeps its data and receives what it lacks. Without --join, first remove the learner and add a new one.',
+      'Make sure that the source is up. Then empty --data-dir and restart etcd-syncer. Without --join, first remove its learner (non-voting membership) from the source with `etcdctl member remove ID`, and add a new one.',
     effect: 'stops',
     appliesTo: ['raft'],
   },
   HISTORY_SUPERSEDED: {
-    what: 'The log and state in the data directory belong to an earlier history of the source, and are no longer used.',
-    why: '`etcd-syncer resync` was run, typically after the source was restored from a backup.',
+    what: "The contents of etcd-syncer's data directory belong to an earlier history of the source, and are no longer used.",
+    why: "`etcd-syncer resync` was run, typically after the source was restored from a backup. `run` continues: it empties its data directory, and overwrites the destination with the source's current data. Two commands exit instead, and leave the directory unchanged: `promote`, and `bootstrap` with a snapshot file.",
     action:
-      'With `run`, no action is needed: it empties the data directory and starts over. `promote`, and `bootstrap` from a file, exit without changing the directory: start `run` first.',
+      'If `run` reported this, no action is needed. If another command did and the source is up, start `run`, wait until `etcd-syncer status` shows `replicating`, and repeat the command. If the source is lost, do not start `run`: see "Manual promotion" in docs/failover.md.',
     effect: 'reported',
     appliesTo: APPLIES.mirror,
   },
   STANDBY_BEHIND: {
-    what: 'A passive instance needs entries that the active instance no longer has.',
-    why: 'The passive instance is new or was down for a long time, or the active instance received a snapshot from the source. The active instance may also have discarded its record of how it resolved ambiguous entries that the passive one has yet to apply.',
+    what: 'A passive instance (a spare etcd-syncer process under --ha) needs entries that the active instance no longer has.',
+    why: "The passive instance is new or was down for a long time, or the active instance received a snapshot from the source. The active instance may also have discarded its record of how it resolved ambiguous entries that the passive one has yet to apply. The passive instance recovers by copying the active instance's state (its copy of the source's data).",
     action:
-      "No action is needed: the passive instance copies the active instance's state. The active instance needs enough disk space to make that copy.",
+      'No action is needed, provided that both instances have space in --data-dir for that copy.',
     effect: 'retried',
     appliesTo: ['raft'],
   },
   STANDBY_COLD: {
-    what: 'A passive instance cannot load data from the active instance.',
-    why: "Its disk has no space for a copy of the active instance's state, or the active instance has failed. The message says which.",
+    what: 'A passive instance (a spare etcd-syncer process under --ha) cannot load data from the active instance.',
+    why: "The passive instance's disk has no space for a copy of the active instance's data, or the active instance has failed. The message says which. Until this is fixed, the passive instance may be slower to take over, because it has to fetch a snapshot from the source first.",
     action:
-      "Free some space in the passive instance's --data-dir, or check the active instance's log. Until then, a takeover may need a snapshot of the source.",
+      "If space is short, free some in the passive instance's --data-dir. Otherwise check the active instance's log for errors.",
     effect: 'retried',
     appliesTo: ['raft'],
   },
   STANDBY_EARLY: {
-    what: 'The active instance cannot serve a passive instance at the moment.',
-    why: 'It has only just become active and is still behind the passive instance, is writing a snapshot to the destination, has no disk space for a copy of its state, or is shutting down. The instance that was contacted may also not be the active one.',
+    what: 'A passive instance (a spare etcd-syncer process under --ha) cannot get data from the active instance at the moment.',
+    why: 'The active instance has just taken over and has fewer entries than the passive one, is writing a snapshot to the destination, has no disk space for a copy of its data, or is shutting down. The passive instance may also have contacted an instance that is not active. The message says which.',
     action:
-      'No action is needed unless the error persists. If it does, check `etcd-syncer status` on the active instance, and free disk space there if the message asks for it.',
+      "If the message mentions disk space, free some in the active instance's --data-dir. Otherwise wait. If the error continues although `etcd-syncer status` on the active instance shows `replicating`, check that each instance's --instance-url reaches that instance and no other.",
     effect: 'retried',
     appliesTo: APPLIES.mirror,
   },
   STANDBY_STREAM: {
-    what: 'A passive instance received invalid data from the active instance.',
+    what: 'A passive instance (a spare etcd-syncer process under --ha) received invalid data from the active instance.',
     why: 'The instances run different versions, or a proxy between them alters the stream.',
-    action: 'Run the same version on all instances, and check any proxies between them.',
+    action:
+      'Compare `etcd-syncer --version` on all instances. If the versions differ, install the same one everywhere. Otherwise check any proxies between the instances.',
     effect: 'retried',
     appliesTo: ['raft'],
   },
   LISTEN_FAILED: {
-    what: 'The peer port cannot be opened.',
+    what: 'etcd-syncer cannot open its peer port.',
     why: 'The address is already in use, or does not belong to this host.',
-    action: 'Correct --listen-peer-urls.',
+    action:
+      'If the address in the message is in use, find the process with `ss -ltnp`, and stop it or choose another port. Otherwise correct --listen-peer-urls.',
     actionIn: {
       replica:
-        'Correct --listen-peer-urls or --standby-listen-peer-urls, whichever has the address in the message.',
+        'If the address in the message is in use, find the process with `ss -ltnp`. Otherwise correct --listen-peer-urls or --standby-listen-peer-urls, whichever has that address.',
     },
     effect: 'stops',
     appliesTo: APPLIES.learner,
   },
   PEER_PORT_PLAIN: {
-    what: 'The peer port does not use TLS, although peer certificates are configured.',
+    what: "etcd-syncer's peer port does not use TLS, although peer certificates are configured.",
     why: 'Every URL in --listen-peer-urls starts with http://, so the port accepts messages from any client without authentication.',
     action:
-      "Use https:// in --listen-peer-urls and in the learner's peer URL. No action is needed if a proxy in front of etcd-syncer terminates TLS.",
+      'Use https:// in --listen-peer-urls and in the peer URL that the source has for etcd-syncer. No action is needed if a proxy in front of etcd-syncer terminates TLS.',
     effect: 'reported',
     appliesTo: APPLIES.learner,
   },
   HTTP_LISTEN: {
-    what: 'The HTTP port for health and metrics cannot be opened.',
+    what: 'etcd-syncer cannot open its HTTP port for health and metrics.',
     why: 'The address is already in use, or does not belong to this host.',
-    action: 'Correct --http-listen.',
+    action:
+      'If the address is in use, find the process with `ss -ltnp`, and stop it or choose another port. Otherwise correct --http-listen.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   TLS_FILES: {
-    what: 'A certificate, key or CA file cannot be used.',
-    why: 'A file is missing or is not PEM, or the key does not match the certificate. A running process keeps using the last valid files.',
-    action: 'Fix the file that the message names. It is reloaded when it changes.',
+    what: "One of etcd-syncer's certificate, key or CA files cannot be used.",
+    why: 'A file is missing or is not PEM, or the key does not match the certificate. At startup, the command fails. A running process keeps using the last valid files, and reloads them when they change.',
+    action: 'Fix the file that the message names. If etcd-syncer has exited, start it again.',
     effect: 'reported',
     appliesTo: APPLIES.always,
   },
   TLS_ENDS_SOON: {
     what: 'A certificate expires within 30 days.',
-    why: "It is one of etcd-syncer's files, or a server's certificate; the message says which. Connections that depend on it will fail once it expires.",
-    action:
-      'Renew it. No restart is needed: etcd-syncer reloads its files when they change, and etcd reads its certificate for each connection.',
+    why: "It is one of etcd-syncer's files, or a server's certificate; the message says which. Connections that depend on it will fail once it expires. etcd-syncer reloads its files when they change, and etcd reads its certificate for each connection.",
+    action: 'Renew the certificate that the message names. No restart is needed.',
     effect: 'reported',
     appliesTo: APPLIES.always,
   },
   TLS_PEER_REFUSED: {
-    what: 'The peer port rejected a client whose certificate is missing, untrusted or not allowed.',
-    why: "A member's certificate is signed by a CA that is not in --peer-trusted-ca-file, or its name is not allowed by --peer-cert-allowed-cn or --peer-cert-allowed-hostname. The client may also not be a member at all. The message gives the reason, and the log adds the client's address if it is known.",
+    what: "etcd-syncer's peer port rejected a client whose certificate is missing, untrusted or not allowed.",
+    why: "A member's certificate is signed by a CA that is not in --peer-trusted-ca-file, or its name is not allowed by --peer-cert-allowed-cn or --peer-cert-allowed-hostname. The client may also not be a member at all. The message gives the reason, and etcd-syncer's log adds the client's address if it is known.",
     action:
-      'If the client is a member, add its CA to --peer-trusted-ca-file, or its name to the allowed names.',
+      "Check that the client is a member. If its CA is untrusted, add the CA to etcd-syncer's --peer-trusted-ca-file. If its name is not allowed, add the name to --peer-cert-allowed-cn or --peer-cert-allowed-hostname. If it is not a member, block it.",
     effect: 'reported',
     appliesTo: APPLIES.learner,
   },
@@ -207,17 +216,16 @@ export const LOCAL_ERRORS = {
   },
   REPLICATION_STALLED: {
     what: 'The source is ahead, and the destination has made no progress for 20 s (2 min during a snapshot).',
-    why: 'Either the changes do not arrive from the source, or the destination does not confirm them. The message says which, and names the last error.',
+    why: 'Either the changes do not arrive from the source, or the destination does not confirm them. The message says which, and names the last error. Replication keeps retrying and resumes automatically.',
     action:
-      'Fix that error; `etcd-syncer status` lists the recent ones. Replication keeps retrying and resumes automatically. Until then, a failover would lose the changes that are missing.',
+      'A failover now would lose the missing changes. Find the cause among the recent errors in `etcd-syncer status`, and look up its remedy with `etcd-syncer explain CODE`.',
     effect: 'reported',
     appliesTo: APPLIES.always,
   },
   INTERNAL: {
     what: 'An internal error occurred in etcd-syncer.',
-    why: 'This is a bug. The message and the log have the details.',
-    action:
-      'Restart etcd-syncer, which resumes from the checkpoint, and report the bug with the message and the log.',
+    why: "This is a bug. The message and etcd-syncer's log have the details. After a restart, replication resumes where it stopped.",
+    action: 'Restart etcd-syncer. Report the bug with the message and the log.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },

@@ -4,10 +4,10 @@ import type { ErrorSection } from './description.ts';
 /** Reasons why `promote` did not promote the destination. */
 export const PROMOTION_ERRORS = {
   PROMOTE_SOURCE_SILENT: {
-    what: 'The promotion was refused because the source does not report its position.',
+    what: 'The promotion was refused because the source does not report its latest write.',
     why: 'The source is down, has no leader, or is unreachable. It may have acknowledged writes that were never replicated.',
     action:
-      'If the source is running, restore the connection to it and try again. If it is lost, run `etcd-syncer promote --accept-loss`. Add --dry-run first to see what may be missing.',
+      'If the source is running, restore the connection to it and try again. If it is lost, writes that were not replicated are lost too. See what may be missing with `etcd-syncer promote --accept-loss --dry-run`, then run `etcd-syncer promote --accept-loss`.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
@@ -21,9 +21,9 @@ export const PROMOTION_ERRORS = {
   },
   PROMOTE_INCONSISTENT: {
     what: 'The promotion was refused because the destination does not match any single revision of the source.',
-    why: 'Nothing has been replicated yet, or a snapshot or large transaction is only partly written and the rest is not available locally.',
+    why: "Nothing has been replicated yet, or a snapshot or large transaction is only partly written to the destination. A real promotion first finishes that write if etcd-syncer's data directory holds the rest; a dry run does not. In replica mode, the standby's members are down or lack entries, and the message says which.",
     action:
-      'If the source is up, let `etcd-syncer run` catch up. If it is lost and this was a dry run, try the real promotion: it first finishes any write for which the data directory has all the data, and is refused otherwise. If it is refused, restore the latest backup of the source, or use the destination as it is: see "Manual promotion" in docs/failover.md.',
+      'If the source is up, let `etcd-syncer run` catch up. If the source is lost and you used --dry-run, promote without --dry-run. If that is refused too, the destination\'s data is incomplete. Either restore the source\'s latest backup to a new cluster, which loses later writes, or accept missing and outdated keys: see "Manual promotion" in docs/failover.md.',
     actionIn: {
       replica:
         'Start the members of the standby that are down, and run the command again. If they cannot catch up, see "Without etcd-syncer" in docs/replica-mode.md.',
@@ -33,9 +33,9 @@ export const PROMOTION_ERRORS = {
   },
   PROMOTE_DIFFERENT: {
     what: 'The promotion was refused because --check found differences between source and destination.',
-    why: 'Another client writes to the destination, an expired lease is not restored yet, or changes to users and roles are held. See CHECK_DIFFERENT.',
+    why: 'Another client writes to the destination, an expired lease is not restored yet, or changes to users and roles were not applied there. See CHECK_DIFFERENT.',
     action:
-      'List the differences with `etcd-syncer check`, fix them and run the command again. To promote despite them, omit --check.',
+      'List the differences with `etcd-syncer check`. Fix them ("Repair differences" in docs/monitoring.md), and run `promote` again. To promote despite them, omit --check.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
@@ -43,7 +43,7 @@ export const PROMOTION_ERRORS = {
     what: "The promotion was refused because raising the destination's revision above the source's would take too long.",
     why: 'Each revision takes one write. The message gives the estimated time.',
     action:
-      'Raise the revision before the promotion ("Raise the revision of a standby" in docs/maintenance.md), or allow more time with --bump-limit. Alternatively, promote without --bump-revision: the revision then stays low, and the report says which clients must be restarted.',
+      'Raise the revision before the promotion ("Raise the revision of a standby" in docs/maintenance.md), or let clients wait longer with --bump-limit. Alternatively, promote without --bump-revision: the revision then stays low, and the report says which clients must be restarted.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
@@ -65,14 +65,14 @@ export const PROMOTION_ERRORS = {
   },
   PROMOTE_BEHIND: {
     what: 'The promotion was refused because entries that the source has committed are not arriving.',
-    why: 'The leader has discarded them, and its snapshot is still in transit or cannot be delivered: look for PEER_NOT_DIALED or SNAPSHOT_REFUSED among the recent errors in `status`. With --source=watch, events may have been lost (SOURCE_EVENTS_LOST); the next write at the source repairs that.',
+    why: "The source's leader has discarded them, and its snapshot is still in transit or cannot be delivered: look for PEER_NOT_DIALED or SNAPSHOT_REFUSED among the recent errors in `status`. With --source=watch, events may have been lost (SOURCE_EVENTS_LOST); the next write at the source repairs that.",
     action:
       "Let the source's clients resume, wait until `etcd-syncer status` shows `replicating`, and run the command again.",
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
   PROMOTE_STANDBY: {
-    what: 'This instance is passive, so it cannot promote the destination.',
+    what: 'This etcd-syncer is a passive instance (a spare process under --ha), so it cannot promote the destination.',
     why: 'With --ha, only the active instance can promote. The message names it.',
     action: "Run the command on the active instance's host, or point --http-url to that instance.",
     effect: 'stops',

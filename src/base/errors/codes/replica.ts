@@ -5,15 +5,16 @@ export const REPLICA_ERRORS = {
   STANDBY_UNREACHABLE: {
     what: 'No member of the standby responds on its peer port.',
     why: 'The members are not running yet, --standby-peers is wrong, or there is a network or TLS problem.',
-    action: 'Start the members, and check --standby-peers. etcd-syncer keeps retrying.',
+    action:
+      "If the standby's members are down, start them. Otherwise check that --standby-peers lists their peer URLs, and test those from etcd-syncer's host with `curl -v`.",
     effect: 'retried',
     appliesTo: ['replica'],
   },
   STANDBY_MEMBERS: {
     what: "The standby's membership is not what --mode=replica requires.",
-    why: 'Replica mode needs a dedicated cluster of n real members and n + 1 virtual members, which etcd-syncer provides. The message says what differs.',
+    why: 'Replica mode needs a dedicated cluster of n real members and n + 1 virtual members, which etcd-syncer impersonates. The message says what differs.',
     action:
-      'Set up the standby as docs/replica-mode.md describes. To replicate to an existing cluster, use --mode=mirror.',
+      'Follow "Set up the standby" in docs/replica-mode.md. To replicate to an existing cluster, use --mode=mirror.',
     effect: 'stops',
     appliesTo: ['replica'],
   },
@@ -27,9 +28,8 @@ export const REPLICA_ERRORS = {
   },
   STANDBY_RELEASE_DIFFERS: {
     what: 'The etcd versions of the source and the standby may apply some requests differently.',
-    why: 'Between these releases, etcd changed which requests it rejects for lack of permission, or while the source is out of space.',
-    action:
-      'Run the same release on both sides as soon as your upgrade allows. Any resulting difference is detected at the next compaction (STANDBY_DIVERGED).',
+    why: 'Between these releases, etcd changed which requests it rejects for lack of permission, or while the source is out of space. Any resulting difference is detected at the next compaction (STANDBY_DIVERGED).',
+    action: 'Run the same etcd release on both sides as soon as your upgrade allows.',
     effect: 'reported',
     appliesTo: ['replica'],
   },
@@ -37,7 +37,7 @@ export const REPLICA_ERRORS = {
     what: 'The standby holds data from a different source, so it is not overwritten.',
     why: 'Another etcd-syncer filled the standby, or the source was recreated.',
     action:
-      "Check --source-endpoints and --standby-peers. To discard the standby's data and fill it again, start its members with empty data directories.",
+      "Check --source-endpoints and --standby-peers. If the source was recreated, the standby may hold the last copy of the old data. Only if that data is not needed, start the standby's members with empty data directories.",
     effect: 'stops',
     appliesTo: ['replica'],
   },
@@ -45,31 +45,31 @@ export const REPLICA_ERRORS = {
     what: 'The standby has revisions that the source does not have, so it is not overwritten.',
     why: 'The source was restored from a backup or has otherwise lost its latest writes, and the standby may hold the only copy. It is also possible that a member of the standby applied an entry that it should not have.',
     action:
-      "To keep the standby's data, use it in place of the source: start one of its members with `etcd --force-new-cluster` (docs/replica-mode.md). If the source is correct, start the members of the standby with empty data directories.",
+      "To keep the standby's data, use it in place of the source: start one of its members with `etcd --force-new-cluster` (\"Without etcd-syncer\" in docs/replica-mode.md). To discard the standby's data permanently and keep the source's, start the members of the standby with empty data directories.",
     effect: 'stops',
     appliesTo: ['replica'],
   },
   STANDBY_SNAPSHOT_OLD: {
     what: 'A snapshot of the source was not sent to the standby, because it is older than data that clients may already have read.',
-    why: 'The source member that provided it lags behind the other members, or is partitioned from them.',
+    why: 'The source member that provided it lags behind the other members, or is partitioned from them. etcd-syncer requests another snapshot within a minute.',
     action:
-      'No action is needed: another snapshot is requested within a minute. If the error persists, list other members in --source-endpoints.',
+      'No action is needed unless the error repeats. If it does, list other members of the source in --source-endpoints.',
     effect: 'retried',
     appliesTo: ['replica'],
   },
   STANDBY_SNAPSHOT_REJECTED: {
     what: 'A member of the standby received a snapshot, but did not install it.',
-    why: "The member restarted before it had installed the snapshot, or raft's term changed during the transfer.",
+    why: "The member restarted before it had installed the snapshot, or raft's term changed during the transfer. etcd-syncer sends the snapshot again, with backoff.",
     action:
-      'The snapshot is sent again, with backoff. If this repeats, search the log of that member for `MsgSnap`.',
+      'No action is needed unless the error repeats. If it does, search the log of that standby member for `MsgSnap`.',
     effect: 'retried',
     appliesTo: ['replica'],
   },
   STANDBY_UNCOMPARED: {
     what: 'The hashes of source and standby could not be compared three times in a row.',
-    why: 'This host gets no response from /members/hashkv on a peer URL of the source or the standby. These comparisons are the only way that a diverged standby is detected.',
+    why: 'etcd-syncer gets no response from /members/hashkv on a peer URL of the source or the standby. These comparisons are the only way that a diverged standby is detected.',
     action:
-      'Make the peer URL in the message reachable. For a single-member source, give a reachable URL with --source-peers.',
+      "Test the peer URL in the message from etcd-syncer's host with `curl -v`, and fix what blocks it. For a single-member source, give a reachable URL with --source-peers.",
     effect: 'reported',
     appliesTo: ['replica'],
   },
@@ -77,46 +77,47 @@ export const REPLICA_ERRORS = {
     what: "A member of the standby has a lower quota than the source's members, or has exceeded its quota.",
     why: 'Its --quota-backend-bytes is too low. Replication continues, but a standby that is over its quota rejects writes after promotion.',
     action:
-      "Restart the member with the same --quota-backend-bytes as the source. etcd's default is 2 GiB.",
+      "Restart that standby member with the same --quota-backend-bytes as the source. etcd's default is 2 GiB.",
     effect: 'reported',
     appliesTo: ['replica'],
   },
   STANDBY_CHANGE_REFUSED: {
     what: 'etcd-syncer refused a membership change at the standby.',
-    why: 'The virtual members must remain the majority, so that no other leader can be elected. The message gives the reason for the refusal.',
+    why: 'The virtual members (those that etcd-syncer impersonates) must remain the majority, so that no other leader can be elected. The message gives the reason for the refusal.',
     action:
-      'To replace a member, remove the old one before adding the new one (docs/replica-mode.md). Other changes are possible after `etcd-syncer promote`.',
+      'To replace a member, remove the old one before adding the new one ("Replace a member" in docs/replica-mode.md). Other changes are possible after `etcd-syncer promote`.',
     effect: 'reported',
     appliesTo: ['replica'],
   },
   STANDBY_NOT_DIALED: {
-    what: "No real member of the standby has connected to etcd-syncer's virtual members.",
+    what: "No real member of the standby has connected to etcd-syncer's virtual members (the members that it impersonates).",
     why: "The real members connect to the virtual members' URLs in --initial-cluster. Those URLs do not reach --standby-listen-peer-urls, a firewall blocks them, the certificate is rejected, or another etcd-syncer is listening there.",
     action:
-      "Make sure that the virtual members' URLs in --initial-cluster reach this host, on the ports in --standby-listen-peer-urls. The logs of the real members show why a connection fails.",
+      "Search the logs of the standby's members for the reason why their connections fail. Make sure that the virtual members' URLs in --initial-cluster reach etcd-syncer's host, on the ports in --standby-listen-peer-urls.",
     effect: 'reported',
     appliesTo: ['replica'],
   },
   STANDBY_LED: {
     what: 'The members of the standby follow another leader.',
-    why: 'A second etcd-syncer is leading the standby, or was until a moment ago.',
+    why: 'A second etcd-syncer is leading the standby, or was until a moment ago. This one changes nothing while the other is running, and becomes the leader once it is gone.',
     action:
-      'Stop one of the two processes. This one changes nothing while the other is running, and becomes the leader once it is gone.',
+      'Look for a second etcd-syncer with the same --standby-peers, and stop one of the two processes.',
     effect: 'reported',
     appliesTo: ['replica'],
   },
   STANDBY_BEGINS_ANEW: {
     what: 'Every member of the standby is being reseeded from a new snapshot.',
-    why: "The members hold entries that the data directory has no record of: the directory is an old copy, or another process has led the standby. etcd-syncer cannot match those entries to the source's log, and does not guess.",
+    why: "The standby's members hold entries that etcd-syncer's data directory has no record of: the directory is an old copy, or another etcd-syncer has led the standby. etcd-syncer cannot match those entries to the source's log. The members lack the source's recent writes until the snapshot is installed.",
     action:
-      'No action is needed. The members lag until the snapshot is installed. To avoid this, keep using one data directory, and do not restore it from a backup.',
+      'If a second etcd-syncer uses this standby, stop it. Wait until `etcd-syncer status` shows `replicating` before you rely on the standby. To avoid a repeat, keep using one --data-dir, and do not restore it from a backup.',
     effect: 'reported',
     appliesTo: ['replica'],
   },
   STANDBY_REMOVED: {
-    what: "etcd-syncer's virtual members were removed from the standby.",
+    what: "etcd-syncer's virtual members (the members that it impersonates) were removed from the standby.",
     why: 'The standby was promoted, or `etcd --force-new-cluster` or `etcdctl member remove` was run there.',
-    action: 'Stop etcd-syncer. To replicate the source again, set up a new standby.',
+    action:
+      'Stop etcd-syncer. To replicate the source again, set up a new standby ("Set up the standby" in docs/replica-mode.md).',
     effect: 'stops',
     appliesTo: ['replica'],
   },
@@ -124,7 +125,7 @@ export const REPLICA_ERRORS = {
     what: 'A member of the standby has diverged from the source, and replication has stopped.',
     why: 'Their hashes of all keys differ at the same revision. Either side may have a corrupt database, an etcd 3.5 member may have restarted while an alarm was raised, or etcd-syncer has a bug.',
     action:
-      "First check that the source's members agree with each other: `etcdctl endpoint hashkv --cluster`. Then delete the file that the message names and restart etcd-syncer, which reseeds every member of the standby. Please report the incident.",
+      "First check that the source's members agree with each other: `etcdctl endpoint hashkv --cluster`. If they differ, repair the source first. The next step overwrites every member of the standby with the source's data: delete the file that the message names, and restart etcd-syncer. Please report the incident.",
     effect: 'stops',
     appliesTo: ['replica'],
   },
@@ -132,7 +133,7 @@ export const REPLICA_ERRORS = {
     what: "The source's members hold different data. The standby matches one of them.",
     why: "Up to etcd 3.6, members can disagree on the outcome of a transaction that contains a rejected read. A member's database may also be corrupt.",
     action:
-      'Compare the members with `etcdctl endpoint hashkv --cluster`, decide which is correct, and replace the others one at a time. Replication continues.',
+      "Compare the source's members with `etcdctl endpoint hashkv --cluster`, decide which is correct, and replace the others one at a time.",
     effect: 'reported',
     appliesTo: ['replica'],
   },

@@ -13,7 +13,7 @@ export const REQUEST_ERRORS = {
     isUsage: true,
   },
   CONFIG_FILE: {
-    what: 'The configuration file or a password file cannot be used.',
+    what: "etcd-syncer's configuration file or a password file cannot be used.",
     why: 'The file is missing or unreadable, the configuration is not valid YAML, or the password is not a single line of UTF-8.',
     action: 'Correct the file that the message names.',
     effect: 'stops',
@@ -39,59 +39,61 @@ export const REQUEST_ERRORS = {
   INTERRUPTED: {
     what: 'The command was interrupted before it finished.',
     why: 'It received SIGTERM or SIGINT.',
-    action: 'Run it again. It resumes where it stopped.',
+    action: 'Run the command again. It resumes where it stopped.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   RESYNC_NOT_NEEDED: {
     what: '`resync` found no reason to resynchronize the standby.',
-    why: "There is no sign that the source's history differs from the standby's, or an earlier `resync` is still pending.",
+    why: "There is no sign that the source was restored or recreated, or the standby has no checkpoint (etcd-syncer's progress record), so there is no earlier history to replace. The message says which.",
     action:
-      'Check `etcd-syncer status`. If you know that the source or the standby was restored, add --force. The standby is then compared with the source, and only differences are written.',
+      "If nothing has been replicated yet, start `etcd-syncer run`. If `etcd-syncer status` shows `replicating` and nothing was restored, no action is needed. If you know that the source or the standby was restored or emptied, and the source's data should overwrite the standby's, add --force.",
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
   CHECK_NO_CHECKPOINT: {
-    what: 'The destination has no checkpoint for this source, so the revision to compare at is unknown.',
+    what: "The destination has no checkpoint (etcd-syncer's progress record) for this source, so the revision to compare at is unknown.",
     why: 'Nothing has been replicated yet, --checkpoint-prefix differs from the one that `run` uses, or an endpoint belongs to another cluster.',
-    action: 'Correct the endpoints and --checkpoint-prefix, or start `etcd-syncer run` first.',
+    action:
+      'If nothing has been replicated yet, start `etcd-syncer run` first. Otherwise give `check` the same endpoints and --checkpoint-prefix as `run`.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
   CHECK_NO_PAIR: {
     what: '`check` found no matching revisions at which to compare the source and the destination.',
-    why: 'The message gives one of these causes. A snapshot or a large transaction is only partly written. The source has compacted the revision of the checkpoint, or the destination has compacted the revision that matches the snapshot. Leases, users or roles differ, which may only be lag: they have no revisions, and the destination did not catch up in time. Nothing differs, but the checkpoint does not advance although the source has newer writes. The destination was promoted, and clients write to it.',
+    why: "`check` compares at the revision in the checkpoint, etcd-syncer's progress record at the destination. The message names one cause: (1) the first copy or a large transaction is only partly written; (2) one side has compacted the revision to compare at; (3) leases, users or roles differ, which may only be lag; (4) the source is ahead and the checkpoint has not advanced, which is normal for up to a minute if the newer writes are not among the replicated keys; (5) the destination was promoted, or in replica mode is not seeded yet.",
     action:
-      'Let `etcd-syncer run` catch up and check again, or increase --wait. When there is nothing to write, the checkpoint advances only every 1,000 entries or once a minute. After a promotion, use --snapshot to compare with a snapshot of the source.',
+      'If the destination was promoted, use --snapshot to compare with a snapshot of the source. If the destination has compacted the revision of your --snapshot file, use a newer file. Otherwise wait until `etcd-syncer status` shows `replicating`, and run `check` again with a longer --wait.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   REPAIR_NOT_NOW: {
-    what: 'The running etcd-syncer cannot repair the destination now.',
-    why: 'It is a passive instance, replicates a different source, or is busy with a snapshot, a promotion or another repair. The message says which.',
+    what: 'The running etcd-syncer cannot carry out `check --repair` now.',
+    why: 'It is busy with a snapshot or another repair, is a passive instance (a spare process under --ha), or replicates a different source. A destination that is promoted, or being promoted, is not repaired. The message says which.',
     action:
-      'Wait until the phase is `replicating`, and try again. With --ha, point --http-url to the active instance, which `etcd-syncer status` names.',
+      "If it is busy, wait until `etcd-syncer status` shows `replicating`, and repeat the command. If it is passive, point --http-url to the active instance, which `status` names. If it replicates a different source, correct --source-endpoints, or point --http-url to the right process. After a promotion, do not retry: the destination's data is authoritative.",
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
   AUTH_NOT_HELD: {
-    what: 'There is no held change for that user or role.',
+    what: 'There is no held change (one that was not applied at the destination) for that user or role.',
     why: 'It has already been resolved, manually or by a later change, or --data-dir is not the directory that `run` uses.',
-    action: 'List the held changes with `etcd-syncer auth held`.',
+    action:
+      'List the held changes with `etcd-syncer auth held`, using the same --data-dir as `run`.',
     effect: 'stops',
     appliesTo: APPLIES.etcdMirror,
   },
   SAME_CLUSTER: {
     what: 'The source and the destination are the same cluster, or cannot be told apart.',
-    why: 'Both sets of endpoints reach the same members, so every replicated write would loop back and undo newer ones. Two separate clusters also share a cluster ID if they were created with the same peer URLs and --initial-cluster-token.',
+    why: 'Both sets of endpoints reach the same members, so every replicated write would loop back and undo newer ones. Two separate clusters also share a cluster ID if they were created with the same peer URLs and --initial-cluster-token. `run` tells such clusters apart by its learner (its non-voting membership in the source).',
     action:
-      'Correct --source-endpoints or --dest-endpoints. If they are separate clusters with the same ID, `run` tells them apart by its learner, provided that --dest-endpoints lists the members and not an `etcd grpc-proxy`. For `bootstrap`, recreate the standby with its own --initial-cluster-token.',
+      "If both reach the same cluster, correct --source-endpoints or --dest-endpoints. If they are separate clusters with the same ID, list the destination's members in --dest-endpoints, and not an `etcd grpc-proxy`. For `bootstrap`, recreate the standby with its own --initial-cluster-token.",
     effect: 'stops',
     appliesTo: APPLIES.etcdMirror,
   },
   PAIR_REVERSED: {
     what: 'Replication would form a loop: writes to the destination are replicated back to the source.',
-    why: 'Another etcd-syncer replicates in the opposite direction, directly or through other clusters. Separate prefixes do not make this safe: leases and users still loop, which can delete the keys of live clients. It is also possible that the opposite direction was stopped without a promotion, and left its checkpoint at the source.',
+    why: 'Another etcd-syncer replicates in the opposite direction, directly or through other clusters. Separate prefixes do not make this safe: leases and users still loop, which can delete the keys of live clients. It is also possible that the opposite direction was stopped without a promotion, and left its checkpoint (its progress record) at the source.',
     action:
       'Choose one direction and stop the other permanently. Then mark its checkpoint as ended, using the key in the message: `etcdctl --endpoints=$SOURCE put KEY \'ended\'`. If the destination is only a clone that shares its cluster ID with a cluster upstream of the source, pass --dest-is-clone. See "Several pairs" in docs/maintenance.md.',
     effect: 'stops',
@@ -101,12 +103,12 @@ export const REQUEST_ERRORS = {
     what: 'The command could not reach a running etcd-syncer.',
     why: 'etcd-syncer is not running, or uses a different data directory and HTTP port.',
     action:
-      'Check that it is running. On the same host, pass its --data-dir. From another host, use --http-url.',
+      'Check that the etcd-syncer service is running, for example with `systemctl status etcd-syncer`. On the same host, pass its --data-dir. From another host, use --http-url.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   HTTP_REQUEST: {
-    what: 'The HTTP port received an invalid request.',
+    what: "etcd-syncer's HTTP port received an invalid request.",
     why: 'The path, method or body is not recognized. Most likely the command and the running process are different versions.',
     action:
       'Compare `etcd-syncer --version` with the version in `etcd-syncer status --json`, and use the same version for both.',
@@ -117,13 +119,13 @@ export const REQUEST_ERRORS = {
     what: '--http-token-file does not contain a valid token.',
     why: 'The file is unreadable, or is not a single line of 16 to 4,096 printable ASCII characters.',
     action:
-      'Generate a token, for example with `openssl rand -hex 32`, and restrict access to the file.',
+      'If the file is unreadable, correct its path or permissions. Otherwise write a new token to it, for example from `openssl rand -hex 32`, and restrict access to the file.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   HTTP_FORBIDDEN: {
     what: 'An admin request over HTTP is not allowed.',
-    why: 'The running etcd-syncer has neither --http-token-file nor --http-client-ca-file, a web page of another origin sent the request, or the token would have been sent over plain HTTP although TLS is configured.',
+    why: 'The running etcd-syncer has neither --http-token-file nor --http-client-ca-file, a web page of another origin sent the request, or the token would have been sent over plain HTTP although TLS is configured. The message says which.',
     action:
       'Run the command on the same host as etcd-syncer, as root or the user that runs it, with its --data-dir and without --http-url: that needs no token. For remote access, start etcd-syncer with --http-token-file or --http-client-ca-file. With TLS, use https in --http-url and --instance-url.',
     effect: 'stops',
@@ -140,7 +142,8 @@ export const REQUEST_ERRORS = {
   SNAPSHOT_READ: {
     what: 'A snapshot file cannot be read.',
     why: 'The file is missing or not readable by this user, or the disk has failed. The message gives the cause.',
-    action: 'Correct the path or the permissions of the file.',
+    action:
+      'If the file is missing or not readable, correct its path or permissions. After an I/O error, check the disk that holds it (`dmesg`).',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
@@ -161,47 +164,49 @@ export const REQUEST_ERRORS = {
   },
   SNAPSHOT_DAMAGED: {
     what: 'A snapshot file is damaged.',
-    why: 'The file is truncated or has an inconsistent page, which the message names. The cause is a bad copy, a faulty disk or a corrupt database on the member that produced it. The file may also be the database of a running member that is still writing to it.',
+    why: 'The file is truncated or has an inconsistent page, which the message names. The cause is a bad copy, a faulty disk or a corrupt database on the member that produced it. The file may also be the database of a running member that is still writing to it. No data from the damaged file was used.',
     action:
-      'Copy or save the snapshot again. If the error repeats, take it from another member. No data from the damaged file was used.',
+      'Copy the file again, or save a new one with `etcdctl snapshot save`. If the error repeats, take it from another member.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   SNAPSHOT_WRITE: {
     what: 'A snapshot file cannot be written.',
     why: 'A file with this name already exists, or the disk is full or has failed. The message gives the cause.',
-    action: 'Choose another file name, or free some space.',
+    action:
+      'If the file exists, choose another name. Otherwise check the disk that holds it with `df -h` and `dmesg`, and free some space or repair it.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   SNAPSHOT_OLD: {
-    what: 'A new standby cannot be created from this snapshot, because the data directory is ahead of it.',
+    what: "A new standby cannot be created from this snapshot, because etcd-syncer's data directory is ahead of it.",
     why: 'The directory has been used since the snapshot was taken. `run` would resume from a later entry, and the new standby would miss the entries in between.',
-    action: 'Save a new snapshot of the source, or use an empty --data-dir.',
+    action:
+      'Save a new snapshot of the source with `etcdctl snapshot save`, or use an empty --data-dir.',
     effect: 'stops',
     appliesTo: APPLIES.etcdMirror,
   },
   SNAPSHOT_FOREIGN: {
     what: 'A snapshot does not match the expected cluster or position.',
-    why: 'It comes from a cluster other than the source, or its raft index does not match what the leader reports.',
+    why: "It comes from a cluster other than the source, or its raft index does not match what the source's leader reports. A command that was given the file exits. If the leader sent the snapshot, etcd-syncer rejects it and the leader sends another.",
     action:
-      'Use a snapshot of this source. If the leader sent the snapshot, no action is needed: it is rejected, and the leader sends another.',
+      'If you supplied the file, save a snapshot of this source with `etcdctl snapshot save`, and use that. If the leader sent it, no action is needed.',
     effect: 'stops',
     appliesTo: APPLIES.etcdSource,
   },
   WAL_READ: {
-    what: "A member's write-ahead log cannot be read.",
+    what: '`log dump --from-wal` cannot read the write-ahead log of an etcd member.',
     why: 'The directory is missing, has no .wal files or is not readable by this user, or the disk has failed. The message gives the cause.',
     action:
-      "Point --from-wal to a member's data directory, or to the directory that holds its .wal files.",
+      "Point --from-wal to a member's data directory, or to the directory that holds its .wal files. If permission is denied, run the command as a user that can read them. After an I/O error, check that disk (`dmesg`).",
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   WAL_DAMAGED: {
-    what: "A member's write-ahead log is damaged.",
+    what: "The etcd member's write-ahead log that `log dump --from-wal` was given is damaged.",
     why: 'A record is malformed or fails its checksum, or files or entries are missing from the sequence. The message names the file and offset. A torn write at the end of the last file does not count as damage.',
     action:
-      "Check that member's disk, and use the log of another member, which holds the same entries.",
+      "Do not copy WAL files between members. To read the same entries, run `etcd-syncer log dump --from-wal=DIR` on the data directory of another member of that cluster. Check the first member's disk (`dmesg`).",
     effect: 'stops',
     appliesTo: APPLIES.always,
   },

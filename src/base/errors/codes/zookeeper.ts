@@ -6,7 +6,7 @@ export const ZOOKEEPER_ERRORS = {
     what: 'An address in --source-endpoints does not respond as a ZooKeeper leader.',
     why: "The server is about to gain or lose leadership, it requires TLS or rejects etcd-syncer's certificate, or the port belongs to another service or to a proxy with no leader behind it.",
     action:
-      'List the quorum ports of all servers: the first port of each `server.N=host:2888:3888`. With `sslQuorum=true`, use `https://host:2888` and set --source-cacert, --source-cert and --source-key. The certificate must name the address that the servers see etcd-syncer connect from, or its reverse DNS name.',
+      'If an election is in progress, wait. Otherwise list the quorum ports of all servers: the first port of each `server.N=host:2888:3888`. With `sslQuorum=true`, use `https://host:2888` and set --source-cacert, --source-cert and --source-key. The certificate must name the address that the servers see etcd-syncer connect from, or its reverse DNS name.',
     effect: 'retried',
     appliesTo: ['zookeeper'],
   },
@@ -37,39 +37,40 @@ export const ZOOKEEPER_ERRORS = {
   ZOOKEEPER_NO_WATCH: {
     what: 'The ZooKeeper server does not support recursive watches, so etcd-syncer cannot replicate it as a client.',
     why: 'It runs a release before 3.6, or `zookeeper.watchManagerName` is set to WatchManagerOptimized.',
-    action: 'Replicate as an observer: list the quorum ports of all servers in --source-endpoints.',
+    action:
+      'Replicate as an observer: list the quorum ports of all servers in --source-endpoints. zoo.cfg needs no change.',
     effect: 'stops',
     appliesTo: ['zookeeper'],
   },
   ZOOKEEPER_COPY: {
     what: "etcd-syncer's copy of the ZooKeeper tree no longer matches the ensemble.",
-    why: 'The digest that the leader sent with a transaction differs from the local one, a transaction is missing, or the ensemble does not know the last transaction that etcd-syncer received. The ensemble was restored from a backup or replaced, or etcd-syncer has a bug.',
+    why: 'The digest that the leader sent with a transaction differs from the local one, a transaction is missing, or the ensemble does not know the last transaction that etcd-syncer received. The ensemble was restored from a backup or replaced, or etcd-syncer has a bug. etcd-syncer fetches a snapshot, compares it and corrects the differences.',
     action:
-      'No action is needed yet: etcd-syncer fetches a snapshot, compares it and corrects the differences. If the ensemble turns out to have a different history, SOURCE_HISTORY_DIVERGED follows. If the digest still differs, ZOOKEEPER_DIGEST_MISMATCH follows and replication continues.',
+      'No action is needed yet. Watch `etcd-syncer status` for SOURCE_HISTORY_DIVERGED (the ensemble has a different history) or ZOOKEEPER_DIGEST_MISMATCH (the digest still differs), and follow their advice.',
     effect: 'retried',
     appliesTo: ['zookeeper'],
   },
   ZOOKEEPER_DIGEST_MISMATCH: {
-    what: "The ZooKeeper leader's digest differs from that of the local copy, even after a new snapshot. Replication continues without digest verification.",
-    why: "ZooKeeper hashes paths in the JVM's default charset, so any non-ASCII path differs unless that is UTF-8. A leader's digest can also drift from its own tree.",
+    what: "The ZooKeeper leader's digest (its checksum of the tree) differs from that of etcd-syncer's copy, even after a new snapshot. Replication continues without digest verification.",
+    why: "ZooKeeper hashes paths in the JVM's default charset, so any non-ASCII path differs unless that is UTF-8. A leader's digest can also drift from its own tree. Verification resumes as soon as the digests match.",
     action:
-      'Run `etcd-syncer check` to verify the destination. To restore digest verification, restart the ZooKeeper servers one at a time with `-Dfile.encoding=UTF-8`. Verification resumes as soon as the digests match.',
+      'Run `etcd-syncer check` to verify the destination. To restore digest verification, restart the ZooKeeper servers one at a time with `-Dfile.encoding=UTF-8`.',
     effect: 'reported',
     appliesTo: ['zookeeper'],
   },
   ZOOKEEPER_RETRY: {
     what: 'A ZooKeeper server answered a request with a temporary or unknown error.',
-    why: 'The server is overloaded, has lost its quorum, or has expired the session. The message names the error.',
+    why: 'The server is overloaded, has lost its quorum, or has expired the session. The message names the error. etcd-syncer opens a new session, on the next server if there is one, and deletes nothing in the meantime.',
     action:
-      "No action is needed yet: etcd-syncer opens a new session, on the next server if there is one, and deletes nothing in the meantime. If this repeats, check that server's log.",
+      "No action is needed unless the error repeats. If it does, check that ZooKeeper server's log.",
     effect: 'retried',
     appliesTo: ['zookeeper'],
   },
   ZOOKEEPER_LIST_TOO_LARGE: {
     what: 'A ZooKeeper node has too many children to be listed at the client port.',
-    why: 'A server sends all names in one reply, and this one exceeds 256 MiB.',
+    why: 'A server sends all names in one reply, and this one exceeds 256 MiB. `check` always uses the client port, even if `run` is an observer.',
     action:
-      'Replicate as an observer, with the quorum ports in --source-endpoints, or skip the node with --exclude-prefix. `check` always reads as a client.',
+      'If `run` failed, replicate as an observer, with the quorum ports in --source-endpoints. Otherwise skip the node with --exclude-prefix.',
     effect: 'stops',
     appliesTo: ['zookeeper'],
   },
@@ -90,9 +91,8 @@ export const ZOOKEEPER_ERRORS = {
   },
   ZOOKEEPER_LEFT: {
     what: 'etcd-syncer disconnected from ZooKeeper because too many changes are waiting for the destination.',
-    why: 'The destination is down or slow, and 64 MB of transactions are queued in memory. etcd-syncer disconnects until the queue drains, because the leader buffers whatever an observer does not read. As a client, it also disconnects when more than 32 MB change before they can be read.',
-    action:
-      'Get the destination working again. etcd-syncer then reconnects and receives the missed transactions, or a snapshot from which only the differences are written.',
+    why: 'The destination is down or slow, and 64 MB of transactions are queued in memory. etcd-syncer disconnects until the queue drains, because the leader buffers whatever an observer does not read. As a client, it also disconnects when more than 32 MB change before they can be read. It then reconnects and receives the missed transactions, or a snapshot from which only the differences are written.',
+    action: 'Check the destination with `etcdctl endpoint health`, and get it working again.',
     effect: 'retried',
     appliesTo: ['zookeeper'],
   },
