@@ -7,8 +7,9 @@ const ACTIVATE = 1;
 const DEACTIVATE = 2;
 
 /**
- * Applies an alarm request (applierV3backend.Alarm, v3alarm). GET and unknown actions change
- * nothing.
+ * Computes what a committed alarm request did at the source (applierV3backend.Alarm, v3alarm). GET
+ * and unknown actions change nothing. Besides the alarms, it tracks `runtimeApplier`: the applier
+ * that a 3.4 or 3.5 member has switched to, which decides the requests that it rejects.
  */
 export function applyAlarm(
   request: Extract<Request, { kind: 'alarm' }>,

@@ -19,6 +19,13 @@ import { applyClusterVersion, applyMemberAttributes } from './membership.ts';
 import { Refusal } from './refusal.ts';
 import type { Semantics } from './types.ts';
 
+/*
+ * Re-executes a committed v3 request to find the changes that it made at the source. A request in
+ * the log can still fail when it is applied, on a permission or an alarm, so this mirrors etcd's
+ * chain of appliers. `Semantics` holds the behavior that differs between etcd releases, and a
+ * `Refusal` is thrown where etcd would return an error to the client.
+ */
+
 const APPLIED = { kind: 'applied' } as const;
 const NO_CHANGES: readonly Change[] = [];
 

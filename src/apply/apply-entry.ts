@@ -9,15 +9,21 @@ import { CONF_CHANGE_SWITCHES, evaluateReadings, relevantSwitches } from './read
 import type { SourceProfile } from './types.ts';
 
 /*
- * Reproduces what each etcd release does with a committed entry. Start here, then read
- * applier-stack.ts. The code is pure: the same entry and state always produce the same changes.
+ * The raft log holds requests, not their results, so etcd-syncer re-executes each committed entry
+ * against its local copy of the source's data. Start here, then read applier-stack.ts. The code is
+ * pure: the same entry and state always produce the same changes.
+ *
+ * A few entries have different results on different members, for example on different etcd
+ * releases. A "reading" is one way in which a member might apply an entry, and a "switch" is one
+ * behavior in which readings differ. readings.ts compares their results.
  */
 
-const SKIPPED: Applied = { outcome: { kind: 'left-out' }, changes: [] };
+const UNREPLICATED_V2_WRITE: Applied = { outcome: { kind: 'left-out' }, changes: [] };
 
 /**
  * Computes what a committed entry did at the source, given the state before it (EtcdServer.apply).
- * The state is not modified: the caller applies the returned changes.
+ * The state is not modified: the caller applies the returned changes. A write to the v2 store,
+ * which is not replicated, has the outcome 'left-out', unlike a no-op, which wrote nothing.
  *
  * Throws SOURCE_ENTRY_UNKNOWN or POISON_TXN for an entry that would also crash every member.
  */
@@ -49,7 +55,7 @@ export function applyPayload(
   if (payload.kind === 'v2') {
     const { method, path, value } = payload;
     const changes = applyV2(method, path, value, state.membership);
-    return changes.length === 0 && isV2Write(method, path) ? SKIPPED : toApplied(changes);
+    return changes.length === 0 && isV2Write(method, path) ? UNREPLICATED_V2_WRITE : toApplied(changes);
   }
   const { request, header } = payload;
   const { readings, minLeaseTtl } = profile;

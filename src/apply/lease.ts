@@ -3,6 +3,12 @@ import { WriteTxn } from '../base/model/write-txn.ts';
 import type { Request } from '../etcd/wire/types.ts';
 import { Refusal } from './refusal.ts';
 
+/*
+ * Computes the changes that committed lease requests made at the source, as etcd's lessor does. No
+ * timers are needed: the leader proposes an ordinary revoke for a lease that expires. A `Refusal`
+ * is thrown where etcd would reject the request.
+ */
+
 /** lease.MaxLeaseTTL in seconds. */
 const MAX_TTL = 9_000_000_000n;
 

@@ -9,6 +9,12 @@ import { WireError } from '../etcd/wire/cursor.ts';
 import { Refusal } from './refusal.ts';
 import type { Semantics } from './types.ts';
 
+/*
+ * Computes how committed entries change the source's member list and cluster version. These arrive
+ * as conf changes, as v3 requests or, from older releases, as v2 store requests. `Semantics` holds
+ * the behavior that differs between etcd releases.
+ */
+
 /** Applies a conf change entry. */
 export function applyConfChange(
   data: Uint8Array,
@@ -57,7 +63,8 @@ function updateMember(
   const before = state.members.get(id);
   if (before === undefined) throw new Refusal('member not found');
   checkUrls(state, id, context.peerUrls);
-  // Older releases also overwrite the learner flag, which the request never sets.
+  // A member update never sets the learner flag. Older releases copy the flag anyway, and so record
+  // an updated learner as a voter.
   const isLearner = semantics.updateNodeKeepsLearner ? before.isLearner : context.isLearner;
   return withMember(state, { ...before, peerUrls: context.peerUrls, isLearner });
 }

@@ -6,8 +6,10 @@ import type { Request, RequestOp } from '../etcd/wire/types.ts';
 import type { Reading, Semantics } from './types.ts';
 
 /*
- * Evaluates an entry under every `Reading` (every way in which a source member might apply it), and
- * detects when the results differ. A "switch" is one field of `Semantics`.
+ * Detects entries that the source's members may have applied differently. A "reading" is one way in
+ * which a member might apply an entry: it depends on the member's etcd release and on circumstances
+ * such as whether it proposed the entry. A "switch" is one behavior in which readings differ, a
+ * field of `Semantics`. An entry whose changes depend on the reading is "ambiguous".
  */
 
 type Switch = keyof Semantics;
@@ -28,9 +30,9 @@ const TXN_AUTH: readonly Switch[] = [
  * nearly every entry, which is then evaluated only once.
  */
 export function relevantSwitches(request: Request, state: StateReader): readonly Switch[] {
-  const own = switchesOf(request, state.auth.enabled);
-  if (state.alarms.alarms.length === 0) return own;
-  const switches = [...own];
+  const requestSwitches = switchesOf(request, state.auth.enabled);
+  if (state.alarms.alarms.length === 0) return requestSwitches;
+  const switches = [...requestSwitches];
   if (request.kind === 'txn') switches.push('nospaceCountsNestedPuts');
   if (restartsMatter(state)) switches.push('alarmDropsAuth');
   return switches;
@@ -87,7 +89,9 @@ function hasUniformAuth(op: RequestOp): boolean {
 /** The switches that conf changes depend on. */
 export const CONF_CHANGE_SWITCHES: readonly Switch[] = ['updateNodeKeepsLearner', 'maxLearners'];
 
-/** Returns the default reading. */
+/**
+ * Returns the reading that is used unless a member shows otherwise. `sourceProfile` lists it first.
+ */
 export function defaultReading([first]: readonly Reading[]): Reading {
   if (first === undefined)
     throw new SyncerError('INTERNAL', 'no reading is available to apply entries');
@@ -96,9 +100,9 @@ export function defaultReading([first]: readonly Reading[]): Reading {
 
 /**
  * Evaluates an entry under the default reading, and under one further reading for each distinct
- * setting of `switches`. If the changes are all equal, the result is a normal one. Otherwise it is
- * ambiguous, and carries the default reading's changes. Readings with the same setting are reported
- * under the name of the first.
+ * combination of values of `switches`. If the changes are all equal, the result is a normal one.
+ * Otherwise it is ambiguous: it carries the default reading's changes, and lists all results in
+ * `alternatives`. Readings with the same values are reported under the name of the first.
  */
 export function evaluateReadings(
   readings: readonly Reading[],
@@ -107,7 +111,7 @@ export function evaluateReadings(
 ): Applied {
   const first = defaultReading(readings);
   if (switches.length === 0) return evaluate(first.semantics);
-  const taken = unlessPoison(() => evaluate(first.semantics));
+  const taken = unlessMemberCrashes(() => evaluate(first.semantics));
   if (taken === undefined) {
     // Members with the default reading crashed on this entry. The outcome is that of the members
     // that survived it, possibly after an upgrade.
@@ -120,7 +124,7 @@ export function evaluateReadings(
   const alternatives: Alternative[] = [];
   for (const reading of distinctReadings(readings, switches)) {
     if (reading === first) continue;
-    const other = unlessPoison(() => evaluate(reading.semantics));
+    const other = unlessMemberCrashes(() => evaluate(reading.semantics));
     if (other !== undefined && sameChanges(taken.changes, other.changes)) continue;
     differing.push(reading.name);
     if (other === undefined) continue;
@@ -143,7 +147,7 @@ export function evaluateReadings(
  */
 const DISTINCT_READINGS = new WeakMap<readonly Reading[], Map<string, readonly Reading[]>>();
 
-/** Returns the first reading for each distinct setting of the switches. */
+/** Returns the first reading for each distinct combination of values of the switches. */
 function distinctReadings(
   readings: readonly Reading[],
   switches: readonly Switch[],
@@ -164,7 +168,7 @@ function distinctReadings(
 }
 
 /** Returns undefined if the entry crashes members with this reading. */
-function unlessPoison(evaluate: () => Applied): Applied | undefined {
+function unlessMemberCrashes(evaluate: () => Applied): Applied | undefined {
   try {
     return evaluate();
   } catch (error) {

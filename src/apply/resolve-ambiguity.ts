@@ -7,6 +7,13 @@ import type {
   StateReader,
 } from '../base/model/changes.ts';
 
+/*
+ * An entry is ambiguous if the source's members may have applied it differently, for example
+ * because they run different releases. Each possible interpretation is called a "reading". These
+ * functions find out which one a particular member (--reference-member) followed, by comparing its
+ * keys with each reading's result. AmbiguityResolver fetches the keys from the member.
+ */
+
 /**
  * The most keys to read from the reference member. More would not distinguish the readings any
  * better.
@@ -28,8 +35,8 @@ export function keysToCompare({ alternatives = [] }: Applied): readonly ByteStri
 }
 
 /**
- * True if the member's records matched the local state before the entry. If not, its revisions are
- * not comparable and prove nothing.
+ * True if the member's records, read at the revision before the entry, match the local state. If
+ * not, the member diverged earlier, and its next revision says nothing about this entry.
  */
 export function matchesPriorState(observed: ObservedRecords, before: StateReader): boolean {
   if (observed === 'future') return false;
@@ -37,10 +44,11 @@ export function matchesPriorState(observed: ObservedRecords, before: StateReader
 }
 
 /**
- * Determines the reading under which a member applied an ambiguous entry, from its records for
- * `keysToCompare` one revision after the previous state. A reading that writes must match those
- * records exactly. A reading that writes nothing is chosen only if no other matches, since the
- * revision may then belong to a later entry. Returns undefined if the records are inconclusive.
+ * Determines the reading under which a member applied an ambiguous entry. `observed` holds the
+ * member's records for `keysToCompare` at `before.revision + 1`, the revision that the entry
+ * created if it wrote anything. A reading that writes must match those records exactly. A reading
+ * that writes nothing is chosen only if no other matches, since the revision may then belong to a
+ * later entry. Returns undefined if the records are inconclusive.
  */
 export function findMatchingReading(
   { alternatives = [] }: Applied,

@@ -1,6 +1,13 @@
 import { compareVersions, versionNumbers } from '../base/model/versions.ts';
 import type { Reading, Semantics, SourceProfile } from './types.ts';
 
+/*
+ * etcd releases differ in how they apply some entries, and etcd-syncer must get the same results as
+ * the source's members. This file maps a version to its behavior (`Semantics`), and lists the
+ * "readings" for a source: the ways in which one of its members might apply an entry, given its
+ * release and circumstances.
+ */
+
 const MINOR_VERSIONS = ['3.4', '3.5', '3.6', '3.7'] as const;
 
 /**
@@ -65,7 +72,7 @@ export function semanticsOf(version: string): Semantics {
 
 /**
  * For the minor versions among `versions`, returns one release for each range of patches with the
- * same semantics.
+ * same semantics. Together they cover a member whose patch release is unknown.
  */
 export function representativeReleases(versions: readonly string[]): string[] {
   const minorVersions = MINOR_VERSIONS.filter(minorVersion =>
@@ -91,10 +98,10 @@ function parseVersion(version: string): { minorVersion: keyof Patches; patch: nu
 
 /**
  * Lists the possible readings of an entry, given the members' versions. The default comes first: a
- * member that runs the most common version (the newest, in a tie), saw the alarms being raised, and
- * did not propose the entry. A single voter is always the proposer, so there the proposer's reading
- * comes first. The other then applies only after a crash, when the log is replayed without a
- * waiting client.
+ * member that runs the most common version (the newest, in a tie), has not restarted since an alarm
+ * was raised, and did not propose the entry. A single voter proposes every entry, so there the
+ * proposer's reading comes first. That voter acts as a follower only when it replays its log after
+ * a crash, because no client is waiting for the result.
  *
  * @param versions the etcdserver version of each voter that responded; if empty, every minor
  *   version is possible
@@ -118,9 +125,9 @@ const FALLBACK_VERSIONS = ['3.6.14', '3.7.1', '3.5.33', '3.4.45'];
 const DEFAULT_MAX_LEARNERS = 1;
 
 /**
- * Restricts `profile` to the named reading, so that an entry already applied under it has the same
- * result after the members change release. Returns `profile` unchanged if no release has that
- * reading.
+ * Restricts `profile` to the named reading. An entry that is replayed, for example after a restart,
+ * then has the same result as the first time, even if the members have been upgraded since. Returns
+ * `profile` unchanged if no release has that reading.
  */
 export function restrictToReading(name: string, profile: SourceProfile): SourceProfile {
   // Every name starts with the version.

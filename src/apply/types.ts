@@ -1,4 +1,8 @@
-/** The apply behavior that differs between etcd minor versions and patch releases. */
+/**
+ * The differences in how etcd releases apply an entry, which etcd-syncer must follow when it
+ * re-executes the source's log. Each field is called a "switch". semantics.ts has their values for
+ * each release.
+ */
 export interface Semantics {
   /** Members other than the proposer drop a transaction's top-level ranges before any checks. */
   readonly stripTopLevelRanges: boolean;

@@ -27,8 +27,8 @@ export class Metrics {
   readonly #eventLoopDelay = monitorEventLoopDelay({ resolution: 10 });
 
   /**
-   * @param configuration metrics that do not apply to it can be set but are not exported; undefined
-   *   exports all
+   * @param configuration the --source and --mode in use. Metrics that do not apply to it can be set
+   *   but are not exported; undefined exports all.
    */
   constructor(configuration?: Configuration) {
     for (const [name, { kind, help, labels, appliesTo }] of Object.entries(METRICS)) {

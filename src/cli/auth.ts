@@ -11,9 +11,10 @@ Examples:
   etcd-syncer auth settle alice --data-dir=/var/lib/etcd-syncer`;
 
 /**
- * Adds `auth`, which lists held auth changes (those that could not be applied to the destination)
- * and marks them as resolved once the operator has made them manually. Safe to use while
- * etcd-syncer is running.
+ * Adds the `auth` command. A change to users or roles that cannot be applied at the destination is
+ * "held": recorded in the data directory while replication continues. `auth held` lists these
+ * changes. After making one manually, the operator "settles" it, which marks it as resolved. Safe
+ * to use while etcd-syncer is running.
  */
 export function authCommand(parent: Command): void {
   const auth = parent

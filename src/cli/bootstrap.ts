@@ -18,6 +18,13 @@ import { ProgressBar } from './progress-bar.ts';
 import { parseMembers } from './shell-commands.ts';
 import { sourceOf } from './sources.ts';
 
+/*
+ * The `bootstrap` command, which makes the initial copy ("seeds" the destination) in mirror mode
+ * and then exits. It either writes a snapshot file to a running destination (--snapshot),
+ * replicates until the destination has caught up (--from-source), or builds a database file from
+ * which a new destination cluster is restored (--standby-out).
+ */
+
 const POLL_MS = 100;
 
 const EXAMPLES = `
@@ -150,8 +157,8 @@ async function fromSource(config: Config, flags: BootstrapFlags, logger: Logger)
   if (flags.snapshotOut !== undefined) await requireCreatable(flags.snapshotOut);
   const context = contextOf(config, logger);
   const server = new Server(context, run => new MirrorMode(run, sourceOf(config), flags));
-  const ended = new AbortController();
-  const preflight = logPreflight(context, ended.signal);
+  const stopPreflight = new AbortController();
+  const preflight = logPreflight(context, stopPreflight.signal);
   stopOnSignal(() => server.stop());
   using _ = new ProgressBar(process.stderr, () => server.status().bootstrap);
   let caughtUpIndex: number | undefined;
@@ -165,7 +172,7 @@ async function fromSource(config: Config, flags: BootstrapFlags, logger: Logger)
     await server.run();
   } finally {
     clearInterval(timer);
-    ended.abort();
+    stopPreflight.abort();
     await preflight;
   }
   if (caughtUpIndex === undefined)

@@ -32,6 +32,9 @@ export interface CheckFlags {
 /**
  * Throws CONFIG_INVALID if the flags conflict with each other, or do not apply to the source or
  * mode.
+ *
+ * @param hasScope false if --only-prefix and --prefix have no keys in common, which leaves nothing
+ *   to compare
  */
 export function validateCheckFlags(config: Config, flags: CheckFlags, hasScope: boolean): void {
   const conflict =

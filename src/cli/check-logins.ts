@@ -4,6 +4,11 @@ import { errorText, SyncerError } from '../base/errors/errors.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import type { Authenticate, Login } from '../mirror/check/logins.ts';
 
+/*
+ * Support for `check --logins`, which tries known credentials at both clusters. etcd's API does not
+ * reveal password hashes, so logging in is the only way to verify that a password was replicated.
+ */
+
 const MAX_FILE_BYTES = 1024 * 1024;
 const LOGIN_REJECTED: ReadonlySet<ErrorCode> = new Set([
   'SOURCE_UNAUTHORISED',
@@ -48,7 +53,8 @@ export function authenticateAt(client: EtcdClient): Authenticate {
       return (await userClient.isAuthEnabled()) ? 'logs in' : 'off';
     } catch (error) {
       if (error instanceof SyncerError && LOGIN_REJECTED.has(error.code)) return 'refused';
-      // A retry creates another client from `client`, which should start at the next endpoint.
+      // The failed attempt made `userClient` move to another endpoint. Move `client` too, because a
+      // retry derives a new client from it and would otherwise hit the same endpoint.
       if (userClient.endpoint !== endpoint) client.failOver(endpoint);
       throw error;
     }

@@ -11,10 +11,18 @@ import {
 import type { RunningSyncer } from '../server/admin-client.ts';
 import { fetchStatus } from './status.ts';
 
+/*
+ * Applies the plan of `check --repair --yes`. The command does not write to the destination itself:
+ * it sends the names of the differing keys, leases, users and roles to the running etcd-syncer,
+ * which rewrites them from its own copy of the source's data. Under --ha that must be the active
+ * instance, which /status calls `writer`.
+ */
+
 /**
- * Limits for one repair request, which blocks replication while it runs. Recreating a lease takes
- * about eight sequential requests to the destination, and a user or role about four, so 200 of them
- * would exceed TIMEOUT_MS on a slow link.
+ * Limits for one repair request, which blocks replication while it runs. `slow` limits the steps
+ * for leases, users and roles. Recreating a lease takes about eight sequential requests to the
+ * destination, and a user or role about four, so a request full of them would exceed TIMEOUT_MS on
+ * a slow link.
  */
 const LIMITS = { steps: MAX_REPAIRS, slow: 10, bytes: 1024 * 1024 } as const;
 /**

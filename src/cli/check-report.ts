@@ -5,19 +5,30 @@ import { type CheckReport, resultOf, STALE_MESSAGE } from '../mirror/check/repor
 import type { Difference } from '../mirror/check/types.ts';
 import { escaped } from './snapshot-report.ts';
 
+/*
+ * Formats the result of `check`. In a report, a "pair" is a source revision and the destination
+ * revision that must hold the same data. "Foreign" items exist only at the destination and are not
+ * counted as differences. An "unsettled" difference may just be a change that is still being
+ * replicated. "Stale" means that the source was ahead and the destination made no progress during
+ * the check. `kind` is set only for a ZooKeeper source.
+ */
+
 const EXIT_CODES = { equal: 0, different: 1, unknown: 3 };
 
-/** The plan of --repair, and its result if it was carried out. */
+/**
+ * The comparison before a repair (`found`), the plan made from it, and the result of applying the
+ * plan.
+ */
 export interface RepairOutcome {
   readonly found: CheckReport;
   readonly plan: readonly RepairStep[];
-  /** undefined = the plan was not applied. */
+  /** Undefined if the plan was not applied. */
   readonly done: RepairResponse | undefined;
 }
 
 /**
- * The result is `unknown` (3) when every difference may still be in flight, or when replication has
- * stopped.
+ * Returns 0 if the clusters are equal and 1 if they differ. Returns 3 (unknown) if every difference
+ * may be a change in flight, or if replication has stopped.
  */
 export function exitCodeOf(report: CheckReport): number {
   return EXIT_CODES[resultOf(report)];
@@ -71,7 +82,6 @@ function repairJson({ found, plan, done }: RepairOutcome, limit: number): unknow
   };
 }
 
-/** Counts the steps of a plan by action. */
 function countByAction(plan: readonly RepairStep[]): [string, number][] {
   return REPAIR_ACTIONS.map((action): [string, number] => [
     action,

@@ -19,8 +19,8 @@ const STORED = z.object({
 });
 
 /**
- * The file behind `check --resume`: it stores a check's progress so that an interrupted check can
- * continue.
+ * The file behind `check --resume`. It stores the point that a check has reached (its `mark`), so
+ * that an interrupted check can continue from there.
  */
 export class CheckResumeFile {
   readonly #path: string;

@@ -121,21 +121,23 @@ async function lagOf(running: RunningSyncer): Promise<number> {
 }
 
 /**
- * Returns a function that fetches the confirmed index from the running etcd-syncer, provided that
- * it replicates this source to this destination. A failure must not discard the findings so far, so
- * it is logged once and the function returns undefined.
+ * Returns a function that asks the running etcd-syncer for its confirmed index: the last source
+ * entry that the destination has acknowledged. The function takes the source's and the
+ * destination's cluster IDs, and returns undefined if that process replicates between other
+ * clusters. A failure must not discard the findings so far, so it is logged once and also yields
+ * undefined.
  */
 export function confirmedIndexProbe(
   running: Pick<RunningSyncer, 'call'>,
   logger: Logger,
 ): CheckOptions['confirmedIndex'] {
   let hasWarned = false;
-  return async (from, to) => {
+  return async (sourceId, destinationId) => {
     try {
       const { source, destination, positions } = await fetchStatus(running);
-      const isSamePair =
-        source.cluster_id === from.toString(16) && destination.cluster_id === to.toString(16);
-      return isSamePair ? positions.confirmed : undefined;
+      const isSameClusters =
+        source.cluster_id === sourceId.toString(16) && destination.cluster_id === destinationId.toString(16);
+      return isSameClusters ? positions.confirmed : undefined;
     } catch (error) {
       if (!(error instanceof SyncerError)) throw error;
       const { code, message } = error;

@@ -8,9 +8,16 @@ import { SnapshotFile } from '../storage/snapshot/snapshot-file.ts';
 import { storeReader } from '../storage/state/state-tables.ts';
 import { Store } from '../storage/state/store.ts';
 
+/*
+ * Prepares the source side for `check --snapshot`, which compares the destination with a snapshot
+ * file instead of the running source.
+ */
+
 /**
- * Deletions are tracked for this many revisions before the snapshot's. That is enough, because the
- * revision that is compared is at most one batch older than the snapshot.
+ * The destination is compared as of a source revision that may be slightly older than the snapshot.
+ * A key deleted in between is missing from the snapshot without being a difference, so recent
+ * deletions are tracked. This many revisions suffice, because the compared revision is at most one
+ * replication batch older than the snapshot.
  */
 const DELETION_WINDOW_REVISIONS = 100_000;
 

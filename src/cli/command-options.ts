@@ -9,8 +9,9 @@ import { type Config, type OptionName, optionsByHeading } from '../config/option
 import { configureOptionHelp } from './option-help.ts';
 
 /**
- * Adds the option table to a command. Every command accepts every flag, so that one command line can be reused; flags
- * that the command does not use are hidden from its help, and dropped with a warning.
+ * Adds the shared options (the "option table" in config/options.ts) to a command. Every command
+ * accepts every flag, so that one command line can be reused; flags that the command does not use
+ * are hidden from its help, and dropped with a warning.
  */
 export function addOptions(commander: Commander, command: Command): Commander {
   addTable(commander, ({ commands }) => commands.includes(command));

@@ -5,6 +5,11 @@ import { removeStoredLearner } from '../sources/raft/remove-learner.ts';
 import { recordLeft } from '../storage/data-dir/left-learner.ts';
 import { addOptions, configOf } from './command-options.ts';
 
+/*
+ * The `leave` command. It removes the learner, and records in the data directory that this was
+ * deliberate, so that a restart with --join does not add a new one.
+ */
+
 export function leaveCommand(parent: Command): void {
   addOptions(parent.command('leave'), 'leave')
     .description("remove etcd-syncer's learner from the source; a running etcd-syncer then exits")

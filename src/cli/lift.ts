@@ -15,6 +15,12 @@ import { printResult, stderrLogger } from './command-io.ts';
 import { addOptions, configOf } from './command-options.ts';
 import { restoreCommands, type StandbyMember, shellQuote } from './shell-commands.ts';
 
+/*
+ * The `lift` command, which prints how to raise ("lift") the destination's revision far above the
+ * source's. In mirror mode the two clusters count revisions independently. If the destination's is
+ * lower at a failover, clients that remember a source revision can mistake old data for new.
+ */
+
 const EXAMPLES = `
 Examples:
   etcd-syncer lift --config=/etc/etcd-syncer/config.yaml
@@ -88,8 +94,9 @@ async function commandsFor(
 }
 
 /**
- * Returns the learner records that --ha stores at the destination, rewritten to stay valid after
- * the restore gives the cluster a new ID.
+ * Under --ha, the instances share the learner's identity through records stored at the destination,
+ * which name the destination's cluster ID. A restore changes that ID, so this returns the records
+ * without it, to be written back before the snapshot is saved.
  */
 async function readLearnerRecords(
   { checkpointPrefix }: DestinationConfig,

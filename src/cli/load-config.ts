@@ -6,8 +6,8 @@ import { configOf } from './command-options.ts';
 import { sourceOf } from './sources.ts';
 
 /**
- * Loads the configuration for a command that needs the key filter, which may require asking the
- * source.
+ * Loads the configuration for a command that must know which keys are replicated. With
+ * --prefix=auto, this connects to the source.
  */
 export async function loadKeyConfig(options: Record<string, unknown>): Promise<Config> {
   return await completeConfig(configOf(options));
@@ -19,8 +19,8 @@ export async function completeConfig(config: Config): Promise<Config> {
 }
 
 /**
- * Throws CONFIG_INVALID in replica mode. For commands that use the destination's checkpoint, which
- * only mirror mode has.
+ * Throws CONFIG_INVALID in replica mode. For commands that use the checkpoint, the key at the
+ * destination that records replication progress, which only mirror mode has.
  */
 export function requireMirror(command: string, { mode }: Config): void {
   if (mode === 'mirror') return;

@@ -4,15 +4,15 @@ import type { Context } from '../config/context.ts';
 import { modeOf } from './modes.ts';
 
 /**
- * Runs the preflight checks alongside the start of `run`, and logs their findings. They never block
- * the start, which reports its own errors. Resolves when the checks finish, or soon after the
- * signal is aborted.
+ * Runs the preflight checks in the background while `run` starts, and logs their findings. They
+ * never delay or fail the start: if a problem is fatal, the start-up code reports it. Resolves when
+ * the checks finish, or soon after the signal is aborted.
  */
 export async function logPreflight(
   { config, environment, logger }: Context,
   signal: AbortSignal,
 ): Promise<void> {
-  // The start-up code logs the same connection errors.
+  // Silence the checks' own logging, because the start-up code logs the same connection errors.
   const silent = createLogger({ level: 'silent', format: 'json' });
   try {
     const options = {

@@ -13,8 +13,8 @@ import { normalizeArgs } from './normalize-args.ts';
  */
 
 /**
- * These flags are handled early, because any first argument that is not a command would load all
- * commands.
+ * These flags are handled before commander sees them. Otherwise, like any first argument that is
+ * not a command, they would load every command, which is slow.
  */
 const VERSION_FLAGS: readonly string[] = ['-v', '-V', '--version'];
 

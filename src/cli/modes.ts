@@ -15,7 +15,11 @@ import { ReplicaMode } from '../replica/replica-mode.ts';
 import type { Mode, ModeContext } from '../server/mode.ts';
 import { sourceOf } from './sources.ts';
 
-/** What the CLI needs to validate and start one value of --mode. */
+/**
+ * What the CLI needs to validate and start one value of --mode. In mirror mode etcd-syncer writes
+ * to the destination as a client; in replica mode it is the raft leader of the destination ("the
+ * standby").
+ */
 export interface ModeDefinition {
   /** Rejects options that the mode cannot run with. Reads no file. */
   validateOptions(config: Config): void;

@@ -17,8 +17,9 @@ export interface StandbyFlags {
 }
 
 /**
- * Builds the database file for a new standby, and prints the commands that restore it and start
- * replication.
+ * Implements `bootstrap --standby-out`. Builds a database file with the source's data, from which a
+ * new destination cluster (the standby) is restored, and prints the commands that restore it and
+ * start replication.
  */
 export async function buildNewStandby(
   config: Config,

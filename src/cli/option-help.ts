@@ -18,7 +18,7 @@ const BY_FLAG: ReadonlyMap<string | undefined, Option> = new Map(
   ),
 );
 
-/** The configuration that the help describes. */
+/** The configuration (combination of --source and --mode) that the help describes. */
 interface Choice {
   readonly configuration: Configuration;
   /** False when neither --source nor --mode is set anywhere. */
@@ -41,22 +41,22 @@ export function configureOptionHelp(commander: Commander, command: Command): voi
     cached ??= choiceOf(commander);
     return cached;
   };
-  const isOther = ({ long }: CommanderOption): boolean =>
+  const isInapplicable = ({ long }: CommanderOption): boolean =>
     !showsAll && BY_FLAG.get(long)?.appliesTo.includes(choice().configuration) === false;
   const standard = new Help();
   commander.configureHelp({
     visibleOptions: shown =>
-      standard.visibleOptions(shown).filter(option => !(isOther(option) && choice().isExplicit)),
+      standard.visibleOptions(shown).filter(option => !(isInapplicable(option) && choice().isExplicit)),
     optionDescription: option => {
       const appliesTo = BY_FLAG.get(option.long)?.appliesTo;
       const description = standard.optionDescription(option);
       if (appliesTo === undefined) return description;
-      if (isOther(option)) return appliesTo.map(flagsOf).join(', ');
+      if (isInapplicable(option)) return appliesTo.map(flagsOf).join(', ');
       return showsAll ? `${description} [${appliesTo.join(', ')}]` : description;
     },
     groupItems: (all, visible, groupOf) => {
       const groups = standard.groupItems(all, visible, item =>
-        'long' in item && isOther(item) ? OTHER_CONFIGURATIONS_HEADING : groupOf(item),
+        'long' in item && isInapplicable(item) ? OTHER_CONFIGURATIONS_HEADING : groupOf(item),
       );
       const rank = (heading: string): number =>
         heading === DEFAULT_HEADING ? -1 : heading === OTHER_CONFIGURATIONS_HEADING ? 1 : 0;

@@ -19,7 +19,10 @@ const LABEL = {
 } as const;
 const LABEL_WIDTH = 7;
 const CHECK_WIDTH = 20;
-/** Display names of checks. `--json` keeps the released names, because scripts select by them. */
+/**
+ * Maps the published names of some checks to clearer ones for display. `--json` keeps the published
+ * names, because scripts select by them.
+ */
 const CHECK_LABELS: Readonly<Record<string, string>> = {
   seat: 'learner',
   'without a seat': 'watch fallback',

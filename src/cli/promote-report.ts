@@ -6,6 +6,15 @@ import {
   type PromotionStatus,
 } from '../server/promotion/types.ts';
 
+/*
+ * Formats the result of `promote`, which ends replication and opens the destination to clients.
+ *
+ * Some field names of the status are fixed by the JSON API. `hindrances` are the blockers, and
+ * `seat` describes the learner. `complete` is unset until clients can switch, and then says whether
+ * the destination has every write that the source acknowledged. `leases` counts the leases whose
+ * TTL had been raised at the destination to survive an outage of etcd-syncer.
+ */
+
 type Row = readonly [name: string, value: string | undefined];
 
 const REPLICATION_ENDED =
@@ -21,7 +30,8 @@ export function statusToReport(
   initial: Partial<PromotionStatus>,
   isDryRun: boolean,
 ): PromotionStatus {
-  // If a dry run sees a real promotion complete, that promotion was started by an earlier process.
+  // A dry run promotes nothing. So if its status describes a finished real promotion, an earlier
+  // process started that promotion.
   const isEarlierPromotion = isDryRun && status.dry_run === false && status.complete !== undefined;
   if (status.promoted_before !== true && initial.complete === undefined && !isEarlierPromotion)
     return status;
@@ -37,8 +47,8 @@ export function statusToReport(
 /**
  * Formats the result of a promotion or dry run as text.
  *
- * @param url the etcd-syncer that handled the request; undefined = none was running, so this
- *   process promoted
+ * @param url the etcd-syncer that handled the request; undefined if none was running and this
+ *   process handled it
  */
 export function promotionText(status: PromotionStatus, url?: string): string {
   const { hindrances, warnings, error } = status;
@@ -55,7 +65,7 @@ export function promotionText(status: PromotionStatus, url?: string): string {
       'not applied',
       status.unapplied === 0
         ? 'none'
-        : `${formatEntries(status.unapplied)}, not known to be committed or received after replication ended`,
+        : `${formatEntries(status.unapplied)}: not known to be committed, or received after replication ended`,
     ],
     [
       'revisions',
@@ -85,7 +95,10 @@ export function promotionText(status: PromotionStatus, url?: string): string {
     .join('\n');
 }
 
-/** Formats the headline and warnings of a promotion that is still settling leases. */
+/**
+ * Formats the headline and warnings of a promotion during its last step, in which clients can
+ * already switch and the leases that they do not renew are revoked.
+ */
 export function interimText(status: PromotionStatus): string {
   const warningLines = status.warnings.map(issue => `  warning: ${issueText(issue)}`);
   return [headline(status, false), ...warningLines].map(printable).join('\n');

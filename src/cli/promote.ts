@@ -33,6 +33,16 @@ import { PromotionPrinter } from './promotion-printer.ts';
 import { sourceOf } from './sources.ts';
 import { fetchStatus } from './status.ts';
 
+/*
+ * The `promote` command, which ends replication for good and opens the destination to clients.
+ * Normally it asks the running etcd-syncer to promote, and polls /status. If none is running, it
+ * starts one in this process from the data directory (mirror mode only).
+ *
+ * The last step, "settling leases", runs after clients can switch: it revokes the leases that no
+ * client renews within their original TTL. In /status, `ha.writer` is the active instance and the
+ * role 'standby' is a passive one.
+ */
+
 const POLL_MS = 200;
 /**
  * How long the etcd-syncer that is promoting may stay unresponsive. The promotion continues
@@ -156,7 +166,8 @@ function givenOptions(options: Record<string, unknown>): ReadonlySet<string> {
 
 /**
  * Throws CONFIG_INVALID if the process at `url` replicates a different source than --data-dir
- * belongs to. When that directory's process is down, another etcd-syncer may own the default port.
+ * belongs to. This can happen when that directory's process is down and another etcd-syncer listens
+ * on the default port. A cluster ID of '0' means that the process does not know its source yet.
  */
 async function requireSameSource(
   { dataDir }: Config,
@@ -281,18 +292,18 @@ async function followPromotion(
   stopped: AbortSignal,
 ): Promise<PromotionStatus> {
   using printer = new PromotionPrinter(process.stderr, logger);
-  let isSeen = false;
+  let hasSeenPromotion = false;
   for (;;) {
     const { promotion } = await fetchStatusWithRetry(running, stopped);
     printer.show(promotion);
-    if (promotion === undefined && isSeen) {
+    if (promotion === undefined && hasSeenPromotion) {
       throw new SyncerError(
         'INTERRUPTED',
         'etcd-syncer restarted during the promotion: run the same command again',
       );
     }
     if (promotion !== undefined) {
-      isSeen = true;
+      hasSeenPromotion = true;
       if (hasEnded(promotion)) return promotion;
       if (flags.leasesInBackground === true && promotion.step === 'settling leases')
         return promotion;

@@ -8,7 +8,9 @@ import { drawLine, type Screen } from './screen.ts';
 /** Interval between log lines about the progress of one step. */
 const PROGRESS_MS = 2_000;
 /**
- * If settling leases takes longer than this, an interim report shows whether any writes were lost.
+ * The last step, 'settling leases', waits to see which leases clients renew, and revokes the
+ * others. If it takes longer than this, an interim report is printed, so that the operator need not
+ * wait to learn whether any writes were lost.
  */
 const SETTLING_MS = 2_000;
 
@@ -40,7 +42,8 @@ export class PromotionPrinter implements Disposable {
       this.#stepStartedMs = nowMs;
     }
     const isOpenToClients = complete !== undefined;
-    // Announce only the transition: the promotion may have completed before this command started.
+    // `complete` is set, to true or false, once clients can switch. Announce that only when it
+    // happens during this command, not for a promotion that had finished earlier.
     if (isOpenToClients && this.#wasOpenToClients === false)
       this.#printLine('Promotion complete. Switch clients to the destination now.');
     this.#wasOpenToClients = isOpenToClients;

@@ -35,9 +35,10 @@ function examplesFor(configuration: Configuration): string {
 }
 
 /**
- * The per-call objects of Node.js and gRPC survive young-generation collections, so old space fills
- * with garbage. By default V8 lets it grow to four times the live data. This flag limits it to
- * three times, which costs no measurable CPU; a limit of two times costs 10% more.
+ * Limits the growth of V8's heap. The objects that Node.js and gRPC allocate per call live long
+ * enough to reach old space, which therefore fills with garbage. By default V8 lets it grow to four
+ * times the live data. This flag allows 200% growth, or three times, which costs no measurable CPU;
+ * a limit of two times costs 10% more CPU.
  */
 const HEAP_GROWTH = '--heap-growing-percent=200';
 
@@ -75,7 +76,7 @@ export function runCommand(parent: Command): void {
       process.on('SIGUSR2', () => {
         logger.level = logger.level === 'debug' ? config.logLevel : 'debug';
       });
-      const ended = new AbortController();
+      const stopPreflight = new AbortController();
       let preflight: Promise<void> | undefined;
       try {
         refuseUnsafeOptions(loaded);
@@ -84,14 +85,14 @@ export function runCommand(parent: Command): void {
         for (const { check, code, text } of configWarnings(loaded, process.env)) {
           logger.warn({ code, check }, text);
         }
-        preflight = logPreflight(context, ended.signal);
+        preflight = logPreflight(context, stopPreflight.signal);
         await server.run();
       } catch (error) {
         if (error instanceof SyncerError)
           logger.fatal({ code: error.code, ...error.details }, error.message);
         throw error;
       } finally {
-        ended.abort();
+        stopPreflight.abort();
         await preflight;
       }
     });

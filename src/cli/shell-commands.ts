@@ -5,7 +5,7 @@ import { OPTIONS, type OptionName } from '../config/options.ts';
 
 /* Builds the shell commands that `bootstrap` and `lift` print for the operator to run. */
 
-/** A member of the future standby. */
+/** A member of the destination cluster (the standby) that the commands will restore. */
 export interface StandbyMember {
   readonly name: string;
   readonly peerUrls: readonly string[];

@@ -8,7 +8,11 @@ const TOP_PREFIXES = 20;
 const PERMISSION_TYPES = ['read', 'write', 'readwrite'];
 const ALARM_TYPES = ['NONE', 'NOSPACE', 'CORRUPT'];
 
-/** The output of `snapshot inspect --json`: 64-bit numbers are strings, IDs hex, bytes escaped as in Go. */
+/**
+ * The output of `snapshot inspect --json`: 64-bit numbers are strings, IDs hex, bytes escaped as in
+ * Go. Among its published names, `hash: 'right'` means that the file's SHA-256 was verified, and
+ * `boundKeys` counts the keys attached to leases.
+ */
 type SnapshotReport = ReturnType<typeof snapshotReport>;
 
 export function snapshotReport(

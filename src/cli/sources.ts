@@ -6,17 +6,23 @@ import { checkWatchAlternative } from '../sources/watch/preflight.ts';
 import { watchSource } from '../sources/watch/source.ts';
 import { zookeeperSource } from '../sources/zookeeper/source.ts';
 
+/*
+ * Maps each value of --source to its implementation: a raft learner, a client watch, or ZooKeeper.
+ */
+
 /**
- * The raft source, plus the two behaviours that involve the watch source: preflight reports the
- * watch as an alternative, and raft does not resume from a data directory that a watch has used.
+ * The raft source, plus the two behaviours that depend on the watch source. Preflight reports
+ * whether a watch could be used instead of a learner. And a data directory that a watch has used
+ * cannot be resumed, because it holds revisions rather than raft entries.
  */
 const raft: Source = {
   ...raftSource,
   async *preflight(options) {
     const { config, withInbound, signal } = options;
     const identity = yield* raftSource.preflight(options);
-    // Only the `preflight` command mentions the alternative. By the time of `run`, the choice has
-    // been made.
+    // `withInbound` is true for the `preflight` command, and false for the checks at the start of
+    // `run`. Only the command mentions the alternative, since by the time of `run` the operator has
+    // chosen.
     const hasChoice = withInbound && config.mode === 'mirror' && config.sourceEndpoints.length > 0;
     if (hasChoice && !signal.aborted) yield await checkWatchAlternative(options);
     return identity;

@@ -4,6 +4,12 @@ import type { LoadedConfig, Setting } from './load.ts';
 import { describeNeed } from './option.ts';
 import { type Config, OPTIONS, type OptionName } from './options.ts';
 
+/*
+ * Detects settings that cannot take effect in the chosen configuration (combination of --source and
+ * --mode). Most are ignored with a warning. Those that would be unsafe to ignore, such as --prefix
+ * in replica mode, are refused.
+ */
+
 /** Why a setting that the user gave cannot take effect. */
 export interface Mismatch {
   /** True if the setting must be rejected rather than ignored. */

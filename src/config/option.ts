@@ -2,6 +2,12 @@ import type { z } from 'zod';
 import type { Configuration } from '../base/model/configuration.ts';
 import { path } from './values.ts';
 
+/*
+ * The types and helpers with which the files in options/ declare their options. Together those
+ * files form the "option table". A "configuration" is one of the four valid combinations of
+ * --source and --mode.
+ */
+
 /** An option as it is declared in the option table. */
 interface OptionRow {
   readonly schema: z.ZodType;

@@ -10,7 +10,10 @@ export function advertiseUrls(config: LearnerConfig): readonly string[] {
   return initialAdvertisePeerUrls.length > 0 ? initialAdvertisePeerUrls : listenPeerUrls;
 }
 
-/** The URL at which passive instances reach this instance while it is active. */
+/**
+ * The URL of this process's HTTP port for the other instances under --ha. While it is the active
+ * instance, the passive ones copy its data from there.
+ */
 export function instanceUrl({
   instanceUrl,
   httpListen,

@@ -8,6 +8,11 @@ import { instanceUrl, isInstanceReachable } from './own-urls.ts';
 import { txnLimits } from './txn-limits.ts';
 import { isWildcard } from './values.ts';
 
+/*
+ * Checks that the options required by a command, source or mode are present and consistent with
+ * each other. Individual values have already been validated when they were loaded.
+ */
+
 /** Throws CONFIG_INVALID if the client URLs of a cluster are missing. */
 export function requireEndpoints<S extends Side>(
   side: S,
@@ -68,7 +73,11 @@ export async function requireClientFiles(
   await loadTlsFiles(tlsFilesOf(side, config));
 }
 
-/** Validates the options for replica mode without reading any file. */
+/**
+ * Validates the options for replica mode without reading any file. etcd-syncer impersonates one
+ * member of the destination cluster per URL in --standby-listen-peer-urls. These must outnumber the
+ * real members in --standby-peers, so that it holds the majority.
+ */
 export function requireReplicaOptions(config: Config): void {
   const { standbyPeers, standbyListenPeerUrls, source } = config;
   if (source !== 'raft')

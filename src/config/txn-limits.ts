@@ -1,5 +1,11 @@
 import { SyncerError } from '../base/errors/errors.ts';
 
+/*
+ * Sizes the transactions that mirror mode sends to the destination. Each carries a batch of source
+ * entries and updates the checkpoint, the key that records the last entry written. It also compares
+ * that key first (the "guard"), to detect another writer or a repeated request.
+ */
+
 /**
  * The target number of operations per batch when there is a backlog. Larger batches are no faster
  * (docs/internals/decisions.md).
@@ -14,9 +20,10 @@ const BATCH_BYTES = 512 * 1024;
 const ENVELOPE_BYTES = 4 * 1024;
 
 /**
- * How many operations fit into one destination request. etcd applies --max-txn-ops along each path
- * of nested transactions, not to their total (v3rpc checkTxnRequest). A list of k nested
- * transactions plus the checkpoint uses k+1, and each nested transaction may use the rest.
+ * How many operations fit into one destination request. Nesting lets a request hold far more than
+ * --max-txn-ops, because etcd applies that limit along each path of nested transactions, not to
+ * their total (v3rpc checkTxnRequest). A list of k nested transactions plus the checkpoint uses k+1
+ * of the limit, and each nested transaction may use the rest.
  */
 export interface TxnLimits {
   /** Operations per nested transaction; 0 if operations are not nested. */
@@ -30,8 +37,9 @@ export interface TxnLimits {
 }
 
 /**
- * The part of --max-txn-ops used by the nested transaction that checks who owns a key: see
- * `ownedLeases`.
+ * Where other clients may write the same keys, an operation is wrapped in a further transaction,
+ * which checks by the key's lease that the key is etcd-syncer's (see `ownedLeases`). That uses this
+ * much of --max-txn-ops.
  */
 const OWNERSHIP_CHECK_OPS = 3;
 
@@ -39,7 +47,8 @@ const OWNERSHIP_CHECK_OPS = 3;
  * Derives the batch limits from the destination's limits. Throws CONFIG_INVALID if they are too low
  * for any write.
  *
- * @param sharesKeys see KeyFilter.sharesKeys
+ * @param sharesKeys true if other clients of the destination may write keys with the same names, as
+ *   with a ZooKeeper source
  */
 export function txnLimits(
   configuredTxnOps: number,

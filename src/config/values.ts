@@ -2,6 +2,8 @@ import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { z } from 'zod';
 
+/* The schemas that validate and convert the values of options. */
+
 /** A URL without a path. A trailing slash, which is often pasted along with it, is dropped. */
 const urlLike = (form: RegExp, reason: string) =>
   z
@@ -156,8 +158,8 @@ export const size = z
   });
 
 /**
- * The size limit of the local log. It must fit a few of the leader's appends, or nothing could ever
- * be acknowledged.
+ * The size limit of the local log. The learner acknowledges entries only after storing them, so the
+ * log must fit a few of the raft leader's append messages, or replication could never advance.
  */
 export const logSize = size.refine(bytes => bytes >= 1024 ** 2, 'must be at least 1MiB');
 

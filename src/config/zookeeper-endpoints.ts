@@ -100,8 +100,8 @@ function hostAndPort(
         `needs client ports, but "${address}" has only the quorum and election ports. Use --${flag}=${host}:${defaultPort}, or --source-endpoints=${host}:${port}`,
       );
     }
-    const isOwnHost = clientHost !== undefined && !WILDCARDS.includes(clientHost);
-    return `${isOwnHost ? clientHost : host}:${clientPort}`;
+    const hasClientHost = clientHost !== undefined && !WILDCARDS.includes(clientHost);
+    return `${hasClientHost ? clientHost : host}:${clientPort}`;
   }
   // Without brackets, the last group of an IPv6 address cannot be told from a port.
   const [, ipv6 = address, port = defaultPort] = /^(.*[^:]):(\d{4,5})$/.exec(address) ?? [];
@@ -111,7 +111,10 @@ function hostAndPort(
   throw invalid(`must be a list such as zk1:${defaultPort},zk2:${defaultPort}, not "${address}"`);
 }
 
-/** The prefix options that select the nodes a chrooted client sees, and give them the names that it sees. */
+/**
+ * A chroot in a connect string is not supported. Returns the prefix options that have the same
+ * effect: they select the nodes under the chroot and strip it from their names.
+ */
 function chrootOptions(
   chroot: string,
   { prefix, excludePrefix, destPrefix, noDestPrefix }: Prefixes,

@@ -34,7 +34,8 @@ const MIN_DEADLINE_MS = 500;
 
 /**
  * --mode=mirror. Decides when this process replicates: under --ha only while it is the active
- * instance, and from scratch after a resync.
+ * instance, and from scratch after an operator has run `resync`. The work itself is done by a
+ * Pipeline, which moves entries from an open source to the destination.
  */
 export class MirrorMode implements Mode {
   readonly routes: readonly Route[];
@@ -43,8 +44,9 @@ export class MirrorMode implements Mode {
   readonly #driver: SourceDriver;
   readonly #promoter: Promoter;
   /**
-   * `seating` (connecting to the source) lasts until there is a pipeline. From then on, the
-   * pipeline's phase is reported.
+   * The phase to report. Two released names mislead: `standby` means a passive instance, and
+   * `seating` means connecting to the source. While this is `seating`, the phase of the pipeline is
+   * reported as soon as there is one.
    */
   #phase: Phase = 'starting';
   #pipeline: Pipeline | undefined;

@@ -20,7 +20,7 @@ export interface ReplicationOptions {
   readonly source: Source;
   readonly driver: SourceDriver;
   readonly promoter: Promoter;
-  /** Undefined without --ha. */
+  /** This instance's period as the active one. Undefined without --ha. */
   readonly term: Term<unknown> | undefined;
   /** Aborted when the process is asked to stop. */
   readonly stopping: AbortSignal;
@@ -29,8 +29,11 @@ export interface ReplicationOptions {
 }
 
 /**
- * The start-up path of mirror mode, for every kind of source: identify it, validate the checkpoint,
- * open it, replicate, promote. It runs until the process stops or, under --ha, the term ends.
+ * The start-up path of mirror mode, for every kind of source: identify the source, validate the
+ * destination's checkpoint (the key that records how far replication has got), open the source, and
+ * replicate. If a promotion is waiting and the source cannot be reached, it promotes from the data
+ * directory instead. It runs until the process stops or, under --ha, is no longer the active
+ * instance.
  */
 export class Replication {
   readonly #context: RunContext;
@@ -58,21 +61,22 @@ export class Replication {
   /** Returns true if replication should start again. */
   async #attempt(): Promise<boolean> {
     const { promoter } = this.#options;
-    const known = await this.#storedClusterId();
-    if (known === undefined) promoter.refuseEmptyDataDir();
+    const storedId = await this.#storedClusterId();
+    if (storedId === undefined) promoter.refuseEmptyDataDir();
     try {
-      await this.#follow(known ?? (await this.#identify()));
+      await this.#follow(storedId ?? (await this.#identify()));
       return false;
     } catch (error) {
       if (this.#signal.aborted) {
-        // A failure that the source can recover from is no reason to exit: `recover` reports it,
-        // and rejects with the signal's reason.
+        // This attempt is being stopped. A failure that the source could recover from must not
+        // become the exit error, so `recover` reports it, and rejects with the signal's reason
+        // instead.
         await this.#session.recover?.(toSyncerError(error));
         throw error;
       }
       if (promoter.shouldReconnect(error)) return true;
       // On a first run, the cluster ID may have been stored since the attempt started.
-      const clusterId = known ?? (await this.#storedClusterId());
+      const clusterId = storedId ?? (await this.#storedClusterId());
       if (clusterId === undefined) throw promoter.explainEmptyDataDir(error);
       const promotion = promoter.beginOffline(error, clusterId);
       if (promotion !== undefined) return !(await this.#promoteOffline(promotion, clusterId));
@@ -103,8 +107,9 @@ export class Replication {
       validateHistory(checkpoint, { history: (await config.dataDir.history.read()) ?? 0 });
     }
     const follow = async (): Promise<void> => {
-      // A promotion ends this direction anyway. Under --ha, the check ran when the instance
-      // started.
+      // Refuse to start if another etcd-syncer replicates in the opposite direction. A waiting
+      // promotion is about to end this direction anyway, and under --ha the check ran when the
+      // instance started.
       if (!promoter.isAwaitingSource && term === undefined) await this.#refuseReversed();
       await this.#session.follow({
         clusterId,
@@ -199,7 +204,8 @@ export class Replication {
     const { config, logger } = this.#context;
     const unknown = await refuseReversed(this.#context);
     if (unknown === undefined || !isSourceAccessDenied(unknown.code)) return;
-    // Only a learner receives keys that its user may not read.
+    // A learner receives all keys, whatever its user may read, so it can still detect a loop later.
+    // The warning does not apply to other sources.
     if (this.#hasWarnedOfPermission || this.#context.config.source !== 'raft') return;
     this.#hasWarnedOfPermission = true;
     const text = `the source user may not read ${JSON.stringify(config.checkpointPrefix)}: replication in the opposite direction can only be detected after catching up`;

@@ -19,10 +19,12 @@ interface SourceFailuresOptions {
 
 /**
  * Keeps leased keys at the destination from expiring after a source error has stopped replication.
+ * Their owners still talk to the source, so only etcd-syncer renews those leases.
  *
  * Normally the process renews the leases and exits, so each restart by a supervisor renews them
- * again. A ZooKeeper registry is in live use at the destination and must not depend on a
- * supervisor, so the process stays up for as long as there are leased keys.
+ * again. With a ZooKeeper source, the leased keys are a service registry that clients already read
+ * at the destination. It must not depend on a supervisor, so the process stays up for as long as
+ * there are leased keys.
  */
 export class SourceFailures {
   readonly #context: ModeContext;
@@ -42,7 +44,8 @@ export class SourceFailures {
    */
   async handle(failure: SyncerError): Promise<boolean> {
     const { config, errors, logger, signal } = this.#context;
-    // After `leave`, replication has ended on purpose.
+    // SEAT_LEFT means that an operator removed the learner with `leave`, so replication has ended
+    // on purpose.
     if (signal.aborted || !isAboutSource(failure.code) || failure.code === 'SEAT_LEFT')
       return false;
     const hold = await this.#readLeases();
@@ -61,24 +64,25 @@ export class SourceFailures {
   }
 
   /**
-   * Waits for a promotion or a resync. Unless only an operator can resolve the failure, also
-   * returns when the next attempt is due.
+   * Renews the leases until an operator requests a promotion or a resync. Also returns when it is
+   * time to try the source again, unless its history has diverged, which only an operator can
+   * resolve.
    */
   async #wait(hold: LeaseHold, isDiverged: boolean): Promise<boolean> {
     const { config, signal } = this.#context;
     const { isPromotionRequested } = this.#options;
     const history = (await config.dataDir.history.read()) ?? 0;
-    const isOver = (checkpoint: Checkpoint): boolean => {
+    const shouldStopWaiting = (checkpoint: Checkpoint): boolean => {
       const isResynced =
         (checkpoint.history ?? 0) !== history || checkpoint.successor !== undefined;
-      // Under --ha, rejoin the other instances, which the divergence recorded in the checkpoint has
-      // halted.
+      // Under --ha, a divergence recorded in the checkpoint halts the election. Stop waiting here,
+      // and wait with the other instances instead.
       const isHalted = config.ha && isDiverged && checkpoint.diverged !== undefined;
       return isResynced || isHalted || isPromotionRequested();
     };
     // Under --ha, the instance must rejoin the others even if the divergence could not be recorded.
     const until = isDiverged && !config.ha ? signal : withTimeout(signal, this.#nextDelayMs());
-    return await hold.keepUntil(until, isOver);
+    return await hold.keepUntil(until, shouldStopWaiting);
   }
 
   #nextDelayMs(): number {

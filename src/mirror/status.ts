@@ -5,6 +5,13 @@ import type { Traffic } from '../server/status/history.ts';
 import { revisionVerdictOf } from './guards/revisions.ts';
 import type { Pipeline } from './pipeline/pipeline.ts';
 
+/*
+ * Turns the running pipeline into the figures of /status and the metrics. An entry passes these
+ * positions: `received` from the source, `durable` on the local disk, known to be `committed`,
+ * `resolved` into key changes, and `confirmed` by the destination. `checkpoint` is the position
+ * stored at the destination.
+ */
+
 export function pipelineStatus(pipeline: Pipeline): Omit<ModeStatus, 'phase'> {
   const { source, destination, lag, progress, stall, confirmed } = pipeline;
   const { committed } = source;

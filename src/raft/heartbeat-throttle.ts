@@ -16,14 +16,15 @@ const PROMOTABLE_RATIO = 0.9;
 
 /**
  * Decides which heartbeats the learner responds to. While a leader is probing a member, every
- * heartbeat response makes it resend the next append, up to 1 MiB, even if the first copy is still
- * in flight (raft.go stepLeader, MsgHeartbeatResp). On a link where an append takes longer than the
+ * heartbeat response makes it resend the next append, up to 1 MiB, even if that append is still in
+ * flight (raft.go stepLeader, MsgHeartbeatResp). On a link where an append takes longer than the
  * heartbeat interval, the copies pile up and delay everything else. Responses are therefore
  * withheld until the append has arrived and been acknowledged, or until data stops arriving, which
  * means that it was lost and must be resent.
  *
- * A learner's responses serve no other purpose. One that may have been promoted without knowing it
- * yet still responds within the election timeout.
+ * This is safe because a learner does not count toward the leader's quorum. A learner that is
+ * nearly caught up may have been promoted to voter without knowing it yet, so it still responds
+ * once per election timeout.
  */
 export class HeartbeatThrottle {
   #inFlightMs = Number.NEGATIVE_INFINITY;

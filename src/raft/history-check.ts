@@ -54,8 +54,8 @@ export class HistoryCheck {
       const local = this.#tail[index - this.#firstIndex] as Entry;
       const remote = entries[index - previous - 1] as Entry;
       if (local.term !== UNKNOWN_TERM && local.term !== remote.term) {
-        // The terms differ, so raft's own rules replace the local entry or find that it was
-        // committed. Nothing is left to compare.
+        // The terms differ, so this is an ordinary raft conflict. The learner replaces the local
+        // entry, or reports a divergence if that entry was committed. Nothing is left to compare.
         this.#verifiedIndex = end;
         break;
       }

@@ -20,8 +20,12 @@ import {
 } from './vote.ts';
 
 /*
- * The learner's raft state machine, a function of messages and time. It has no sockets, files or
- * clock: the raft source does the I/O that each `Ready` asks for.
+ * The raft state machine with which etcd-syncer follows the source as a learner. It has no sockets,
+ * files or clock: the caller (src/sources/raft) does the I/O that each `Ready` asks for.
+ *
+ * Unlike etcd's follower, it detects a source that was restored from a backup: each new leader must
+ * pass a "history check" by resending the end of the local log (history-check.ts). The log's "base"
+ * is the position just before its first entry.
  */
 
 const NO_NODE = 0n;
@@ -132,7 +136,10 @@ export class Learner {
     return this.#ready();
   }
 
-  /** Advances time, and rejects a buffered append if the gap before it has been open too long. */
+  /**
+   * Advances time. If a buffered append has waited too long for the entries before it, rejects it
+   * so that the leader resends them.
+   */
   tick(nowMs: number): Ready {
     const overdue = this.#reorderBuffer.nextToReject(nowMs);
     if (overdue !== undefined) this.#reject(overdue, nowMs);
@@ -146,9 +153,10 @@ export class Learner {
   }
 
   /**
-   * Called when a member's in-flight appends were lost. The leader resends everything
-   * unacknowledged, so the reorder buffer is cleared. Otherwise a new batch in reverse order would
-   * look like a gap after the old one, and rejecting it would make the leader start over.
+   * Called when the stream from a member broke, which loses the appends in flight. The leader
+   * resends everything unacknowledged, so the reorder buffer is cleared. Otherwise the resent
+   * appends, which 3.7 sends in reverse order, would seem to leave a gap after the buffered ones,
+   * and the resulting rejection would make the leader start over.
    */
   appendsLost(from: bigint): void {
     if (from === this.#leader) this.#reorderBuffer.clear();
@@ -227,8 +235,9 @@ export class Learner {
 
   /**
    * Handles a leader whose term is older than the last committed local entry, while no other leader
-   * is heard from. It may simply not know yet that it was replaced. But if it responds to a
-   * ReadIndex it has a quorum, which means that the source has lost that entry.
+   * is heard from. It may simply not know yet that it was replaced, so the 'behind' event makes the
+   * caller send it a ReadIndex. If it responds it has a quorum, which means that the source has
+   * lost that entry.
    */
   #handleStaleLeader({ type, from, term, commit, index, entries }: Message): void {
     if (term >= (this.#terms.termAt(this.#commit) ?? 0)) return;
@@ -241,7 +250,8 @@ export class Learner {
         staleLeader: from,
       });
     } else if (type === MessageType.ReadIndexResp && context !== undefined) {
-      // Ignore entries that this leader has written in place of the last committed local entry.
+      // This leader cannot have the last committed local entry, however long its log is. Cap the
+      // index below that entry, so that the caller sees the loss.
       this.#events.push({ kind: 'read-index', context, index: Math.min(index, this.#commit - 1) });
     }
   }
@@ -331,7 +341,7 @@ export class Learner {
       this.#drainReorderBuffer(this.#terms.lastIndex > before, nowMs);
   }
 
-  /** Processes the buffered appends whose gap has closed. */
+  /** Processes the buffered appends whose preceding entries are now in the log. */
   #drainReorderBuffer(logGrew: boolean, nowMs: number): void {
     let hasProgress = logGrew;
     for (let next = this.#reorderBuffer.takeNext(this.#terms.lastIndex); next !== undefined; ) {
@@ -454,7 +464,8 @@ export class Learner {
   }
 
   /**
-   * Reported once per index and term, because the leader repeats its heartbeat ten times a second.
+   * Reports that the local log has lost entries that were acknowledged to the leader. Does so once
+   * per index and term, because the leader repeats its heartbeat ten times a second.
    */
   #reportLostLog(acknowledged: number): void {
     if (acknowledged === this.#lostLogAt) return;
@@ -463,22 +474,23 @@ export class Learner {
   }
 
   #handleHeartbeat(received: Message, nowMs: number): void {
-    // The leader relies on entries that were acknowledged before a restart, so it passed the
+    // A heartbeat's commit index never exceeds what was acknowledged to this leader. If it is past
+    // the verified entries, they were acknowledged before a restart, so the leader passed the
     // history check then.
     if (this.#historyCheck !== undefined && received.commit > this.#historyCheck.verifiedIndex) {
       this.#historyCheck = undefined;
       this.#drainReorderBuffer(false, nowMs);
     }
-    // A heartbeat commits only what was acknowledged to this leader. If the local log has lost the
-    // end of that, its remaining entries may be older than the acknowledged ones, and may never
-    // have been committed.
+    // If the commit index is past the end of the local log, the log has lost acknowledged entries.
+    // Commit nothing then: the entries that remain may be older ones that the lost entries had
+    // replaced, and may never have been committed.
     if (received.commit > this.#terms.lastIndex) this.#reportLostLog(received.commit);
     else this.#commitTo(received.commit);
     if (this.#responses.hasPendingAcknowledgement)
       this.#heartbeatThrottle.markAppendInFlight(nowMs);
     if (!this.#isPromoted && !this.#heartbeatThrottle.allow(nowMs, this.#terms.lastIndex)) return;
-    // This response waits for an fsync. Any others queued with it would each trigger a copy of the
-    // leader's append.
+    // This response waits for an fsync. Throttle the next ones, or they would all be sent together
+    // and each make the leader resend its append.
     if (!this.#responses.hardStateIsDurable) this.#heartbeatThrottle.markAppendInFlight(nowMs);
     this.#sendWhenTermIsDurable(
       this.#response(MessageType.HeartbeatResp, { context: received.context }),

@@ -6,8 +6,9 @@ interface Acknowledgement {
 }
 
 /**
- * Holds responses until the state that they promise is on disk. The start of each fsync ends an
- * epoch, and that epoch's writes are durable once the fsync completes.
+ * Holds the learner's responses to raft messages until the entries, term and vote that they promise
+ * are on disk. Writes are grouped into numbered epochs. The start of each fsync ends an epoch,
+ * whose number is the sync token, and that epoch's writes are durable once the fsync completes.
  */
 export class PendingResponses {
   #epoch = 1;

@@ -1,3 +1,9 @@
+/*
+ * To have a name in the source's member list, etcd-syncer's learner must "publish" it, as every
+ * member does, by proposing an entry with its attributes. That entry has two encodings ("forms"),
+ * and the wrong one crashes the source's members. This file chooses a safe one.
+ */
+
 /**
  * How a member's attributes are encoded in the log: as a bare v2 request, or as
  * ClusterMemberAttrSet (field 1301 of InternalRaftRequest).
@@ -22,9 +28,9 @@ const SAFE_FORMS: ReadonlyMap<string, ReadonlySet<PublishForm>> = new Map([
 ]);
 
 /**
- * v2 is the last resort, because 3.7 crashes on a v2 request in a log that has had no snapshot
- * since. 3.5 members write such requests at every start, so a v2 entry proposed under 3.4 is never
- * the last of its kind. One proposed later could be.
+ * v2 is the last resort: a cluster that is later upgraded to 3.7 crashes on a v2 request that is
+ * still in the log after its last snapshot. Proposing one while a member runs 3.4 adds no risk,
+ * because that upgrade passes through 3.5, whose members write v2 requests at every start.
  */
 const PREFERRED: readonly PublishForm[] = ['attributes', 'v2'];
 

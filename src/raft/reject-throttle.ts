@@ -3,10 +3,10 @@ const BURST_REJECTIONS = 3;
 const INTERVAL_MS = 1_000;
 
 /**
- * Rate-limits rejections. From 3.6 on, a leader never backs up below the index that it considers
- * acknowledged. If the local log has lost that entry, append and rejection repeat more than ten
- * thousand times a second. The first few rejections of an index are let through, then one per
- * second, which still lets the leader send a snapshot eventually.
+ * Rate-limits the learner's rejections of appends. From 3.6 on, a leader never backs up below the
+ * index that it considers acknowledged. If the local log has lost that entry, append and rejection
+ * repeat more than ten thousand times a second. The first few rejections of an index are let
+ * through, then one per second, which still lets the leader send a snapshot eventually.
  */
 export class RejectThrottle {
   #index = -1;

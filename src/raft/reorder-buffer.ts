@@ -20,16 +20,20 @@ const PARTIAL_APPEND_MS = 1_000;
 const MAX_REJECTIONS = 30;
 
 /**
- * Buffers appends that arrive before their predecessors. Rejecting one immediately would put the
- * leader back into probing and make it resend everything, so they wait for the gap to close. Only
- * if it stays open is the lowest one rejected.
+ * Buffers the leader's appends (MsgApp) that reach the learner before their predecessors. Rejecting
+ * one immediately would put the leader back into probing and make it resend everything. So they
+ * wait for the "gap", the missing entries between the end of the local log and the lowest buffered
+ * append, to be filled. Only if the gap stays open is the lowest append rejected.
  */
 export class ReorderBuffer {
   /** Sorted by previous index, ascending. */
   readonly #held: { readonly message: Message; readonly bytes: number }[] = [];
   #bytes = 0;
   #deadlineMs = Number.POSITIVE_INFINITY;
-  /** True if the latest append became the lowest one, so the next may close the gap. */
+  /**
+   * True if the latest append became the lowest one. The gap is then shrinking, and the next append
+   * may close it.
+   */
   #isClosing = false;
   /** How many times the lowest append has been rejected. */
   #rejections = 0;

@@ -2,10 +2,10 @@ import type { Entry, Message } from '../etcd/wire/types.ts';
 import type { HardState } from '../storage/log/records.ts';
 
 /**
- * The work that the caller must do after a step, in this order: append `entries`, store
- * `hardState`, send `immediate`. If `needsSync` is set, it must then fsync both and send what
- * `Learner.synced` returns. If the first entry's index is already in the log, the log is truncated
- * from there.
+ * The output of `Learner`, etcd-syncer's raft state machine, after a message or a tick. The caller
+ * must, in this order: append `entries`, store `hardState`, send `immediate`. If `needsSync` is
+ * set, it must then fsync both and send what `Learner.synced` returns. If the first entry's index
+ * is already in the log, the log is truncated from there.
  */
 export interface Ready {
   readonly hardState: HardState | undefined;
@@ -40,8 +40,9 @@ export type RaftEvent =
   /** The leader's log contradicts a committed entry, so the source's history was replaced. */
   | { readonly kind: 'diverged'; readonly index: number; readonly commit: number }
   /**
-   * A leader's message reaches only to `leaderIndex`, below the local commit index. Either the
-   * message is delayed, or the leader has lost entries.
+   * The leader appears to be behind the learner: its message reaches only to `leaderIndex`, below
+   * the local commit index. Either the message was delayed or the leader has lost entries. The
+   * caller finds out which with a ReadIndex.
    */
   | {
       readonly kind: 'behind';

@@ -4,8 +4,8 @@ import { type ClusterView, fetchMembers } from '../transport/discovery.ts';
 import type { PeerHttp } from '../transport/peer-http.ts';
 
 /**
- * Matches the names of the virtual members of a seeded standby. The name contains the source's
- * cluster ID.
+ * Matches the name that a virtual member gets when the standby is seeded, that is, when it installs
+ * its first snapshot from etcd-syncer. The name contains the source's cluster ID.
  */
 const VIRTUAL_NAME = /^etcd-syncer-of-([0-9a-f]{1,16})-\d+$/;
 

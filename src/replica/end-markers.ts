@@ -2,10 +2,15 @@ import { rm } from 'node:fs/promises';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import type { DataDir } from '../storage/data-dir/data-dir.ts';
 
+/*
+ * Marker files in the data directory that end replica mode for good. After a divergence or a
+ * promotion, a restarted process must not lead the standby again.
+ */
+
 /**
  * Writes a marker file saying that the standby has diverged, so that a restart does not resume
- * replication. Also deletes the leader's record, so that all members are reseeded once an operator
- * removes the marker. Returns the error to exit with. Never rejects.
+ * replication. Also deletes the stored raft state (record-file.ts), so that all members get a new
+ * snapshot once an operator removes the marker. Returns the error to exit with. Never rejects.
  */
 export async function markStandbyDiverged(
   { standby, standbyDiverged }: DataDir,

@@ -6,14 +6,15 @@ import type { Alignment, AlignOptions } from '../mirror/check/pair.ts';
 import { followedSources } from './cluster.ts';
 
 /**
- * Chooses the revisions that `check` compares in replica mode, where both sides have equal
- * revisions and there is no checkpoint. A linearizable read at the standby waits for everything
- * that the source has committed, so it also proves that replication is running.
+ * Chooses the revisions at which the `check` command compares source and standby in replica mode.
+ * Mirror mode looks up such a pair in its checkpoint key. Here both sides have equal revisions, so
+ * the standby's current revision serves for both. A linearizable read at the standby waits for
+ * everything that the source has committed, so it also proves that replication is running.
  */
 export async function alignEqualRevisions(options: AlignOptions): Promise<Alignment> {
   const { destination, clusterId, readable, retryBudget } = options;
   const { members } = await retryBudget.run('list the members', () => destination.memberList());
-  requireFollowing(
+  requireReplicaOf(
     (members ?? []).map(({ name }) => name ?? ''),
     clusterId,
   );
@@ -38,7 +39,7 @@ async function revisionOf(client: EtcdClient, readable: ByteString): Promise<num
   return (await readHeader(client, readable)).revision;
 }
 
-function requireFollowing(names: readonly string[], source: bigint): void {
+function requireReplicaOf(names: readonly string[], source: bigint): void {
   const [followed] = followedSources(names);
   if (followed === source.toString(16)) return;
   if (followed !== undefined) {

@@ -125,9 +125,9 @@ export class HashChecker {
   compacted(index: number, revision: number): void {
     if (this.#lastCompaction.index >= index) return;
     this.#lastCompaction = { index, revision };
-    // Keep at most two compactions, since a later hash covers all earlier ones. The older slot
-    // advances to the next revision but keeps its due time. Otherwise a source that compacts every
-    // few seconds would never be compared.
+    // Keep at most two compactions, since a later hash covers all earlier ones. When a third
+    // arrives, the oldest takes over the revision of the second but keeps its own due time. If the
+    // due time moved too, a source that compacts every few seconds would never be compared.
     const [oldest, newer] = this.#compactions;
     const kept = oldest === undefined ? [] : [{ ...oldest, revision: (newer ?? oldest).revision }];
     const newest = { revision, atMs: performance.now(), waitsMs: AFTER_COMPACTION_MS };

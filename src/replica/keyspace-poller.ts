@@ -27,10 +27,10 @@ export interface KeyspaceStats {
 }
 
 /**
- * Tracks the standby's revision and lease count. In replica mode, etcd-syncer applies no entries
- * and needs no access to the standby's client ports, so it samples both values at the source. A
- * sample applies to the standby once the standby has confirmed the commit index that was read with
- * it.
+ * Tracks the standby's revision and lease count for /status. In replica mode, etcd-syncer applies
+ * no entries and needs no access to the standby's client ports, so it samples both values at the
+ * source, together with the source's commit index. A sample holds for the standby once a majority
+ * of its members has that index.
  */
 export class KeyspacePoller {
   readonly #options: KeyspacePollerOptions;

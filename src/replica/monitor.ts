@@ -34,8 +34,9 @@ interface MonitoredParts {
 }
 
 /**
- * Collects a replica session's status and metrics, and reports stalls and a full log. It does not
- * affect replication.
+ * Collects the status and metrics of replica mode, and reports stalls and a full log. It does not
+ * affect replication. A source entry counts as "confirmed" once a majority of the standby's members
+ * has it.
  */
 export class ReplicaMonitor {
   readonly #context: RunContext;

@@ -24,17 +24,23 @@ import {
   requireMajority,
   type StandbyCluster,
 } from './cluster.ts';
-import { readRecordHead } from './record-file.ts';
+import { readRecordSummary } from './record-file.ts';
 import { mayDiffer, requireCompatibleVersions } from './versions.ts';
+
+/*
+ * The preflight checks of replica mode: those of the host and the source, then the standby's
+ * members, certificates, versions and quota. The standby has real members (etcd servers) and
+ * virtual members, which etcd-syncer impersonates and the real ones must be able to dial.
+ */
 
 export async function* replicaPreflight(options: SourcePreflightOptions): AsyncGenerator<Finding> {
   yield* hostPreflight(options);
   const identity = yield* raftSource.preflight(options);
-  // Skip the standby checks when a start resumes a promotion, since some virtual members may have
-  // been removed already.
+  // `withInbound` is false for the checks that `run` makes at startup. If that start resumes a
+  // promotion, skip the standby checks, since some virtual members may have been removed already.
   const isPromoting =
     !options.withInbound &&
-    (await readRecordHead(options.config.dataDir.standby))?.hasEnded === true;
+    (await readRecordSummary(options.config.dataDir.standby))?.hasEnded === true;
   if (!options.signal.aborted && !isPromoting) yield* checkStandby(options, identity);
 }
 

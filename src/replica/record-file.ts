@@ -6,11 +6,28 @@ import { decodePayload } from '../etcd/wire/internal-raft-request.ts';
 import { REWRITE_RULES_VERSION } from './core/rewrite.ts';
 import type { LeaderRecord } from './core/types.ts';
 
+/*
+ * Stores the leader's record: the raft state that etcd-syncer needs in order to lead the standby
+ * again after a restart. It holds the term, the log map (which says what each index of the
+ * standby's log holds, see core/log-map.ts), and the progress of a promotion. Without a usable
+ * record, all members need a new snapshot.
+ *
+ * The log map includes the data of injected entries, which etcd-syncer added to the source's. They
+ * are stored in base64, in each span's `own` field.
+ */
+
 const FORMAT = 1;
 /** InternalRaftRequest: 1012 authenticate. */
 const LOGIN_TAG = Buffer.of(0xa2, 0x3f);
 
-/** Validates the numbers that are used as log positions. Other fields are not checked. */
+/**
+ * Validates the record's numbers. Other fields are not checked. The stored names mean:
+ *
+ * - ended: the last source index replicated before a promotion.
+ * - owed: the number of revisions that a failover has yet to skip.
+ * - resetIndex: the index of the snapshot that cancelled the standby's watches in a failover.
+ * - places: the log map, with one span per term.
+ */
 const RECORD = z.object({
   term: NATURAL,
   ended: NATURAL.optional(),
@@ -37,12 +54,18 @@ export interface RecordScope {
   readonly members: readonly bigint[];
 }
 
-/** The part of the record that is needed before either cluster is contacted. */
-export interface RecordHead {
+/**
+ * The fields of the file that are needed at startup, before the standby's cluster ID is known and
+ * the whole record can be loaded.
+ */
+export interface RecordSummary {
   /** The learner's member ID; undefined in a record written by an older release. */
   readonly learner: bigint | undefined;
   readonly members: readonly bigint[];
-  /** True if a promotion has passed the point of no return. */
+  /**
+   * True if a promotion has ended replication, which cannot be undone. The rest of the promotion
+   * may still be unfinished.
+   */
   readonly hasEnded: boolean;
 }
 
@@ -50,9 +73,9 @@ export interface RecordHead {
  * Returns undefined if the record is missing or corrupt. Throws DATA_DIR if the file cannot be
  * read, or describes a promotion that this release cannot finish.
  */
-export async function readRecordHead(path: string): Promise<RecordHead | undefined> {
+export async function readRecordSummary(path: string): Promise<RecordSummary | undefined> {
   const { rules, seat, members, record } = (await readJson(path)) ?? {};
-  if (!isRecord(record)) return undefined;
+  if (!isLeaderRecord(record)) return undefined;
   if (record.ended !== undefined && rules !== REWRITE_RULES_VERSION) {
     const text = `${path}: a different release of etcd-syncer started to promote the standby; run that release to finish the promotion`;
     throw new SyncerError('DATA_DIR', text);
@@ -66,7 +89,8 @@ export async function readRecordHead(path: string): Promise<RecordHead | undefin
 
 /**
  * Reads the leader's record. Returns undefined if it is missing or corrupt, or was written for
- * other clusters or other rewrite rules. Throws DATA_DIR if the file cannot be read.
+ * other clusters or under other rules for rewriting source entries (core/rewrite.ts). Throws
+ * DATA_DIR if the file cannot be read.
  */
 export async function readRecord(
   path: string,
@@ -76,7 +100,7 @@ export async function readRecord(
   const isSameClusters =
     source === scope.source.toString(16) && standby === scope.standby.toString(16);
   const isUsable = format === FORMAT && rules === REWRITE_RULES_VERSION && isSameClusters;
-  return isUsable && isRecord(record) ? record : undefined;
+  return isUsable && isLeaderRecord(record) ? record : undefined;
 }
 
 /** Returns undefined if the file is missing or corrupt. */
@@ -136,7 +160,7 @@ function redactLogin(data: Uint8Array): Buffer {
   return isLogin ? Buffer.alloc(0) : bytes;
 }
 
-function isRecord(value: unknown): value is LeaderRecord {
+function isLeaderRecord(value: unknown): value is LeaderRecord {
   return RECORD.safeParse(value).success;
 }
 

@@ -26,7 +26,7 @@ import { discoverStandby, type StandbyCluster } from './cluster.ts';
 import { markStandbyPromoted, requireNoEndMarker } from './end-markers.ts';
 import { Promoter } from './promote/promoter.ts';
 import type { Promotable } from './promote/promotion.ts';
-import { type RecordHead, readRecordHead } from './record-file.ts';
+import { type RecordSummary, readRecordSummary } from './record-file.ts';
 import { ReplicaSession, type ReplicaSessionOptions } from './session.ts';
 import { exportCounters, replicaStatus } from './status.ts';
 
@@ -52,8 +52,9 @@ type SessionParts = Parts & Pick<ReplicaSessionOptions, 'learner' | 'isOffline' 
  */
 
 /**
- * Implements --mode=replica: joins the source as a learner, then runs one session for each
- * membership of the standby.
+ * Implements --mode=replica: joins the source as a learner (the phase `seating`), then runs one
+ * `ReplicaSession` for each membership of the standby. An offline session runs without the source,
+ * from the local log alone, so that a failover is possible while the source is down.
  */
 export class ReplicaMode implements Mode {
   readonly routes = [];
@@ -128,11 +129,11 @@ export class ReplicaMode implements Mode {
     try {
       const clusterId = await findClusterId(this.#context, identifyRaftSource, signal);
       const { dataDir } = this.#context.config;
-      const head = await readRecordHead(dataDir.standby);
-      const cluster = await this.#discoverStandby(standbyTls, clusterId, head?.hasEnded === true);
+      const summary = await readRecordSummary(dataDir.standby);
+      const cluster = await this.#discoverStandby(standbyTls, clusterId, summary?.hasEnded === true);
       const storage = await openLearnerStorage(this.#context, clusterId);
       await runThenClose(
-        () => this.#joinAndRun({ source, standbyTls, storage, cluster }, head),
+        () => this.#joinAndRun({ source, standbyTls, storage, cluster }, summary),
         () => closeStorage(storage),
         logger,
       );
@@ -141,20 +142,20 @@ export class ReplicaMode implements Mode {
     }
   }
 
-  async #joinAndRun(parts: Parts, head: RecordHead | undefined): Promise<void> {
+  async #joinAndRun(parts: Parts, summary: RecordSummary | undefined): Promise<void> {
     const { signal } = this.#context;
     const { sourcePeers } = this.#context.config;
     const { http } = parts.source;
     const identity = await this.#context.config.dataDir.identity.read();
-    const known = identity && head && previousLearner(identity, head.members);
-    if (known !== undefined && head?.hasEnded === true) {
+    const known = identity && summary && previousLearner(identity, summary.members);
+    if (known !== undefined && summary?.hasEnded === true) {
       // The rest of the promotion does not need the source, which may be dead.
       await this.#runSessions({ ...parts, learner: known, isOffline: true, signal });
       return;
     }
     const learner = await this.#joinSource(parts, known);
     if (learner === undefined) return;
-    const formerId = head?.learner ?? identity?.memberId;
+    const formerId = summary?.learner ?? identity?.memberId;
     if (formerId !== undefined) {
       // Standby indexes are derived from source indexes, so the source must still have the same
       // history.
@@ -173,11 +174,10 @@ export class ReplicaMode implements Mode {
 
   /**
    * Joins the source as a learner, retrying indefinitely. While the source is unreachable, runs an
-   * offline session so that the standby can still be promoted. Returns undefined if that happened
-   * and the process was then told to stop.
-   *
-   * @param known the previous learner; undefined if there was none, or there is no record of the
-   *   standby
+   * offline session so that the standby can still be promoted. If it is promoted, returns undefined
+   * once the process is told to stop.
+   * @param known the previous learner; undefined if there was none, or this data directory has
+   *   never led the standby
    */
   async #joinSource(
     parts: Parts,
@@ -198,8 +198,8 @@ export class ReplicaMode implements Mode {
     const onRetry = (error: SyncerError): void => {
       this.#noteError(error);
       if (isPromoted()) joining.abort();
-      const isLate = performance.now() - startedMs >= OFFLINE_AFTER_MS;
-      if (offlineSession !== undefined || known === undefined || !isLate) return;
+      const hasWaitedForSource = performance.now() - startedMs >= OFFLINE_AFTER_MS;
+      if (offlineSession !== undefined || known === undefined || !hasWaitedForSource) return;
       const signal = AbortSignal.any([this.#context.signal, offlineAbort.signal]);
       const running = this.#runSessions({ ...parts, learner: known, isOffline: true, signal });
       offlineSession = running.catch((failure: unknown) => joining.abort(failure));
@@ -241,14 +241,14 @@ export class ReplicaMode implements Mode {
       this.#session = session;
       // A promotion that started before the session connected would mistake a live source for a
       // dead one.
-      const admit = (): void => {
+      const allowPromotions = (): void => {
         if (signal.aborted || this.#promotable !== undefined) return;
         this.#promotable = session.promotable;
         this.#promoter.onSession(session.promotable);
       };
-      const timer = setTimeout(admit, session.hasEnded ? 0 : CONNECT_TIMEOUT_MS);
+      const timer = setTimeout(allowPromotions, session.hasEnded ? 0 : CONNECT_TIMEOUT_MS);
       try {
-        await session.run(admit);
+        await session.run(allowPromotions);
       } finally {
         clearTimeout(timer);
         this.#promotable = undefined;
@@ -264,7 +264,10 @@ export class ReplicaMode implements Mode {
     }
   }
 
-  /** Checks that the virtual members' ports can be bound. Throws LISTEN_FAILED or TLS_FILES. */
+  /**
+   * Checks that the peer ports of the members that etcd-syncer impersonates can be bound. Throws
+   * LISTEN_FAILED or TLS_FILES.
+   */
   async #checkListenUrls(tls: TlsSource): Promise<void> {
     const server = new PeerServer(
       {

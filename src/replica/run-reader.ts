@@ -15,15 +15,23 @@ const COMPACTION_TAG = 0x3a;
 export interface RunReaderOptions {
   /** The local copy of the source's log. */
   readonly log: SegmentedLog;
-  /** All members of the standby, real and virtual. */
+  /** All members of the standby, including those that etcd-syncer impersonates. */
   readonly memberIds: readonly bigint[];
-  /** Returns the properties of the standby that decide how transactions are guarded. */
+  /**
+   * Returns what `rewriteEntry` must know about the standby to adapt transactions for it (see
+   * `withReadsGuarded`).
+   */
   readonly guardsOf: () => GuardTarget;
   /** Called whenever a compaction entry is read for a member. */
   readonly onCompaction: (index: number, revision: number) => void;
 }
 
-/** Reads runs of the standby's log, rewritten into the form that its members receive. */
+/**
+ * Reads the entries that etcd-syncer, as the standby's leader, sends in one append. A `Run` is a
+ * range of consecutive entries of one kind. Those of kind `source` are read from the local copy of
+ * the source's log, and rewritten for the standby. Those of kind `own` were added by etcd-syncer,
+ * and the run already contains their data.
+ */
 export class RunReader {
   readonly #options: RunReaderOptions;
 

@@ -68,8 +68,10 @@ export interface ReplicaSessionOptions {
 }
 
 /**
- * Replicates the source to one fixed membership of the standby. Wires together the learner at the
- * source, the virtual members at the standby, and the leader between them.
+ * Replicates the source to one fixed membership of the standby. It wires together three parts:
+ * `link`, the learner that receives the source's log; `standby`, the transport of the virtual
+ * members, which etcd-syncer impersonates in the standby's cluster; and `node`, the raft leader
+ * that passes entries from one to the other.
  */
 export class ReplicaSession {
   readonly link: SourceLink;
@@ -280,8 +282,8 @@ export class ReplicaSession {
   }
 
   /**
-   * Loads the leader's record and creates a session. Throws STANDBY_MEMBERS if the standby's
-   * membership is unusable.
+   * Loads the leader's stored raft state and creates a session. Throws STANDBY_MEMBERS if the
+   * standby's membership is unusable.
    */
   static async open(context: RunContext, options: ReplicaSessionOptions): Promise<ReplicaSession> {
     const { config } = context;
@@ -368,7 +370,7 @@ export class ReplicaSession {
       if (!signal.aborted && this.#failure === undefined) this.node.start();
       hashChecks = this.hashes.run();
       onConnected();
-      await this.#ended;
+      await this.#untilStopped;
     } finally {
       clearInterval(versionTimer);
       clearInterval(membershipTimer);
@@ -387,7 +389,7 @@ export class ReplicaSession {
     return this.standby.versions.serverVersion ?? '3.5.0';
   }
 
-  get #ended(): Promise<void> {
+  get #untilStopped(): Promise<void> {
     const signal = AbortSignal.any([this.#options.signal, this.#end.signal]);
     if (signal.aborted) return Promise.resolve();
     return new Promise(resolve =>
@@ -397,8 +399,8 @@ export class ReplicaSession {
 
   /**
    * Passes the leader only entries that are both committed and on the local disk. If the members
-   * had more than that, they would not vote for etcd-syncer after a crash, and a promotion could
-   * not skip revisions.
+   * had entries that a crash then removed from the local log, they would not vote for etcd-syncer.
+   * It could then not lead a failover, which has to skip the revisions of lost writes.
    */
   #advanceCommit(): void {
     this.node.committed(Math.min(this.link.node.commit, this.log.durableIndex));
@@ -441,8 +443,8 @@ export class ReplicaSession {
   #propose(data: Uint8Array): boolean {
     const { node, learner, hasLeaderContact } = this.link;
     if (!hasLeaderContact || learner.leader === 0n) return false;
-    // No source member has a client waiting for this request, so they would drop its reads. Guard
-    // them first.
+    // No source member has a client waiting for this request, so they would all drop its reads, and
+    // could apply a transaction that fails at the standby. `withReadsGuarded` prevents that.
     const voters = this.link.members.filter(({ isLearner }) => !isLearner).length;
     const target = {
       checksNested: allCheckNested(this.link.versions, voters),

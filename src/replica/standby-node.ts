@@ -37,7 +37,7 @@ const MEMBER_CHANGE_MS = 10_000;
 const TRIM_RATIO = 0.5;
 const FORCED_TRIM_RATIO = 0.8;
 
-/** The connection to a real member. `MemberLink` implements it. */
+/** The connection to one of the standby's etcd members. `MemberLink` implements it. */
 export interface MemberTransport {
   send(message: Message): void;
   append(head: Message, term: number, entries: readonly Uint8Array[], type?: number): void;
@@ -46,7 +46,10 @@ export interface MemberTransport {
 export interface StandbyNodeOptions
   extends SnapshotSupplyOptions,
     Pick<RunReaderOptions, 'onCompaction' | 'guardsOf'> {
-  /** The virtual member that acts as the leader. */
+  /**
+   * The virtual member that acts as the leader. Virtual members are in the standby's member list,
+   * but are played by etcd-syncer. The real members are etcd servers.
+   */
   readonly id: bigint;
   /** The other virtual members. */
   readonly others: readonly bigint[];
@@ -72,9 +75,15 @@ export interface StandbyNodeOptions
 }
 
 /**
- * Drives the pure `Leader` and performs its I/O: feeds it messages from the members and commits
- * from the source, persists its records, and sends the members their entries from the local log.
- * Also routes the reads and writes of the standby's clients.
+ * Makes etcd-syncer the raft leader of the standby. It drives the pure `Leader` and performs its
+ * I/O: feeds it messages from the members and commits from the source, persists its state, and
+ * sends the members their entries from the local log. It also routes the reads and writes of the
+ * standby's clients.
+ *
+ * Besides source entries, the standby's log has injected entries (kind `own`), such as the members'
+ * logins. `leader.hasEnded` means that a promotion has ended replication; etcd-syncer still leads
+ * until the leadership transfer. The methods `committed`, `received`, `connected` and
+ * `disconnected` are event handlers. core/types.ts explains the leader's events.
  */
 export class StandbyNode {
   readonly leader: Leader;
@@ -87,14 +96,14 @@ export class StandbyNode {
   readonly #sendingTo = new Set<bigint>();
   readonly #rejections = new WriteRejections();
   /**
-   * Requests that publish a member's attributes, held until the log has started. A member would
-   * retry only after 7 s.
+   * Requests that publish a member's attributes, which arrived before the leader could append
+   * entries. They are queued because the member would retry only after 7 s.
    */
   readonly #pendingPublishes = new Map<bigint, Uint8Array>();
   #pendingReads: { readonly member: bigint; readonly context: Uint8Array }[] = [];
   #readsInFlight = 0;
   /** Forwarded writes that are waiting for the source to elect a leader. */
-  #leaderless: { readonly entry: Entry; readonly sinceMs: number }[] = [];
+  #awaitingSourceLeader: { readonly entry: Entry; readonly sinceMs: number }[] = [];
   #leaderlessBytes = 0;
   #isFetchingSourceCommit = false;
   #timer: NodeJS.Timeout | undefined;
@@ -109,7 +118,7 @@ export class StandbyNode {
    * Client writes that are waiting for the outcome of a promotion; undefined while writes are not
    * held.
    */
-  #held: Entry[] | undefined;
+  #heldWrites: Entry[] | undefined;
   #leadershipTransfer: LeadershipTransfer | undefined;
 
   constructor(options: StandbyNodeOptions) {
@@ -174,8 +183,9 @@ export class StandbyNode {
   }
 
   /**
-   * True while the source is lost and the members are deliberately left without a leader, like the
-   * source's own followers. A promotion ends this with its first entries.
+   * True while the source is lost and the members are deliberately left without a leader, so that
+   * their clients see the same outage as at the source's own followers. During a failover,
+   * heartbeats resume once revisions have been skipped, or earlier if a member lags.
    */
   get isWithholdingHeartbeats(): boolean {
     const { hasEnded, revisionsToSkip, areAllCaughtUp } = this.leader;
@@ -186,7 +196,8 @@ export class StandbyNode {
   }
 
   /**
-   * Injects an entry into the standby's log. Does nothing unless etcd-syncer is actively leading.
+   * Injects an entry into the standby's log. Does nothing unless etcd-syncer is the leader and is
+   * sending heartbeats.
    */
   add(data: Uint8Array): void {
     if (!this.isWithholdingHeartbeats) this.#handleReady(this.leader.add([data]));
@@ -194,19 +205,19 @@ export class StandbyNode {
 
   /** Starts holding client writes instead of forwarding or rejecting them. */
   holdWrites(): void {
-    this.#held ??= [];
+    this.#heldWrites ??= [];
   }
 
   /** Stops holding writes, and handles the held ones as if they had just arrived. */
   releaseWrites(): void {
-    const held = this.#held ?? [];
-    this.#held = undefined;
+    const held = this.#heldWrites ?? [];
+    this.#heldWrites = undefined;
     for (const entry of held) this.#handleWrite(entry);
   }
 
   /**
-   * Starts the leadership transfer. From now on a real member leads, or is about to, and the last
-   * virtual member only votes until it is removed.
+   * Starts the leadership transfer. From now on a real member leads, or is about to. The virtual
+   * member that has led so far acts as a follower until it is removed.
    */
   #startLeadershipTransfer(successor: bigint | undefined): void {
     if (this.#leadershipTransfer !== undefined) return;
@@ -223,8 +234,8 @@ export class StandbyNode {
       successor,
       requestId,
     });
-    const held = this.#held ?? [];
-    this.#held = undefined;
+    const held = this.#heldWrites ?? [];
+    this.#heldWrites = undefined;
     this.#leadershipTransfer.hold(held);
     logger.info(
       { successor: successor?.toString(16) },
@@ -242,17 +253,17 @@ export class StandbyNode {
     }
     this.#handleReady(this.leader.tick(nowMs, this.isWithholdingHeartbeats));
     this.#retryLeaderless(nowMs);
-    const own = [...this.#rejections.take(nowMs)];
+    const injected = [...this.#rejections.take(nowMs)];
     if (this.leader.acceptsEntries) {
-      own.push(...this.#pendingPublishes.values());
+      injected.push(...this.#pendingPublishes.values());
       this.#pendingPublishes.clear();
     }
-    if (own.length > 0) this.#handleReady(this.leader.add(own));
+    if (injected.length > 0) this.#handleReady(this.leader.add(injected));
   }
 
   #retryLeaderless(nowMs: number): void {
     this.#leaderlessBytes = 0;
-    for (const { entry, sinceMs } of this.#leaderless.splice(0)) {
+    for (const { entry, sinceMs } of this.#awaitingSourceLeader.splice(0)) {
       if (nowMs - sinceMs < LEADERLESS_TIMEOUT_MS) this.#handleWrite(entry, sinceMs);
     }
   }
@@ -316,9 +327,10 @@ export class StandbyNode {
   }
 
   #handleProposals(from: bigint, entries: readonly Entry[]): void {
-    // Drop the proposals: every injected entry would reset the members' election timers.
+    // Drop the proposals. Appending one would reset the members' election timers, just as the
+    // withheld heartbeats would.
     if (this.isWithholdingHeartbeats && !this.leader.hasEnded) return;
-    const own: Uint8Array[] = [];
+    const injected: Uint8Array[] = [];
     for (const entry of entries) {
       if (entry.type === EntryType.ConfChange) {
         this.#changeMembers(Uint8Array.from(entry.data));
@@ -329,7 +341,7 @@ export class StandbyNode {
       const data = Uint8Array.from(entry.data);
       const isEarly = kind === 'own' && !this.leader.acceptsEntries;
       if (isEarly && publishedBy(data) !== undefined) this.#pendingPublishes.set(from, data);
-      else if (kind === 'own') own.push(data);
+      else if (kind === 'own') injected.push(data);
       else if (kind === 'write') this.#handleWrite({ ...entry, data });
       else if (kind === 'no-space') this.#reportOverQuota(from);
       else if (kind === 'alarm') this.#rejections.add(data);
@@ -339,7 +351,7 @@ export class StandbyNode {
           'dropped an invalid proposal from a standby member',
         );
     }
-    if (own.length > 0) this.#handleReady(this.leader.add(own));
+    if (injected.length > 0) this.#handleReady(this.leader.add(injected));
   }
 
   /**
@@ -365,7 +377,7 @@ export class StandbyNode {
       real: members.map(member => member.id),
       virtual: [id, ...others],
     });
-    const canChange = this.#isSettled && !this.isChangingMembers && !this.leader.hasEnded;
+    const canChange = this.#areAllFollowing && !this.isChangingMembers && !this.leader.hasEnded;
     const busy = canChange
       ? undefined
       : 'another membership change or a snapshot transfer is in progress; try again later';
@@ -387,16 +399,17 @@ export class StandbyNode {
    * entry with the request's ID.
    */
   #handleWrite(entry: Entry, sinceMs = performance.now()): void {
-    // A write must not get a revision that the source has already issued.
+    // During a failover, hold writes until revisions have been skipped and watches cancelled. A
+    // write must not get a revision that the lost source has already issued.
     const { revisionsToSkip, isResetDue } = this.leader;
     if ((revisionsToSkip > 0 || isResetDue) && this.#leadershipTransfer === undefined)
       this.holdWrites();
-    if (this.#held !== undefined) this.#held.push(entry);
+    if (this.#heldWrites !== undefined) this.#heldWrites.push(entry);
     else if (this.#leadershipTransfer !== undefined) this.#leadershipTransfer.hold([entry]);
     else if (this.leader.hasEnded) this.#handleReady(this.leader.add([entry.data]));
     else if (this.#options.forward === undefined) this.#rejections.add(entry.data);
     else if (!this.#options.forward(entry.data) && this.#leaderlessBytes < MAX_LEADERLESS_BYTES) {
-      this.#leaderless.push({ entry, sinceMs });
+      this.#awaitingSourceLeader.push({ entry, sinceMs });
       this.#leaderlessBytes += entry.data.length;
     }
   }
@@ -459,7 +472,7 @@ export class StandbyNode {
   }
 
   /** True if all connected members are following and no snapshot is being prepared or sent. */
-  get #isSettled(): boolean {
+  get #areAllFollowing(): boolean {
     const { members } = this.leader;
     return (
       !this.#snapshots.isBusy &&
@@ -474,13 +487,13 @@ export class StandbyNode {
     // a snapshot of the source.
     if (!this.leader.isLeading || this.leader.hasEnded) return;
     try {
-      if (this.#isSettled && seeder.newest !== undefined) await seeder.clear();
+      if (this.#areAllFollowing && seeder.newest !== undefined) await seeder.clear();
       const usage = log.sizeBytes / maxLogBytes;
       if (usage > FORCED_TRIM_RATIO) {
         // A full log would stall all members. Trim past a member that hangs or is slow to install
         // its snapshot, and reseed it later.
         await log.trim(this.leader.trimmableIndex);
-      } else if (usage > TRIM_RATIO && this.#isSettled) {
+      } else if (usage > TRIM_RATIO && this.#areAllFollowing) {
         await log.trim(this.leader.firstNeededIndex - 1);
       }
     } catch (error) {

@@ -4,6 +4,13 @@ import { learnerStats } from '../sources/raft/learner-stats.ts';
 import type { Transfer } from './seeding/snapshot-sender.ts';
 import type { ReplicaSession } from './session.ts';
 
+/*
+ * Builds replica mode's part of /status and of the metrics. `link` is the learner at the source,
+ * and `leader` is etcd-syncer as the standby's raft leader. `positions` holds source indexes, where
+ * `confirmed` is the last entry that a majority of the standby has. `replica` holds standby
+ * indexes.
+ */
+
 export function replicaStatus(session: ReplicaSession): ModeStatus {
   const { link, node, monitor } = session;
   const { leader } = node;

@@ -4,13 +4,18 @@ import { SyncerError } from '../base/errors/errors.ts';
 import { versionNumbers } from '../base/model/versions.ts';
 import { Writer } from '../etcd/wire/cursor.ts';
 
+/*
+ * Version rules for replica mode. The standby's members apply the source's raft entries themselves,
+ * so both clusters must run etcd versions that give each entry the same effect.
+ */
+
 /** The range of etcd 3.x minor versions that replica mode has been tested with. */
 const FIRST_MINOR = 5;
 const LAST_MINOR = 7;
 
 /**
- * Semantics that may differ between source and standby, because the standby's members do not decide
- * them or they affect no key.
+ * Version-dependent behaviours that may differ between source and standby, because the standby's
+ * members do not decide them or they affect no key.
  */
 const IRRELEVANT_SEMANTICS: ReadonlySet<string> = new Set<keyof Semantics>([
   'stripTopLevelRanges',

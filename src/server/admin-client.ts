@@ -160,9 +160,9 @@ class LocalSyncer implements RunningSyncer {
 }
 
 /**
- * Decides whether a command is meant for the process in its data directory, which runs with
- * `--http-listen=listen`. If the two options select different processes, --http-listen wins, unless
- * it is the default and --data-dir is not.
+ * Returns true if a command is meant for the process in its data directory, which runs with
+ * `--http-listen=listen`. If the command's --http-listen names another address, that address wins.
+ * The exception is a command that sets --data-dir and leaves --http-listen unset.
  */
 function isIntended({ dataDir, httpListen, isListenGiven }: AdminConfig, listen: string): boolean {
   if (dialAddress(listen) === dialAddress(httpListen)) return true;

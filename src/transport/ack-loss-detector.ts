@@ -7,20 +7,21 @@ import { type Message, MessageType } from '../etcd/wire/types.ts';
 const LOST_AFTER_MS = 3_000;
 /**
  * A longer limit for when entries or a snapshot are arriving continuously, since the leader's
- * messages queue behind them. Two ReadIndex requests are sent in this time, and a reply to either
- * shows that messages are getting through.
+ * messages queue behind them. The learner sends two of its periodic ReadIndex requests in this
+ * time, and a reply to either shows that its messages are getting through.
  */
 const LOST_AFTER_BUSY_MS = 15_000;
-const PAUSE_MS = 1_000;
+const BUSY_WINDOW_MS = 1_000;
 
 /**
- * Detects that responses are not reaching the leader. A heartbeat carries the lower of the leader's
- * commit index and the index that it has seen acknowledged (raft.go sendHeartbeat). If that stays
- * below an index that is both acknowledged and committed, the acknowledgement was lost. Likewise, a
- * leader backs up when it receives a rejection, so a rejection that keeps being repeated was lost.
+ * Detects that the learner's responses are not reaching the source's leader, so that `Peer` can
+ * close the dead stream and fall back to POST. From etcd 3.5 on, a member does not notice when the
+ * stream that it reads responses from is dead (its dial function overrides the read timeout).
  *
- * This is needed because, from etcd 3.5 on, a member does not notice when the stream that it reads
- * responses from is dead (its dial function overrides the read timeout).
+ * A heartbeat carries the lower of the leader's commit index and the index that it has seen
+ * acknowledged (raft.go sendHeartbeat). If that stays below an index that is both acknowledged and
+ * committed, the acknowledgement was lost. Likewise, a leader backs up when it receives a
+ * rejection, so a rejection that keeps being repeated was lost.
  */
 export class AckLossDetector {
   #term = 0;
@@ -65,9 +66,9 @@ export class AckLossDetector {
   }
 
   /**
-   * Returns true if a rejection appears to be lost, but only once until the next acknowledgement. A
-   * leader also fails to back up while it is sending a snapshot, or (from 3.6 on) when the local
-   * log has lost acknowledged entries.
+   * Returns true if a rejection appears to be lost. Does so only once until the next
+   * acknowledgement, because this can be a false alarm: a leader also fails to back up while it is
+   * sending a snapshot, or (from 3.6 on) when the local log has lost acknowledged entries.
    */
   #checkRejection(index: number, nowMs: number): boolean {
     const isReported = this.#rejected?.sinceMs === Number.POSITIVE_INFINITY;
@@ -97,13 +98,13 @@ export class AckLossDetector {
   }
 
   #isLost(sinceMs: number, nowMs: number): boolean {
-    const isBusy = nowMs - this.#arrivingMs < PAUSE_MS;
+    const isBusy = nowMs - this.#arrivingMs < BUSY_WINDOW_MS;
     return nowMs - sinceMs >= (isBusy ? LOST_AFTER_BUSY_MS : LOST_AFTER_MS);
   }
 
   /**
-   * Restarts the timers. The leader received a ReadIndex request, and responses travel the same
-   * path.
+   * Restarts the timers. The reply proves that the leader received a ReadIndex request, which
+   * travels the same path as the acknowledgements.
    */
   #onReadIndexResponse(nowMs: number): void {
     if (this.#behindSinceMs !== undefined) this.#behindSinceMs = nowMs;

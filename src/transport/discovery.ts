@@ -42,7 +42,8 @@ export async function discover(http: PeerHttp, urls: readonly string[]): Promise
   const errors = results.flatMap(result =>
     result.status === 'rejected' ? [toSyncerError(result.reason)] : [],
   );
-  // If all peers fail with the same connection error, report that error's code.
+  // If all peers fail with the same TLS error (the 'connection' category), report its code, which
+  // says more than SOURCE_UNREACHABLE.
   const codes = new Set(errors.map(({ code }) => code));
   const [common = 'SOURCE_UNREACHABLE'] = codes;
   const isConnectionError = codes.size === 1 && ERROR_CODES[common].about === 'connection';

@@ -20,8 +20,9 @@ interface MembersPollOptions {
 }
 
 /**
- * Polls the source's member list every few seconds. Changes made while disconnected might otherwise
- * never be seen.
+ * Polls the source's member list every few seconds. The learner normally gets membership changes
+ * from the log, but it cannot receive them from members that were added or moved while it was
+ * disconnected, because it does not know where to dial them.
  */
 export class MembersPoll {
   readonly #options: MembersPollOptions;

@@ -21,8 +21,9 @@ interface PeerOptions
 }
 
 /**
- * The connection to one member of the source: two streams dialed to it, two that it dials, and POST
- * as a fallback for sending.
+ * The learner's connection to one member of the source. In rafthttp, the side that dials a stream
+ * reads from it. So messages arrive on two streams dialed to the member (`StreamReader`), and leave
+ * on the streams that the member dials (`ServedStream`), with POST as a fallback.
  */
 export class Peer {
   readonly member: PeerMember;
@@ -172,8 +173,8 @@ export class Peer {
         onPartialAppend();
       },
       onRemoved: () => onRemoved(member.id),
-      // From 3.5 on, a member does not notice that the stream it dialed is dead, so anything
-      // written to it is lost.
+      // The dialed stream timed out, so the member's streams to this process are probably dead too.
+      // From 3.5 on a member does not notice that, and anything written to them would be lost.
       onTimeout: () => this.#closeServedStreams(),
       onOpened: () => logger.debug({ peer: formatId(member.id), stream: kind }, 'stream connected'),
       onLost: lifetimeMs => onStreamLost(kind, lifetimeMs),

@@ -32,7 +32,10 @@ interface RoutesOptions {
   readonly snapshotDir: string;
   readonly terms: TermVerifier;
   readonly isPeer: (id: bigint) => boolean;
-  /** Marks the start of a member's request. Call the returned function when it ends. */
+  /**
+   * Keeps a member's connection from being evicted when the port reaches its connection limit. Call
+   * the returned function when the request ends.
+   */
   readonly protectSocket: (socket: Socket) => () => void;
   readonly onStream: (id: bigint, kind: StreamKind, response: ServerResponse) => void;
   readonly onMessage: (message: Message) => void;
@@ -43,8 +46,9 @@ interface RoutesOptions {
 }
 
 /**
- * The request handlers of the peer port. Two statuses are never sent, because they make a member
- * shut down: 403 for a message and 410 for a stream.
+ * The request handlers of the learner's peer port, which the source's members dial as they would
+ * any etcd peer. Two statuses are never sent, because a member takes them to mean that it was
+ * removed, and shuts down: 403 for a message and 410 for a stream.
  */
 export class Routes {
   readonly #options: RoutesOptions;
@@ -215,7 +219,10 @@ export class Routes {
     return typeof from === 'string' && ID.test(from) && this.#options.isPeer(BigInt(`0x${from}`));
   }
 
-  /** Protects this connection from being evicted for others until the response is finished. */
+  /**
+   * Keeps this connection from being evicted at the connection limit until the response is
+   * finished.
+   */
   #protect(request: IncomingMessage, response: ServerResponse): void {
     response.once('close', this.#options.protectSocket(request.socket));
   }

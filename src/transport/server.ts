@@ -23,7 +23,10 @@ interface PeerServerOptions {
   readonly onUntrustedPeer: TransportEvents['onUntrustedPeer'];
 }
 
-/** Listens on the peer URLs (HTTP/1.1, with or without TLS) and passes requests to the handler. */
+/**
+ * etcd-syncer's peer port, which etcd members dial. Listens on the peer URLs (HTTP/1.1, with or
+ * without TLS), checks client certificates, and passes requests to the handler.
+ */
 export class PeerServer {
   readonly #servers: Server[] = [];
   readonly #tls: TlsSource;

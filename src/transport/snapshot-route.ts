@@ -38,11 +38,12 @@ export interface SnapshotRouteOptions {
 }
 
 /**
- * Handles POST /raft/snapshot, one request at a time. After a refusal, the leader resends the whole
- * database as soon as a heartbeat is answered. The transport's owner must therefore stop responding
- * for a backoff period, which grows with each consecutive refusal and is at least as long as the
- * transfer took. Holding the request open instead is not an option: a leader does not compact its
- * log while a snapshot is in flight (etcdserver inflightSnapshots).
+ * Handles POST /raft/snapshot, by which the source's leader sends its database to the learner, one
+ * request at a time. After a refusal, the leader resends the whole database as soon as a heartbeat
+ * is answered. `onRefused` therefore tells the learner to ignore the leader for a backoff period,
+ * which grows with each consecutive refusal and is at least as long as the transfer took. Holding
+ * the request open instead is not an option: a leader does not compact its log while a snapshot is
+ * in flight (etcdserver inflightSnapshots).
  */
 export class SnapshotRoute {
   readonly #options: SnapshotRouteOptions;
@@ -71,8 +72,8 @@ export class SnapshotRoute {
     // Save the socket now: `request.socket` may be unset once the request is aborted.
     const { socket } = request;
     const waitMs = this.#refusedUntilMs - performance.now();
-    // The refused leader is getting no responses, so this must be a new leader. It has to back off
-    // too.
+    // The learner is ignoring the leader that was refused, so a snapshot during the backoff must be
+    // from a new leader. That one has to be ignored too.
     if (waitMs > 0) this.#options.onRefused(undefined, waitMs);
     // A second sender is most likely a leader that has just been deposed.
     const work =
@@ -139,8 +140,9 @@ export class SnapshotRoute {
   }
 
   /**
-   * Waits for a member to confirm the snapshot's term, since a snapshot may arrive before the first
-   * heartbeat on a new stream.
+   * Throws unless the snapshot's term is also seen on a trusted channel, since any client can POST
+   * in a member's name (see TermVerifier). Waits briefly, because a snapshot may arrive before the
+   * first heartbeat on a new stream.
    */
   async #requireConfirmedTerm({ message, file }: ReceivedSnapshot): Promise<void> {
     const term = Math.max(message.term, message.snapshot?.term ?? 0);
@@ -158,7 +160,8 @@ export class SnapshotRoute {
         resolve();
       });
     });
-    // The local disk is most likely hung, and without a backoff the leader would keep resending.
+    // The previous sender has disconnected, but its snapshot is still being processed. The local
+    // disk is most likely hung, and without a backoff the leader would keep resending.
     if (!response.destroyed && this.#sender?.destroyed === true) {
       this.#startBackoff(new Error('the previous snapshot is still being written or checked'));
     }
@@ -166,13 +169,13 @@ export class SnapshotRoute {
   }
 }
 
-/** The handle through which the transport's owner observes and aborts a snapshot transfer. */
+/** The handle through which the raft source observes and aborts a snapshot transfer. */
 class Transfer implements SnapshotTransfer {
   readonly from: bigint;
   readonly #socket: Socket;
   readonly #startBytes: number;
   readonly #end = new AbortController();
-  /** The reason that the owner gave for aborting. */
+  /** The reason that was passed to `abort`. */
   reason: Error | undefined;
   backoffMs = 0;
 

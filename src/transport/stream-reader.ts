@@ -53,8 +53,9 @@ export interface StreamReaderOptions {
 }
 
 /**
- * Dials and reads one stream. Reconnects until it is stopped or the member reports that this ID was
- * removed.
+ * Dials one rafthttp stream (msgapp or message) to an etcd member, and decodes the raft messages
+ * that arrive on it. Reconnects until it is stopped or the member reports that the local member ID
+ * was removed from the cluster.
  */
 export class StreamReader {
   readonly #options: StreamReaderOptions;

@@ -10,10 +10,11 @@ const CONFIRM_TIMEOUT_MS = 5_000;
 const REPORT_INTERVAL_MS = 60_000;
 
 /**
- * Tracks the highest term seen over a trusted channel: a stream dialed to a member's own address,
- * or mutual TLS. Otherwise any client that can reach the peer port can POST in a member's name. A
- * response based on such a message, with a higher term or an entry that the member never sent,
- * would depose the member or make it panic.
+ * Protects the source against forged messages. Without mutual TLS, any client that can reach
+ * etcd-syncer's peer port can POST in a member's name. If the learner responded to such a message,
+ * with a higher term or an entry that the member never sent, it would depose the member or make it
+ * panic. This class tracks the highest term seen over a trusted channel (a stream dialed to a
+ * member's own address, or mutual TLS), against which other senders' terms are checked.
  */
 export class TermVerifier {
   readonly #logger: Logger;

@@ -18,7 +18,7 @@ export type StreamKind = 'msgapp' | 'message';
 export interface SnapshotTransfer {
   readonly from: bigint;
   readonly receivedBytes: () => number;
-  /** Aborted once the whole snapshot has arrived or the connection has closed. */
+  /** Fires once the whole snapshot has arrived or the connection has closed. */
   readonly ended: AbortSignal;
   /**
    * Closes the connection, so that the transfer puts no more load on the member. The snapshot
@@ -29,7 +29,10 @@ export interface SnapshotTransfer {
   abort(reason: Error, backoffMs?: number): void;
 }
 
-/** Callbacks from the transport to its owner. Handlers must not throw and must not block. */
+/**
+ * Callbacks from the learner's peer transport (etcd's rafthttp protocol) to the raft source, which
+ * owns it. Handlers must not throw and must not block.
+ */
 export interface TransportEvents {
   /** A raft message from a member of the source, received by stream or POST. */
   onMessage(message: Message): void;
@@ -101,7 +104,7 @@ export interface TransportLimits {
   readonly maxConnections: number;
   /**
    * How long snapshots are refused after a failure. Doubles with each consecutive refusal, up to
-   * three times.
+   * eight times this value.
    */
   readonly snapshotRefusalMs: number;
 }

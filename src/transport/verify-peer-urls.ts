@@ -25,9 +25,10 @@ interface VerifyPeerUrlsOptions {
 }
 
 /**
- * Opens the peer port briefly and sends a probe to each advertised URL, to check that it leads to
- * this process. A probe that does not arrive is only logged, because a URL may be reachable only by
- * the members, for example behind NAT.
+ * Checks, before the learner joins the source, that the members will be able to dial it. Opens the
+ * peer port briefly and sends a probe to each advertised URL, to see whether it leads to this
+ * process. A probe that does not arrive is only logged, because a URL may be reachable only by the
+ * members, for example behind NAT.
  *
  * Throws LISTEN_FAILED or TLS_FILES if the port cannot be opened, TLS_EXPIRED for a certificate
  * that no member would accept, and CONFIG_INVALID if a URL leads to an etcd member.
@@ -43,7 +44,7 @@ export async function verifyPeerUrls(options: VerifyPeerUrlsOptions): Promise<vo
     { tls, logger, connections, allowed: ALL_PEERS, onUntrustedPeer },
     (request, response) => {
       receivedPaths.add(request.url ?? '');
-      // To a member, the peer still appears to be down.
+      // Answer only the probe. A member that dials meanwhile must still see this peer as down.
       if (request.url?.startsWith(PROBE_PATH) === true) response.writeHead(204).end();
       else request.socket.destroy();
     },

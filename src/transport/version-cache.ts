@@ -7,9 +7,10 @@ const POLL_MS = 4_000;
 const SERVER_VERSION = /^\d{1,5}\.\d{1,5}\.\d{1,5}$/;
 
 /**
- * Caches the members' versions. The peer port serves the leader's own /version response verbatim,
- * from memory, so the learner never blocks an upgrade or downgrade and never keeps the leader
- * waiting.
+ * Polls and caches the etcd versions of the source's members. The leader derives the cluster
+ * version from every member's /version, including the learner's. etcd-syncer's peer port serves the
+ * leader's own response verbatim, from memory, so the learner never blocks an upgrade or downgrade
+ * and never keeps the leader waiting.
  */
 export class VersionCache {
   readonly #http: PeerHttp;

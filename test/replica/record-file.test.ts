@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { Writer } from '../../src/etcd/wire/cursor.ts';
 import { REWRITE_RULES_VERSION } from '../../src/replica/core/rewrite.ts';
-import { readRecord, readRecordHead, writeRecord } from '../../src/replica/record-file.ts';
+import { readRecord, readRecordSummary, writeRecord } from '../../src/replica/record-file.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'standby-record-'));
 const path = join(dir, 'standby.json');
@@ -22,7 +22,7 @@ test('a record is read back after a restart', async () => {
   await writeRecord(path, of, record);
   expect(await readRecord(path, of)).toEqual(record);
   expect(await readRecord(path, { ...of, standby: 9n })).toBeUndefined();
-  expect(await readRecordHead(path)).toEqual({ learner: 3n, members: of.members, hasEnded: true });
+  expect(await readRecordSummary(path)).toEqual({ learner: 3n, members: of.members, hasEnded: true });
 });
 
 test('login tokens are not stored', async () => {
@@ -46,11 +46,11 @@ test('reads a record in the older format, which has no learner ID', async () => 
   };
   writeFileSync(path, JSON.stringify(before));
   expect(await readRecord(path, of)).toEqual(before.record);
-  expect(await readRecordHead(path)).toEqual({ learner: undefined, members: [], hasEnded: false });
+  expect(await readRecordSummary(path)).toEqual({ learner: undefined, members: [], hasEnded: false });
 });
 
 test('a damaged record counts as missing', async () => {
   writeFileSync(path, '{"format":1,');
   expect(await readRecord(path, of)).toBeUndefined();
-  expect(await readRecordHead(path)).toBeUndefined();
+  expect(await readRecordSummary(path)).toBeUndefined();
 });

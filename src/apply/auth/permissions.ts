@@ -6,6 +6,12 @@ import { Refusal } from '../refusal.ts';
 import type { Semantics } from '../types.ts';
 import { type Interval, IntervalTree } from './interval-tree.ts';
 
+/*
+ * A port of etcd's permission checks. Members check permissions when they apply an entry, so the
+ * log also holds requests that were denied, and etcd-syncer must deny exactly the same ones. A
+ * denial is thrown as a `Refusal`.
+ */
+
 /** The sender of a request, as recorded in the header by the member that received it. */
 export interface Caller {
   readonly username: ByteString;
@@ -104,7 +110,10 @@ function merge(auth: AuthState, user: User, sortsByEnd: boolean): MergedPermissi
   return { read, write };
 }
 
-/** checkKeyPoint and checkKeyInterval (range_perm_cache.go). */
+/**
+ * True if the user's roles grant this access to the key or to the whole range (checkKeyPoint and
+ * checkKeyInterval in range_perm_cache.go).
+ */
 function covers(
   auth: AuthState,
   user: User,

@@ -5,6 +5,12 @@ import { bothBranches, walkTxn } from '../../etcd/wire/walk-txn.ts';
 import type { Semantics } from '../types.ts';
 import { type Caller, callerIsAdmin, checkAccess } from './permissions.ts';
 
+/*
+ * Decides which permissions each kind of request needs, as etcd's auth applier does, so that a
+ * committed request that the source denied is not replicated. `Semantics` selects the checks of one
+ * etcd release. A denial is thrown as a `Refusal`.
+ */
+
 const ADMIN_REQUESTS: ReadonlySet<Request['kind']> = new Set([
   'auth-enable',
   'auth-disable',

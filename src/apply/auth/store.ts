@@ -9,11 +9,18 @@ import type {
   User,
 } from '../../base/model/changes.ts';
 import { FROM_KEY } from '../../base/model/ranges.ts';
-import { isSealed, MAX_PASSWORD_BYTES } from '../../etcd/wire/redact-passwords.ts';
+import { hasLocalHashMarker, MAX_PASSWORD_BYTES } from '../../etcd/wire/redact-passwords.ts';
 import type { Request } from '../../etcd/wire/types.ts';
 import { Refusal } from '../refusal.ts';
 import type { Semantics } from '../types.ts';
 import { goSearch, goSort } from './go-sort.ts';
+
+/*
+ * Re-executes committed user and role requests against the local copy of the source's auth store.
+ * Each change carries the new `AuthState`, for later permission checks, and a `mutation` that
+ * describes the step, so that it can be repeated at the destination. A `Refusal` is thrown where
+ * etcd would reject the request.
+ */
 
 export type AuthRequest = Extract<
   Request,
@@ -82,9 +89,10 @@ function userAdd(
 }
 
 /**
- * Returns the bcrypt hash that members store (selectPassword). A 3.4 entry holds the plaintext,
- * which each member hashes with its own salt. etcd-syncer does the same before it stores the entry
- * (see `withPasswordHash`), and the result is 'unknown' if that failed. Throws Refusal.
+ * Returns the bcrypt hash that members store (selectPassword). From 3.5 on, the entry carries the
+ * hash. A 3.4 entry carries the plaintext, which each member hashes with its own salt. etcd-syncer
+ * hashes it too, and replaces it with asterisks, before it stores the entry (see
+ * `withPasswordHash`). Returns 'unknown' if that hash is missing. Throws Refusal.
  */
 function storedPassword(
   {
@@ -93,7 +101,7 @@ function storedPassword(
   }: { readonly password: Uint8Array; readonly hashedPassword: ByteString },
   { plaintextPasswords, longPasswordRefused }: Semantics,
 ): Uint8Array | 'unknown' {
-  const isHashedLocally = isSealed(password);
+  const isHashedLocally = hasLocalHashMarker(password);
   const isHashedByMembers = plaintextPasswords || isHashedLocally || hashedPassword === '';
   if (isHashedByMembers && longPasswordRefused && password.length > MAX_PASSWORD_BYTES) {
     throw new Refusal('password length exceeds 72 bytes');

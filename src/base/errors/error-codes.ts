@@ -43,8 +43,8 @@ export function actionOf(code: ErrorCode, configuration: Configuration): string 
 }
 
 /**
- * Formats the configuration-specific advice, one line per distinct text: "With --source=watch:
- * ...".
+ * Formats the advice that replaces the default action for some values of --source and --mode, one
+ * line per distinct text: "With --mode=replica: ...".
  */
 export function otherActionsOf({ actionIn = {} }: ErrorDescription): readonly string[] {
   return [...new Set(Object.values(actionIn))].map(action => {

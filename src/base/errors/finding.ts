@@ -2,8 +2,9 @@ import type { ErrorCode } from './error-codes.ts';
 import { toSyncerError } from './errors.ts';
 
 /**
- * The result of one check. `notice` matters only in some deployments. `unknown` means that the
- * check could not be run, which is not a failure.
+ * The result of one check by `preflight` or `config`. A `notice` is not a fault, but a fact that
+ * the operator should weigh for their deployment. `unknown` means that the check could not be run,
+ * which is not a failure.
  */
 type FindingState = 'ok' | 'notice' | 'warning' | 'error' | 'unknown';
 

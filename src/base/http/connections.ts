@@ -86,7 +86,11 @@ function destroy(sockets: ReadonlySet<Socket>): void {
   for (const socket of sockets) socket.destroy();
 }
 
-/** A TCP socket and the TLS socket over it have only their addresses in common. A Unix socket has no address. */
+/**
+ * Returns the key under which a TCP socket and the TLS socket over it find the same `Connection`:
+ * their addresses, which are all that they have in common. A Unix socket has no address, so it is
+ * its own key.
+ */
 function keyOf(socket: Socket): string | Socket {
   if (socket.remoteAddress === undefined || socket.remotePort === undefined) return socket;
   return `${socket.remoteAddress} ${socket.remotePort} ${socket.localPort ?? ''} ${socket.localAddress ?? ''}`;

@@ -1,5 +1,6 @@
 /*
- * The limits of every listener: the HTTP port, the admin socket, the peer port and the standby ports.
+ * The limits of every listener: the HTTP port, the admin socket, the learner's peer port, and in
+ * replica mode the peer ports that the standby's members connect to.
  */
 
 /** Connections per listener. An etcd member opens about eight to a peer. */

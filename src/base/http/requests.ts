@@ -19,7 +19,8 @@ export function serveRequests(server: Server, handler: RequestHandler, uploadPat
   const waiting = new WeakMap<Socket, number>();
 
   const serve: RequestHandler = (request, response) => {
-    // A refused client's request can arrive together with the end of its TLS handshake.
+    // The socket is already closed if the client's certificate was refused, but a request that
+    // arrived together with the end of the TLS handshake is still parsed. It must not be served.
     if (request.socket.destroyed) return;
     if (hasBody(request) && pathOf(request) !== uploadPath) limitBodyTime(request, response);
     else request.socket.setTimeout(0);
@@ -27,7 +28,8 @@ export function serveRequests(server: Server, handler: RequestHandler, uploadPat
   };
 
   server.on('request', (request, response) => {
-    // Node.js assigns the socket to a response once the previous response has been written.
+    // A response without a socket belongs to a pipelined request, which must wait: Node.js assigns
+    // the socket only once the previous response has been written.
     if (response.socket !== null) {
       serve(request, response);
       return;

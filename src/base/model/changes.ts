@@ -3,6 +3,11 @@ import type { ByteString } from './bytes.ts';
 /*
  * etcd's data model, shared by all other folders: keys, leases, users and the changes to them. The
  * model is pure: it uses no files, sockets or clocks.
+ *
+ * A raft log holds requests, not results, so etcd-syncer "resolves" each entry: it executes the
+ * request against its own copy of the source's data (`StateReader`) to get the changes (`Applied`).
+ * Members can disagree on a result, for example if their versions differ. Each way in which a
+ * member could have applied the entry is called a "reading", in the sense of an interpretation.
  */
 
 /** The latest record of a live key. Revisions and version are safe integers. */
@@ -58,8 +63,9 @@ export interface Alarm {
 }
 
 /**
- * The active alarms, and the applier used by a 3.4 or 3.5 member that was running when they were
- * raised (EtcdServer.applyV3 in those versions).
+ * The active alarms, and which applier a 3.4 or 3.5 member uses if it was running when they were
+ * raised (EtcdServer.applyV3 in those versions). The applier decides which requests the member
+ * rejects: `capped` is installed by NOSPACE, and `corrupt` by CORRUPT.
  */
 export interface AlarmState {
   readonly alarms: readonly Alarm[];
@@ -189,8 +195,8 @@ export type AuthMutation =
  * - `refused`: etcd rejected it and nothing changed. `reason` summarizes etcd's error.
  * - `none`: entries of this type change nothing.
  * - `left-out`: it changed v2 API keys, which are not replicated.
- * - `ambiguous`: members may disagree. `readings` names the possible interpretations, and the
- *   changes are those of a member that did not propose the entry.
+ * - `ambiguous`: members may disagree. `readings` names the possible interpretations, and `taken`
+ *   the one that the changes follow: by default, that of a member that did not propose the entry.
  */
 export type Outcome =
   | { readonly kind: 'applied' }

@@ -7,12 +7,15 @@ export interface FilterOptions {
   readonly excludePrefixes: readonly ByteString[];
   /** Replaces the source prefix at the destination. If undefined, keys keep their names. */
   readonly destPrefix: ByteString | undefined;
-  /** Keys under this prefix are etcd-syncer checkpoints, and are never replicated. */
+  /**
+   * The prefix of checkpoints, the keys in which etcd-syncer records its progress at a destination.
+   * Keys under it are never replicated.
+   */
   readonly checkpointPrefix: ByteString;
   /**
-   * True if keys are paths in a service registry. A prefix then matches whole path segments:
-   * `/dubbo` does not match `/dubbo2`. A service that also registers at the destination creates
-   * keys with the same names, and those remain its own.
+   * True for a ZooKeeper source, whose keys are paths in a service registry. A prefix then matches
+   * whole path segments: `/dubbo` does not match `/dubbo2`. A service may also register directly at
+   * the destination, under the same key names; such keys belong to the service, not to etcd-syncer.
    */
   readonly isRegistry?: boolean;
 }
@@ -36,9 +39,10 @@ const ZERO = '\0' as ByteString;
 export class KeyFilter {
   readonly #options: FilterOptions;
   /**
-   * Checkpoints from earlier releases identify a registry's filter by prefixes that were
-   * concatenated as text. If that maps keys differently from joining them as paths, this is the
-   * `text` of that filter; otherwise undefined.
+   * A checkpoint stores a hash of the filter's `text`. Earlier releases built a registry's
+   * destination keys by plain concatenation instead of joining paths, and their checkpoints must
+   * still be recognized. If the two methods give different keys, this is the `text` that those
+   * releases used; otherwise undefined.
    */
   readonly concatenatedText: string | undefined;
 
@@ -198,8 +202,9 @@ function canonicalText({ prefixes, excludePrefixes, destPrefix }: FilterOptions)
 }
 
 /**
- * Makes the destination prefix end in a slash exactly when the source prefix does, so that replacing one with the other
- * leaves a single slash before the rest of the path. A pair that already agrees is unchanged, and keeps its hash.
+ * Makes the destination prefix end in a slash exactly when the source prefix does, so that
+ * replacing one with the other leaves a single slash before the rest of the path. Prefixes that
+ * already agree are unchanged, so the filter's hash in existing checkpoints stays valid.
  */
 function joinableDestPrefix({ prefixes, destPrefix }: FilterOptions): ByteString | undefined {
   if (destPrefix === undefined || destPrefix === '') return destPrefix;

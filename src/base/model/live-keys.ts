@@ -1,9 +1,15 @@
 import type { ByteString } from './bytes.ts';
 import type { KeyHead, StateReader } from './changes.ts';
 
+/*
+ * Helpers for reading live keys: those that exist at the current revision, as opposed to deleted
+ * ones.
+ */
+
 /**
- * At this many keys (about 10 ms of work), a delete reads them over several turns of the event loop
- * and becomes one `delete-keys` change.
+ * A delete of at least this many keys (about 10 ms of work) is a bulk delete. Its keys are read
+ * over several turns of the event loop, so as not to stall it, and are reported as one
+ * `delete-keys` change instead of one change each.
  */
 export const MANY_KEYS = 2_000;
 

@@ -1,8 +1,9 @@
 import type { Position } from './position.ts';
 
 /**
- * Maps each log index to its term. Terms are stored as runs, because a log of millions of entries
- * has only a few.
+ * Maps each index of a raft log to its term. A log of millions of entries has only a few terms, so
+ * they are run-length encoded: a "run" is a range of consecutive entries with the same term. The
+ * "base" is the position just before the first entry, as left by a snapshot or a trim.
  *
  * The learner keeps one instance for the entries that it has decided to append, and the log keeps
  * one for the entries that it holds.

@@ -3,7 +3,10 @@ import type { Change, KeyHead, KeyRecord, StateReader } from './changes.ts';
 import { attachedLease, includesSorted, MANY_KEYS } from './live-keys.ts';
 import { successor } from './ranges.ts';
 
-/** The state of a key after a transaction has written to it. */
+/**
+ * The state of a key after a transaction has written to it. `attached` is the ID of its lease, or
+ * 0n for none.
+ */
 interface KeyWrite {
   /** Undefined if the key was deleted. */
   readonly record: KeyRecord | undefined;
@@ -80,8 +83,8 @@ export class WriteTxn {
       for (const key of keys) this.#delete(key);
       return;
     }
-    const bound = previousLease === undefined ? {} : { previousLease };
-    this.#changes.push({ kind: 'delete-keys', keys, ...bound });
+    const leaseField = previousLease === undefined ? {} : { previousLease };
+    this.#changes.push({ kind: 'delete-keys', keys, ...leaseField });
     this.#bulkDeletes.push(keys);
     for (const key of this.#written.keys())
       if (includesSorted(keys, key)) this.#written.delete(key);

@@ -3,6 +3,11 @@ import { lookup } from 'node:dns/promises';
 import { subjectOf } from './tls-files.ts';
 import { isValidForHost, parseAltNames } from './tls-names.ts';
 
+/*
+ * Predicts whether etcd members and other clients will accept the certificate that etcd-syncer
+ * itself presents, so that an error can name the reason for a rejection.
+ */
+
 /** Extended key usages (RFC 5280, 4.2.1.12). */
 const ANY_USAGE = '2.5.29.37.0';
 const SERVER_AUTH = '1.3.6.1.5.5.7.3.1';

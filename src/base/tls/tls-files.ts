@@ -43,12 +43,13 @@ interface ExpiredCertificate {
 export async function loadTlsFiles(files: TlsFiles): Promise<TlsMaterial> {
   const { ca, cert, key } = files;
   if ((cert === undefined) !== (key === undefined)) {
-    // A keystore holds both certificate and key, so it is a likely reason for getting only one. A
-    // read error is ignored: the missing counterpart is reported instead.
-    const alone = cert ?? key ?? '';
-    const advice = keystoreAdvice(await readFile(alone).catch(() => Buffer.alloc(0)), alone);
+    // A certificate without a key, or the reverse, often means that the file is a keystore, which
+    // holds both. If so, explain how to convert it. If the file cannot be read, just report the
+    // missing option.
+    const givenPath = cert ?? key ?? '';
+    const advice = keystoreAdvice(await readFile(givenPath).catch(() => Buffer.alloc(0)), givenPath);
     throw filesError(
-      advice ?? `only ${alone} is given: a certificate and its key must be set together`,
+      advice ?? `only ${givenPath} is given: a certificate and its key must be set together`,
     );
   }
   const authorities = ca === undefined ? undefined : await readPem(ca);
@@ -61,10 +62,10 @@ export async function loadTlsFiles(files: TlsFiles): Promise<TlsMaterial> {
     ...(key === undefined ? {} : { key: await readPem(key) }),
   };
   if (cert !== undefined && key !== undefined && material.cert && material.key) {
-    const [own] = certificatesOf(material.cert, cert);
-    if (own?.checkPrivateKey(privateKeyOf(material.key, key)) !== true) {
+    const [leaf] = certificatesOf(material.cert, cert);
+    if (leaf?.checkPrivateKey(privateKeyOf(material.key, key)) !== true) {
       throw filesError(
-        `the key in ${key} does not match the certificate in ${cert} (${subjectOf(own)})`,
+        `the key in ${key} does not match the certificate in ${cert} (${subjectOf(leaf)})`,
       );
     }
   }

@@ -109,8 +109,10 @@ export async function probeTls(
 }
 
 /**
- * @param from the local address of the connection, if the server may have rejected the certificate
- *   because of it
+ * Builds the TLS_REFUSED error for a server that rejected etcd-syncer's client certificate.
+ *
+ * @param from the local address of the connection, if it may be the cause: an etcd member drops a
+ *   peer whose certificate does not name the address that it connects from
  */
 async function rejectionError(
   { url }: ProbeTarget,

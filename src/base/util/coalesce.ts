@@ -1,8 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 
 /**
- * Lets concurrent callers share one run of `work`, and leaves `gapMs` between two runs, which bounds the CPU time that
- * callers can consume. A result is never stale: its run starts after the call.
+ * Wraps `work` so that concurrent callers share one execution, with a pause of `gapMs` between
+ * executions. This bounds the CPU time that callers can consume. A caller never joins an execution
+ * that has already started, so its result is never older than its call.
  */
 export function coalesce<T>(work: () => Promise<T>, gapMs: number): () => Promise<T> {
   let next: Promise<T> | undefined;

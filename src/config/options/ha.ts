@@ -2,7 +2,10 @@ import { APPLIES } from '../../base/model/configuration.ts';
 import type { OptionTable, ValuesOf } from '../option.ts';
 import { flag, httpUrl, text, timer, wholeSeconds } from '../values.ts';
 
-/** Options for running several instances, of which one is active. */
+/**
+ * Options for running several etcd-syncer processes ("instances"), of which one is active and
+ * replicates. The `replica-*` aliases are older names, unrelated to replica mode.
+ */
 export const HA_OPTIONS = {
   ha: {
     schema: flag,

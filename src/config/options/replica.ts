@@ -5,7 +5,11 @@ import { flag, list, peerUrl, word } from '../values.ts';
 const NOT_FORWARDED =
   'writes at the destination would succeed there and never reach the source; only --mode=replica forwards them';
 
-/** The --mode option, and the options for the standby in replica mode. */
+/**
+ * The --mode option, and the options for replica mode, in which etcd-syncer is the raft leader of
+ * the destination cluster (the standby). The standby's "real" members are etcd processes; its
+ * "virtual" members are impersonated by etcd-syncer.
+ */
 export const REPLICA_OPTIONS = {
   mode: {
     schema: word('mirror', 'replica'),

@@ -16,8 +16,9 @@ export function elementOf(key: Uint8Array, value: Uint8Array): Element {
 }
 
 /**
- * Writes a new bbolt database sequentially, one bucket at a time. Regardless of the file's size, it
- * holds only one batch of elements and one page per tree level in memory.
+ * Writes a new bbolt database sequentially, one bucket at a time, to build the snapshot files that
+ * a standby cluster starts from. Regardless of the file's size, it holds only one batch of elements
+ * and one page per tree level in memory.
  */
 export class DatabaseWriter {
   readonly #file: PageFile;

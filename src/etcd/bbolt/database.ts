@@ -45,9 +45,9 @@ interface Frame {
 }
 
 /**
- * A read-only bbolt database whose contents are not trusted. Every page is validated in full before
- * it is used, and a traversal fails if it reaches the same page twice. Methods throw
- * SNAPSHOT_DAMAGED for invalid data and SNAPSHOT_READ for I/O errors.
+ * Reads the bbolt database in an etcd snapshot, without trusting its contents. Every page is
+ * validated in full before it is used, and a traversal fails if it reaches the same page twice.
+ * Methods throw SNAPSHOT_DAMAGED for invalid data and SNAPSHOT_READ for I/O errors.
  *
  * Memory use is the file's block cache, one page per tree level, and one bit per page of the file.
  */

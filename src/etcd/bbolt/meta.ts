@@ -4,9 +4,9 @@ import { notBbolt, snapshotDamaged } from './errors.ts';
  * Layout of a bbolt meta page (bbolt db.go meta, page.go). Little endian, after the 16-byte page
  * header:
  *
- *   u32 magic, u32 version, u32 page size, u32 flags, u64 root page of the root bucket, u64
- * sequence,
- *   u64 freelist page, u64 high-water page, u64 transaction, u64 FNV-1a of the preceding 56 bytes
+ *   u32 magic, u32 version, u32 page size, u32 flags,
+ *   u64 root page of the root bucket, u64 sequence, u64 freelist page, u64 high-water page,
+ *   u64 transaction, u64 FNV-1a of the preceding 56 bytes
  *
  * Pages 0 and 1 are meta pages. Transactions alternate between them.
  */

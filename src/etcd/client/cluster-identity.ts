@@ -1,6 +1,11 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { Reader } from '../wire/cursor.ts';
 
+/*
+ * Used to check that a response comes from the source cluster. Its address may since have been
+ * given to another cluster, whose data must not be replicated.
+ */
+
 /**
  * Every etcd response starts with its header, and every header starts with the cluster ID. Both are
  * field 1.

@@ -36,16 +36,20 @@ export interface EtcdClientOptions {
   /** Deadline for each call. Defaults to DEADLINE_MS. */
   readonly deadlineMs?: number;
   /**
-   * Opens the stream for the next transaction as soon as the previous one completes. This keeps a
-   * connection busy, so it is meant for clients that write continuously.
+   * Opens the gRPC stream for the next transaction as soon as the previous one completes, which
+   * lowers its latency. A call is then always open on the connection, so this is meant for clients
+   * that write continuously.
    */
   readonly preopensTxnStream?: boolean;
-  /** Sends unary calls through Http2Calls instead of grpc-js. */
+  /**
+   * Sends unary calls through Http2Calls, a minimal gRPC client that needs less CPU than grpc-js.
+   */
   readonly usesHttp2?: boolean;
   /** The source's cluster ID. A response from any other cluster fails with SOURCE_CLUSTER_MISMATCH. */
   readonly clusterId?: bigint | undefined;
   /**
-   * Checked just before each mutating request is sent. Without a gate, all requests are allowed.
+   * Under --ha, blocks writes once this etcd-syncer instance is no longer the active one. Checked
+   * just before each mutating request is sent. Without a gate, all requests are allowed.
    */
   readonly gate?: WriteGate | undefined;
 }
@@ -65,9 +69,10 @@ export interface StreamListener {
 }
 
 /**
- * Carries calls to an etcd cluster: fails over between endpoints, renews the auth token and
- * enforces deadlines. Apart from token renewal it never retries a request, because only the caller
- * knows whether that is safe.
+ * The base of EtcdClient. Carries calls to the source or the destination cluster: fails over
+ * between endpoints, renews the auth token and enforces deadlines. Apart from token renewal it
+ * never retries a request, because only the caller knows whether that is safe. Error codes are
+ * written as DEST_*, and `sideCode` turns them into SOURCE_* for a client of the source.
  */
 export class EtcdConnection {
   readonly #options: EtcdClientOptions;
@@ -142,7 +147,7 @@ export class EtcdConnection {
     if (this.#options.usesHttp2 === true) return this.call(TXN, request, pb.TxnResponse);
     return this.#withToken(token =>
       this.#awaitResponse(TXN, callback => {
-        const deadlineMs = deadlineFactor * this.#admit(TXN);
+        const deadlineMs = deadlineFactor * this.#checkMaySend(TXN);
         this.#txns.take(this.#endpoints.client, token).send(
           request,
           deadlineMs,
@@ -211,7 +216,7 @@ export class EtcdConnection {
     listener: StreamListener,
   ): Promise<GrpcCall> {
     const headers = headersOf(await this.#currentToken());
-    this.#admit(method);
+    this.#checkMaySend(method);
     const { endpoint } = this;
     let refusal: SyncerError | undefined;
     const checked: GrpcListener = {
@@ -293,7 +298,7 @@ export class EtcdConnection {
     const { endpoint } = this;
     const path = pathOf(method);
     const response = await this.#awaitResponse<Buffer>(method, callback => {
-      const timeoutMs = this.#admit(method);
+      const timeoutMs = this.#checkMaySend(method);
       if (this.#options.usesHttp2 === true || maxBytes !== undefined) {
         const limits = {
           maxBytes: maxBytes ?? MAX_RECEIVE_BYTES,
@@ -368,15 +373,15 @@ export class EtcdConnection {
   }
 
   /** Throws unless the request may be sent now. Returns its deadline in milliseconds. */
-  #admit(method: string): number {
+  #checkMaySend(method: string): number {
     if (this.#isClosed) {
       throw new SyncerError(sideCode('DEST_UNREACHABLE', this.side), 'the client is closed');
     }
     const { gate, deadlineMs = DEADLINE_MS } = this.#options;
     if (gate === undefined || isRead(method)) return deadlineMs;
     gate.check();
-    // A transaction is fenced by its own guard. Any other write must time out before another
-    // instance can take over.
+    // A transaction that arrives after another instance has taken over fails on its own compares.
+    // Other writes cannot carry a compare, so they must time out before a takeover is possible.
     return method === TXN ? deadlineMs : Math.min(deadlineMs, gate.remainingMs);
   }
 

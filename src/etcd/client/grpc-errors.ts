@@ -2,6 +2,13 @@ import { type ServiceError, status } from '@grpc/grpc-js';
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 
+/*
+ * Maps gRPC failures to etcd-syncer's error codes, which determine whether callers retry. The
+ * tables use the destination's codes (DEST_*), and `sideCode` translates them for a client of the
+ * source. DEST_UNREACHABLE stands for any transient failure, even if the server did respond.
+ * SEAT_SLOT_TAKEN means that the source has no room for another learner.
+ */
+
 const BY_STATUS: ReadonlyMap<number, ErrorCode> = new Map([
   [status.UNAVAILABLE, 'DEST_UNREACHABLE'],
   [status.DEADLINE_EXCEEDED, 'DEST_UNREACHABLE'],

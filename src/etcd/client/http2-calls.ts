@@ -65,11 +65,11 @@ export class Http2Calls {
         callback(error, response);
       },
     });
-    let [ownBytes, chunks, extensions] = [0, connection.receivedChunks, 0];
+    let [callBytes, chunks, extensions] = [0, connection.receivedChunks, 0];
     const timer = setTimeout(() => {
-      const isArriving = call.receivedBytes > ownBytes;
+      const isArriving = call.receivedBytes > callBytes;
       const isQueued = connection.receivedChunks > chunks && extensions < MAX_EXTENSIONS;
-      [ownBytes, chunks] = [call.receivedBytes, connection.receivedChunks];
+      [callBytes, chunks] = [call.receivedBytes, connection.receivedChunks];
       if (isRead && (isArriving || isQueued)) {
         if (!isArriving) extensions += 1;
         timer.refresh();
@@ -81,7 +81,10 @@ export class Http2Calls {
     call.send(request.message);
   }
 
-  /** Opens a bidirectional stream. It has no timeout: the caller knows when a message is due. */
+  /**
+   * Opens a bidirectional stream. It has no timeout, because only the caller knows how long the
+   * stream may be silent.
+   */
   open(endpoint: string, request: GrpcRequest, listener: GrpcListener): GrpcCall {
     const { connection, streams } =
       this.#poolFor(endpoint).find(({ streams }) => streams.size < STREAMS_PER_CONNECTION) ??

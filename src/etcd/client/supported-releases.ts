@@ -14,9 +14,10 @@ export function isSupported(version: string): boolean {
 }
 
 /**
- * Returns SOURCE_PATCH_FIRST if a member runs a 3.5 release older than MEMBERSHIP_FIX_PATCH. Such a
- * member may still store a promoted member as a learner, without reporting it. 3.6 trusts that
- * record, counts etcd-syncer as a second learner, and refuses to start.
+ * Returns SOURCE_PATCH_FIRST ("install a later patch before upgrading to 3.6") if a member runs a
+ * 3.5 release older than MEMBERSHIP_FIX_PATCH. Such a member may still store a promoted member as a
+ * learner, without reporting it. After an upgrade, 3.6 trusts that record, counts etcd-syncer as a
+ * second learner, and refuses to start.
  */
 export function checkPatchLevel(versions: readonly string[]): SyncerError | undefined {
   const old = versions.find(

@@ -1,8 +1,10 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 
 /**
- * Blocks mutating requests from an instance that is no longer active. A transaction would fail its
- * guard anyway, but lease, user, role and compaction requests have no guard.
+ * Under --ha, several etcd-syncer instances run and only the active one may write to the
+ * destination. The gate blocks mutating requests from an instance that is no longer active. Its
+ * transactions would fail their compares anyway, but lease, user, role and compaction requests
+ * cannot carry a compare.
  */
 export interface WriteGate {
   /**
@@ -17,7 +19,10 @@ export interface WriteGate {
   readonly remainingMs: number;
 }
 
-/** A key that exists with this create revision for as long as this instance is active. */
+/**
+ * A key at the destination that exists with this create revision for as long as this instance is
+ * active. A transaction that compares it fails once another instance has taken over.
+ */
 export interface Fence {
   readonly key: ByteString;
   readonly createRevision: number;

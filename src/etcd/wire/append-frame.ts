@@ -10,8 +10,9 @@ const ENTRY_BYTES = 32;
 
 /**
  * Encodes a MsgApp as a msgapp stream frame that every etcd version can read. The entries share one
- * term and type, and follow `head.index`. This is the hot path of replica mode's leader, so it
- * allocates no objects per entry and converts no numbers to bigint.
+ * term and type, and follow `head.index`. In replica mode, etcd-syncer is the standby cluster's
+ * raft leader and sends its entries this way, so this allocates no objects per entry and converts
+ * no numbers to bigint.
  */
 export function encodeAppendFrame(
   head: Message,

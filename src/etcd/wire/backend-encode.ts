@@ -3,8 +3,9 @@ import type { Permission } from '../../base/model/changes.ts';
 import { Writer } from './cursor.ts';
 
 /*
- * Encodes the records that backend.ts decodes. Like etcd, it omits fields that have their default
- * value (proto3).
+ * Encodes the records in etcd's bbolt backend, for the snapshot files that etcd-syncer writes.
+ * backend.ts decodes them and lists their fields. Like etcd, it omits fields that have their
+ * default value (proto3).
  */
 
 interface KeyValue {

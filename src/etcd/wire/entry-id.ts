@@ -2,6 +2,11 @@ import { decodeConfChange } from './conf-change.ts';
 import { Reader, WireError, Writer } from './cursor.ts';
 import { type Entry, EntryType } from './types.ts';
 
+/*
+ * Identifies an entry by its request ID. Index and term are not enough: a source that was restored
+ * from a backup reuses them for different entries, and etcd-syncer must notice that.
+ */
+
 /**
  * Returns the request ID that the proposing member assigned to an entry, which is unique across
  * clusters (etcd idutil). Returns 0n for entries without one: the first entry of a leader's term,
@@ -44,8 +49,8 @@ function idOfHeader(reader: Reader): bigint {
 }
 
 /**
- * True if two entries with the same index and term are the same entry. Compares request IDs where
- * possible, because passwords may have been redacted.
+ * True if two entries with the same index and term are the same entry. Compares request IDs rather
+ * than bytes where possible, because etcd-syncer redacts passwords in the entries that it stores.
  */
 export function isSameEntry(local: Entry, remote: Entry): boolean {
   const id = entryId(local);

@@ -1,13 +1,14 @@
 import { Writer } from './cursor.ts';
 
 /*
- * How members publish their name and client URLs (EtcdServer.publish, publishV3):
+ * Encodes the entry that gives etcd-syncer's learner a name in the source's member list, the way
+ * members publish their name and client URLs (EtcdServer.publish, publishV3):
  *
- *   3.4, 3.5 a bare v2 Request: 1 ID, 2 "PUT", 3 "/0/members/<hex>/attributes", 4 JSON of
- * membership.Attributes;
- *             all other fields except 8 and 17 are zero or empty (see internal-raft-request.ts)
- *   3.6, 3.7 InternalRaftRequest: 100 header { 1 ID }, 1301 { 1 member_ID, 2 { 1 name, 2
- * client_urls* } }
+ *   3.4, 3.5  a bare v2 Request: 1 ID, 2 "PUT", 3 "/0/members/<hex>/attributes",
+ *             4 JSON of membership.Attributes; all other fields except 8 and 17 are zero or
+ *             empty (see internal-raft-request.ts)
+ *   3.6, 3.7  InternalRaftRequest: 100 header { 1 ID },
+ *             1301 { 1 member_ID, 2 { 1 name, 2 client_urls* } }
  *
  * A malformed entry crashes members permanently. The encoders therefore write exactly these forms,
  * and the tests compare their output with entries written by each etcd version.

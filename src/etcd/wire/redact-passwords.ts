@@ -4,7 +4,9 @@ import { decodeUserAdd } from './requests/auth.ts';
 import { type Entry, EntryType } from './types.ts';
 
 /*
- * The request fields that carry plaintext secrets:
+ * Removes plaintext passwords and tokens from the source's entries before etcd-syncer stores them.
+ * The caller can hash a removed password and add the hash with `withPasswordHash`, so that the user
+ * can still be replicated. These request fields carry secrets:
  *
  *   1012 authenticate               2 password (no member sets it), 3 simple_token
  *   1100 auth_user_add              2 password (3.4; from 3.5 on, a bcrypt hash in another field)
@@ -27,7 +29,8 @@ const USER_ADD = 1100;
 /** bcrypt uses at most this many bytes of a password. */
 export const MAX_PASSWORD_BYTES = 72;
 /**
- * A secret is replaced by asterisks: 1 if it has up to 72 bytes, 73 if it is longer. One extra
+ * A secret is replaced by asterisks: 1 if it has up to 72 bytes, and 73 if it is longer, because
+ * some releases reject such a password and applying the entry must reproduce that. One extra
  * asterisk marks the accompanying hash as computed by etcd-syncer.
  */
 const ASTERISK = 0x2a;
@@ -57,10 +60,11 @@ export function redactEntries(
 }
 
 /**
- * True if this redacted password marks the accompanying hash as computed by etcd-syncer. 3.4 would
- * ignore a hash that came from a member.
+ * True if this redacted password marks the accompanying hash as computed by etcd-syncer. The mark
+ * is needed because 3.4 ignores the hash field, so any other hash in its log is not the one that
+ * its members store.
  */
-export function isSealed(password: Uint8Array): boolean {
+export function hasLocalHashMarker(password: Uint8Array): boolean {
   const isMarker = password.length === 2 || password.length === MAX_PASSWORD_BYTES + 2;
   return isMarker && password.every(byte => byte === ASTERISK);
 }

@@ -2,13 +2,15 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import { int64Size, varintSize, type Writer } from './cursor.ts';
 
 /*
- * Encodes destination transactions directly as request bytes (etcdserverpb.TxnRequest):
+ * Encodes the transactions that etcd-syncer sends to the destination directly as request bytes
+ * (etcdserverpb.TxnRequest). The `*Bytes` functions give an operation's size in advance, so that
+ * callers can keep a transaction within the destination's request limit.
  *
  *   TxnRequest  1 compare*, 2 success*, 3 failure*
  *   RequestOp   1 range, 2 put, 3 delete_range, 4 txn
- *   Compare 1 result (EQUAL 0, NOT_EQUAL 3), 2 target (VERSION 0, CREATE 1, VALUE 3, LEASE 4), 3
- * key,
- *               4 version, 5 create_revision, 7 value, 8 lease
+ *   Compare     1 result (EQUAL 0, NOT_EQUAL 3),
+ *               2 target (VERSION 0, CREATE 1, VALUE 3, LEASE 4),
+ *               3 key, 4 version, 5 create_revision, 7 value, 8 lease
  */
 
 /** Encoded size of a length-delimited field with a one-byte tag. */
@@ -63,8 +65,8 @@ function bindBytes(key: ByteString, lease: bigint): number {
 }
 
 /**
- * Appends to the success branch a put that sets the key's lease and keeps its value (ignore_value).
- * etcd rejects it if the key does not exist.
+ * Appends to the success branch a put that attaches ("binds") the key to a lease and keeps its
+ * value (ignore_value). etcd rejects it if the key does not exist.
  */
 export function writeBindOp(writer: Writer, key: ByteString, lease: bigint): void {
   const length = bindBytes(key, lease);
@@ -144,7 +146,7 @@ function writeCompare(
   writer.byteStringField(3, key).uintField(field, value);
 }
 
-/** Encoded size of a guarded operation, including what `writeGuardHead` writes. */
+/** Encoded size of an operation together with the guard that `writeGuardHead` puts around it. */
 export function guardedOpBytes(
   key: ByteString,
   leases: readonly bigint[],
@@ -154,10 +156,12 @@ export function guardedOpBytes(
 }
 
 /**
- * Starts a nested transaction in the success branch that runs an operation only if the key is
- * attached to one of `leases`. 0n matches a key that has no lease or does not exist. The caller
- * must follow it with the operation, `opBytes` long, in the FAILURE branch: the compares test that
- * the key's lease is none of these.
+ * Starts a guard: a nested transaction in the success branch that runs an operation only if the key
+ * is attached to one of `leases`. This protects a key that another writer has attached to its own
+ * lease. 0n matches a key that has no lease or does not exist.
+ *
+ * Compares can only be combined with AND, so they test that the lease is none of these. The caller
+ * must therefore write the operation, `opBytes` long, next and in the FAILURE branch.
  */
 export function writeGuardHead(
   writer: Writer,

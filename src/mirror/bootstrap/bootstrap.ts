@@ -31,8 +31,12 @@ import { previewSeeding } from './seeding-preview.ts';
 import { clusterIdOfSnapshot, verifySnapshotFile } from './verified-snapshot.ts';
 
 /*
- * Seeds a destination from a snapshot file, without replicating. Read this file, then
- * new-standby.ts, which builds the database file of a standby that does not exist yet.
+ * Seeds a destination from a snapshot file, without replicating. Seeding compares the destination
+ * with the snapshot and writes only the differences. It also sets the checkpoint, the key at the
+ * destination that records the last source entry written, from which `run` continues.
+ *
+ * Read this file, then new-standby.ts, which builds the database file of a standby that does not
+ * exist yet.
  */
 
 interface BootstrapOptions extends Context {
@@ -72,8 +76,9 @@ export interface BootstrapReport {
 type Outcome = Pick<BootstrapReport, 'preview' | 'checkpoint' | 'operations' | 'comparisonDue'>;
 
 /**
- * Seeds the local state and the destination from a snapshot file. Running it again resumes an
- * interrupted run and does not redo finished work.
+ * Loads a snapshot file into the local state (the copy of the source's data in the data directory),
+ * and seeds the destination from it. Running it again resumes an interrupted run and does not redo
+ * finished work.
  */
 export class Bootstrap {
   readonly #options: BootstrapOptions;

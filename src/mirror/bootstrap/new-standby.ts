@@ -58,7 +58,10 @@ export interface NewStandbyReport {
   readonly revision: number;
   readonly bytes: number;
   readonly isAuthOn: boolean;
-  /** Describes the source's users, roles and auth settings that were not copied to the standby. */
+  /**
+   * Describes the source's users, roles and auth settings that were not copied to the standby. They
+   * are "held" for an operator to resolve.
+   */
   readonly held: readonly string[];
 }
 
@@ -69,9 +72,12 @@ interface Written {
 }
 
 /**
- * Builds the database file of a new standby from a snapshot of the source. The snapshot stays in
- * the data directory, so that `run` continues from its index. An interrupted build can be repeated,
- * because the file gets its final name last.
+ * Builds the database file from which a new standby cluster is restored, out of a snapshot of the
+ * source. The file includes a checkpoint, the key that tells `run` from which source entry to
+ * continue. The snapshot stays in the data directory, where `run` loads it as its copy of the
+ * source's data.
+ *
+ * An interrupted build can be repeated, because the file gets its final name last.
  */
 export class NewStandby {
   readonly #options: NewStandbyOptions;
@@ -225,7 +231,10 @@ export class NewStandby {
     return standbyAuth(renamedAuth(meta.auth, filter), ownLogin, config.destKeepUsers);
   }
 
-  /** Records the auth changes that the standby did not get, for `status` and `auth settle`. */
+  /**
+   * Records the auth changes that the standby did not get, so that `status` lists them until an
+   * operator marks them resolved with `auth settle`.
+   */
   #recordHeldAuth(initialAuth: StandbyAuth | undefined): void {
     const files = new HeldAuthFiles(this.#options.config.dataDir.heldAuth);
     files.replace(

@@ -40,8 +40,8 @@ interface PreviewOptions {
 }
 
 /**
- * Compares a snapshot with the destination and counts the changes that seeding would make. Writes
- * nothing.
+ * The dry run of `bootstrap`. Compares a snapshot with the destination, and counts the writes that
+ * seeding would need to make the destination match it. Writes nothing.
  */
 export async function previewSeeding(options: PreviewOptions): Promise<SeedingPreview> {
   const { client, filter, keepsForeign, withAuth, state, logger, signal, onProgress } = options;

@@ -11,14 +11,17 @@ import {
 import type { HeldAuth } from '../writer/auth/held-auth.ts';
 
 /** The user that `run` logs in as at the standby, and the bcrypt hash of its password. */
-interface OwnLogin {
+interface SyncerLogin {
   readonly user: string;
   readonly hash: string;
 }
 
 export interface StandbyAuth {
   readonly auth: AuthState;
-  /** The source's users, roles and auth settings that are not copied to the standby. */
+  /**
+   * The source's users, roles and auth settings that are not copied to the standby. They are
+   * "held": listed for an operator to resolve.
+   */
   readonly held: readonly HeldAuth[];
 }
 
@@ -31,14 +34,14 @@ export interface StandbyAuth {
  */
 export function standbyAuth(
   source: AuthState,
-  own: OwnLogin | undefined,
+  syncerLogin: SyncerLogin | undefined,
   keepUsers: readonly string[],
 ): StandbyAuth {
   const held: HeldAuth[] = [];
   const hold = (what: string, subject: string): void => {
     held.push({ code: 'AUTH_HELD', what, subject });
   };
-  const kept = new Set([...keepUsers, ...(own === undefined ? [] : [own.user])]);
+  const kept = new Set([...keepUsers, ...(syncerLogin === undefined ? [] : [syncerLogin.user])]);
   const roles = new Map<ByteString, Role>();
   for (const [name, role] of source.roles) {
     if (isUtf8Name(name)) roles.set(name, role);
@@ -55,16 +58,16 @@ export function standbyAuth(
       );
     } else users.set(name, { ...user, roles: user.roles.filter(isUtf8Name) });
   }
-  if (own !== undefined) {
-    const name = utf8ToByteString(own.user);
+  if (syncerLogin !== undefined) {
+    const name = utf8ToByteString(syncerLogin.user);
     users.set(name, {
       name,
-      password: Buffer.from(own.hash),
+      password: Buffer.from(syncerLogin.hash),
       roles: [ROOT],
       noPassword: undefined,
     });
   }
-  const blocker = source.enabled ? authEnableBlocker(own, users) : undefined;
+  const blocker = source.enabled ? authEnableBlocker(syncerLogin, users) : undefined;
   if (blocker !== undefined) hold(`auth enable: ${blocker}`, AUTH_SUBJECT);
   const enabled = source.enabled && blocker === undefined;
   return { auth: { enabled, revision: NEW_AUTH_STATE.revision, users, roles }, held };
@@ -72,10 +75,10 @@ export function standbyAuth(
 
 /** Returns the reason why the standby cannot start with auth enabled, if there is one. */
 function authEnableBlocker(
-  own: OwnLogin | undefined,
+  syncerLogin: SyncerLogin | undefined,
   users: ReadonlyMap<ByteString, User>,
 ): string | undefined {
-  if (own === undefined)
+  if (syncerLogin === undefined)
     return 'etcd-syncer needs --dest-user and its password to keep root access';
   const root = users.get(ROOT);
   return root !== undefined && isAdmin(root)

@@ -34,8 +34,9 @@ export interface StandbyContents {
 }
 
 /**
- * Writes a standby's database, with the contents of a snapshot and the checkpoint, and returns its
- * size in bytes.
+ * Writes the bbolt database of a new standby, and returns its size in bytes. It holds the contents
+ * of a source snapshot, and the checkpoint key that tells `run` from which source entry to
+ * continue.
  *
  * Each key keeps its source revisions. A compare-and-swap that succeeds at the source therefore
  * succeeds at the standby, and no later write reuses one of these revisions. Superseded rows are

@@ -20,10 +20,10 @@ export interface VerifiedSnapshot extends PendingSnapshot {
 }
 
 /**
- * Verifies the whole file before anything is written.
+ * Verifies a snapshot file, so that a damaged one is rejected before any of its data is used.
  *
- * @param isReadNext true if the caller reads every row before it uses any, so a valid trailing hash
- *   is enough for now
+ * @param isReadNext true if the caller will itself decode every row before it uses any. If the file
+ *   has a valid trailing hash, the row-by-row pass is then skipped here.
  */
 export async function verifySnapshotFile(
   path: string,

@@ -30,14 +30,14 @@ export function authDifferences(
   destination: AuthState,
   { ownUser, keptUsers }: AuthRules,
 ): Difference[] {
-  const own = ownUser === undefined ? undefined : utf8ToByteString(ownUser);
+  const syncerUser = ownUser === undefined ? undefined : utf8ToByteString(ownUser);
   const kept = new Set(keptUsers.map(utf8ToByteString));
   const found: Difference[] = [];
   for (const user of source.users.values()) {
     if (kept.has(user.name)) continue;
     const replicated = destination.users.get(user.name);
     if (replicated === undefined) found.push(missing('user-missing', user.name));
-    else found.push(...roleDifferences(user, replicated, user.name === own));
+    else found.push(...roleDifferences(user, replicated, user.name === syncerUser));
   }
   for (const role of source.roles.values()) {
     const replicated = destination.roles.get(role.name);
@@ -81,7 +81,7 @@ function missing(kind: 'user-missing' | 'role-missing', subject: ByteString): Di
   return { kind, subject, source: 'there' as ByteString, destination: 'missing' as ByteString };
 }
 
-function* roleDifferences(user: User, replicated: User, isOwn: boolean): Generator<Difference> {
+function* roleDifferences(user: User, replicated: User, isSyncerUser: boolean): Generator<Difference> {
   const difference = (source: string, destination: string): Difference => ({
     kind: 'user-role',
     subject: user.name,
@@ -89,13 +89,14 @@ function* roleDifferences(user: User, replicated: User, isOwn: boolean): Generat
     destination: destination as ByteString,
   });
   for (const role of user.roles) {
-    // Of the source's roles, only root is granted to etcd-syncer's own user.
-    const isWanted = !isOwn || role === ROOT;
+    // Replication grants etcd-syncer's own user none of the source's roles except root, so the
+    // others are not expected.
+    const isWanted = !isSyncerUser || role === ROOT;
     if (isWanted && !replicated.roles.includes(role))
       yield difference(`role ${role}`, 'not granted');
   }
   for (const role of replicated.roles) {
-    if (!user.roles.includes(role) && !isOwn) yield difference('not granted', `role ${role}`);
+    if (!user.roles.includes(role) && !isSyncerUser) yield difference('not granted', `role ${role}`);
   }
 }
 

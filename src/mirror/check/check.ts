@@ -24,12 +24,16 @@ import { AlignedPairs, type Alignment, type AlignOptions } from './pair.ts';
 import { buildCheckReport, type CheckReport, Findings, type NonKeyResults } from './report.ts';
 import { RetryBudget } from './retry-budget.ts';
 import { scopeOf } from './scope.ts';
-import { settledDifferences } from './settle.ts';
+import { persistentDifferences } from './settle.ts';
 import type { Difference, DifferenceKind } from './types.ts';
 
 /*
- * Compares the source and the destination as their clients would read them, and plans repairs. Read
- * this file, then key-check.ts. In this folder, only `resync` and `probe` write.
+ * Compares the source and the destination as their clients would read them, while replication runs.
+ * Keys are compared at an aligned pair: a source revision and a destination revision at which both
+ * must hold the same data. The destination's checkpoint, which records the last source entry
+ * written, supplies that pair.
+ *
+ * Read this file, then key-check.ts. In this folder, only `resync` and `probe` write.
  */
 
 /** How long one request is retried while a cluster is unreachable. */
@@ -44,8 +48,8 @@ export interface CompareOptions extends PaceLimits {
   readonly onlyPrefix: ByteString;
   readonly withValues: boolean;
   /**
-   * --on-nonempty, as given to `run`. If foreign keys are kept, data that exists only at the
-   * destination is not a difference.
+   * --on-nonempty, as given to `run`. If it keeps foreign keys (those of other writers), data that
+   * exists only at the destination is not a difference.
    */
   readonly onNonempty: OnNonempty;
   /** Maximum number of differences to list. All of them are counted. */
@@ -111,14 +115,14 @@ export class Check {
   readonly #options: CheckOptions;
   readonly #retryBudget: RetryBudget;
   readonly #findings: Findings;
-  readonly #unsettled: Findings;
+  readonly #possiblyInFlight: Findings;
   readonly #startedMs = performance.now();
   #ownership: Ownership = { keys: true, leases: true };
   /**
    * True if the destination is fed by the watch source, whose positions are revisions rather than
    * raft indexes.
    */
-  #isWatched = false;
+  #isWatchSource = false;
   #keys: KeyCheck | undefined;
   /**
    * The resume point after the last key. A resumed check compares leases, users and roles again.
@@ -132,7 +136,7 @@ export class Check {
     this.#options = options;
     this.#retryBudget = new RetryBudget(options.logger, options.signal, RETRY_BUDGET_MS);
     this.#findings = new Findings(options.limit);
-    this.#unsettled = new Findings(options.limit);
+    this.#possiblyInFlight = new Findings(options.limit);
     if (options.from !== undefined) this.#findings.restore(options.from);
   }
 
@@ -177,7 +181,7 @@ export class Check {
       retryBudget: this.#retryBudget,
     }) ?? this.#alignByCheckpoint(clusterId, startHeader.revision));
     const { pairs } = alignment;
-    this.#isWatched = alignment.isWatched;
+    this.#isWatchSource = alignment.isWatched;
     this.#ownership = alignment.ownership;
     const keys = this.#keyCheck(pairs);
     this.#keys = keys;
@@ -194,8 +198,8 @@ export class Check {
       sourceRevision: endHeader.revision,
       isStale: !isAdvancing,
       ...this.#nonKeyResults,
-      unsettled: this.#unsettled.total,
-      firstUnsettled: this.#unsettled.first,
+      unsettled: this.#possiblyInFlight.total,
+      firstUnsettled: this.#possiblyInFlight.first,
       seconds: this.#seconds,
     });
   }
@@ -205,7 +209,7 @@ export class Check {
     const { destination, filter, checkpointPrefix, waitMs, onNonempty } = this.#options;
     const committed = await this.#committedIndex();
     const key = checkpointKey(checkpointPrefix, clusterId);
-    const { checkpoint: found, answeredBy } = await this.#refuseSource(clusterId, key);
+    const { checkpoint: found, answeredBy } = await this.#readCheckpointUnlessSameCluster(clusterId, key);
     if (found?.diverged !== undefined) {
       throw new SyncerError('SOURCE_HISTORY_DIVERGED', found.diverged);
     }
@@ -243,11 +247,12 @@ export class Check {
   }
 
   /**
-   * Returns the source's commit index, or undefined if the source reports it to the root role only.
+   * Returns the source's commit index (its revision, for the watch source), or undefined if the
+   * source reports it to the root role only.
    */
   async #committedIndex(): Promise<number | undefined> {
     const { source } = this.#options;
-    if (this.#isWatched) return (await this.#sourceHeader()).revision;
+    if (this.#isWatchSource) return (await this.#sourceHeader()).revision;
     try {
       const { raftIndex } = await this.#retryBudget.run("read the source's status", () =>
         source.status(),
@@ -260,19 +265,22 @@ export class Check {
   }
 
   /**
-   * Returns the destination's checkpoint. Throws SAME_CLUSTER if the destination is the source.
+   * Returns the destination's checkpoint. Throws SAME_CLUSTER if both clients lead to the same
+   * cluster.
    *
-   * Equal cluster IDs do not prove that (see `refuseSource`), but equal checkpoints do. A real
-   * source has no checkpoint, or a promotion record from when it was a standby itself.
+   * Two separate clusters can have the same cluster ID (see `refuseSource`), so with equal IDs the
+   * checkpoint key is read from both. A real source has no such key, or a different one from when
+   * it was a standby itself.
    */
-  async #refuseSource(clusterId: bigint, key: ByteString): Promise<FoundCheckpoint> {
+  async #readCheckpointUnlessSameCluster(clusterId: bigint, key: ByteString): Promise<FoundCheckpoint> {
     const { source, destination } = this.#options;
     const read = (client: EtcdClient): Promise<FoundCheckpoint> =>
       this.#retryBudget.run('read the checkpoint', () => readCheckpoint(client, key));
     const atDestination = await read(destination);
     if (atDestination.answeredBy !== clusterId) return atDestination;
     try {
-      // Compare the writer IDs, because the position may advance between the two reads.
+      // Compare the IDs of the processes that wrote the checkpoints, because the position may
+      // advance between the two reads.
       const atSource = await read(source);
       if (atSource.checkpoint?.writer === atDestination.checkpoint?.writer)
         throw sameClusterError(clusterId);
@@ -333,14 +341,14 @@ export class Check {
       },
     };
     try {
-      await this.#settle(pairs, async () => {
+      await this.#recordPersistentDifferences(pairs, async () => {
         const { differences, compared, foreign } = await compareLeases(options);
         this.#nonKeyResults = { ...this.#nonKeyResults, leases: compared, foreignLeases: foreign };
         return differences;
       });
     } catch (error) {
       const isRefused = error instanceof SyncerError && error.code === 'SOURCE_PERMISSION';
-      if (!isRefused || !this.#isWatched) throw error;
+      if (!isRefused || !this.#isWatchSource) throw error;
       const text =
         'the source user may not list all leases: only the lease bindings of keys were compared';
       this.#options.logger.warn(text);
@@ -350,7 +358,7 @@ export class Check {
   async #checkAuth(pairs: Alignment['pairs']): Promise<void> {
     const { source, destination, filter, keptUsers } = this.#options;
     const rules = { ownUser: destination.user, keptUsers };
-    await this.#settle(pairs, async () => {
+    await this.#recordPersistentDifferences(pairs, async () => {
       const atDestination = await readAuthWithRetry(destination, this.#retryBudget);
       const wanted = renamedAuth(await readAuthWithRetry(source, this.#retryBudget), filter);
       const foreign = removableAuth(wanted, atDestination, rules);
@@ -373,25 +381,25 @@ export class Check {
       (authenticate: Authenticate): Authenticate =>
       login =>
         this.#retryBudget.run('log in', () => authenticate(login));
-    await this.#settle(pairs, async () => {
+    await this.#recordPersistentDifferences(pairs, async () => {
       const result = await compareLogins(list, withRetry(source), withRetry(destination));
       this.#nonKeyResults = { ...this.#nonKeyResults, logins: result.tried };
       return result.differences;
     });
   }
 
-  async #settle(
+  async #recordPersistentDifferences(
     pairs: Alignment['pairs'],
     compare: () => Promise<readonly Difference[]>,
   ): Promise<void> {
-    const { differences, isCertain } = await settledDifferences({
+    const { differences, isCertain } = await persistentDifferences({
       compare,
       committedIndex: () => this.#committedIndex(),
-      isPolled: this.#isWatched,
+      isPolled: this.#isWatchSource,
       pairs,
       retryBudget: this.#retryBudget,
     });
-    (isCertain ? this.#findings : this.#unsettled).add(differences);
+    (isCertain ? this.#findings : this.#possiblyInFlight).add(differences);
   }
 }
 

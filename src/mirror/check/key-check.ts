@@ -49,9 +49,10 @@ export type KeyCheckResumePoint = Omit<KeyCheckProgress, 'total'> & {
 };
 
 /**
- * Compares keys, values and lease bindings. Each key is compared at one aligned pair of revisions.
- * If either cluster compacts that pair during the check, the remaining keys are compared at a newer
- * pair.
+ * Compares keys, values and lease bindings, by paging through both clusters at an aligned pair: a
+ * source revision and the destination revision that must hold the same data. Replication can
+ * therefore continue meanwhile. If either cluster compacts its revision during the check, the
+ * remaining keys are compared at a newer pair.
  */
 export class KeyCheck {
   readonly #options: KeyCheckOptions;
@@ -131,8 +132,8 @@ export class KeyCheck {
       );
     }
     if (!isEtcdError(error, 'has been compacted')) throw error;
-    // If the destination compacted, any newer revision will do. If the source did, the checkpoint
-    // has to advance first.
+    // If the destination compacted, its current revision gives a usable pair at once. If the source
+    // did, wait until replication has passed the compacted source revision.
     const isSource = error instanceof SyncerError && error.code === 'SOURCE_REFUSED';
     return await this.#options.pairs.take(isSource ? pair.sourceRevision : 0);
   }
@@ -154,8 +155,8 @@ export class KeyCheck {
       }),
     );
     for await (const chunk of chunks) {
-      // A chunk is recorded whole or not at all, because its values may be compacted before they
-      // are read.
+      // Reading a chunk's values can fail on a compaction. Record its differences and the progress
+      // together, so that a retry at a newer pair counts nothing twice.
       findings.add(await this.#differencesOf(chunk, pair));
       this.#reached = chunk.reached;
       retryBudget.signal.throwIfAborted();

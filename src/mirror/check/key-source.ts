@@ -9,7 +9,11 @@ import { pagesAt } from './pages.ts';
 import type { RetryBudget } from './retry-budget.ts';
 import type { AlignedPair } from './types.ts';
 
-/** The data that the destination is compared with. All keys are given in their destination form. */
+/**
+ * The data that a check compares the destination with: the running source, or a snapshot of it.
+ * Keys are named as at the destination, after any prefix mapping. `pair` gives the source revision
+ * at which to read.
+ */
 export interface KeySource {
   /** Yields the keys after `after`, in ascending order. With `keysOnly`, values may be empty. */
   pages(after: ByteString, pair: AlignedPair, keysOnly: boolean): AsyncIterable<KeyPage>;

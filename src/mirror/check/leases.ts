@@ -64,7 +64,7 @@ export async function compareLeases(options: LeaseComparisonOptions): Promise<Le
   const atDestination = await list(destination, checkpointPrefix, () =>
     visibleLeaseIds(destination, () => leaseIds(source)),
   );
-  const own = await retryBudget.run('list leases', () => ownLeases(destination, checkpointPrefix));
+  const ofSyncer = await retryBudget.run('list leases', () => syncerLeases(destination, checkpointPrefix));
   const atSource = await list(source, sourcePrefix, () => leaseIds(source));
   const differences: Difference[] = [];
   const common: bigint[] = [];
@@ -79,7 +79,7 @@ export async function compareLeases(options: LeaseComparisonOptions): Promise<Le
   });
   let foreign = 0;
   for (const id of atDestination) {
-    if (atSource.has(id) || own.has(id)) continue;
+    if (atSource.has(id) || ofSyncer.has(id)) continue;
     if (keepsForeign) foreign += 1;
     else differences.push(difference('lease-extra', id, 'missing', 'there'));
   }
@@ -88,9 +88,10 @@ export async function compareLeases(options: LeaseComparisonOptions): Promise<Le
 }
 
 /**
- * Returns false for a lease that has no replicated key at the source. The promotion of another
- * prefix may have shortened such a lease, or its client may have revoked it. Also returns false if
- * its keys cannot be listed: the key comparison then reports any that are missing.
+ * Returns true if the destination must have this source lease. With a key filter, that requires a
+ * replicated key on it. Any other lease may be gone for a good reason: the promotion of another
+ * prefix may have shortened it, or its client may have revoked it. Returns false if its keys cannot
+ * be listed, since the key comparison reports any that are missing.
  */
 async function isNeeded(id: bigint, options: LeaseComparisonOptions): Promise<boolean> {
   const { source, replicates, pace, retryBudget } = options;
@@ -143,10 +144,10 @@ function difference(
 }
 
 /**
- * Returns the leases of keys under the checkpoint prefix. The active instance holds one that does
- * not come from the source.
+ * Returns the leases of etcd-syncer's own keys at the destination. They do not come from the
+ * source: under --ha, the active instance has one for its leader key.
  */
-async function ownLeases(
+async function syncerLeases(
   destination: Pick<EtcdClient, 'range'>,
   checkpointPrefix: ByteString,
 ): Promise<ReadonlySet<bigint>> {

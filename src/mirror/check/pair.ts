@@ -18,7 +18,10 @@ interface PairOptions {
   /** How long to wait for a usable pair. */
   readonly waitMs: number;
   readonly retryBudget: RetryBudget;
-  /** Returns the index confirmed by a running etcd-syncer, or undefined if none is reachable. */
+  /**
+   * Returns the last source index that a running etcd-syncer knows the destination to have, or
+   * undefined if none is reachable. It can be ahead of the checkpoint.
+   */
   readonly confirmedIndex: () => Promise<number | undefined>;
 }
 
@@ -52,8 +55,9 @@ export interface Alignment {
 }
 
 /**
- * Finds pairs of revisions at which the two clusters must be equal. They come from the checkpoint,
- * which is written in the same transaction as the data that it describes.
+ * Finds pairs of revisions, one of the source and one of the destination, at which the two clusters
+ * must be equal. They come from the checkpoint: a key at the destination that records the last
+ * source index and revision written, in the same transaction as that data.
  *
  * The destination revision of a pair is the one at which the checkpoint was read, not the one at
  * which it was written. The check therefore also sees what other clients have written to the

@@ -3,6 +3,15 @@ import type { ExistingCheckpoint } from '../writer/checkpoint.ts';
 import type { Checkpoint, SeedingMark } from '../writer/types.ts';
 import { fullComparisonMark, refusePromoted } from '../writer/validate-checkpoint.ts';
 
+/*
+ * A resync makes the destination follow a source whose past has changed, as after a restore from a
+ * backup. It replaces the checkpoint (the key that records how far replication has got) with one at
+ * index 0, whose `seeding` mark makes `run` compare and repair all data.
+ *
+ * A checkpoint's `history` is an epoch: the time of the last resync in Unix milliseconds. Its
+ * `successor` is set once a source with a new cluster ID has replaced the one it belongs to.
+ */
+
 /** The state of both clusters when an operator requests a resync. */
 export interface ResyncFacts {
   /** The source's cluster ID. */
@@ -23,7 +32,10 @@ export interface ResyncFacts {
 export interface ResyncPlan {
   /** The evidence that a resync is needed. */
   readonly reason: string;
-  /** The destination's current checkpoint, if it has one. */
+  /**
+   * The checkpoint that describes the destination's present data, if any. It may be stored under
+   * the source's previous cluster ID.
+   */
   readonly before: Checkpoint | undefined;
   /** The checkpoint to write. Undefined if a resync was already requested and is still pending. */
   readonly next: Omit<Checkpoint, 'writer'> | undefined;
@@ -36,8 +48,8 @@ export interface ResyncPlan {
  */
 export function planResync(facts: ResyncFacts): ResyncPlan {
   const { clusterId, found, isForced } = facts;
-  const own = found.find(({ checkpoint }) => checkpoint.clusterId === clusterId)?.checkpoint;
-  if (own !== undefined && own.successor === undefined) return planForSameCluster(own, facts);
+  const ofThisCluster = found.find(({ checkpoint }) => checkpoint.clusterId === clusterId)?.checkpoint;
+  if (ofThisCluster !== undefined && ofThisCluster.successor === undefined) return planForSameCluster(ofThisCluster, facts);
   const before = findFormerCheckpoint(facts);
   if (before === undefined && !isForced) {
     const text = `the destination has no checkpoint of cluster ${clusterId.toString(16)}, or of any other cluster with these prefixes: \`run\` seeds it without a resync`;
@@ -47,27 +59,27 @@ export function planResync(facts: ResyncFacts): ResyncPlan {
     before === undefined
       ? 'the destination has no checkpoint'
       : `the source is cluster ${clusterId.toString(16)}, but the standby was replicated from cluster ${before.clusterId.toString(16)}`;
-  return { reason, before, next: resyncCheckpoint(facts, before, own) };
+  return { reason, before, next: resyncCheckpoint(facts, before, ofThisCluster) };
 }
 
-function planForSameCluster(own: Checkpoint, facts: ResyncFacts): ResyncPlan {
-  refusePromoted(own);
-  const { sourceRevision = own.revision, recordedDivergence, isForced } = facts;
-  const isPending = own.history !== undefined && own.index === 0 && own.seeding !== undefined;
-  if (isPending && own.diverged === undefined) {
-    return { reason: 'a resync was already requested', before: own, next: undefined };
+function planForSameCluster(current: Checkpoint, facts: ResyncFacts): ResyncPlan {
+  refusePromoted(current);
+  const { sourceRevision = current.revision, recordedDivergence, isForced } = facts;
+  const isPending = current.history !== undefined && current.index === 0 && current.seeding !== undefined;
+  if (isPending && current.diverged === undefined) {
+    return { reason: 'a resync was already requested', before: current, next: undefined };
   }
-  const rollback = `the source is at revision ${sourceRevision}, but the standby already has source revision ${own.revision}`;
+  const rollback = `the source is at revision ${sourceRevision}, but the standby already has source revision ${current.revision}`;
   const reason =
-    own.diverged ??
+    current.diverged ??
     recordedDivergence ??
-    (sourceRevision < own.revision ? rollback : undefined) ??
+    (sourceRevision < current.revision ? rollback : undefined) ??
     (isForced ? '--force was given' : undefined);
   if (reason === undefined) {
-    const text = `there is no evidence that the source's history has diverged from the standby, which is at source revision ${own.revision}; if you know that the source was restored, add --force`;
+    const text = `there is no evidence that the source's history has diverged from the standby, which is at source revision ${current.revision}; if you know that the source was restored, add --force`;
     throw new SyncerError('RESYNC_NOT_NEEDED', text);
   }
-  return { reason, before: own, next: resyncCheckpoint(facts, own, own) };
+  return { reason, before: current, next: resyncCheckpoint(facts, current, current) };
 }
 
 /**
@@ -89,17 +101,21 @@ function findFormerCheckpoint({ clusterId, found, filter }: ResyncFacts): Checkp
 }
 
 /**
- * Builds the checkpoint that starts a new history.
+ * Builds the checkpoint that starts a new history. It has no position, and requests a full
+ * comparison with the source's newest data.
  *
- * @param own the checkpoint that the new one replaces
+ * @param previous the checkpoint that describes the destination's present data. Its settings carry
+ *   over: the key filter, and whether auth is skipped and other writers' keys are kept.
+ * @param overwritten the checkpoint stored under the source's current cluster ID. It is the same as
+ *   `previous` unless that ID has changed.
  */
 function resyncCheckpoint(
   { clusterId, nowMs }: ResyncFacts,
-  before: Checkpoint | undefined,
-  own: Checkpoint | undefined,
+  previous: Checkpoint | undefined,
+  overwritten: Checkpoint | undefined,
 ): Omit<Checkpoint, 'writer'> {
-  const { filter, skipsAuth, keepsForeign } = before ?? {};
-  const last = Math.max(before?.history ?? 0, own?.history ?? 0);
+  const { filter, skipsAuth, keepsForeign } = previous ?? {};
+  const lastHistory = Math.max(previous?.history ?? 0, overwritten?.history ?? 0);
   return {
     clusterId,
     index: 0,
@@ -107,7 +123,7 @@ function resyncCheckpoint(
     revision: 1,
     partsDone: 0,
     // The new history must sort after the old ones, even if the clock was set back.
-    history: Math.max(nowMs, last + 1),
+    history: Math.max(nowMs, lastHistory + 1),
     seeding: fullComparisonMark(undefined) satisfies SeedingMark,
     filter,
     skipsAuth,

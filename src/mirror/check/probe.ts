@@ -143,7 +143,7 @@ class ProbeRun {
       if (Math.max(dueMs, performance.now()) - begin >= durationMs) return;
       await this.#pause(dueMs - performance.now());
       await this.#changed.until(() => this.#inFlight < MAX_IN_FLIGHT);
-      if (this.#isOver) return;
+      if (this.#shouldStopSending) return;
       arrivals.throwIfBroken();
       void this.#put(i);
     }
@@ -168,7 +168,7 @@ class ProbeRun {
 
   #onArrival(key: ByteString): void {
     const sentAt = this.#sentAt.get(key);
-    // Replication wrote this key a second time.
+    // The key has already arrived once, and replication has written it again.
     if (sentAt === undefined) return;
     this.#sentAt.delete(key);
     this.#lags.push(performance.now() - sentAt);
@@ -211,7 +211,7 @@ class ProbeRun {
     return (await countKeys(this.#options.destination, name)) === 0;
   }
 
-  get #isOver(): boolean {
+  get #shouldStopSending(): boolean {
     return this.#options.signal.aborted || this.#failure !== undefined;
   }
 

@@ -46,8 +46,9 @@ export interface RepairStep {
 }
 
 /**
- * Turns differences into repair steps, without duplicates. Leases come before the keys that need
- * them.
+ * Turns the differences that `check` found into repair steps, without duplicates. Leases come
+ * before the keys that need them. The running etcd-syncer carries out the steps: see
+ * repair-route.ts.
  */
 export function planRepair(found: readonly Difference[]): readonly RepairStep[] {
   const steps = new Map<string, RepairStep>();
@@ -58,7 +59,7 @@ export function planRepair(found: readonly Difference[]): readonly RepairStep[] 
   return [...steps.values()].sort((a, b) => orderOf(a) - orderOf(b));
 }
 
-/** The part of a plan that is sent to the writer in one request. */
+/** The part of a plan that is sent to the running etcd-syncer in one request. */
 interface RepairChunk {
   readonly keys: readonly ByteString[];
   readonly leases: readonly ByteString[];

@@ -22,7 +22,7 @@ export interface RepairBody {
 
 /**
  * The body of a repair response: counts of what was done. `right` counts items that needed no
- * repair.
+ * repair, and `kept` those that were left alone because they belong to another writer.
  */
 export interface RepairResponse {
   readonly puts: number;
@@ -36,8 +36,9 @@ export interface RepairResponse {
 }
 
 /**
- * The route that asks the writer to repair differences found by `check`. A request carries only
- * keys and names. The writer takes the correct values from its own state.
+ * The route through which `check` asks the running etcd-syncer to repair differences. A request
+ * carries only keys and names. The correct values come from etcd-syncer's local copy of the
+ * source's data.
  */
 export function repairRoute(pipeline: () => Pipeline | undefined): Route {
   return {

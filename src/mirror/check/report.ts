@@ -2,6 +2,12 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import type { AlignedPair, Difference, DifferenceKind } from './types.ts';
 import { DIFFERENCE_KINDS } from './types.ts';
 
+/*
+ * The results of a check. A "pair" is a source revision and a destination revision at which the two
+ * clusters were compared. "Foreign" data exists only at the destination, and may belong to another
+ * writer.
+ */
+
 /** The results of comparing leases, users, roles and logins. */
 export interface NonKeyResults {
   readonly leases: number;
@@ -39,8 +45,8 @@ export interface CheckReport extends NonKeyResults {
   /** Number of keys that exist only at the destination, and are allowed to. */
   readonly foreignKeys: number;
   /**
-   * Number of keys that could not be compared, because they changed between the pair and the
-   * snapshot, or on every attempt.
+   * Number of keys that could not be compared, because they changed between the compared revision
+   * and the snapshot's, or during every attempt to read them.
    */
   readonly unknownKeys: number;
   readonly total: number;

@@ -44,9 +44,10 @@ export interface ResyncReport extends ResyncPlan {
 }
 
 /**
- * Requests a full comparison of the destination with the source's current data. A running
- * etcd-syncer, or the next one to start, carries it out. Only the checkpoint is changed: its new
- * history number marks existing data directories as outdated.
+ * Implements `resync`, for a source whose past has changed, as after a restore from a backup. It
+ * only replaces the checkpoint, the key at the destination that records how far replication has
+ * got. The new checkpoint makes a running etcd-syncer, or the next one to start, discard its data
+ * directory and compare the whole destination with the source's current data.
  *
  * Throws SAME_CLUSTER, DEST_NOT_EMPTY, or a refusal from `planResync`.
  */
@@ -78,8 +79,8 @@ async function attemptResync(
   const prefix = utf8ToByteString(config.checkpointPrefix);
   const key = checkpointKey(prefix, clusterId);
   const ask = <T>(request: () => Promise<T>) => tryEachEndpoint(config.destEndpoints, request);
-  // This throws on an unreadable checkpoint, which an operator has put there to lock out every
-  // etcd-syncer.
+  // This throws on an unreadable checkpoint. An operator may have overwritten it on purpose to lock
+  // out every etcd-syncer, and a resync must not undo that.
   const atDestination = await ask(() => readCheckpoint(client, key));
   const sourceRevision = await readSourceRevision(
     source,
@@ -150,7 +151,8 @@ async function readSourceRevision(
       source.range({ key: Buffer.from(key, 'latin1') }),
     );
     const atSource = tryDecodeCheckpoint(kvs?.[0]?.value ?? EMPTY_BYTES);
-    // Compare the writer IDs, because the position may advance between the two reads.
+    // Compare the IDs of the processes that wrote the checkpoints, because the position may advance
+    // between the two reads.
     if (hasSameClusterId && atSource?.writer === atDestination?.writer)
       throw sameClusterError(atDestination?.clusterId ?? 0n);
     return toNumber(header?.revision);

@@ -6,7 +6,7 @@ const MAX_DELAY_MS = 2_000;
 
 /**
  * Retries reads while a cluster is unreachable, but only for a limited time, because a check has to
- * finish.
+ * finish. The limit applies to each call of `run` separately.
  */
 export class RetryBudget {
   readonly signal: AbortSignal;
@@ -27,7 +27,8 @@ export class RetryBudget {
       logger: this.#logger,
       signal: this.signal,
       what,
-      // Certificate errors are not retried: they will not be fixed while a check is running.
+      // The 'connection' category holds only TLS errors, not unreachable servers. A bad certificate
+      // will not be fixed while a check is running, so those are not retried.
       isPermanent: ({ code }) =>
         !isRetried(code) ||
         ERROR_CODES[code].about === 'connection' ||

@@ -151,8 +151,8 @@ export class ScheduledCheck {
   }
 
   /**
-   * Publishes the result. Throws CHECK_NO_PAIR if every difference may be a change in flight, or if
-   * replication has stalled.
+   * Publishes the result. Throws CHECK_NO_PAIR if it is inconclusive: every difference may be a
+   * change in flight (`unsettled`), or replication has stalled.
    */
   #publish(report: CheckReport): void {
     const { metrics, errors, logger } = this.#options;

@@ -5,17 +5,17 @@ import type { Difference } from './types.ts';
 
 /**
  * Number of comparisons after the destination has caught up. One is not enough, because a lease is
- * revoked there shortly after the batch that deleted its keys.
+ * revoked there only shortly after the batch that deleted its keys.
  */
 const ATTEMPTS = 3;
 /**
- * Number of comparisons for a source that polls leases and users, which it does at least every 10
- * s.
+ * The same for a source whose leases and users etcd-syncer has to poll. The attempts must span one
+ * poll interval, which is at most 10 s.
  */
 const POLLED_ATTEMPTS = 13;
 const RETRY_MS = 1_000;
 
-interface SettleOptions {
+interface RecheckOptions {
   /** Returns the current differences, reading the destination first and the source afterwards. */
   readonly compare: () => Promise<readonly Difference[]>;
   /** Returns the source's commit index, or undefined if the source does not report it. */
@@ -29,7 +29,7 @@ interface SettleOptions {
   readonly retryBudget: Pick<RetryBudget, 'signal'>;
 }
 
-interface Settled {
+interface PersistentDifferences {
   readonly differences: readonly Difference[];
   /**
    * False if the destination was not seen to catch up, so the differences may be changes in flight.
@@ -43,7 +43,7 @@ interface Settled {
  * comparison is repeated once the destination has everything that the source had committed at the
  * first attempt.
  */
-export async function settledDifferences(options: SettleOptions): Promise<Settled> {
+export async function persistentDifferences(options: RecheckOptions): Promise<PersistentDifferences> {
   const { compare, committedIndex, pairs, retryBudget } = options;
   let remaining = await compare();
   if (remaining.length === 0) return { differences: [], isCertain: true };

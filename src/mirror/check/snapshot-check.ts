@@ -82,7 +82,8 @@ interface PastCheckpoint {
 
 /**
  * Finds the last destination revision that corresponds to the snapshot's revision or an earlier
- * one. It searches the history of the checkpoint key, which the destination keeps until it is
+ * one. Each version of the checkpoint key records the source revision that the destination had
+ * reached, so this searches that key's past versions, which the destination keeps until it is
  * compacted.
  */
 export class SnapshotPairs {
@@ -116,8 +117,8 @@ export class SnapshotPairs {
   }
 
   /**
-   * Returns `found`, or the last consistent checkpoint before it if `found` is in the middle of a
-   * change. Throws CHECK_NO_PAIR if there is none.
+   * Returns `found`, or the last consistent checkpoint before it if the destination then matched no
+   * single source revision (see `unalignedReason`). Throws CHECK_NO_PAIR if there is none.
    */
   async #lastConsistent(found: PastCheckpoint): Promise<PastCheckpoint> {
     const reason = unalignedReason(found.checkpoint, 0);
@@ -190,9 +191,10 @@ export interface SnapshotContents {
 }
 
 /**
- * Reads the source's data from a snapshot. The destination was never at exactly the snapshot's
- * revision, unless a batch happened to end there. A pair is therefore at or before that revision,
- * and keys that changed in between cannot be compared.
+ * Reads the source's data from a snapshot. Replication writes in batches, so the destination was
+ * never at exactly the snapshot's revision unless a batch happened to end there. The compared
+ * source revision (`pair.sourceRevision`) may therefore be earlier, and keys that changed in
+ * between cannot be compared.
  */
 export class SnapshotSource implements KeySource {
   readonly #contents: SnapshotContents;

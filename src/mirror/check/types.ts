@@ -1,6 +1,9 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 
-/** The ways in which two clusters can differ, in report order. */
+/**
+ * The ways in which two clusters can differ, in report order. `binding` means that a key is
+ * attached to a different lease.
+ */
 export const DIFFERENCE_KINDS = [
   'key-missing',
   'key-extra',
@@ -34,7 +37,7 @@ export interface Difference {
  * `sourceRevision`.
  */
 export interface AlignedPair {
-  /** Index of the last source entry that the checkpoint covers. */
+  /** Index of the last source entry that the destination had at that revision. */
   readonly index: number;
   readonly sourceRevision: number;
   readonly destinationRevision: number;

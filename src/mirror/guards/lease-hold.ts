@@ -14,7 +14,10 @@ import { LeaseScope } from '../writer/lease-scope.ts';
 import type { Checkpoint } from '../writer/types.ts';
 
 const DEADLINE_MS = 2_000;
-/** Well below a promotion's quiet period, during which only clients may renew leases. */
+/**
+ * How often the checkpoint is read, to notice a promotion. It must be well below QUIET_MS, the time
+ * before the destination opens to clients during which etcd-syncer may send no keepalives.
+ */
 const POLL_MS = 500;
 /** Limits how long the final renewal can delay the exit. Enough for about 100,000 leases. */
 const RENEW_TIMEOUT_MS = 15_000;
@@ -24,9 +27,11 @@ export interface LeaseHoldOptions extends Context {
 }
 
 /**
- * Renews a pair's leases at the destination while replication is stopped. It only sends keepalives,
- * and never grants, revokes or writes. It stops once the checkpoint is promoted or deleted, because
- * the leases then belong to the destination's clients.
+ * Keeps the replicated leases alive at the destination while replication is stopped, so that their
+ * keys do not expire there. It only sends keepalives, and never grants, revokes or writes.
+ *
+ * It polls the checkpoint, the destination key that records replication's progress, and stops once
+ * that key records a promotion or is deleted: the leases then belong to the destination's clients.
  */
 export class LeaseHold {
   readonly #options: LeaseHoldOptions;
@@ -43,7 +48,7 @@ export class LeaseHold {
     }));
   }
 
-  /** True when replicated keys would expire without the hold. */
+  /** True if any of the leases has replicated keys, which would expire without renewals. */
   get protectsKeys(): boolean {
     return this.#leases.some(({ hasKeys }) => hasKeys);
   }
@@ -58,23 +63,23 @@ export class LeaseHold {
       if (!this.#adoptAll(keeper, await this.#readCheckpoint(client))) return;
       const ids = this.#leases.map(({ id }) => id);
       await keeper.renew(ids, withTimeout(signal, RENEW_TIMEOUT_MS));
-      const held = this.#leases.filter(({ id, hasKeys }) => hasKeys && keeper.has(id));
-      if (held.length === 0) return;
-      const seconds = held.reduce(
+      const leasesWithKeys = this.#leases.filter(({ id, hasKeys }) => hasKeys && keeper.has(id));
+      if (leasesWithKeys.length === 0) return;
+      const seconds = leasesWithKeys.reduce(
         (shortest, { id, ttl }) => Math.min(shortest, keeper.ttlOf(id, ttl)),
         Number.POSITIVE_INFINITY,
       );
       this.#options.logger.warn(
-        { leases: held.length, seconds },
+        { leases: leasesWithKeys.length, seconds },
         `renewed the leases at the destination: leased keys will start to expire in ${seconds} s unless etcd-syncer is restarted`,
       );
     });
   }
 
   /**
-   * Keeps the leases alive until the signal is aborted or `isDone` accepts the checkpoint. Retries
-   * while the destination is down. Returns false if the leases cannot or must not be held any
-   * longer.
+   * Keeps the leases alive until the signal is aborted or `isDone` accepts the checkpoint, and then
+   * returns true. Retries while the destination is down. Returns false if it had to stop earlier,
+   * because of a promotion, a deleted checkpoint or a permanent error.
    */
   async keepUntil(
     signal: AbortSignal,
@@ -127,7 +132,10 @@ export class LeaseHold {
     return (await tryEachEndpoint(config.destEndpoints, read)).checkpoint;
   }
 
-  /** Returns false if this pair must not renew the leases. */
+  /**
+   * Hands all leases to the keeper for renewal. Returns false instead if the destination is
+   * promoted or has no checkpoint.
+   */
   #adoptAll(keeper: LeaseKeeper, checkpoint: Checkpoint | undefined): boolean {
     if (!isReplicating(checkpoint)) return false;
     keeper.setScope(new LeaseScope(keyFilterOf(this.#options.config), checkpoint));

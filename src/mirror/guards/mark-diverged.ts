@@ -11,9 +11,12 @@ const RETRY_TIMEOUT_MS = 15_000;
 const DEADLINE_MS = 2_000;
 
 /**
- * Records in the destination's checkpoint that the source's history has diverged. That stops every
- * instance, whatever its own log contains. A failure is only logged: the record in the data
- * directory still stops this instance.
+ * Records at the destination that the source's history has diverged: the source no longer continues
+ * what was replicated, for example because it was restored from a backup.
+ *
+ * The record goes into the checkpoint, the key that every --ha instance reads before it writes, so
+ * it stops them all until an operator runs `resync`. A failure is only logged, because a second
+ * record in the data directory still stops this instance.
  */
 export async function markDiverged(
   context: Context,

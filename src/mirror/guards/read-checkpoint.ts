@@ -10,12 +10,16 @@ import type { Checkpoint } from '../writer/types.ts';
 const DEADLINE_MS = 2_000;
 
 /**
- * Reads the checkpoint before the source is opened, so that no learner is added for a start that
- * will be refused. Returns undefined if there is no checkpoint or the destination does not respond.
- * An empty data directory adopts the checkpoint's history.
+ * Reads the destination's checkpoint (the key that records replication's progress) before the
+ * source is opened, so that no learner is added for a start that will be refused. Returns undefined
+ * if there is no checkpoint or the destination does not respond.
+ *
+ * Each `resync` starts a new history of the source, and stores its ID in the checkpoint. An empty
+ * data directory takes over that ID here; otherwise it would be rejected as belonging to an older
+ * history.
  *
  * Throws DEST_CHECKPOINT_FORMAT if the checkpoint cannot be decoded, and DEST_CHECKPOINT_FOREIGN if
- * the data directory is empty and `resync` has switched the destination to another cluster.
+ * the data directory is empty and `resync` has switched the destination to another source cluster.
  */
 export async function readCheckpointEarly(
   context: Context,

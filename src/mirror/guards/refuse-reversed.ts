@@ -11,8 +11,10 @@ import type { Checkpoint } from '../writer/types.ts';
 import { checkpointsAmong, findLoop, pairReversedError } from './upstream.ts';
 
 /*
- * Detects replication loops from the checkpoints that the two clusters hold. Two histories must
- * never be merged, and no write may return to its source. Read this file, then upstream-watch.ts.
+ * Refuses to start if writes to the destination would be replicated back to the source. Every
+ * etcd-syncer keeps a checkpoint key at its destination that names its source, so the checkpoints
+ * in a cluster show what is replicated into it. PAIR_REVERSED is the code for any such loop, also
+ * one through further clusters. upstream-watch.ts repeats the check while replication runs.
  */
 
 /** Per endpoint, so that a member that is down does not hold up the start. */
@@ -62,8 +64,8 @@ export function isFailback(source: ClusterCheckpoints, destination: ClusterCheck
 export async function refuseReversed(context: Context): Promise<SyncerError | undefined> {
   const { config, logger } = context;
   const { sourceEndpoints, destEndpoints, checkpointPrefix } = config;
-  // Without endpoints the source cannot be queried. --dest-is-clone declares that the clusters form
-  // a chain, not a loop.
+  // Without client endpoints the source cannot be queried. With --dest-is-clone, the destination
+  // shares its cluster ID with a cluster earlier in the chain, which would look like a loop.
   if (sourceEndpoints.length === 0 || config.destIsClone) return undefined;
   const limits = { deadlineMs: DEADLINE_MS };
   using source = await openSourceClient(context, limits);

@@ -7,7 +7,17 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { RevisionState } from '../../server/status/status.ts';
 import { readClusterCheckpoints } from './refuse-reversed.ts';
 
-/** A lead that the source needs years to make up: about ten at 1,000 writes per second. */
+/*
+ * In mirror mode the destination numbers its revisions independently of the source. A client that
+ * remembers a source revision across a promotion is only safe if the destination's revisions are
+ * all higher. This file checks that, and picks a high enough starting revision for a new
+ * destination.
+ */
+
+/**
+ * How far the destination's revision must be above the source's to count as safe. At 1,000 writes
+ * per second, the source needs about ten years to close this gap.
+ */
 const SAFE_LEAD = 3e11;
 
 interface RevisionVerdict {
@@ -21,7 +31,8 @@ const CLIENT_IMPACT =
 
 /**
  * Decides whether the destination's revision is high enough for clients that remember revisions of
- * the source. A low revision is harmless until promotion, and cheap to fix before then.
+ * the source. A low revision is harmless until promotion, and cheap to fix before then. The state
+ * `overtaken` means that the destination is still ahead, but by less than SAFE_LEAD.
  *
  * @param source the highest revision that the source may have issued
  */

@@ -21,7 +21,7 @@ interface UpstreamWatchOptions {
   readonly checkpointPrefix: string;
   /** Cluster ID of the destination. */
   readonly destinationId: bigint;
-  /** The source's state as of the last applied entry. */
+  /** The local copy of the source's keys, as of the last applied entry. */
   readonly state: Pick<StateReader, 'getKey' | 'scanKeys'>;
   /**
    * True when the state has caught up with the source. A checkpoint in an older state may be
@@ -37,12 +37,18 @@ interface UpstreamWatchOptions {
 
 /**
  * Detects a replication loop while replication is running. An etcd-syncer for the opposite
- * direction may have started at the same moment, later, or with another --checkpoint-prefix. Its
- * checkpoints appear in the source's log, which needs no read permission.
+ * direction may have started at the same moment, later, or with another --checkpoint-prefix.
+ *
+ * That process writes its checkpoint (a progress key that names the cluster it reads from) into
+ * this one's source. The key therefore appears in the local copy of the source, where it can be
+ * read without any permission. "Upstream" clusters are those that are replicated into the source.
  */
 export class UpstreamWatch {
   readonly #options: UpstreamWatchOptions;
-  /** The key suffix of any checkpoint whose source is this pair's destination. */
+  /**
+   * The destination's cluster ID in hex. A checkpoint's key ends with the ID of the cluster that
+   * its writer reads from.
+   */
   readonly #keySuffix: ByteString;
   /** Source keys with that suffix, under any prefix. */
   readonly #candidateKeys = new Set<ByteString>();
@@ -54,7 +60,10 @@ export class UpstreamWatch {
     this.#keySuffix = utf8ToByteString(options.destinationId.toString(16));
   }
 
-  /** True if the opposite direction was already running when this pair first started. */
+  /**
+   * Meaningful once `run` has resolved: true if this process closed the loop, because the opposite
+   * direction was already running when it first replicated to this destination.
+   */
   get hasCausedLoop(): boolean {
     return this.#hasCausedLoop;
   }
@@ -68,9 +77,12 @@ export class UpstreamWatch {
   }
 
   /**
-   * Checks periodically, and resolves with PAIR_REVERSED when there is a loop. A new pair that
-   * finds one on its first check resolves immediately. Otherwise the loop must persist for
-   * LOOP_GRACE_MS. Rejects when the signal is aborted.
+   * Checks periodically, and resolves with PAIR_REVERSED when there is a loop. Rejects when the
+   * signal is aborted.
+   *
+   * @param isNew true if nothing was replicated to the destination before. A loop on the first
+   *   check is then this process's fault, and is reported immediately. Any other must persist for
+   *   LOOP_GRACE_MS.
    */
   async run(isNew: boolean, signal: AbortSignal): Promise<SyncerError> {
     this.#hasCausedLoop = isNew;

@@ -3,6 +3,12 @@ import { type ByteString, EMPTY_BYTES, toByteString } from '../../base/model/byt
 import { tryDecodeCheckpoint } from '../writer/checkpoint.ts';
 import type { Checkpoint } from '../writer/types.ts';
 
+/*
+ * Works out which clusters are replicated into a cluster (its "upstream"), in order to detect
+ * loops. Every etcd-syncer keeps a checkpoint key at its destination, which names its source and
+ * that source's own upstream. The error code PAIR_REVERSED covers loops of any length.
+ */
+
 /** A key-value pair from a range response. */
 interface CheckpointRow {
   readonly key?: Uint8Array | null;
@@ -32,7 +38,7 @@ export function isActive({ promoted, successor }: Checkpoint): boolean {
 
 /**
  * Returns the clusters whose changes reach the cluster that holds these checkpoints, directly or
- * through a chain of pairs.
+ * through a chain of etcd-syncers.
  */
 export function upstreamOf(checkpoints: Iterable<Checkpoint>): ReadonlySet<bigint> {
   const active = [...checkpoints].filter(isActive);

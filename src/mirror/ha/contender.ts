@@ -27,8 +27,13 @@ import { hasLostSource } from './source-contact.ts';
 import { StepDownRequester } from './step-down-requester.ts';
 
 /*
- * High availability: several instances elect one active instance, which writes to the destination.
- * Read this file, then leadership.ts. The election does not depend on the kind of source.
+ * High availability: several etcd-syncer instances elect one active instance, through a leased key
+ * at the destination. Only that one writes. Read this file, then leadership.ts.
+ *
+ * "Leader", "follower" and "term" refer to this election, not to raft. A follower keeps a passive
+ * instance's local data current, and is "warm" if a takeover could continue from that data. The
+ * released role names are `writer` (active), `standby` (passive) and `candidate` (no instance is
+ * active).
  */
 
 /**
@@ -48,9 +53,15 @@ const COLD_DELAY_MS = 800;
 const STALE_LEADER_TTLS = 3;
 /** How long an instance that stepped down leaves the leadership to the others. */
 const STEP_DOWN_DELAY_MS = 10_000;
-/** How often a halted instance checks whether an operator has resolved the diverged history. */
+/**
+ * How often a halted instance checks whether an operator has resolved a diverged history, such as
+ * that of a source restored from a backup.
+ */
 const HALTED_POLL_MS = 2_000;
-/** The checkpoint is checked for a promotion once in this many polls, which is every 2 s. */
+/**
+ * Once in this many polls (every 2 s), the destination's checkpoint key is read to see whether the
+ * destination has been promoted.
+ */
 const POLLS_PER_CHECKPOINT = 10;
 /** Destination errors that a retry cannot fix. */
 const PERMANENT: ReadonlySet<ErrorCode> = new Set([
@@ -109,10 +120,13 @@ export interface ActiveTerm<Has> {
   readonly data: Has;
   /**
    * Aborted with DEST_FENCED when another instance has taken over, or with SOURCE_UNHEARD when this
-   * one steps down.
+   * one steps down because it has lost contact with the source.
    */
   readonly signal: AbortSignal;
-  /** Ends the term before `write` returns. `write` must not write anything afterwards. */
+  /**
+   * Ends the term early, from inside the callback of `Contender.run`. The callback must not write
+   * to the destination afterwards.
+   */
   readonly resign: () => Promise<void>;
   /**
    * Announces a planned delay before the learner is added. Until then, a silent source is no reason
@@ -150,7 +164,7 @@ export class Contender<Has> {
   #term: TermState | undefined;
   #hasSteppedDown = false;
   /** Set while no instance may lead, until an operator has resolved this error. */
-  #halted: SyncerError | undefined;
+  #haltReason: SyncerError | undefined;
   #haltEnded: AbortController | undefined;
 
   constructor(options: ContenderOptions<Has>) {
@@ -179,7 +193,7 @@ export class Contender<Has> {
       replica: this.self.name,
       ...(writer === undefined ? {} : { writer: { name: writer.name, url: writer.url } }),
       takeovers: this.#takeovers,
-      ...(this.#halted === undefined ? {} : { halted: this.#halted.message }),
+      ...(this.#haltReason === undefined ? {} : { halted: this.#haltReason.message }),
       ...(this.#follower === undefined ? {} : { standby: this.#follower.status }),
     };
   }
@@ -236,7 +250,7 @@ export class Contender<Has> {
       this.#role = 'writer';
       this.#takeovers += 1;
       logger.info(
-        { ...this.self, warm: this.#hasLog(follower) },
+        { ...this.self, warm: this.#wasCaughtUp(follower) },
         'elected: this instance is now active',
       );
       try {
@@ -293,12 +307,13 @@ export class Contender<Has> {
     };
     let vacantSinceMs: number | undefined;
     for (let polls = 0; ; polls += 1) {
-      // A promotion does not need the source.
+      // A failed follower is fatal, unless a promotion is waiting: that does not need the source.
       if (follower.failure !== undefined && !isPromoting()) throw follower.failure;
       try {
         const leader = await this.#findLeader();
-        // A new leader may follow a different history of the source. Its log must not be appended
-        // to the local one.
+        // Validate the checkpoint whenever the leader changes. After a resync, the new leader
+        // follows a different history of the source, whose log must not be appended to the local
+        // one.
         const isNew =
           leader !== undefined && leader.createRevision !== this.#leader?.createRevision;
         if (isNew || polls % POLLS_PER_CHECKPOINT === 0) {
@@ -329,7 +344,7 @@ export class Contender<Has> {
         );
       }
       signal.throwIfAborted();
-      await pause(this.#halted === undefined ? POLL_MS : HALTED_POLL_MS, signal);
+      await pause(this.#haltReason === undefined ? POLL_MS : HALTED_POLL_MS, signal);
     }
   }
 
@@ -339,14 +354,14 @@ export class Contender<Has> {
    */
   #halt(error: SyncerError, follower: Follower<Has>): void {
     const { errors, whileHalted } = this.#options;
-    if (this.#halted === undefined) {
+    if (this.#haltReason === undefined) {
       errors.report(error);
       this.#haltEnded = new AbortController();
       whileHalted?.(follower, this.#haltEnded.signal).catch(cause =>
         errors.report(toSyncerError(cause)),
       );
     }
-    this.#halted = error;
+    this.#haltReason = error;
   }
 
   /**
@@ -355,11 +370,11 @@ export class Contender<Has> {
    */
   #campaignDelayMs(follower: Follower<Has>): number {
     if (this.#hasSteppedDown) return STEP_DOWN_DELAY_MS;
-    return this.#hasLog(follower) ? 0 : COLD_DELAY_MS;
+    return this.#wasCaughtUp(follower) ? 0 : COLD_DELAY_MS;
   }
 
   /** Returns true if the follower was up to date when the previous leader was last alive. */
-  #hasLog(follower: Follower<Has>): boolean {
+  #wasCaughtUp(follower: Follower<Has>): boolean {
     return follower.wasWarm(STALE_LEADER_TTLS * this.#options.config.haLeaseTtl * 1_000);
   }
 
@@ -374,7 +389,7 @@ export class Contender<Has> {
     if (checkpoint === undefined) return undefined;
     if (!finishesPromotion()) refusePromoted(checkpoint);
     validateHistory(checkpoint, { history: follower.history, isGone: isPromoting() });
-    this.#halted = undefined;
+    this.#haltReason = undefined;
     this.#haltEnded?.abort();
     if (checkpoint.seeding === undefined) await follower.dropFormerHistory();
     return checkpoint;
@@ -413,7 +428,8 @@ export class Contender<Has> {
 
   /**
    * Returns true if writing failed because another instance took over, or because this one stepped
-   * down. The new active instance may also have removed this one's learner.
+   * down. SEAT_REMOVED (the learner was removed from the source) counts too if the leadership is
+   * gone, because a new active instance may remove its predecessor's learner.
    */
   async #isDeposed(error: unknown, leadership: Leadership): Promise<boolean> {
     const { signal } = this.#options;

@@ -3,15 +3,18 @@ import type { PassiveStatus } from '../../server/status/ha-status.ts';
 import type { State } from '../../storage/state/state.ts';
 
 /**
- * Keeps the data of a passive instance up to date, so that the instance can take over from where
- * the active one stopped.
+ * Keeps the local data of a passive instance up to date under --ha, so that the instance can take
+ * over from where the active one stopped. This is not a raft follower.
  */
 export interface Follower<Data> {
   readonly status: PassiveStatus;
   readonly state: State;
   /** The error that stopped the follower. Undefined while it is running. */
   readonly failure: SyncerError | undefined;
-  /** The number of the source history that the follower's data belongs to. */
+  /**
+   * The source history that the follower's data belongs to. It is an epoch number, which `resync`
+   * raises after the source was restored from a backup.
+   */
   readonly history: number;
   /**
    * True if the follower keeps up with the active instance, so that a takeover could continue from
@@ -25,15 +28,14 @@ export interface Follower<Data> {
   readonly suspectsActive: boolean;
   start(): void;
   /**
-   * Sets the active instance to follow. While there is no leader, the last one is kept, since it
-   * may have more to send.
+   * Sets the URL of the active instance to follow. While no instance is active, the previous one is
+   * still followed, since it may have more to send.
    */
   follow(url: string): void;
   /** Returns true if the follower was warm at any time in the last `agoMs` milliseconds. */
   wasWarm(agoMs: number): boolean;
   /**
-   * Drops the data kept from a previous history. Called once the destination is consistent with a
-   * single history.
+   * Drops the data kept from before a resync. Called once the destination matches the new history.
    */
   dropFormerHistory(): Promise<void>;
   /** Stops following, because replication has ended. `stop` is still called later. */

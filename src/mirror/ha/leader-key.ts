@@ -8,6 +8,11 @@ import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeCreateCompare, writePutOp, writeValueCompare } from '../../etcd/wire/txn-encode.ts';
 import { checkpointKey } from '../writer/checkpoint.ts';
 
+/*
+ * The keys at the destination through which etcd-syncer instances elect the active one under --ha.
+ * "Leader" means that instance, not a raft leader.
+ */
+
 /** An instance's identity, as stored in the leader key. */
 export interface InstanceIdentity {
   /**
@@ -48,7 +53,8 @@ export interface LeaderLease {
 }
 
 /**
- * Returns the leader key of a source. It is under the checkpoint prefix, which is never replicated.
+ * Returns the leader key for the instances of one source. It is under --checkpoint-prefix, which
+ * holds etcd-syncer's own keys and is never replicated.
  */
 export function leaderKey(checkpointPrefix: ByteString, clusterId: bigint): ByteString {
   return checkpointSubkey(checkpointPrefix, clusterId, 'leader');

@@ -39,11 +39,13 @@ export interface LeadershipOptions {
 }
 
 /**
- * Holds the leadership by keeping its lease alive.
+ * Keeps this instance the active one under --ha, by renewing the lease of its leader key at the
+ * destination.
  *
  * The leadership lapses when one TTL has passed since the last acknowledged keepalive was sent. No
- * other instance can lead before then. A lapsed leadership is regained as soon as the destination
- * allows, because a destination outage must not cost the source its learner.
+ * other instance can lead before then. A lapse only pauses writes, and the leadership is regained
+ * as soon as the destination allows. Otherwise every destination outage would cause a takeover, and
+ * with it a new learner in the source.
  *
  * The leadership is lost for good when another instance leads, or has led in the meantime. This
  * instance's pending writes may then be older than what that one wrote.
@@ -164,8 +166,9 @@ export class Leadership implements WriteGate {
     }
     this.#wasHeld = this.isHeld;
     try {
-      // After a lapse, read the key before sending a keepalive. If only the responses are being
-      // lost, keepalives would stop other instances from taking over.
+      // After a lapse, send a keepalive only once a read of the key has succeeded. If requests
+      // arrive but responses are lost, keepalives would renew the lease of an instance that cannot
+      // write, and no other could take over.
       if (this.isHeld) await this.#keepAlive();
       const leader = await this.#findLeader();
       if (leader === undefined) await this.#reacquire();

@@ -24,7 +24,11 @@ export interface HandOver {
   readonly vote: bigint;
 }
 
-/** The record of the learner that the instances share. It is stored at the destination. */
+/**
+ * Under --ha with --source=raft, only the active instance is a learner of the source. This record,
+ * stored at the destination, tells its successor which member that was, so that it can reuse or
+ * remove it.
+ */
 export interface LearnerRecord {
   /** Cluster ID of the destination. */
   readonly destination: bigint;
@@ -38,7 +42,10 @@ export interface LearnerRecord {
    */
   readonly peerUrls: readonly string[];
   readonly handOver: HandOver | undefined;
-  /** Number of consecutive new learners with which no instance caught up with the source. */
+  /**
+   * Number of consecutive learners that were added without any instance catching up with the
+   * source. Reset once one does.
+   */
   readonly fruitless: number;
   /**
    * Member ID of the last learner, if it was promoted to a voting member. No instance then adds
@@ -55,9 +62,9 @@ export interface FoundLearnerRecord {
 }
 
 /**
- * Reads the record, and ignores one that belongs to another destination. A cluster restored from
- * another destination's backup contains that pair's record, and trusting it would remove that
- * pair's learner. Throws DEST_CHECKPOINT_FORMAT if the record is malformed.
+ * Reads the record, and ignores one that was written for another destination. A cluster restored
+ * from a standby's backup contains that standby's record, and trusting it would remove a learner
+ * that other instances still use. Throws DEST_CHECKPOINT_FORMAT if the record is malformed.
  */
 export async function readLearnerRecord(
   client: Pick<EtcdClient, 'range'>,

@@ -6,15 +6,16 @@ export interface ContactTimes {
    */
   readonly activeMs: number;
   /**
-   * Milliseconds since the last message from a source member. Undefined if none has arrived in this
-   * term.
+   * Milliseconds since the last message from a source member. Undefined if none has arrived since
+   * this instance became active.
    */
   readonly silentMs: number | undefined;
 }
 
 /**
- * A leader sends several heartbeats per election timeout. After two timeouts, the source would have
- * elected a new one.
+ * Heartbeat intervals of silence after which the source counts as lost. For etcd the interval is an
+ * election timeout, in which a leader sends several heartbeats. After two of them, the source would
+ * have elected a new leader.
  */
 const SILENT_INTERVALS = 2;
 const MIN_SILENT_MS = 2_000;
@@ -24,8 +25,8 @@ const MIN_SILENT_MS = 2_000;
  */
 const FIRST_CONTACT_MS = 30_000;
 /**
- * Minimum length of a term. Each takeover costs the source a new learner, so a flapping network
- * must not cause many.
+ * Minimum time that an instance stays active. Each takeover makes the source add a new learner, so
+ * a flapping network must not cause many.
  */
 const MIN_ACTIVE_MS = 10_000;
 

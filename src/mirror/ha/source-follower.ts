@@ -18,7 +18,10 @@ import type { Follower } from './follower.ts';
 
 /** Interval for polling the destination's checkpoint. */
 const POLL_MS = 500;
-/** A follower counts as warm for this long after it was last caught up with the destination. */
+/**
+ * A follower counts as warm (ready for a takeover) for this long after it was last caught up with
+ * the destination.
+ */
 const WARM_MS = 3_000;
 /**
  * A source that is silent for this long counts as disconnected. An idle source is polled every 5 s.
@@ -40,9 +43,13 @@ export interface SourceFollowerOptions {
 }
 
 /**
- * The follower for a source that every instance can read independently. It receives entries
- * straight from the source, and applies them to the local state only up to the destination's
- * checkpoint. On takeover, the instance keeps using the same source connection.
+ * Keeps a passive instance ready for a takeover under --ha, for a source that every instance can
+ * read independently (watch and ZooKeeper).
+ *
+ * It receives entries straight from the source, and applies them to the local copy of the source's
+ * data. It stops at the destination's checkpoint, the last entry that the active instance has
+ * written, because a takeover continues from there. On takeover, the instance keeps using the same
+ * source connection.
  */
 export class SourceFollower implements Follower<BufferedSource> {
   readonly #options: SourceFollowerOptions;
@@ -203,7 +210,7 @@ export class SourceFollower implements Follower<BufferedSource> {
     const { local } = this.#options.source;
     const { state, snapshots } = local;
     const { index, seeding } = checkpoint;
-    // A destination that is being seeded has no defined position.
+    // While the destination is being filled from a snapshot, it matches no single source position.
     if (seeding !== undefined) return;
     if (this.#install.isDue) {
       // The destination has not reached the snapshot yet, and the entries before the snapshot may

@@ -8,8 +8,9 @@ import type { Route } from '../../server/http/routes.ts';
 const STEP_DOWN_PATH = '/ha/stand-back';
 const RETRY_MS = 1_000;
 /**
- * Maximum back-off. An active instance that is connected to the source may have no log to send for
- * weeks, for example when its disk is full.
+ * Maximum back-off. A passive instance suspects the active one when it receives no log from it.
+ * That can last for weeks although the source is connected, for example when the active instance's
+ * disk is full.
  */
 const MAX_RETRY_MS = 60_000;
 /**

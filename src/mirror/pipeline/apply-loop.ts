@@ -36,8 +36,8 @@ export interface ApplyLoopOptions {
   /** Called with the result of each entry that is sent to the destination. */
   readonly onApplied: (applied: Applied) => void;
   /**
-   * Called once, when `isReady` becomes true. Replayed entries have advanced the state by then, and
-   * no batch reports them.
+   * Called once, when `isReady` becomes true. Replayed entries have advanced the state by then, but
+   * the writer never saw them, so this is the only notice of that progress.
    */
   readonly onReady?: () => void;
   readonly install: Pick<SnapshotInstall, 'isDue' | 'run' | 'compareWithState'>;
@@ -57,9 +57,13 @@ export interface ApplyLoopOptions {
 const RECENT_WRITES = 3;
 
 /**
- * Turns committed entries into effects for the writer, in order. Entries up to the destination's
- * checkpoint are only replayed into the local state, because the destination already has their
- * effects.
+ * Applies the source's committed entries, in order, to the state (the local copy of the source's
+ * data), and hands the resulting destination changes, or "effects", to the writer. An entry's
+ * changes stay in the state's in-memory overlay until the destination has confirmed them.
+ * `state.resolved` is the last entry applied, and `state.confirmed` the last one stored.
+ *
+ * The destination's checkpoint names the last entry that it has. At startup, entries up to there
+ * are only replayed into the state.
  */
 export class ApplyLoop {
   readonly #options: ApplyLoopOptions;
@@ -77,7 +81,8 @@ export class ApplyLoop {
   }
 
   /**
-   * True once the destination has everything that was confirmed before the start, including leases.
+   * True once startup is complete: the state has been replayed up to the checkpoint, and the
+   * destination's leases match it.
    */
   get isReady(): boolean {
     return this.#isReady;
@@ -167,10 +172,11 @@ export class ApplyLoop {
   /**
    * Brings the state to the destination's position, from snapshots and entries.
    *
-   * If the destination was partly seeded from a snapshot that this instance does not have, it is
-   * compared with the newest state. Comparing with an older one would delete keys that the source
-   * has. Leases are revoked only afterwards, because live keys at the destination may still be
-   * bound to leases that have since ended.
+   * A `seeding` mark in the checkpoint means that the destination holds only part of a snapshot, or
+   * may lack data. If this instance does not have that snapshot, it replays at least up to the
+   * snapshot's index and then compares the destination with the state. Comparing with an older
+   * state would delete keys that the source has. Leases are revoked only afterwards, because live
+   * keys at the destination may still be bound to leases that have since ended.
    */
   async #replayToCheckpoint(checkpoint: Checkpoint): Promise<void> {
     const { state, install, writer, sourceIndex } = this.#options;
@@ -179,7 +185,8 @@ export class ApplyLoop {
     const target = (): number => {
       const { index } = writer.checkpoint?.seeding ?? checkpoint;
       if (index > 0 || !isSeeding()) return Math.max(index, checkpoint.index);
-      // The local commit index is no substitute: it is 0 after a start without a log.
+      // A mark with index 0 asks for the newest state, so wait for the source to report its
+      // position. The local commit index is no substitute: it is 0 after a start without a log.
       return sourceIndex() ?? Number.POSITIVE_INFINITY;
     };
     while (install.isDue || state.resolved.index < target()) {
@@ -194,8 +201,8 @@ export class ApplyLoop {
         if (state.overlayBytes > MAX_REPLAY_BYTES) await state.confirmResolved();
       }
       if (signal.aborted) return;
-      // Do not confirm past a revoke until it is done at the destination. After a crash, only the
-      // log would record it.
+      // Do not store a replayed lease revoke until it is also done at the destination. The entry
+      // would not be replayed after another crash, and the lease would never be revoked.
       if (this.#replayedRevokes.size === 0) await state.confirmResolved();
     }
     if (isSeeding()) {
@@ -257,8 +264,8 @@ export class ApplyLoop {
     if (entries.outOfBandChanges === undefined) return;
     const outOfBand = entries.outOfBandChanges();
     if (outOfBand !== undefined) await this.#submitOutOfBand(outOfBand);
-    // TTL changes are not reported again after a crash, so a lease may also be too short since
-    // before this start.
+    // Call this even if no TTL has changed. An earlier process may have crashed before it
+    // lengthened a lease, and the source does not report that change again.
     await writer.lengthenLeases(
       outOfBand?.changes.filter(change => change.kind === 'lease-ttl') ?? [],
     );
@@ -266,9 +273,10 @@ export class ApplyLoop {
 
   async #submitOutOfBand(outOfBand: Applied): Promise<void> {
     const { state, writer } = this.#options;
-    // An auth change must not reach the confirmed state before it reaches the destination, since
-    // only leases are compared at startup. Drain first: otherwise confirming an in-flight batch at
-    // the same position would confirm this change too.
+    // Out-of-band changes belong to no entry, so they share the position of the last one, and
+    // confirming an in-flight batch at that position would store them too. An auth change must not
+    // be stored before the destination has it: a restart compares only leases, and would never send
+    // it. So drain first.
     if (outOfBand.changes.some(({ kind }) => kind === 'auth')) {
       await writer.drain(Number.POSITIVE_INFINITY);
     }

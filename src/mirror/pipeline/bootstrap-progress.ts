@@ -5,8 +5,9 @@ import { describeProgress } from '../../server/status/phase.ts';
 const LOG_INTERVAL_MS = 5_000;
 
 /**
- * Tracks the progress of a bootstrap for /status, the metrics and the progress bar. Also logs it at
- * a fixed interval, even while the destination is not responding.
+ * Tracks the progress of a bootstrap (loading a snapshot and writing it to the destination) for
+ * /status, the metrics and the progress bar. Also logs it at a fixed interval, even while the
+ * destination is not responding.
  */
 export class BootstrapProgress {
   readonly #logger: Logger;

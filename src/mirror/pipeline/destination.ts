@@ -29,8 +29,11 @@ type DestinationEvents = Pick<
 };
 
 /**
- * Builds the writer and its components. Throws CONFIG_INVALID if the filters or limits are
+ * Builds the writer that sends the source's changes to the destination, with its helpers for key
+ * filtering, leases, and users and roles. Throws CONFIG_INVALID if the filters or limits are
  * unusable.
+ *
+ * @param clusterId the ID of the source cluster
  */
 export function buildDestination(
   config: FilterConfig & DestinationConfig & ProgramConfig,

@@ -29,8 +29,13 @@ import { SnapshotInstall } from './snapshot-install.ts';
 import { StateCommitter } from './state-committer.ts';
 
 /*
- * The data path from a source to the destination. Read this file, then apply-loop.ts. It depends
- * only on the source interface (source.ts), never on a particular source.
+ * The data path of mirror mode, for any kind of source (see source.ts). Read this file, then
+ * apply-loop.ts.
+ *
+ * The "state" is the local copy of the source's data. The "checkpoint" is a destination key that
+ * records the last entry written; a process claims it at startup, which locks out earlier writers.
+ * An entry is "confirmed" once the destination has it. "Seeding" is writing a snapshot to the
+ * destination.
  */
 
 const DRAIN_TIMEOUT_MS = 10_000;
@@ -60,7 +65,7 @@ interface PipelineOptions {
 
 /**
  * Replicates one open source to the destination. ApplyLoop applies the source's entries to the
- * local state and turns them into effects, which DestinationWriter sends in batches.
+ * state and turns them into destination changes, which DestinationWriter sends in batches.
  */
 export class Pipeline {
   readonly storage: LocalState;
@@ -80,11 +85,14 @@ export class Pipeline {
   readonly #catchUp: CatchUp;
   readonly #install: SnapshotInstall;
   readonly #stalls: StallMonitor;
-  /** undefined until the checkpoint is claimed, and with --dest-is-clone. */
+  /**
+   * Watches for a replication loop. undefined until the checkpoint is claimed, and with
+   * --dest-is-clone.
+   */
   #upstream: UpstreamWatch | undefined;
   readonly #abort = new AbortController();
-  readonly #ended: Promise<SyncerError | undefined>;
-  #end: (error: SyncerError | undefined) => void = () => undefined;
+  readonly #stopReason: Promise<SyncerError | undefined>;
+  #requestStop: (error: SyncerError | undefined) => void = () => undefined;
   #failure: SyncerError | undefined;
   #isDraining = false;
   #isBlocked = false;
@@ -93,8 +101,11 @@ export class Pipeline {
   /** True if nothing had been replicated to the destination before this run. */
   #isNew = false;
   #isPromoted = false;
-  /** True if the checkpoint must be deleted on shutdown. */
-  #mustWithdraw = false;
+  /**
+   * True if this process closed a replication loop. Its checkpoint is then deleted on shutdown,
+   * because it would stop the etcd-syncer for the opposite direction.
+   */
+  #mustDeleteCheckpoint = false;
   #isFrozen = false;
   #applying: Promise<void> = Promise.resolve();
   #writing: Promise<void> = Promise.resolve();
@@ -114,8 +125,8 @@ export class Pipeline {
       options.onCaughtUp?.();
     });
     this.#stalls = new StallMonitor(() => this.#stallSample(), errors, logger);
-    this.#ended = new Promise(resolve => {
-      this.#end = resolve;
+    this.#stopReason = new Promise(resolve => {
+      this.#requestStop = resolve;
     });
     this.source = options.source.openStream({
       signal: this.#abort.signal,
@@ -195,8 +206,8 @@ export class Pipeline {
 
   /** undefined unless a bootstrap is running. */
   get progress(): Progress | undefined {
-    const reading = this.source.incomingSnapshot?.progress;
-    const progress = reading && { ...reading, writes: 0 };
+    const incomingProgress = this.source.incomingSnapshot?.progress;
+    const progress = incomingProgress && { ...incomingProgress, writes: 0 };
     return this.#install.progress ?? progress;
   }
 
@@ -205,7 +216,7 @@ export class Pipeline {
     return this.destination.writer.checkpoint !== undefined && !this.#abort.signal.aborted;
   }
 
-  /** True once the pipeline has permanently stopped accepting entries. */
+  /** True once `freeze` has been called for a promotion. */
   get isFrozen(): boolean {
     return this.#isFrozen;
   }
@@ -274,7 +285,10 @@ export class Pipeline {
     return await this.source.barrier(timeoutMs, signal);
   }
 
-  /** Permanently stops accepting entries, and resolves when all accepted entries are confirmed. */
+  /**
+   * Permanently stops accepting entries, for a promotion. Resolves when all accepted entries are
+   * confirmed.
+   */
   async freeze(): Promise<void> {
     this.#isFrozen = true;
     this.#apply.stop();
@@ -307,7 +321,7 @@ export class Pipeline {
       else await this.source.start(signal);
       this.#startWriting(signal);
       this.#stalls.start(this.#abort.signal);
-      const error = await this.#ended;
+      const error = await this.#stopReason;
       if (error !== undefined) throw error;
     } finally {
       // Also needed after a partial start: the components already running would keep the process
@@ -318,7 +332,7 @@ export class Pipeline {
 
   /** Stops once the pending writes are confirmed, or after DRAIN_TIMEOUT_MS. */
   stop(): void {
-    this.#end(undefined);
+    this.#requestStop(undefined);
   }
 
   /**
@@ -330,8 +344,8 @@ export class Pipeline {
   }
 
   /**
-   * Reads the positions of a source that is already running. Its earlier events went to the passive
-   * follower.
+   * After an --ha takeover the source is already running, and has reported its positions to the
+   * passive instance's follower. Reads them now, rather than waiting for the next event.
    */
   #attachToSource(): void {
     this.#onCommitted(this.committed);
@@ -378,8 +392,8 @@ export class Pipeline {
   }
 
   /**
-   * Retries held auth changes, but only if the state matches the destination. An older state would
-   * undo later changes.
+   * Retries the changes to users and roles that earlier runs could not apply ("held" changes), but
+   * only if the state is at the checkpoint's position. An older state would undo later changes.
    */
   async #retryHeldAuth({ index, partsDone, seeding, isChangingAuth }: Checkpoint): Promise<void> {
     const { client, auth, filter } = this.destination;
@@ -416,7 +430,7 @@ export class Pipeline {
     const watch = this.#upstream;
     watch.run(isNew, signal).then(
       error => {
-        this.#mustWithdraw = watch.hasCausedLoop;
+        this.#mustDeleteCheckpoint = watch.hasCausedLoop;
         this.abandon(error);
       },
       (error: unknown) => {
@@ -499,7 +513,8 @@ export class Pipeline {
     const hasEntries = source.committed > confirmed || this.#install.progress !== undefined;
     const isBehind = !this.#isFrozen && (hasEntries || this.sourceCommitted > confirmed);
     const side = hasEntries || this.isBlocked ? 'destination' : 'source';
-    // Leases are also polled, so lease activity does not show that the missing entries are
+    // Lease requests count as progress only during startup, or while received entries are waiting.
+    // Some sources poll leases separately, so lease activity does not show that missing entries are
     // arriving.
     const leaseWork = hasEntries || !this.isReady ? leases.stats.granted + leases.stats.revoked : 0;
     const incoming = source.incomingSnapshot;
@@ -521,7 +536,7 @@ export class Pipeline {
     writer.stop();
     this.#abort.abort();
     await this.#writing;
-    if (this.#mustWithdraw) await writer.withdraw();
+    if (this.#mustDeleteCheckpoint) await writer.withdraw();
     await this.#stateCommitter.idle();
     await this.source.stop();
     logger.info({ drained, confirmed: storage.state.confirmed.index }, 'stopped');
@@ -533,7 +548,7 @@ export class Pipeline {
     // Queued entries may belong to the diverged history, and must not reach the destination.
     if (error.code === 'SOURCE_HISTORY_DIVERGED') this.destination.writer.stop();
     this.#failure ??= error;
-    this.#end(error);
+    this.#requestStop(error);
   }
 }
 

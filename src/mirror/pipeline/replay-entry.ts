@@ -7,9 +7,10 @@ import type { SourceEntries } from '../source/stream.ts';
 import type { Checkpoint } from '../writer/types.ts';
 
 /**
- * Applies an entry that the destination already has to the local state only, and returns its
- * changes. Throws SOURCE_HISTORY_DIVERGED if the destination received a different entry at this
- * index.
+ * Applies an entry that the destination already has to the state (the local copy of the source's
+ * data) only, and returns its changes. This happens at startup, when the state is behind the
+ * destination's checkpoint. Throws SOURCE_HISTORY_DIVERGED if the destination received a different
+ * entry at this index.
  */
 export async function replayEntry(
   entry: SourceEntry,
@@ -17,16 +18,18 @@ export async function replayEntry(
   { entries, state }: { readonly entries: SourceEntries; readonly state: State },
 ): Promise<readonly Change[]> {
   verifyAgainstCheckpoint(entry, checkpoint);
-  // Another instance may have resolved this entry and exited before sharing the outcome. The
-  // reference member is then queried again.
+  // `decide` computes the entry's changes. Where they depend on the source's etcd version, it may
+  // have to ask a source member again, because the instance that first did so may have exited
+  // without sharing the answer.
   const { changes } = await entries.decide(entry);
   state.advance({ index: entry.index, term: entry.term }, changes);
   return changes;
 }
 
 /**
- * Throws SOURCE_HISTORY_DIVERGED if the entry differs from the one that the checkpoint records, as
- * after a restore of the source. If the data directory was lost, this is the only evidence.
+ * Throws SOURCE_HISTORY_DIVERGED if the entry differs from what the checkpoint records, as after a
+ * restore of the source. The checkpoint has the term of its last entry and, in `known`, the request
+ * ID of a recent one. If the data directory was lost, this is the only evidence.
  */
 function verifyAgainstCheckpoint(entry: SourceEntry, { index, term, known }: Checkpoint): void {
   // A checkpoint created from a 3.4 snapshot file has no term.

@@ -18,7 +18,10 @@ interface SnapshotInstallOptions {
   readonly pending: PendingSnapshots;
   readonly state: State;
   readonly writer: Pick<DestinationWriter, 'checkpoint' | 'isBlank' | 'seed'>;
-  /** undefined if the source never had an earlier history. */
+  /**
+   * The state from before the last `resync`, if any. It shows which data at the destination was
+   * replicated, and so may be deleted.
+   */
   readonly former?: FormerState;
   readonly logger: Logger;
   readonly signal: AbortSignal;
@@ -27,9 +30,10 @@ interface SnapshotInstallOptions {
 }
 
 /**
- * Installs a pending snapshot at the destination and in the local state. The snapshot is loaded
- * into a new state generation next to the old one, the difference is written to the destination,
- * and the new generation then replaces the old. Each step can be repeated after a crash.
+ * Installs a snapshot that the source has sent, both at the destination and in the state (the local
+ * copy of the source's data). The snapshot is loaded into a new store, or "generation", next to the
+ * current one. The difference is then written to the destination, which is called seeding, and the
+ * new store replaces the old. Each step can be repeated after a crash.
  */
 export class SnapshotInstall {
   readonly #options: SnapshotInstallOptions;
@@ -113,7 +117,7 @@ export class SnapshotInstall {
   /**
    * Compares the destination with the local state and writes the difference. The state must be at
    * least as new as any snapshot that the destination was being seeded from. Used when seeding was
-   * interrupted, or the destination held foreign keys.
+   * interrupted, or the destination held keys that etcd-syncer did not write.
    */
   async compareWithState(): Promise<void> {
     const { state, writer, former, logger } = this.#options;
@@ -200,12 +204,13 @@ export class SnapshotInstall {
   }
 
   /**
-   * True if the destination holds exactly what the confirmed state contains.
+   * True if the destination holds exactly what the stored state contains, so that the snapshot can
+   * be compared with the state instead of with keys read from the destination.
    *
-   * The state may be ahead of the checkpoint, because entries without effects advance only the
-   * state. During seeding the two must be equal, because replay may have moved the state ahead. No
-   * state matches a partly written entry, and before the first entry all data at the destination is
-   * foreign.
+   * The state may be ahead of the destination's checkpoint, because entries that change nothing
+   * there advance only the state. During seeding the two must be equal, because replay may have
+   * applied entries that the destination never got. No state matches a partly written entry, or a
+   * destination that has not received any entry yet.
    */
   #destinationMatchesState(): boolean {
     const { state, writer } = this.#options;

@@ -8,8 +8,9 @@ import type { State } from '../../storage/state/state.ts';
 const MIN_INTERVAL_MS = 50;
 
 /**
- * Commits the destination's confirmed position to the local state: immediately the first time, then
- * at most once per MIN_INTERVAL_MS.
+ * Rate-limits writes to the state, the local copy of the source's data. Entries are stored there
+ * once the destination has confirmed them: immediately the first time, then at most once per
+ * MIN_INTERVAL_MS.
  */
 export class StateCommitter {
   readonly #state: Pick<State, 'confirm'>;

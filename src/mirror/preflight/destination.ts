@@ -113,8 +113,9 @@ export async function checkDestinationPermissions(
 }
 
 /**
- * Checks the data that `run` would find at the destination. Throws DEST_PROMOTED if it was
- * promoted, and DEST_CHECKPOINT_FORMAT if its checkpoint is unreadable.
+ * Checks the data that `run` would find at the destination, including the checkpoint: the key that
+ * records how far this source has been replicated. Throws DEST_PROMOTED if the destination was
+ * promoted, and DEST_CHECKPOINT_FORMAT if the checkpoint is unreadable.
  */
 export async function checkDestinationContents(
   config: FilterConfig & DestinationConfig & ProgramConfig,
@@ -245,7 +246,8 @@ const CHECK = 'other etcd-syncers';
 
 /**
  * Checks for other etcd-syncers that write to the destination, or that replicate from the
- * destination to the source.
+ * destination to the source. Each is recognized by the checkpoint key that it keeps in the cluster
+ * it writes to.
  */
 export async function checkOtherPairs(
   { checkpointPrefix, destIsClone }: Pick<DestinationConfig, 'checkpointPrefix' | 'destIsClone'>,
@@ -267,7 +269,7 @@ export async function checkOtherPairs(
           `cluster ${ids.join(', ')} is also replicated to this destination`,
         );
   if (source === undefined || destIsClone) return [shared];
-  const atSource = await writersIfAllowed(source, checkpointPrefix);
+  const atSource = await checkpointsIfAllowed(source, checkpointPrefix);
   if (atSource === undefined) {
     const text = `cannot check for replication in the opposite direction: the source user may not read ${JSON.stringify(checkpointPrefix)}`;
     return [shared, unknown(CHECK, text)];
@@ -279,10 +281,10 @@ export async function checkOtherPairs(
 }
 
 /**
- * Returns undefined if the source user may not read the prefix. Replication itself does not need
- * that permission.
+ * Reads the checkpoints stored in the source. Returns undefined if the source user may not read the
+ * prefix. Replication itself does not need that permission.
  */
-async function writersIfAllowed(
+async function checkpointsIfAllowed(
   source: Reader,
   prefix: string,
 ): Promise<ClusterCheckpoints | undefined> {

@@ -69,7 +69,8 @@ export async function checkDisk(config: Config): Promise<readonly Finding[]> {
 }
 
 /**
- * Checks that there is space for a snapshot of this size, and for the local state built from it.
+ * Checks that there is space for a snapshot of this size, and for the local copy of the source's
+ * data that is built from it.
  */
 export async function checkSnapshotSpace(
   { dataDir }: ProgramConfig,

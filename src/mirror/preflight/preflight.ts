@@ -33,7 +33,7 @@ export async function* hostPreflight(options: SourcePreflightOptions): AsyncGene
   const { config } = options;
   yield* await collectFindings('disk', () => checkDisk(config));
   yield* checkRemoteAdmin(config);
-  // `run` already holds the port when it runs these checks.
+  // `withInbound` is false when `run` makes these checks, because it already holds the port.
   if (options.withInbound) yield* await collectFindings('http port', () => checkHttpPort(config));
   yield* await collectFindings('our certificates', () => checkLocalCertificates(config));
 }
@@ -57,7 +57,8 @@ export async function* mirrorPreflight(
   // Closing the clients fails the requests in flight immediately.
   signal.addEventListener('abort', close);
   try {
-    // `run` checks the prefixes against its local copy of the source instead.
+    // Skipped in `run` (`withInbound` is false), which checks the prefixes against its local copy
+    // of the source instead.
     if (options.withInbound && identity !== undefined && config.source !== 'zookeeper') {
       yield* await collectFindings('prefixes', () =>
         checkPrefixes(

@@ -45,8 +45,8 @@ const KEEPALIVES_PER_TTL = 2;
  */
 const REQUEST_EXPIRY_MS = 15_000;
 /**
- * Version of an intent key while the keys that it lists are detached from their leases. The next
- * version means reattached.
+ * The etcd version (number of writes) of an intent key while the keys that it lists are detached
+ * from their leases. Reattaching them writes the intent key a second time.
  */
 const DETACHED = 1;
 
@@ -56,12 +56,12 @@ interface LeaseTtlRestorerOptions {
     'txn' | 'range' | 'deleteRange' | 'leaseGrant' | 'leaseRevoke' | 'leaseTimeToLive'
   >;
   readonly leases: Pick<LeaseKeeper, 'forget' | 'trackGranted'>;
-  /** Key of the promoted checkpoint. Intents are stored under it. */
+  /** Key of the checkpoint, which holds the promotion's progress. Intents are stored under it. */
   readonly checkpointKey: ByteString;
   readonly limits: TxnLimits;
   /**
-   * Set for a shared destination: returns true if all of a lease's keys belong to this pair. Other
-   * leases are left alone.
+   * Set if the destination has other writers: returns true if all of a lease's keys were replicated
+   * by this etcd-syncer. Other leases are left alone.
    */
   readonly ownsKeys?: ((keys: readonly ByteString[]) => boolean) | undefined;
   /** Retries a request while the destination is down. */
@@ -70,15 +70,16 @@ interface LeaseTtlRestorerOptions {
 }
 
 /**
- * Restores raised leases to their source TTLs before the destination opens to clients, keeping
- * their IDs and keys.
+ * During replication, leases at the destination are "raised" to at least --lease-ttl-floor, so that
+ * they survive an outage of etcd-syncer. During a promotion, before the destination opens to
+ * clients, this class restores their source TTLs, keeping their IDs and keys.
  *
  * etcd cannot shorten a lease, and revoking one deletes its keys. So the keys are detached, the
  * lease is revoked and granted again, and the keys are reattached. The transaction that detaches
- * them also stores an intent that lists them, from which `recover` reattaches them after a crash,
- * in any process.
+ * them also stores an intent: a key that lists them, from which `recover` reattaches them after a
+ * crash, in any process.
  *
- * Every transaction is conditional on the versions of the intent and of the checkpoint, which
+ * Every transaction is conditional on the versions of the intent and of the checkpoint key, which
  * changes when the destination opens, so a delayed transaction has no effect. No other client may
  * write during this step: a key attached to a lease at that moment would be deleted with it.
  *
@@ -111,7 +112,10 @@ export class LeaseTtlRestorer {
     }
   }
 
-  /** Deletes the intents. They must be kept until the destination has opened to clients. */
+  /**
+   * Deletes the intents. Until the destination has opened to clients, they are what keeps a delayed
+   * transaction from detaching keys again, so call this only afterwards.
+   */
   async clear(): Promise<void> {
     const { client, retry } = this.#options;
     await retry('delete the records of detached keys', () =>
@@ -179,7 +183,8 @@ export class LeaseTtlRestorer {
     // One of the leases has just expired, and its keys with it.
     if (!isDetached) return;
     await inParallel(group, IN_FLIGHT / GROUPS_IN_FLIGHT, async lease => {
-      // Another pair may have attached a key since the first lookup, which can be seconds old.
+      // Another writer may have attached a key since the first lookup, which can be seconds old.
+      // Revoking the lease would delete that key.
       if (ownsKeys !== undefined && (await this.#keysOf(lease.id))?.length !== 0) return;
       leases.forget(lease.id);
       await this.#revoke(lease.id);

@@ -22,8 +22,9 @@ interface OfflineOptions extends OfflineSourceOptions {
 }
 
 /**
- * Writes the entries that remain in the data directory to the destination, without a connection to
- * the source.
+ * Stands in for the running pipeline when a promotion cannot connect to the source. It writes the
+ * entries that remain in the data directory to the destination, starting after the destination's
+ * checkpoint (the last entry written there).
  */
 export class OfflinePipeline implements PromotionPipeline {
   readonly destination: Destination;
@@ -160,8 +161,8 @@ export class OfflinePipeline implements PromotionPipeline {
     });
     const apply = new ApplyLoop({
       install,
-      // Never seed a destination that has no position from the local log. The log may be
-      // incomplete, and keys would be deleted.
+      // A destination at index 0 has received nothing yet. Never fill it from the local log: the
+      // log may be incomplete, and the destination's keys that it lacks would be deleted.
       sourceIndex: () => (checkpoint.index > 0 ? this.committed : undefined),
       entries: this.#source.entries,
       state,
@@ -181,7 +182,8 @@ export class OfflinePipeline implements PromotionPipeline {
 
   /**
    * Handles a destination that is ahead of the local data. Either a killed process had not saved
-   * everything that it sent, or another instance has written since.
+   * everything that it sent, or another instance has written since. Nothing is sent, but the local
+   * state is brought as far forward as the local log allows.
    */
   async #catchUpWithDestination(apply: ApplyLoop, checkpoint: Checkpoint): Promise<void> {
     this.#options.logger.warn(

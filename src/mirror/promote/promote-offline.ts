@@ -25,9 +25,12 @@ interface PromoteOfflineOptions extends Context, OfflinePromotionTarget {
 }
 
 /**
- * Promotes from the data directory alone, and settles the leases. Returns false if `run` should
- * reconnect to the source, because the promotion failed before its point of no return or was a dry
- * run.
+ * Promotes from the data directory alone, without the source, or resumes a promotion that the
+ * destination has a record of. Then "settles" the leases: revokes those that no client renews in
+ * time.
+ *
+ * Returns false if `run` should reconnect to the source, because the promotion was a dry run, or
+ * failed before its point of no return (the writing of that record).
  */
 export async function promoteOffline(
   promotion: MirrorPromotion,

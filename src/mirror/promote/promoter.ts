@@ -54,7 +54,17 @@ class WaitingPromotion implements Promotion {
   }
 }
 
-/** Starts the promotions of mirror mode: through the running pipeline, or from the data directory when the source is gone. */
+/**
+ * Decides how a promotion request is carried out in mirror mode:
+ *
+ * - If replication is running, the promotion uses its pipeline.
+ * - Otherwise the request waits, for a few seconds at most, for a connection to the source.
+ * - If there is none, the promotion runs offline, from the entries in the data directory.
+ *
+ * A request reaches `run` over HTTP, or comes from a standalone `promote` process when no `run` is
+ * up. A promotion "is recorded" once it has marked the destination as promoted, which cannot be
+ * undone.
+ */
 export class Promoter {
   readonly #context: PromoterContext;
   readonly #options: PromoterOptions;
@@ -71,23 +81,26 @@ export class Promoter {
     this.#options = options;
   }
 
-  /** True once the destination is open to clients. Only the leases remain to be settled. */
+  /**
+   * True once clients may use the destination. All that remains is to revoke the leases that no
+   * client renews.
+   */
   get isOpen(): boolean {
     return this.#promotion?.isOpen ?? false;
   }
 
   /**
-   * Implements Mode.startPromotion. Throws PROMOTE_STANDBY on a passive instance. Without
-   * --accept-loss, also throws PROMOTE_SOURCE_SILENT while the source is not connected, and
-   * DEST_UNREACHABLE while the destination cannot be written.
+   * Implements Mode.startPromotion. Throws PROMOTE_STANDBY on a passive instance, which is any
+   * whose role is not `writer`. Without --accept-loss, also throws PROMOTE_SOURCE_SILENT while the
+   * source is not connected, and DEST_UNREACHABLE while the destination cannot be written.
    */
   start(request: PromotionRequest): void {
     const { pipeline, ha } = this.#options;
     const status = ha();
-    // While the election is halted, no instance writes until an operator intervenes, so any of them
-    // may promote.
-    const mayLead = request.acceptLoss && status?.halted !== undefined;
-    if (status !== undefined && status.role !== 'writer' && !mayLead) {
+    // A diverged source history halts the election. No instance is active until an operator
+    // intervenes, so any of them may promote.
+    const mayPromoteWhilePassive = request.acceptLoss && status?.halted !== undefined;
+    if (status !== undefined && status.role !== 'writer' && !mayPromoteWhilePassive) {
       throw new SyncerError(
         'PROMOTE_STANDBY',
         `this instance is passive; ${describeActiveInstance(status)}`,
@@ -140,8 +153,8 @@ export class Promoter {
   }
 
   /**
-   * Fails a promotion that has not started. Another instance may be active by now, and the request
-   * has to go there.
+   * Called when this instance stops being the active one. Fails a promotion that has not started,
+   * because the request now has to go to the new active instance.
    */
   onDeposed(): void {
     const waiting = this.#waiting;
@@ -165,18 +178,19 @@ export class Promoter {
   onWriting(pipeline: Pipeline): void {
     const waiting = this.#waiting;
     if (waiting === undefined) return;
-    // A standalone `promote` is never late: its operator is watching, and knows the state of the
-    // source.
+    // A request to `run` has waited for the source, which may have come back since the operator
+    // gave --accept-loss. The promotion then ignores that flag if the source responds. A standalone
+    // `promote` is exempt: it always starts by connecting, and its operator is watching.
     this.#runWith(waiting.request, pipeline, !this.#isPromoteCommand);
   }
 
   /**
    * Called when `error` has ended the attempt to connect to the source. Returns the promotion to
-   * run offline, if one is due.
+   * run without the source, or undefined if the error calls for none.
    */
   beginOffline(error: unknown, clusterId: bigint): MirrorPromotion | undefined {
     const { code, message } = toSyncerError(error);
-    const request = this.#dueOffline(code);
+    const request = this.#requestToRunOffline(code);
     if (request === undefined) return undefined;
     this.#context.logger.info(
       { code, reason: message },
@@ -236,7 +250,10 @@ export class Promoter {
     });
   }
 
-  /** Settles the leases of a promoted destination, then waits for a stop signal. */
+  /**
+   * Revokes the leases that no client renews at the promoted destination, then waits for a stop
+   * signal.
+   */
   async settle(state: State, client: EtcdClient, signal: AbortSignal): Promise<void> {
     await this.#promotion?.settle(state, client, signal);
     await this.waitForStop(signal);
@@ -248,7 +265,8 @@ export class Promoter {
    */
   async waitForStop(signal: AbortSignal): Promise<void> {
     const { logger } = this.#context;
-    // A standalone `promote` exits now, and a dry run has promoted nothing.
+    // A standalone `promote` needs no such hint: the command aborts `signal` itself once it sees
+    // that the promotion has ended.
     if (!this.#isPromoteCommand) logger.info('promotion complete: this process can now be stopped');
     await untilAborted(signal);
   }
@@ -283,18 +301,21 @@ export class Promoter {
   }
 
   /**
-   * Returns the request to run offline, if any, after the attempt to connect failed with `code`.
+   * Returns the request to run offline, if any, after the attempt to connect failed with `code`. A
+   * waiting request qualifies once its wait was cut off, the source has failed for good, or the
+   * destination turns out to be promoted already. Without one, --after-promote finishes an earlier
+   * promotion.
    */
-  #dueOffline(code: ErrorCode): PromotionRequest | undefined {
+  #requestToRunOffline(code: ErrorCode): PromotionRequest | undefined {
     const waiting = this.#waiting;
     if (waiting === undefined) {
       return code === 'DEST_PROMOTED' && this.#context.config.afterPromote
         ? FINISH_REQUEST
         : undefined;
     }
-    const isDue =
+    const shouldRunOffline =
       this.#connecting.signal.aborted || isFatalSourceError(code) || code === 'DEST_PROMOTED';
-    return isDue ? waiting.request : undefined;
+    return shouldRunOffline ? waiting.request : undefined;
   }
 
   #startConnectTimer(): NodeJS.Timeout {
@@ -335,8 +356,8 @@ export class Promoter {
     return promotion;
   }
 
-  #runWith(request: PromotionRequest, pipeline: Pipeline, isLate: boolean): void {
-    const promotion = this.#create(request, pipeline.source.identity.clusterId, { isLate });
+  #runWith(request: PromotionRequest, pipeline: Pipeline, hasWaitedForSource: boolean): void {
+    const promotion = this.#create(request, pipeline.source.identity.clusterId, { isLate: hasWaitedForSource });
     this.#context.promotions.add(promotion, () => this.#run(promotion, pipeline));
   }
 
@@ -357,7 +378,8 @@ export class Promoter {
       this.#context.errors.report(error);
       // A failed dry run changed nothing, and another promotion may be in progress.
       if (promotion.request.dryRun) return;
-      // Replication has already ended, so this pipeline cannot resume the remaining steps.
+      // This pipeline has stopped applying entries for good, so it can neither replicate nor finish
+      // the promotion. End it with the error.
       if (promotion.isRecorded || pipeline.isFrozen) pipeline.abandon(error);
     }
   }
@@ -370,8 +392,8 @@ function isInterruptedBySource(promotion: MirrorPromotion, { failure }: Pipeline
 }
 
 /**
- * Returns true for a source error that stops replication. An error that is only reported leads to a
- * new learner instead.
+ * Returns true for a source error that stops replication. Errors whose effect is `reported` do not:
+ * etcd-syncer recovers from them by joining the source as a new learner.
  */
 function isFatalSourceError(code: ErrorCode): boolean {
   return isAboutSource(code) && ERROR_CODES[code].effect !== 'reported';

@@ -11,10 +11,11 @@ const MAX_NAMED = 10;
 
 /**
  * Compares the whole source with the destination for `promote --check`, and returns the number of
- * differences. Clients are stopped at this point, so differences that may be in flight count too.
+ * differences. Clients are stopped at this point, so differences that could otherwise be changes in
+ * flight (`unsettled`) count too.
  *
- * @param confirmedIndex the index that a running pipeline has confirmed; the checkpoint can trail
- *   it by a minute
+ * @param confirmedIndex returns the last source index that a running pipeline knows the destination
+ *   to have. The index stored at the destination can trail it by a minute.
  */
 export async function countDifferences(
   context: Context,

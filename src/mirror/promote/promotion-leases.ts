@@ -21,6 +21,13 @@ import type { PromotionPipeline } from './promotion-pipeline.ts';
 import type { OnProgress } from './promotion-revisions.ts';
 import { QUIET_MS } from './settle-leases.ts';
 
+/*
+ * During replication, etcd-syncer renews the destination's leases itself, and "raises" their TTLs
+ * to at least --lease-ttl-floor. A promotion hands them over to clients. It "restores" as many as
+ * it can to their source TTL. The rest stay raised, and settle-leases.ts later revokes those that
+ * no client renews.
+ */
+
 /** Fraction of its TTL that a lease is assumed to have left, at least, since its last keepalive. */
 const MIN_REMAINING_FRACTION = 2 / 3;
 const MARGIN_SECONDS = 10;
@@ -36,14 +43,14 @@ const MAX_PAUSE_MS = 10_000;
 const LAST_KEEPALIVES = 10_000;
 
 /** Decides whether a lease needs renewing, given its ID and its TTL at the source. */
-type IsDue = (id: bigint, ttl: number) => boolean;
+type NeedsRenewal = (id: bigint, ttl: number) => boolean;
 
 interface PromotionLeasesOptions {
   readonly replication: PromotionPipeline;
   readonly config: DestinationConfig & ReplicationConfig;
-  /** Key of the promoted checkpoint. */
+  /** Key of the checkpoint, which holds the promotion record. */
   readonly checkpointKey: ByteString;
-  /** The promoted checkpoint, which tells whether the destination is shared. */
+  /** The checkpoint, which tells whether the destination is shared with other writers. */
   readonly checkpoint?: Checkpoint | undefined;
   /** --lease-grace. */
   readonly graceSeconds: number;
@@ -54,7 +61,7 @@ interface PromotionLeasesOptions {
 }
 
 /**
- * Manages leases from the promotion record until the destination opens to clients. They must not
+ * Manages leases from the end of replication until the destination opens to clients. They must not
  * expire in that time. At the end, etcd-syncer's keepalives must pause, so that later keepalives
  * are known to come from clients.
  */
@@ -90,14 +97,18 @@ export class PromotionLeases {
   }
 
   /**
-   * Deletes the intents that LeaseTtlRestorer stored at the destination. Call it once the
-   * destination is open to clients.
+   * Deletes the crash-recovery keys that LeaseTtlRestorer stored at the destination. Call it once
+   * the destination is open to clients.
    */
   async clear(): Promise<void> {
     await this.#restorer.clear();
   }
 
-  /** Renews the leases that have had no keepalive since a crash. Call it before any slow step. */
+  /**
+   * Takes over the leases of a process that crashed: reattaches keys that it left detached, and
+   * renews the leases that this process has not renewed yet. Call it before any slow step, since
+   * they may be about to expire.
+   */
   async renewUnseen(): Promise<void> {
     const { replication, config, scope } = this.#options;
     const { leases } = replication.destination;
@@ -132,10 +143,10 @@ export class PromotionLeases {
     const { replication, scope, graceSeconds } = this.#options;
     const { leases } = replication.destination;
     await this.#stopKeepalives((id, ttl) => {
-      // Restored leases get their last keepalive after the quiet period.
+      // Restored leases get their last keepalive later, after the QUIET_MS pause.
       if (this.restored.has(id)) return false;
-      // Renewing a lease without keys tells other pairs that clients may be using it here: see
-      // SharedLeases.mayRevoke.
+      // A lease without replicated keys is renewed too. That tells other etcd-syncers which share
+      // the destination that clients may be using it here: see SharedLeases.mayRevoke.
       if (!scope.needs(id, replication.storage.state.confirmedReader)) return true;
       const mayExpireEarly =
         ttl + graceSeconds + MARGIN_SECONDS > leases.ttlOf(id, ttl) * MIN_REMAINING_FRACTION;
@@ -152,10 +163,10 @@ export class PromotionLeases {
     await this.#stopKeepalives(() => true);
   }
 
-  async #stopKeepalives(isDue: IsDue): Promise<void> {
+  async #stopKeepalives(needsRenewal: NeedsRenewal): Promise<void> {
     const { replication, signal } = this.#options;
     const { leases } = replication.destination;
-    await this.#renew(isDue);
+    await this.#renew(needsRenewal);
     this.#pausedAtMs = performance.now();
     const raised = [...replication.storage.state.confirmedReader.leases()].filter(
       ([id]) => !this.restored.has(id),
@@ -177,7 +188,7 @@ export class PromotionLeases {
    * Renews the leases that are due, and recreates those that have expired. Afterwards, all leases
    * are being kept alive.
    */
-  async #renew(isDue: IsDue): Promise<void> {
+  async #renew(needsRenewal: NeedsRenewal): Promise<void> {
     const { replication, config, scope, logger, retry, signal } = this.#options;
     const { leases } = replication.destination;
     const { confirmedReader: state } = replication.storage.state;
@@ -188,7 +199,7 @@ export class PromotionLeases {
       const isUnknown = !leases.has(id);
       if (isUnknown) leases.adopt(id, ttl);
       if (isUnknown && scope.isFiltered && scope.needs(id, state)) leases.markInUse(id);
-      if (isUnknown || isDue(id, ttl)) due.push(id);
+      if (isUnknown || needsRenewal(id, ttl)) due.push(id);
     }
     if (due.length > 0) await leases.renew(due, signal);
     const lost = due.filter(id => !leases.has(id) && scope.needs(id, state));
@@ -204,7 +215,7 @@ export class PromotionLeases {
 }
 
 /**
- * Returns the ID and source TTL of this pair's leases that have a longer TTL at the destination
+ * Returns the ID and source TTL of the leases in `scope` that have a longer TTL at the destination
  * than at the source.
  */
 export function raisedLeases(
@@ -256,10 +267,11 @@ interface LostLeasesOptions {
 
 /**
  * Recreates leases that expired at the destination before it opened to clients, with their keys
- * from the local state. An existing key is left alone, since it may be newer.
+ * from the local copy of the source's data. An existing key is left alone, since it may be newer.
  *
- * A lease or key that a later entry removed is recreated too, because the two cases look the same
- * here. It lasts until the lease is settled, or for as long as its owner renews it.
+ * If the local copy is behind, a lease or key that the source has since removed is recreated too,
+ * because that looks the same as an expiry here. It lasts until it is revoked as abandoned, or for
+ * as long as its owner renews it.
  *
  * Call this only after the promotion record is written. Replication would not know about the
  * recreated keys.

@@ -5,7 +5,7 @@ import type { ReplicationEnd, RetireResult } from '../source/stream.ts';
 
 /**
  * The replication that a promotion ends: a running pipeline, or the data that a stopped one left on
- * disk.
+ * disk. An entry is "confirmed" once the destination has acknowledged its writes.
  */
 export interface PromotionPipeline {
   readonly storage: Pick<LocalState, 'state'>;
@@ -16,7 +16,10 @@ export interface PromotionPipeline {
   readonly committed: number;
   /** Last index that the source is known to have committed, whether or not it has been received. */
   readonly sourceCommitted: number;
-  /** True once the destination has everything that was confirmed before the start, including leases. */
+  /**
+   * True once the destination has everything, including leases, that had been confirmed before this
+   * pipeline started.
+   */
   readonly isReady: boolean;
   /**
    * True if the destination has everything that was received. Anything missing has yet to arrive
@@ -45,7 +48,10 @@ export interface PromotionPipeline {
    * Signals that the destination is promoted, so the removal of the learner is no longer an error.
    */
   promoted(): void;
-  /** See SourceStream.retire. */
+  /**
+   * Releases whatever the source keeps for etcd-syncer, such as its learner. See
+   * SourceStream.retire.
+   */
   retire(end: ReplicationEnd, signal: AbortSignal): Promise<RetireResult>;
   /**
    * Counts the received entries after `index` that are client writes. Returns undefined if that is

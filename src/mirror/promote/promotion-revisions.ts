@@ -29,8 +29,12 @@ interface PromotionRevisionsOptions {
 }
 
 /**
- * Prepares the destination for clients that hold revisions of the source, so that no revision is
- * reused for different data. Methods throw DEST_CHECKPOINT_LOST if the checkpoint disappears.
+ * In mirror mode the destination numbers its revisions independently, but clients that switch to it
+ * still hold revisions of the source. So that none of those means different data here, a promotion
+ * raises the destination's revision above the source's, and rewrites "stale" keys, whose mod
+ * revision a client could mistake for one from the source.
+ *
+ * Methods throw DEST_CHECKPOINT_LOST if the checkpoint key disappears.
  */
 export class PromotionRevisions {
   readonly #options: PromotionRevisionsOptions;
@@ -58,8 +62,9 @@ export class PromotionRevisions {
     const { created, revision } = await this.#readCheckpoint();
     const revisions = Math.max(0, target + 1 - revision);
     const hasOldRevisions = revisions === 0 && (await this.#hasRevision(target + 1));
-    // Keys older than the checkpoint key were equal to the source's, and all other keys have later
-    // revisions.
+    // No key is stale if etcd-syncer created its checkpoint key above the target. Every key that it
+    // wrote has a later revision, and those that it did not write were already equal to the
+    // source's.
     if (created > target) return { revisions, keys: 0, hasOldRevisions, rates: undefined };
     const keys = await this.#countKeys();
     const rates = isSmallWork({ revisions, keys })

@@ -37,15 +37,19 @@ import { grantWitness } from './witness.ts';
  * Promotion in mirror mode. Read this file, then readiness.ts.
  *
  * A promotion checks that it is safe, stops replication, and writes the promotion record into the
- * checkpoint, which is the point of no return. It then prepares revisions and leases, opens the
- * destination to clients, and finally revokes the leases that no client has renewed.
+ * checkpoint (the key at the destination that holds the replication position). That is the point of
+ * no return. It then raises the destination's revision above the source's, and gives leases their
+ * source TTLs back, since replication had raised them to --lease-ttl-floor. Next it "opens" the
+ * destination: it records the time, and tells the operator to switch clients. Finally it "settles"
+ * the leases, by revoking those that no client has renewed.
  */
 
 /** How long a dry run waits for entries in flight. */
 const DRY_RUN_DRAIN_MS = 10_000;
 /**
- * Extra lifetime of the witness lease, beyond the time needed to settle leases. It covers an outage
- * of this process.
+ * The witness is a lease that is never renewed, and serves as a stopwatch from the opening (see
+ * witness.ts). It lives this much longer than settling the leases takes, to cover an outage of this
+ * process.
  */
 const WITNESS_RESERVE_SECONDS = 3_600;
 
@@ -56,9 +60,12 @@ export interface PromotionOptions {
   readonly clusterId: bigint;
   /** The reason why no learner could be added, although the source is up. */
   readonly noLearnerReason?: PromotionIssue | undefined;
-  /** See PromotionFacts. */
+  /** The evidence, if any, that the source's history has diverged from the destination's. */
   readonly diverged?: string | undefined;
-  /** See PromotionReadinessOptions. */
+  /**
+   * True if the request had to wait for a connection to the source. --accept-loss is then ignored
+   * if the source responds.
+   */
   readonly isLate?: boolean;
   /** True if the promotion record already exists, and this promotion finishes an earlier one. */
   readonly isResumed?: boolean;
@@ -139,7 +146,8 @@ export class MirrorPromotion {
     const facts = this.#readiness.facts;
     const promoted = this.#record?.promoted;
     const evaluated = this.#readiness.evaluate();
-    // Blockers no longer matter once the promotion record exists.
+    // Blockers (the released field is `hindrances`) no longer matter once the promotion record
+    // exists.
     const verdict =
       promoted === undefined ? evaluated : { ...evaluated, ready: true, hindrances: [] };
     const error = this.#error;
@@ -373,13 +381,13 @@ export class MirrorPromotion {
     const { writer } = replication.destination;
     await orAborted(replication.freeze(), signal);
     this.#readiness.sample(replication);
-    // Something may have failed at the last moment, such as a lost lease. Restarting replication
-    // repairs that.
+    // The facts may have changed while the pipeline drained, for example if a lease was lost.
+    // Refuse in that case: restarting replication repairs it.
     this.#readiness.requireReady();
     const { confirmed, confirmedReader } = replication.storage.state;
     const checkpoint = writer.checkpoint;
     const isStateCurrent = checkpoint === undefined || confirmed.index >= checkpoint.index;
-    if (isStateCurrent) await this.#settleHeld(replication, confirmedReader.auth, signal);
+    if (isStateCurrent) await this.#retryHeldAuth(replication, confirmedReader.auth, signal);
     await this.#readiness.recheckSource(replication, signal);
     this.#readiness.requireReady();
     const position = isStateCurrent
@@ -418,10 +426,10 @@ export class MirrorPromotion {
   }
 
   /**
-   * Retries the held auth changes, to bring users and roles to the source's final state. A change
-   * that fails is reported, and does not block the promotion.
+   * Retries the held auth changes, which replication could not apply, to bring users and roles to
+   * the source's final state. A change that fails is reported, and does not block the promotion.
    */
-  async #settleHeld(
+  async #retryHeldAuth(
     replication: PromotionPipeline,
     wanted: AuthState,
     signal: AbortSignal,
@@ -477,8 +485,8 @@ export class MirrorPromotion {
     this.#readiness.record({ leasesRaised: raised.length });
     const ttl = config.leaseTtlFloor + WITNESS_RESERVE_SECONDS;
     const isComplete = missed === 0;
-    // Each attempt records a new opening time. With the time of a failed attempt, leases would be
-    // judged from a moment at which clients could not connect yet.
+    // Each attempt records a new opening time. Clients cannot connect before one succeeds, so
+    // counting TTLs from a failed attempt would revoke their leases too early.
     const open = async (): Promise<PromotedCheckpoint> => {
       await leases.renewIfPausedTooLong();
       const witness = await grantWitness(client, ttl);
@@ -510,7 +518,8 @@ export class MirrorPromotion {
       const revisions = this.#revisions(replication, signal);
       await revisions.raise(bumpTo);
       const { missed = 0 } = await retired;
-      // Clients also hold the revisions of the writes that were missed.
+      // The source accepted `missed` writes after replication ended, and clients hold those
+      // revisions too.
       const isRaised = await revisions.canWriteWithin(missed, EXPLICIT_BUMP_LIMIT_SECONDS);
       this.#readiness.record({ isRaised });
       if (missed > 0)
@@ -522,8 +531,8 @@ export class MirrorPromotion {
       this.#enter('writing keys once more');
       await revisions.rewriteKeys(bumpTo + missed);
     }
-    // Wait for this first. An unresponsive source can take long, and restored leases would expire
-    // in the meantime.
+    // Wait for the learner's removal before shortening any TTL. With an unresponsive source it can
+    // take long, and short leases would expire in the meantime.
     await retired;
     this.#enter('giving leases their own lifetimes');
     const leaseLimit = this.#record?.promoted?.leaseLimit ?? this.request.leaseLimit;

@@ -60,8 +60,8 @@ interface PromotionReadinessContext {
 interface PromotionReadinessOptions {
   readonly request: PromotionRequest;
   /**
-   * True if the promotion had to wait before it queried the source. The source's state when
-   * --accept-loss was given is then unknown.
+   * True if the request had to wait for a connection to the source. The source then counts as
+   * having been down when --accept-loss was given: see `evaluate`.
    */
   readonly isLate?: boolean;
   readonly clusterId: bigint;
@@ -71,7 +71,11 @@ interface PromotionReadinessOptions {
 
 /**
  * Collects the facts about both clusters that decide whether a promotion can proceed. It queries
- * and waits, but writes nothing.
+ * and waits, but writes nothing. verdict.ts turns the facts into blockers (`hindrances`) and
+ * warnings.
+ *
+ * A "barrier" is the source's commit index at the time of a query. "Late writes" are client writes
+ * that the source committed after it, which show that its clients have not been stopped.
  */
 export class PromotionReadiness {
   readonly #context: PromotionReadinessContext;
@@ -83,12 +87,12 @@ export class PromotionReadiness {
    */
   #lastQuery = { atMs: 0, index: 0 };
   /** Whether the source responded to the first query. Undefined until it is queried. */
-  #hasAnswered: boolean | undefined;
+  #answeredFirstQuery: boolean | undefined;
 
   constructor(context: PromotionReadinessContext, options: PromotionReadinessOptions) {
     this.#context = context;
     this.#options = options;
-    if (options.isLate === true) this.#hasAnswered = false;
+    if (options.isLate === true) this.#answeredFirstQuery = false;
   }
 
   get facts(): PromotionFacts {
@@ -102,8 +106,8 @@ export class PromotionReadiness {
    */
   evaluate(): PromotionVerdict {
     const { request } = this.#options;
-    const isBack = this.#hasAnswered === false && this.#facts.isSourceAnswering;
-    const acceptLoss = request.acceptLoss && !isBack;
+    const hasSourceReturned = this.#answeredFirstQuery === false && this.#facts.isSourceAnswering;
+    const acceptLoss = request.acceptLoss && !hasSourceReturned;
     return evaluatePromotion(this.#facts, { ...request, acceptLoss });
   }
 
@@ -146,7 +150,7 @@ export class PromotionReadiness {
     const isDiverged = this.#facts.diverged !== undefined;
     const barrier = isDiverged ? undefined : await this.#readIndex(replication, signal);
     this.#lastQuery = { atMs: performance.now(), index: barrier ?? replication.committed };
-    this.#hasAnswered ??= barrier !== undefined;
+    this.#answeredFirstQuery ??= barrier !== undefined;
     const sourceCommitted = barrier ?? replication.sourceCommitted;
     this.sample(replication, { isSourceAnswering: barrier !== undefined, sourceCommitted });
     return barrier;
@@ -213,8 +217,8 @@ export class PromotionReadiness {
     while (replication.committed < barrier && performance.now() < untilMs) {
       await pause(POLL_MS, signal);
     }
-    // If the entries can no longer be counted, there were enough of them to be replaced by a
-    // snapshot, so assume a write.
+    // If the entries can no longer be counted, so many were committed that a snapshot replaced
+    // them. Assume that one was a client write.
     const lateWrites = (await replication.writesAfter(index).catch(() => undefined)) ?? 1;
     this.sample(replication, { lateWrites, lateKeys: [] });
   }
@@ -252,7 +256,8 @@ export class PromotionReadiness {
   }
 
   /**
-   * Reads the checkpoint directly, since the writer may not have claimed it. Throws
+   * Reads the checkpoint, the key that records how far the destination has been replicated. The
+   * writer's copy cannot be used, since a dry run may not have started the writer. Throws
    * DEST_CHECKPOINT_LOST or DEST_NOT_EMPTY if the destination is not a copy of this source.
    */
   async readCheckpoint(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
@@ -279,7 +284,7 @@ export class PromotionReadiness {
     this.record({
       confirmed,
       revision: Math.max(revision, checkpoint.revision),
-      // A destination that was claimed but has received nothing counts as empty.
+      // A checkpoint at index 0 means that the destination has received nothing yet.
       isConsistent: isConsistent && !isPartial && confirmed > 0,
     });
   }

@@ -31,8 +31,10 @@ interface BumpOptions {
 }
 
 /**
- * Raises the destination's revision by repeatedly writing a scratch key, one revision per write.
- * Each write is conditional on the checkpoint key being the one that was read at the start.
+ * Raises the destination's revision above the source's, so that clients which switch over never see
+ * it go backwards. A running etcd cannot skip revisions, so this repeatedly writes a scratch key,
+ * one revision per write. Each write is conditional on etcd-syncer's checkpoint key not having been
+ * deleted or recreated since the start.
  */
 export class RevisionBump {
   readonly #options: BumpOptions;

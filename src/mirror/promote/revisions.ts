@@ -8,6 +8,13 @@ import type {
 } from '../../server/promotion/types.ts';
 import { compareRevisions } from '../guards/revisions.ts';
 
+/*
+ * Clients that switch to a promoted destination still hold revisions of the source, which the
+ * destination must not reuse for other data. These functions decide how far to raise its revision,
+ * whether that work (one write per revision, plus rewriting keys) fits into --bump-limit, and what
+ * to warn about.
+ */
+
 /**
  * Bounds on the revisions that are skipped beyond the highest known one when the source is
  * unreachable. The margin is small, because a leader sends entries as it appends them, and clients
@@ -27,14 +34,15 @@ const SMALL_WORK_WRITES = 5_000;
 const MAX_UNCOMPACTED_WRITES = 50_000;
 
 /**
- * Returns the highest revision that the source is known to have possibly assigned. Each entry that
- * was received but not applied may have created one, and so may each committed entry that never
- * arrived.
+ * Returns the highest revision that the source may have assigned, judging by the entries known to
+ * exist. Each entry that was received but not applied may have created one, and so may each
+ * committed entry that never arrived.
  */
 export function highestRevision(facts: PromotionFacts): number {
   const { revision, isSourceAnswering, sourceCommitted, received, confirmed } = facts;
   if (facts.recordedHighestRevision !== undefined) return facts.recordedHighestRevision;
-  // A responsive source is queried for its final position after replication ends: see `missed`.
+  // A responsive source needs no allowance here. Its further writes are counted after replication
+  // ends, as `PromotionFacts.missed`.
   const neverReceived = isSourceAnswering
     ? 0
     : countEntriesBetween(Math.max(received, confirmed), sourceCommitted);
@@ -148,8 +156,8 @@ function lowRevisionWarnings(facts: PromotionFacts, action: string): PromotionIs
 }
 
 /**
- * Returns advice on work that will be skipped. `lift` is suggested first, because it can run while
- * the source is still in use.
+ * Returns advice for the case that raising the revision will be skipped. Raising it in advance
+ * (`lift`) is suggested first, because that can run while the source is still in use.
  */
 function remedy(
   { mayCompact }: PromotionFacts,

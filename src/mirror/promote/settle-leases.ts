@@ -8,25 +8,35 @@ import { leaseKeys, revokeLease } from '../../etcd/client/leases.ts';
 import type { LeaseCounts } from '../../server/promotion/types.ts';
 import { LeaseKeeper } from '../writer/lease-keeper.ts';
 
+/*
+ * The last step of a promotion. During replication, leases at the destination are "raised" to at
+ * least --lease-ttl-floor. The promotion has "restored" the source TTL of as many as it could, but
+ * the others would outlive a dead owner by minutes. To "settle" such a lease is to revoke it unless
+ * a client renews it within its source TTL.
+ */
+
 /** Requests per second. Low enough to leave most of the destination's capacity to its clients. */
 const RATE = 1_000;
 const IN_FLIGHT = 64;
 /** Leases checked between two pauses. */
 const LEASES_PER_ROUND = 500;
 const WAIT_MS = 500;
-/** Delay before a due lease is checked, since a last-moment keepalive may still be in flight. */
+/**
+ * Extra delay before a lease whose source TTL has elapsed is checked, since a last-moment keepalive
+ * may still be in flight.
+ */
 const SLACK_MS = 1_000;
 const ATTEMPTS = 5;
 
 export interface SettleOptions {
   readonly client: Pick<EtcdClient, 'leaseTimeToLive' | 'leaseRevoke'>;
-  /** The source's leases that this pair needs, with their source TTLs. */
+  /** The replicated leases, with their source TTLs. */
   readonly leases: Iterable<readonly [bigint, { readonly ttl: number }]>;
   /** Leases whose source TTL was restored. They expire by themselves, and need not be revoked. */
   readonly restored: ReadonlyMap<bigint, number>;
   /**
-   * Set for a shared destination: returns true if all of a lease's keys belong to this pair. Other
-   * leases are not revoked.
+   * Set if the destination has other writers: returns true if all of a lease's keys were replicated
+   * by this etcd-syncer. Other leases are not revoked.
    */
   readonly ownsKeys?: ((keys: readonly ByteString[]) => boolean) | undefined;
   /** --lease-ttl-floor: the minimum to which TTLs are raised. It may have been higher when a lease was granted. */
@@ -75,7 +85,7 @@ export async function settleLeases(options: SettleOptions): Promise<LeaseCounts>
   return counts;
 }
 
-/** Settles each lease when it is due. */
+/** Settles each lease once its source TTL and the grace period have elapsed. */
 async function settleWhenDue(
   watched: readonly TrackedLease[],
   settler: LeaseSettler,
@@ -145,8 +155,9 @@ class LeaseSettler {
     for (let attempt = 1; ; attempt += 1) {
       const verdict = await this.classify(lease);
       if (verdict === 'unsure' && attempt < ATTEMPTS) continue;
-      // Another pair's keepalives look like a client's, so for a lease with foreign keys only its
-      // absence is conclusive.
+      // Another etcd-syncer that shares the destination may be renewing this lease, which looks
+      // like a client's keepalive. For a lease with another writer's keys, only its absence is
+      // conclusive.
       if (verdict !== 'gone' && verdict !== 'ended' && (await this.#hasForeignKeys(lease.id))) {
         this.#counts.unknown += 1;
         return;
@@ -161,8 +172,9 @@ class LeaseSettler {
   }
 
   /**
-   * Classifies one lease. The first call records the raft term, which all later responses must
-   * match.
+   * Classifies one lease as `classifyLease` does, or as `ended` if it had its source TTL restored
+   * and has expired. The first call records the raft term. In any other term, `alive` cannot be
+   * trusted.
    */
   async classify({ id, ttl }: TrackedLease): Promise<ReturnType<typeof classifyLease> | 'ended'> {
     const { client, now, openMs, restored, retry } = this.#options;
@@ -171,18 +183,18 @@ class LeaseSettler {
       return { response: await client.leaseTimeToLive(id, false), sentMs: startMs };
     });
     const atMs = now();
-    const seen = {
+    const sample = {
       atMs,
       tookMs: atMs - sentMs,
       remaining: toNumber(response.TTL),
       granted: toNumber(response.grantedTTL),
     };
-    const isOver = seen.remaining <= 0;
+    const hasExpired = sample.remaining <= 0;
     const verdict = restored.has(id)
-      ? isOver
+      ? hasExpired
         ? 'ended'
         : 'alive'
-      : classifyLease(seen, ttl, openMs);
+      : classifyLease(sample, ttl, openMs);
     const term = toId(response.header?.raft_term);
     this.#term ??= term;
     // A new leader resets all TTLs (lessor.Promote), which looks like a keepalive.

@@ -6,6 +6,13 @@ import type { PromotedCheckpoint, PromotionRecordStore } from './promotion-recor
 import { keepThroughGrace, type SettleOptions, settleLeases } from './settle-leases.ts';
 import { witnessGrantedAtMs } from './witness.ts';
 
+/*
+ * The last step of a promotion, after clients were told to switch ("the destination opened").
+ * Replication had raised lease TTLs to at least --lease-ttl-floor, so a lock whose owner is dead
+ * would stay held for minutes. "Settling" revokes each raised lease that no client renews within
+ * its source TTL plus --lease-grace.
+ */
+
 interface SettlePromotedOptions
   extends Pick<
     SettleOptions,
@@ -13,21 +20,22 @@ interface SettlePromotedOptions
   > {
   readonly client: EtcdClient;
   readonly store: PromotionRecordStore;
-  /** The promotion record. */
+  /** The promotion record: the progress of the promotion, as stored at the destination. */
   readonly promoted: Promoted;
   /**
    * When this process opened the destination to clients, by `performance.now`. Undefined if another
    * process did.
    */
   readonly openedMs: number | undefined;
-  /** Returns the source's leases that this pair needs. */
+  /** Returns the replicated leases, with their source TTLs. */
   readonly leases: () => SettleOptions['leases'];
   readonly logger: Logger;
 }
 
 /**
- * The last step of a promotion, after the destination has opened: settles the leases, and stores
- * that fact in the promotion record. Returns the updated checkpoint.
+ * Settles the leases. Meanwhile, keeps those that already have their source TTL back (`restored`)
+ * alive through the grace period, so that their owners have time to switch. Then marks the step as
+ * done in the promotion record, and returns the checkpoint that contains it.
  */
 export async function settlePromoted(options: SettlePromotedOptions): Promise<PromotedCheckpoint> {
   const { client, store, promoted, restored, retry, onProgress, logger, signal } = options;
@@ -51,16 +59,17 @@ export async function settlePromoted(options: SettlePromotedOptions): Promise<Pr
   ]);
   onProgress(counts);
   logger.info({ ...counts }, 'settled the leases');
-  const settled = await retry('record that the leases are settled', () =>
+  const updated = await retry('record that the leases are settled', () =>
     store.change({ areLeasesSettled: true, witness: undefined }),
   );
   if (witness !== undefined) await retry('revoke a lease', () => revokeLease(client, witness));
-  return settled;
+  return updated;
 }
 
 /**
- * Uses the witness lease to determine when another process, perhaps on another host, opened the
- * destination. Wall clocks are not used, because skew could make live leases look abandoned.
+ * Determines when another process, perhaps on another host, opened the destination. That process
+ * granted the "witness", a lease that is never renewed, so its remaining TTL works as a stopwatch.
+ * Wall clocks are not used, because skew could make live leases look abandoned.
  */
 async function recoverOpenTime(options: SettlePromotedOptions): Promise<number | undefined> {
   const { client, promoted, retry, signal } = options;

@@ -32,9 +32,10 @@ export interface StaleKeysOptions {
 }
 
 /**
- * Yields pages of stale keys. A replicated key is stale if the source may have assigned its
- * destination revision to an older version of the same key. A client's compare-and-swap with that
- * revision would then succeed, and overwrite a newer value.
+ * Yields pages of stale keys, which a promotion must rewrite before clients switch over. The
+ * destination numbers its revisions independently of the source. A key is stale if the source may
+ * have used its destination mod revision for an older version of the same key. A client's
+ * compare-and-swap with that revision would then succeed, and overwrite a newer value.
  *
  * @param limit the highest revision that the source may have assigned
  */

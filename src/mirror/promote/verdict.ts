@@ -22,7 +22,10 @@ function missingEntries({ sourceCommitted, committed, confirmed }: PromotionFact
   return countEntriesBetween(Math.max(committed, confirmed), sourceCommitted);
 }
 
-/** Decides whether the destination can be promoted, and lists the blockers and warnings. */
+/**
+ * Decides from the collected facts whether the destination can be promoted. Lists the blockers (the
+ * released field is `hindrances`) and the warnings.
+ */
 export function evaluatePromotion(
   facts: PromotionFacts,
   request: PromotionRequest,
@@ -34,10 +37,10 @@ export function evaluatePromotion(
     warnings: [
       ...startWarnings(facts),
       ...lossWarnings(facts, request),
-      ...missedWarnings(facts),
+      ...missedWriteWarnings(facts),
       ...revisionWarnings(facts, request),
-      ...heldWarnings(facts),
-      ...raisedWarnings(facts, request),
+      ...unappliedAuthWarnings(facts),
+      ...raisedTtlWarnings(facts, request),
       ...graceWarnings(facts),
     ],
   };
@@ -96,7 +99,10 @@ function findBlockers(facts: PromotionFacts, request: PromotionRequest): Promoti
   return found;
 }
 
-/** Describes late writes by the start of their keys, which usually identifies the client. */
+/**
+ * Describes the writes that the source received while it should have been idle, by the start of
+ * their keys, which usually identifies the client.
+ */
 function describeWrites({ lateWrites, lateKeys = [] }: PromotionFacts): string {
   const count = lateWrites === 1 ? '1 write' : `${formatCount(lateWrites)} writes`;
   const keys = lateKeys.map(key => quote(key.slice(0, KEY_CHARACTERS)));
@@ -144,21 +150,21 @@ function lossWarnings(facts: PromotionFacts, { acceptLoss }: PromotionRequest): 
   return found;
 }
 
-function missedWarnings({ missed = 0 }: PromotionFacts): PromotionIssue[] {
+function missedWriteWarnings({ missed = 0 }: PromotionFacts): PromotionIssue[] {
   if (missed === 0) return [];
   const text = `the source accepted ${missed} more writes after replication ended, which the destination does not have (the count may include expired leases)`;
   return [{ text }];
 }
 
-function heldWarnings({ held }: PromotionFacts): PromotionIssue[] {
+function unappliedAuthWarnings({ held }: PromotionFacts): PromotionIssue[] {
   return held.map(({ code, what }) => ({ code, text: what }));
 }
 
 /**
- * Warns about leases with raised TTLs. Before replication ends it describes what will be done, and
- * afterwards what was not done.
+ * Warns about leases whose TTL replication has raised to --lease-ttl-floor. Before replication ends
+ * it describes what will be done, and afterwards what was not done.
  */
-function raisedWarnings(
+function raisedTtlWarnings(
   { leasesRaised: count, endedAt, rates }: PromotionFacts,
   request: PromotionRequest,
 ): PromotionIssue[] {

@@ -7,9 +7,10 @@ const POLL_MS = 50;
 type Client = Pick<EtcdClient, 'leaseGrant' | 'leaseTimeToLive'>;
 
 /**
- * Grants the witness lease when the destination opens to clients, and returns its ID. It is never
- * renewed, so its remaining TTL measures the time since then. That works after a restart or on
- * another host, without trusting any wall clock.
+ * Grants the "witness", a lease that serves as a stopwatch, and returns its ID. A promotion grants
+ * it when it tells clients to switch, because their leases' TTLs count from that moment. It is
+ * never renewed, so its remaining TTL measures the time since then. That works after a restart or
+ * on another host, without trusting any wall clock.
  *
  * @param ttl for how many seconds the witness stays available
  */

@@ -23,8 +23,10 @@ export type OpenConnection = (
 ) => Promise<Connection>;
 
 /**
- * An open source together with its local data. It can serve two consumers in turn without receiving
- * anything twice: first the follower of a passive instance, then the pipeline after a takeover.
+ * An open source together with its data in the data directory. It can serve two consumers in turn
+ * without receiving anything twice. Under --ha, the first keeps the local data current while the
+ * instance is passive (the follower), and the second writes to the destination after a takeover
+ * (the pipeline).
  */
 export class BufferedSource {
   readonly kind: SourceKind;
@@ -44,7 +46,8 @@ export class BufferedSource {
     this.kind = kind;
     this.local = local;
     this.#connection = connection;
-    // An offline promotion uses these files to estimate how much data may be missing.
+    // A promotion without the source reads these timestamps to estimate how much data may be
+    // missing.
     const { lastContact, lastCaughtUp } = dataDir;
     this.#recording = setInterval(() => {
       if (this.#stream === undefined) return;

@@ -37,9 +37,10 @@ interface Login {
 }
 
 /**
- * Reads the database sizes of source members with the Status RPC. Falls back to /metrics at the
- * client URL if the response has no quota (before 3.6), or if the RPC is denied (some releases
- * require the root role).
+ * Reads the database sizes of source members, so that a snapshot transfer can be aborted before it
+ * fills the sender's quota. Uses the Status RPC, and falls back to /metrics at the client URL if
+ * the response has no quota (before 3.6), or if the RPC is denied (some releases require the root
+ * role).
  */
 export class DatabaseSizes {
   readonly #tls: TlsSource;

@@ -22,8 +22,8 @@ export interface SourceDriver<Data = unknown> {
   /** With --ha: how this instance keeps up while another one is active. */
   passive(election: Election): PassiveRole<Data>;
   /**
-   * Starts a period in which this instance writes. Without --ha there is only one such period, and
-   * no term.
+   * Starts a period in which this instance writes to the destination. Without --ha there is only
+   * one such period, and `term` is undefined.
    */
   activate(signal: AbortSignal, term?: Term<Data>): SourceSession;
 }
@@ -35,7 +35,7 @@ export interface Election {
   readonly client: EtcdClient;
 }
 
-/** With --ha: a period in which this instance is the active one. */
+/** With --ha: a period in which this instance is the active one. This is not a raft term. */
 export interface Term<Data> extends ActiveTerm<Data>, Election {
   readonly instance: Pick<Contender<Data>, 'hasLostSource' | 'recordKey' | 'self'>;
 }
@@ -54,7 +54,10 @@ export interface SourceSession {
   caughtUp?(): void;
 }
 
-/** What mirror mode passes to a source at start-up. The checkpoint has already been validated. */
+/**
+ * What mirror mode passes to a source at start-up. `checkpoint` is the destination's record of the
+ * last entry written, and has already been validated.
+ */
 export interface SourceStart {
   readonly clusterId: bigint;
   readonly checkpoint: Checkpoint | undefined;

@@ -14,7 +14,11 @@ import type { Election, SourceDriver, SourceSession, Term } from './driver.ts';
  */
 const HEARTBEAT_MS = 5_000;
 
-/** These routes are part of the released API, but only the raft source serves them. */
+/**
+ * Passive instances of the raft source fetch the active instance's data from these routes. They are
+ * part of the released API, so here they exist but always fail. STANDBY_EARLY is the released code
+ * for an instance that cannot serve a passive one.
+ */
 const FEED_ROUTES = ['/ha/log', '/ha/state'].map(
   (path): Route => ({
     method: 'GET',
@@ -27,8 +31,8 @@ const FEED_ROUTES = ['/ha/log', '/ha/state'].map(
 );
 
 /**
- * The driver for a source that any number of clients can read. Under --ha, each instance has its
- * own connection.
+ * The driver for a source that any number of clients can read (watch and ZooKeeper). Under --ha,
+ * each instance has its own connection, and keeps it when it becomes active.
  */
 export class IndependentDriver implements SourceDriver<BufferedSource> {
   readonly routes = FEED_ROUTES;
@@ -73,7 +77,8 @@ export class IndependentDriver implements SourceDriver<BufferedSource> {
         const source = await this.#open(start.clusterId, take());
         const opened = { storage: source.local, openStream: source.open };
         const close = async (): Promise<void> => {
-          // Resign first, so that the next instance need not wait for this one to close.
+          // Give up the --ha leadership first, so that the next instance need not wait for this one
+          // to close.
           if (signal.aborted) await term?.resign();
           await source.close();
         };

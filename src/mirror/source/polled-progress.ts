@@ -20,9 +20,10 @@ export interface PolledProgressOptions {
 }
 
 /**
- * Tracks the leader's commit index by polling it. Heartbeats are not enough: their commit index is
- * capped at what the learner has acknowledged (raft sendHeartbeat), so they do not reveal entries
- * that the leader has discarded, and that only a snapshot can deliver.
+ * Tracks how far the source is ahead of etcd-syncer's learner, by polling the leader's commit
+ * index. Heartbeats are not enough: their commit index is capped at what the learner has
+ * acknowledged (raft sendHeartbeat), so they do not reveal entries that the leader has discarded,
+ * and that only a snapshot can deliver.
  */
 export class PolledProgress extends ProgressTracker {
   readonly #options: PolledProgressOptions;

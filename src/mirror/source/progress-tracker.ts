@@ -1,8 +1,8 @@
 import type { SourceProgress } from './stream.ts';
 
 /**
- * Tracks the position that a source reports against the local position. Subclasses obtain the
- * reports.
+ * Compares the commit index that a source reports with the last index received, to tell whether
+ * entries are missing and when etcd-syncer was last caught up. Subclasses obtain the reports.
  */
 export abstract class ProgressTracker implements SourceProgress {
   readonly #localIndex: () => number;

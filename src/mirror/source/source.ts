@@ -47,7 +47,7 @@ export interface OfflineSourceOptions extends Context {
 }
 
 /**
- * The data that a source has left in the data directory, opened for a promotion without that
+ * The entries and data in the data directory, opened for a promotion that cannot connect to the
  * source.
  */
 export interface OfflineSource {
@@ -60,12 +60,13 @@ export interface OfflineSource {
   /** Last index that the source is known to have committed, whether or not it was received. */
   readonly sourceCommitted: number;
   /**
-   * Called with the destination's checkpoint, which proves that all entries up to it were
-   * committed.
+   * Called with the destination's checkpoint, its record of the last entry written. That proves
+   * that all entries up to it were committed.
    */
   onCheckpoint(checkpoint: Checkpoint): void;
   /**
-   * Same as SourceStream.retire. The source may be up, although this process does not follow it.
+   * Releases whatever the source keeps for etcd-syncer, as SourceStream.retire does. The source may
+   * be up, although this process does not follow it.
    */
   retire(end: ReplicationEnd, signal: AbortSignal): Promise<RetireResult>;
   close(): Promise<void>;

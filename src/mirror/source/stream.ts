@@ -5,6 +5,12 @@ import type { Position, SourceEntry, SourceKind } from '../../base/model/positio
 import type { SourceSections, SourceStatus } from '../../server/status/source-status.ts';
 import type { Checkpoint, HeldItem } from '../writer/types.ts';
 
+/*
+ * The interface through which mirror mode reads an open source. An entry is one ordered unit of
+ * change: a raft entry, a watch revision or a ZooKeeper transaction. The "state" is the local copy
+ * of the source's data, and the "checkpoint" is the destination's record of the last entry written.
+ */
+
 /** The committed entries of a source, as the apply loop reads them. */
 export interface SourceEntries<S extends SourceEntry = SourceEntry> {
   /**
@@ -58,7 +64,7 @@ export interface SourceEvents {
 export interface SourceConsumer extends SourceEvents {
   /** Cancels requests to the source. */
   readonly signal: AbortSignal;
-  /** The destination's checkpoint. Undefined until it is claimed. */
+  /** The destination's checkpoint. Undefined until this process has read it at start-up. */
   readonly checkpoint: () => Checkpoint | undefined;
   /**
    * True while this instance is passive. The source is followed only for a takeover, and should
@@ -114,7 +120,10 @@ export interface StreamIdentity {
   readonly clusterId: bigint;
   /** The ID of etcd-syncer's own member in the source, if it is one. */
   readonly memberId?: bigint;
-  /** True once the source's history contains that member, which then identifies the history. */
+  /**
+   * True once that member's addition is known to be in the source's log. A source that later knows
+   * nothing of the member must then have a different history.
+   */
   readonly isMemberProven?: boolean;
 }
 
@@ -165,8 +174,9 @@ export interface SourceStream {
   /** Returns true if the entry at this position can still be read. */
   holds(position: Position): boolean;
   /**
-   * Rejects with SOURCE_HISTORY_DIVERGED if the checkpoint belongs to another history. Later
-   * evidence of that goes to `onFailed`.
+   * Rejects with SOURCE_HISTORY_DIVERGED if the source no longer has the history that the
+   * checkpoint was written from, as after a restore from a backup. Later evidence of that goes to
+   * `onFailed`.
    */
   verify(checkpoint: Checkpoint): Promise<void>;
   /**

@@ -1,6 +1,12 @@
 import { formatBytes } from '../../base/util/units.ts';
 import type { DatabaseSize } from './database-sizes.ts';
 
+/*
+ * While an etcd member sends a snapshot, its database cannot reuse freed pages, and grows with
+ * every write. These functions decide when to abort the transfer, so that it never pushes the
+ * source over its quota.
+ */
+
 const MIB = 1024 * 1024;
 /** etcd's default --quota-backend-bytes. */
 const DEFAULT_QUOTA_BYTES = 2 * 1024 * MIB;

@@ -50,7 +50,7 @@ export class AuthRecheck {
   /**
    * Schedules the checks for a subject.
    *
-   * @param subject a user or role, in the form that `auth settle` accepts
+   * @param subject names a user, a role, or the enabling of auth; see auth-subject.ts
    */
   schedule(subject: string): void {
     this.#scheduleCheck(subject, this.#options.authRecheckMs ?? FIRST_DELAY_MS);
@@ -66,8 +66,8 @@ export class AuthRecheck {
     const subjects = new Set(this.#due);
     this.#due.clear();
     if (auth === undefined) return;
-    // Auth requests have no guard, so first prove with an empty commit that no other writer has
-    // taken over.
+    // Unlike transactions, auth requests cannot be made conditional on the checkpoint key. So first
+    // commit an empty transaction, which fails if another process has taken over.
     await commits.commit(commits.checkpoint as Checkpoint, new Map());
     const retry = commits.retry.bind(commits);
     await settleSubjects(subjects, { client, auth, wanted, retry });

@@ -8,8 +8,8 @@ import { type Batch, hasEffects, type OversizeEntry } from './planner/batch.ts';
 import type { Checkpoint } from './types.ts';
 
 /**
- * Even without effects to write, the checkpoint is advanced after this many entries or this much
- * time.
+ * Even if entries change nothing at the destination, the checkpoint is advanced after this many of
+ * them or this much time.
  */
 const REFRESH_ENTRIES = 1_000;
 const REFRESH_MS = 60_000;
@@ -21,14 +21,15 @@ interface BatchSenderOptions {
 }
 
 /**
- * Sends one batch together with the requests that cannot be part of its transaction. The order is:
- * grant leases, change users and roles, write the keys with the checkpoint, revoke leases. No other
- * write may be in flight.
+ * Sends one batch of entries together with the requests that cannot be part of its transaction. The
+ * order is: grant leases, change users and roles, write the keys, revoke leases. The keys'
+ * transaction also updates the checkpoint, the destination key that records the last entry written.
+ * No other write may be in flight.
  */
 export class BatchSender {
   readonly #parts: DestinationParts;
   readonly #options: BatchSenderOptions;
-  /** The last batch that was not written because it had no effects. */
+  /** The last batch that was not written because it changed nothing at the destination. */
   #unwritten: Batch | undefined;
   #isSplitting = false;
   #splitEntries = 0;
@@ -136,7 +137,7 @@ export class BatchSender {
   }
 
   get #checkpoint(): Checkpoint {
-    // Nothing is sent before the checkpoint is claimed.
+    // The writer reads and claims the checkpoint before it sends anything, so it is defined.
     return this.#options.commits.checkpoint as Checkpoint;
   }
 
@@ -161,8 +162,9 @@ export class BatchSender {
     const { auth } = this.#parts;
     const { commits } = this.#options;
     if (auth === undefined || batch.auth.length === 0) return;
-    // Flag the change first. After a crash, a process that receives a snapshot instead of this
-    // entry must compare users and roles.
+    // Auth requests are not atomic with the checkpoint, so flag the change there first. After a
+    // crash, a process that receives a snapshot instead of this entry then knows that it must
+    // compare users and roles.
     await commits.commit({ ...this.#checkpoint, isChangingAuth: true }, new Map());
     for (const { mutation, after } of batch.auth) {
       await commits.retry('change users and roles', () => auth.apply(mutation, after));
@@ -171,8 +173,8 @@ export class BatchSender {
 
   /**
    * Commits the parts while the checkpoint stays before the entry, so a restart resends all of
-   * them. They are also resent if a lease was recovered in the meantime, because the recovery
-   * restored its keys to their values before the entry.
+   * them. They are also resent if the destination lost a lease in the meantime, because
+   * LeaseRecovery then restored its keys to their values before the entry.
    */
   async #commitParts(parts: readonly Batch['ops'][]): Promise<void> {
     const { commits, recovery } = this.#options;

@@ -13,13 +13,20 @@ import { Writer } from '../../etcd/wire/cursor.ts';
 import { writePutOp, writeVersionCompare } from '../../etcd/wire/txn-encode.ts';
 import type { Checkpoint, Promoted } from './types.ts';
 
+/*
+ * Encodes, reads and replaces the checkpoint: the destination key that records how far replication
+ * has got. It is written in the same transaction as the data, so the two always agree. `Checkpoint`
+ * in types.ts describes the fields. A checkpoint is written in the lowest format version that is
+ * safe, so that an older release refuses only checkpoints that it would misread.
+ */
+
 const FORMAT_VERSION = 1;
 /** Format of a promoted checkpoint. Releases that do not support promotion refuse it. */
 const PROMOTED_FORMAT_VERSION = 2;
 /**
- * Format for a source with more than one history. Releases that assume a single history would
- * otherwise continue with the wrong log. A promoted checkpoint uses the promoted format instead,
- * from which no release continues.
+ * Format for a source whose history has diverged, as after a restore from a backup, or was replaced
+ * with `resync`. Releases that assume a single history would otherwise continue with the wrong log.
+ * A promoted checkpoint uses the promoted format instead, from which no release continues.
  */
 const HISTORIES_FORMAT_VERSION = 3;
 /**
@@ -28,8 +35,8 @@ const HISTORIES_FORMAT_VERSION = 3;
  */
 const SOURCE_KIND_FORMAT_VERSION = 4;
 /**
- * Limits the upstream clusters listed in a checkpoint, because every transaction carries the
- * checkpoint.
+ * Limits the list of clusters that are replicated into the source, which serves to detect loops.
+ * Every transaction carries the checkpoint, so it must stay small.
  */
 const MAX_UPSTREAM = 16;
 
@@ -46,7 +53,10 @@ export interface FoundCheckpoint {
   readonly answeredBy: bigint;
 }
 
-/** There is one key per source cluster, so that several pairs can write to one destination. */
+/**
+ * There is one key per source cluster, so that several sources can be replicated to one
+ * destination.
+ */
 export function checkpointKey(prefix: ByteString, clusterId: bigint): ByteString {
   return (prefix + utf8ToByteString(clusterId.toString(16))) as ByteString;
 }
@@ -121,8 +131,8 @@ const FLAG = lenient(z.literal(true));
 const WITH_ID = z.object({ id: HEX_ID });
 
 /**
- * `known` counts as absent if it has no valid ID, as in checkpoints of older releases. With an ID,
- * the index is required.
+ * `known` is the index and request ID of a recent entry. It counts as absent if it has no valid ID,
+ * as in checkpoints of older releases. With an ID, the index is required.
  */
 const KNOWN = z.preprocess(
   known => (WITH_ID.safeParse(known).success ? known : undefined),
@@ -302,8 +312,9 @@ export function tryDecodeCheckpoint(value: Uint8Array): Checkpoint | undefined {
 }
 
 /**
- * Atomically replaces checkpoints that were read earlier, which fences their writers. Returns
- * false, and changes nothing, if any of them has changed since it was read.
+ * Atomically replaces checkpoints that were read earlier. That changes their key versions, so the
+ * next transaction of any process that was writing them fails. Returns false, and changes nothing,
+ * if any of them has changed since it was read.
  */
 export async function replaceCheckpoints(
   client: Pick<EtcdClient, 'txn'>,

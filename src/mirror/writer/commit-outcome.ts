@@ -2,6 +2,12 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { Checkpoint } from './types.ts';
 import { checkpointRollbackError, validateHistory } from './validate-checkpoint.ts';
 
+/*
+ * Finds out what became of transactions whose responses were lost. Each transaction puts the
+ * checkpoint key (replication's progress record at the destination), with the name of the writing
+ * process. The increase in that key's version is therefore the number of transactions committed.
+ */
+
 /** The checkpoint key as read from the destination. If it does not exist, the version is 0. */
 interface ObservedCheckpoint {
   readonly version: number;
@@ -26,8 +32,8 @@ interface UnansweredCommits {
  * Returns how many of the unanswered transactions were committed.
  *
  * Throws DEST_FENCED if another writer has changed the checkpoint, and DEST_CHECKPOINT_OLDER or
- * DEST_CHECKPOINT_LOST if the destination was rolled back. A change of history is reported as by
- * validateHistory.
+ * DEST_CHECKPOINT_LOST if the destination was rolled back. If the other writer ran `resync` or
+ * recorded that the source has diverged, validateHistory throws a more specific error.
  */
 export function countCommitted(
   { version, checkpoint }: ObservedCheckpoint,
@@ -35,8 +41,8 @@ export function countCommitted(
 ): number {
   const isOwnWrite = checkpoint?.writer === unanswered.writerName;
   const versionDelta = version - unanswered.version;
-  // A lower version from another writer means that the destination was seeded again, not rolled
-  // back.
+  // A lower version means a rollback, unless another writer's name is in the checkpoint: that
+  // writer may have recreated the key and filled the destination again.
   if (versionDelta < 0 && (isOwnWrite || checkpoint === undefined)) {
     throw checkpointRollbackError(checkpoint, unanswered.index);
   }

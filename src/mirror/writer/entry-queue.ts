@@ -7,7 +7,10 @@ import type { EntryEffects } from './types.ts';
 const MAX_WAITING_ENTRIES = 4_500;
 const MAX_BYTES = 16 * 1024 * 1024;
 
-/** The unconfirmed entries, in order: first those in flight, then those waiting to be sent. */
+/**
+ * The writer's queue of entries that the destination has not confirmed yet, in order: first those
+ * in flight, then those waiting to be sent. Its size limits apply backpressure to the apply loop.
+ */
 export class EntryQueue {
   readonly #entries: EntryEffects[] = [];
   readonly #roomWaiters: (() => void)[] = [];

@@ -63,7 +63,10 @@ export interface CommitOptions {
   readonly onCommitted: (checkpoint: Checkpoint, destinationRevision: number) => void;
   /** Called with the operations of each transaction that is known to be committed. */
   readonly onWritten?: (ops: ReadonlyMap<ByteString, TxnOp>) => void;
-  /** With --ha: returns the key that currently proves that this instance is the active one. */
+  /**
+   * With --ha: returns the leader key that proves that this instance is the active one. Every guard
+   * also checks that key.
+   */
   readonly fence?: (() => Fence) | undefined;
   /** Called for every failure that will be retried. */
   readonly onRetry?: ((error: SyncerError) => void) | undefined;
@@ -74,8 +77,8 @@ export interface CommitOptions {
 }
 
 /**
- * Checkpoint fields that do not depend on the position. The claim sets them, and every later
- * checkpoint repeats them.
+ * Checkpoint fields that describe what is replicated rather than how far. `claim` sets them, and
+ * every later checkpoint repeats them.
  */
 export type CheckpointScope = Pick<
   Checkpoint,
@@ -106,9 +109,11 @@ interface PipelinedTxn {
 }
 
 /**
- * Commits transactions as a chain on the checkpoint key. Each transaction writes the checkpoint,
- * and succeeds only if the key is as its predecessor left it. A lost response, a delayed request or
- * a second writer therefore cannot apply anything twice.
+ * Commits transactions at the destination exactly once. Each one also puts the checkpoint, the key
+ * that records replication's progress, and has a "guard": compares that succeed only if that key is
+ * as the previous transaction left it. A lost response, a delayed request or a second writer
+ * therefore cannot apply anything twice. A process starts its chain by "claiming" the checkpoint,
+ * that is, rewriting it under its own name.
  */
 export class GuardedCommits {
   readonly stats: CommitStats = {
@@ -124,7 +129,10 @@ export class GuardedCommits {
   #scope: CheckpointScope & Lineage = {};
   #checkpoint: Checkpoint | undefined;
   #checkpointAtMs = 0;
-  /** Destination revision of the last finished transaction; 0 if unknown. */
+  /**
+   * Destination revision of the last finished transaction; 0 if unknown, and `refused` if its guard
+   * failed.
+   */
   #predecessorRevision: number | 'refused' = 0;
   /** Pipelined transactions that have not finished, oldest first. */
   readonly #inFlight: PipelinedTxn[] = [];
@@ -163,11 +171,13 @@ export class GuardedCommits {
 
   /**
    * Reads the checkpoint, validates it, and claims it for this process. After the claim, no delayed
-   * request from an earlier process can succeed. Retries while the destination is unreachable, and
-   * rejects if refuseSource, validateCheckpoint, the loop check or `prepare` does.
+   * transaction from an earlier process can succeed. Retries while the destination is unreachable,
+   * and rejects if refuseSource, validateCheckpoint, the check for a replication loop or `prepare`
+   * does.
    *
    * @param prepare called with the existing checkpoint before anything is written. Returns the new
-   *   scope, and `seeding` if the destination must be compared first.
+   *   scope, and a `seeding` mark if all keys at the destination must first be compared with the
+   *   source's.
    */
   async claim(
     local: LocalPosition,
@@ -179,8 +189,9 @@ export class GuardedCommits {
     return await this.retry('claim the checkpoint at the destination', async () => {
       const { client, checkpointKey, clusterId, writerName } = this.#parts;
       const found = await readCheckpoint(client, checkpointKey);
-      // Only a live source may convert the position of another kind of source. A backup file would
-      // roll the destination back.
+      // `local.source` is unset when the data comes from a backup file. Do not convert a checkpoint
+      // of another --source then: that discards its position, and an old backup could roll the
+      // destination back.
       const existing = local.source
         ? convertCheckpoint(found.checkpoint, local.source)
         : found.checkpoint;
@@ -250,10 +261,10 @@ export class GuardedCommits {
    * value of the predecessor's checkpoint as well as the version, because another writer's claim
    * would produce the same version.
    *
-   * Resolves with `there` once the transaction is committed. Resolves with `refused` if it overtook
-   * an earlier one, or an earlier one was refused; all later ones are then refused too. A refusal
-   * is definite, so their entries may be regrouped into new batches. A transaction whose response
-   * was lost is resent unchanged, since the first copy may still arrive.
+   * Resolves with `there` (committed) or `refused`. A transaction is refused if it overtook an
+   * earlier one, or an earlier one was refused; all later ones are then refused too. A refusal is
+   * definite, so their entries may be regrouped into new batches. A transaction whose response was
+   * lost is resent unchanged, since the original request may still arrive.
    *
    * Throws like `commit`. If a transaction fails permanently, all later ones fail with it.
    */
@@ -287,8 +298,9 @@ export class GuardedCommits {
   }
 
   /**
-   * Deletes a checkpoint that was claimed by mistake, which would keep the etcd-syncer for the
-   * opposite direction from restarting. No transaction may be in flight, and none may follow.
+   * Deletes the checkpoint after this process was found to close a replication loop. It would keep
+   * the etcd-syncer for the opposite direction from restarting. No transaction may be in flight,
+   * and none may follow.
    */
   async withdraw(): Promise<void> {
     const { client, checkpointKey, logger } = this.#parts;
@@ -304,8 +316,9 @@ export class GuardedCommits {
   }
 
   /**
-   * Sets the upstream clusters (see upstreamOf) for all later checkpoints. A change makes a
-   * checkpoint due immediately.
+   * Sets the clusters that are replicated into the source (see upstreamOf) for all later
+   * checkpoints. A change makes `ageMs` infinite, so that the writer rewrites the checkpoint
+   * immediately.
    */
   setUpstream(upstream: readonly bigint[]): void {
     if (upstream.join() === this.#scope.upstream?.join()) return;
@@ -314,8 +327,8 @@ export class GuardedCommits {
   }
 
   /**
-   * Sets or clears the learner ID for all later checkpoints. A change makes a checkpoint due
-   * immediately.
+   * Sets or clears the learner ID for all later checkpoints. A change is written immediately, as
+   * for `setUpstream`.
    */
   setLearnerId(learnerId: bigint | undefined): void {
     if (learnerId === this.#scope.learnerId) return;
@@ -353,9 +366,9 @@ export class GuardedCommits {
   }
 
   /**
-   * Repeats the loop check after the first claim. If two etcd-syncers start in opposite directions
-   * at the same moment, at least one sees the other's claim. It withdraws its own, or every later
-   * start of either would be refused.
+   * Repeats the check for a replication loop after the first claim. If two etcd-syncers start in
+   * opposite directions at the same moment, at least one sees the other's checkpoint. It deletes
+   * its own, or every later start of either would be refused.
    */
   async #verifyFirstClaim(refuseReversed: () => Promise<void>): Promise<void> {
     try {
@@ -396,9 +409,9 @@ export class GuardedCommits {
   }
 
   /**
-   * Returns true if the server refused a transaction before its predecessor was applied, in which
-   * case it definitely had no effect. A later refusal could be the response to a proxy's retry of a
-   * request that succeeded.
+   * Returns true if the guard failed before the predecessor was applied, in which case the
+   * transaction definitely had no effect. A later guard failure proves nothing: a proxy may have
+   * retried a request that had succeeded.
    */
   #hasOvertaken(result: TxnResult): boolean {
     if (result.kind !== 'guard-failed') return false;

@@ -43,17 +43,18 @@ interface KeepaliveStreamsOptions {
 }
 
 /**
- * Sends keepalives to the destination over as many streams as needed.
+ * Sends lease keepalives to the destination for LeaseKeeper, over as many gRPC streams as needed.
  *
- * No stream carries the same lease twice. `etcd grpc-proxy` renews a lease by itself for as long as
- * a stream that named it is open, and responds immediately only to the first keepalive. A later one
- * is answered with the proxy's own next renewal, up to a third of the TTL later.
+ * Streams are replaced so often that none carries the same lease twice. The reason is `etcd
+ * grpc-proxy`, which renews a lease by itself for as long as a stream that named it is open, and
+ * responds immediately only to the first keepalive. A later one is answered with the proxy's own
+ * next renewal, up to a third of the TTL later.
  */
 export class KeepaliveStreams {
   readonly #options: KeepaliveStreamsOptions;
   /** Streams that accept keepalives. */
   #open: readonly OpenStream[] = [];
-  /** Retired streams that are waiting for their last responses. */
+  /** Old streams that take no more keepalives, and are waiting for their last responses. */
   #retired: readonly OpenStream[] = [];
   #reconnectAtMs = 0;
   #connecting = false;

@@ -30,9 +30,10 @@ interface KeyRestorerOptions {
 }
 
 /**
- * Restores replicated keys that were deleted with a foreign lease. This happens when a service is
- * registered at the destination as well: it owns the key there, and the key expires with its lease
- * although the source still has it.
+ * Watches the destination for replicated keys that vanish although the source still has them, and
+ * writes them again. This is needed when replicating a service registry. A service that also
+ * registers directly at the destination binds the same key to its own lease there, and the key is
+ * deleted when that lease ends.
  */
 export class KeyRestorer {
   readonly #options: KeyRestorerOptions;

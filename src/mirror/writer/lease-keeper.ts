@@ -22,9 +22,9 @@ const KEEPALIVES_PER_TTL = 3;
 /** An adopted lease may be about to expire, so its first keepalive is sent within this time. */
 const FIRST_KEEPALIVE_MS = 1_000;
 /**
- * A stream that is silent for this long is closed. The limit drops to a third of the shortest TTL:
- * one third passes before the keepalive and one before failing over, which leaves one for the next
- * endpoint.
+ * A stream that is silent for this long is closed, or for a third of the shortest TTL if that is
+ * less. A keepalive is sent after one third of the TTL and given up after the second, which leaves
+ * the last third to try another endpoint.
  */
 const STALL_MS = 10_000;
 const MIN_STALL_MS = 1_000;
@@ -53,9 +53,12 @@ interface LeaseStats {
 
 /**
  * Maintains the source's leases at the destination. Each is granted under its source ID, with a TTL
- * of at least --lease-ttl-floor, and kept alive for as long as the source has it. A lease that the
- * destination has lost is reported to `onLost`. At a shared destination (see `setScope`),
- * SharedLeases must permit each keepalive and revoke.
+ * of at least --lease-ttl-floor (the "floor"), and kept alive for as long as the source has it. A
+ * lease that already exists there is "adopted" instead. One that the destination has lost is
+ * reported to `onLost`.
+ *
+ * At a shared destination, other pairs (other etcd-syncers writing to it) or clients may use the
+ * same lease IDs. SharedLeases must then permit each keepalive and revoke.
  */
 export class LeaseKeeper {
   readonly stats: LeaseStats = { keepalives: 0, granted: 0, revoked: 0, lost: 0 };
@@ -69,7 +72,7 @@ export class LeaseKeeper {
   readonly #wheel: KeepaliveWheel;
   readonly #streams: KeepaliveStreams;
   readonly #verifier: LeaseVerifier;
-  /** When DEST_LEASES_END was last reported. */
+  /** When DEST_LEASES_END (the destination does not renew leases) was last reported. */
   #reportedAtMs = Number.NEGATIVE_INFINITY;
   readonly #unclaimed = new Set<bigint>();
   /** Adopted leases for which no response has confirmed a renewal yet. */
@@ -82,7 +85,7 @@ export class LeaseKeeper {
   /** Leases that `renew` is waiting for. */
   #awaited = new Set<bigint>();
   #timer: NodeJS.Timeout | undefined;
-  /** undefined when this pair has the destination to itself. */
+  /** undefined unless the destination is shared. */
   #shared: { readonly scope: LeaseScope; readonly leases: SharedLeases } | undefined;
   /** The shortest TTL in seconds since the set of leases was last empty. */
   #shortestTtl = Number.POSITIVE_INFINITY;
@@ -139,7 +142,8 @@ export class LeaseKeeper {
   markInUse(id: bigint): void {
     const shared = this.#shared?.leases;
     if (shared === undefined) return;
-    // The lease had expired at the destination, and another pair has granted it again.
+    // This keeper dropped the lease when it expired at the destination. Since keys are bound to it
+    // now, another pair has granted it again.
     if (!this.#ttls.has(id)) this.adopt(id, 0);
     if (shared.isInUse(id)) return;
     // A lease that was left for others to renew may be about to expire.
@@ -173,21 +177,21 @@ export class LeaseKeeper {
 
   /**
    * Sends an immediate keepalive for each lease. Resolves when each is known to be renewed, to be
-   * gone, to carry only foreign keys, or not to be renewable at this destination (DEST_LEASES_END).
+   * gone, to carry only other writers' keys, or not to be renewable at this destination.
    */
   async renew(ids: readonly bigint[], signal: AbortSignal): Promise<void> {
-    const due = new Set(ids.filter(id => this.#ttls.has(id)));
-    this.#awaited = due;
+    const pending = new Set(ids.filter(id => this.#ttls.has(id)));
+    this.#awaited = pending;
     this.start();
-    for (let timeoutMs = RENEW_TIMEOUT_MS; due.size > 0; timeoutMs *= 2) {
+    for (let timeoutMs = RENEW_TIMEOUT_MS; pending.size > 0; timeoutMs *= 2) {
       // A proxy responds much later on a stream that has already carried the lease.
       this.#streams.restart();
-      for (const id of due) this.#wheel.schedule(id, nowMs());
-      let left = due.size;
-      for (let sinceMs = nowMs(); due.size > 0 && nowMs() - sinceMs < timeoutMs; ) {
+      for (const id of pending) this.#wheel.schedule(id, nowMs());
+      let left = pending.size;
+      for (let sinceMs = nowMs(); pending.size > 0 && nowMs() - sinceMs < timeoutMs; ) {
         await pause(TICK_MS, signal);
-        if (due.size < left) sinceMs = nowMs();
-        left = due.size;
+        if (pending.size < left) sinceMs = nowMs();
+        left = pending.size;
       }
     }
   }
@@ -269,9 +273,10 @@ export class LeaseKeeper {
   }
 
   /**
-   * Records leases that the destination had at startup but the state does not. They may be foreign,
-   * belong to an older state, or have been granted by a process that crashed before writing their
-   * batch. None of them is kept alive.
+   * Records "unclaimed" leases: those that the destination had at startup, but the local copy of
+   * the source does not. They may belong to another client or to an older position of the source,
+   * or have been granted by a process that crashed before writing their batch. None of them is kept
+   * alive.
    */
   noteUnclaimed(ids: Iterable<bigint>): void {
     for (const id of ids) {
@@ -328,9 +333,9 @@ export class LeaseKeeper {
 
   /**
    * Revokes those of the given leases that an earlier process appears to have granted: they have no
-   * keys, and a TTL of at least the floor. A leader election lease may be empty for a moment too,
-   * but is shorter. Without a floor such leases cannot be recognized, and expire soon enough
-   * anyway.
+   * keys, and a TTL of at least the floor. The TTL tells them apart from the short leases of the
+   * --ha leader election, which may also be empty for a moment. Without a floor that is impossible,
+   * so nothing is revoked; the leases then expire soon enough anyway.
    *
    * Removes each from `ids` when done, like `revoke`, and returns the number revoked.
    */
@@ -465,8 +470,8 @@ export class LeaseKeeper {
     const expected = this.#ttls.get(id) ?? 0;
     this.#shared?.leases.onRenewed(id);
     if (ttl === expected) return;
-    // The TTL changed, so another pair's promotion has recreated the lease. Any key bound to it at
-    // that moment is gone.
+    // A lease's TTL changes only if it was revoked and granted again, which another pair's
+    // promotion does. Any key bound to it at that moment is gone, so report it as lost.
     if (wasVerified && this.#shared?.leases.isInUse(id)) this.#onLost(id);
     if (ttl < expected && ttl >= this.#floorSeconds) this.#tooShort.add(id);
     this.#setTtl(id, ttl);

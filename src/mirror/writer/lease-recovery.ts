@@ -14,7 +14,7 @@ const LOOKUPS_IN_FLIGHT = 64;
 /** Maximum number of lease IDs in a log line. */
 const MAX_LOGGED_LEASES = 5;
 
-/** The state at the destination's checkpoint. */
+/** The local copy of the source's data as of the last entry that the destination has confirmed. */
 export type ConfirmedState = StateReader & {
   leases(): Iterable<readonly [bigint, LeaseRecord]>;
 };
@@ -28,9 +28,10 @@ interface LeaseRecoveryOptions {
 }
 
 /**
- * Restores leases that the destination has lost, along with their keys as of its checkpoint. The
- * leases are granted under their old IDs, and the keys are put in guarded transactions that do not
- * advance the position.
+ * Restores leases that the destination has lost, for example by expiry during an outage, along with
+ * the keys that were deleted with them. The leases are granted under their old IDs. The keys come
+ * from the state (the local copy of the source's data) as of the last entry that the destination
+ * has, so replication's position does not change.
  */
 export class LeaseRecovery {
   readonly #parts: DestinationParts;
@@ -60,7 +61,10 @@ export class LeaseRecovery {
     this.#state = state;
   }
 
-  /** Adopts those of the state's leases that exist at the destination. */
+  /**
+   * Registers those of the state's leases that exist at the destination with LeaseKeeper, for
+   * renewal.
+   */
   async adopt(state: ConfirmedState): Promise<void> {
     const scope = this.#scope;
     for (const id of await this.#listDestinationLeases(() => leaseIdsOf(state))) {
@@ -118,9 +122,10 @@ export class LeaseRecovery {
   }
 
   /**
-   * Grants leases again and restores their keys. Skips leases that are no longer in the state, and
-   * those that this pair does not need: they may have expired for the clients of a promoted prefix,
-   * which must not see them come back.
+   * Grants leases again and restores their keys. Skips leases that are no longer in the state and,
+   * if keys are filtered, those without replicated keys. Such a lease may be in use by the clients
+   * of another prefix that was already promoted, and must not come back after it has expired for
+   * them.
    */
   async recover(ids: readonly bigint[]): Promise<void> {
     const scope = this.#scope;
@@ -162,8 +167,8 @@ export class LeaseRecovery {
     if (grants.size === 0) return;
     this.#count += 1;
     const { commits } = this.#options;
-    // Once the leases are granted again, only the checkpoint's mark shows that their keys are
-    // missing.
+    // Once the leases are granted again, a process that restarts after a crash could not tell that
+    // their keys are missing. `whileIncomplete` records that in the destination's checkpoint.
     const keys = await commits.whileIncomplete(async () => {
       await commits.retry('grant lost leases again', () => leases.grant(grants));
       return await this.#putKeys(grants.keys());

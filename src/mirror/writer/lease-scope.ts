@@ -8,10 +8,13 @@ import type { Checkpoint } from './types.ts';
 type ScopeCheckpoint = Pick<Checkpoint, 'keepsForeign' | 'filter'>;
 
 /**
- * Decides which leases at the destination this pair may recreate, shorten or revoke.
+ * Decides which leases at the destination this pair may recreate, shorten or revoke. A pair is one
+ * etcd-syncer with its source and destination. Several may write different prefixes to one
+ * destination, and each is promoted separately.
  *
- * Lease IDs have no prefix. Every pair of one source sees the same IDs, and so do the pairs of its clones, so a lease is
- * attributed by the keys that it carries. A pair that has the destination to itself owns every lease of its source.
+ * Lease IDs have no prefix. Every pair of one source sees the same IDs, and so do the pairs of its
+ * clones, so a lease is attributed by the keys that it carries. A pair that has the destination to
+ * itself owns every lease of its source.
  */
 export class LeaseScope {
   /** True when other pairs, or the clients of a promoted pair, may use the same lease IDs at the destination. */
@@ -24,8 +27,8 @@ export class LeaseScope {
   readonly #filter: KeyFilter;
   readonly #ownsAllTargets: boolean;
   /**
-   * False when a promotion is resumed with different prefixes from those replicated. No key can be
-   * attributed then.
+   * False if the configured prefixes differ from those that the destination was written with, which
+   * can happen when a promotion is resumed. No key can be attributed then.
    */
   readonly #filterMatchesCheckpoint: boolean;
 

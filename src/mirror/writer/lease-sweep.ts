@@ -13,19 +13,21 @@ interface LeaseSweepOptions {
   readonly logger: Logger;
   readonly signal: AbortSignal;
   /**
-   * True while all needed leases of the source are tracked and replication is still running. After
-   * it ends, clients grant leases of their own.
+   * Returns true if a sweep is safe: LeaseKeeper tracks all of the source's leases, and no
+   * promotion has begun. After a promotion, clients grant leases of their own.
    */
   readonly isDue: () => boolean;
   readonly intervalMs?: number;
 }
 
 /**
- * Periodically revokes leases left by an earlier process. A grant that it sent may reach the
- * destination minutes later, and grants cannot be made conditional.
+ * Periodically revokes leases that an earlier etcd-syncer process left at the destination. Checking
+ * once at startup is not enough: a grant that it sent may arrive minutes later, and grants cannot
+ * be made conditional.
  *
- * A lease is revoked if it is untracked in two consecutive sweeps, has no keys, and has a TTL that
- * etcd-syncer would grant. A grant by this process is tracked by the second sweep.
+ * A lease is revoked if it has no keys, has a TTL that etcd-syncer would grant, and is unknown to
+ * LeaseKeeper in two consecutive sweeps. The second sweep spares a lease whose grant by this
+ * process was still in flight during the first.
  */
 export class LeaseSweep {
   readonly #options: LeaseSweepOptions;

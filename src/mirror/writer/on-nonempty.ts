@@ -9,6 +9,13 @@ import type { DestinationParts } from './parts.ts';
 import type { Checkpoint, SeedingMark } from './types.ts';
 import { fullComparisonMark } from './validate-checkpoint.ts';
 
+/*
+ * Applies --on-nonempty at startup, just before the writer claims the checkpoint (the destination
+ * key that records replication's progress). Keys that etcd-syncer did not write are "foreign":
+ * `refuse` stops at them, `merge` keeps them and `prune` deletes them. A seeding mark in the
+ * checkpoint requests a comparison of all keys with the source's before replication continues.
+ */
+
 /** The policy for keys that the destination already holds before the first write. */
 export type OnNonempty = 'refuse' | 'merge' | 'prune';
 
@@ -18,7 +25,7 @@ interface ClaimOptions {
 }
 
 /**
- * Decides the scope to record when the checkpoint is claimed, and whether the destination must be
+ * Decides which settings to record in the claimed checkpoint, and whether the destination must be
  * compared first. Throws like neededSeeding.
  *
  * @param found the destination's checkpoint
@@ -35,8 +42,9 @@ export async function planClaim(
   const needed = await neededSeeding(found, client, filter, mode);
   // Later entries would not supply the users and roles that were skipped until now.
   const lacksAuth = found?.skipsAuth === true && replicatesAuth;
-  // Other clients' leases may have deleted replicated keys while no process was watching. Compare,
-  // unless that would delete those clients' keys.
+  // In a service registry, other clients may bind replicated keys to their own leases, which may
+  // have expired while no process was watching. Compare to restore those keys, but only if the
+  // comparison keeps foreign ones.
   const mayLackSharedKeys =
     filter.sharesKeys && (found?.index ?? 0) > 0 && keepsForeign(found, mode);
   const seeding =

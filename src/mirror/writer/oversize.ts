@@ -35,8 +35,8 @@ export async function splitOversize(
 }
 
 /**
- * Returns the deletes of a DeleteRange as one operation, if the destination holds exactly those
- * keys in the range.
+ * If the entry is a single DeleteRange, returns one range delete to replace its many key deletes.
+ * Returns undefined unless the destination holds exactly those keys in the range.
  */
 async function asRangeDelete(
   { range }: EntryEffects,
@@ -44,7 +44,7 @@ async function asRangeDelete(
   { client, checkpointKey }: OversizeOptions,
 ): Promise<Operations | undefined> {
   if (range === undefined) return undefined;
-  // A range delete must not include the checkpoint key.
+  // A range delete must not remove the checkpoint, the key that records replication's progress.
   if (checkpointKey >= range.start && (range.end === undefined || checkpointKey < range.end)) {
     return undefined;
   }

@@ -3,6 +3,12 @@ import type { AuthState, StateReader } from '../../base/model/changes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import type { Checkpoint } from './types.ts';
 
+/*
+ * Decides what replication may delete at the destination. Data is "foreign" if it does not belong
+ * to this pair (this etcd-syncer with its source and destination), but to a client or another
+ * etcd-syncer. A "state" is a local copy of the source's data, current or earlier.
+ */
+
 /** The kinds of destination data that belong to this pair even if no local state contains them. */
 export interface Ownership {
   /** Keys in the replicated ranges. */
@@ -23,13 +29,14 @@ export function ownershipOf(
   checkpoint: Pick<Checkpoint, 'keepsForeign'> | undefined,
 ): Ownership {
   const keys = checkpoint?.keepsForeign !== true;
-  // A writer of keys that are not replicated may have leases for them.
+  // If a filter is set or key names are shared, others may write to the destination too, and a
+  // lease may be theirs.
   return { keys, leases: keys && filter.isIdentity && !filter.sharesKeys };
 }
 
 /**
- * Returns true for the lease of a service registry's session. Only this pair binds keys to it, even
- * at a shared destination.
+ * When a service registry is replicated, returns true for a lease that stands for one of the
+ * source's sessions. Only this pair binds keys to it, even at a shared destination.
  */
 export function isSessionLease(
   lease: bigint,

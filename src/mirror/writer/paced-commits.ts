@@ -4,10 +4,18 @@ import type { KeyOp } from './planner/key-op.ts';
 import { Pacing } from './planner/pacing.ts';
 import type { Checkpoint } from './types.ts';
 
-/** Receives a batch's result and its duration in milliseconds, before anything else can be sent. */
+/**
+ * Receives a batch's result (`there` means committed) and its duration in milliseconds, before
+ * anything else can be sent.
+ */
 type OnResult = (result: 'there' | 'refused', tookMs: number) => void;
 
-/** Pipelines guarded commits, with the concurrency and spacing that planner/pacing.ts chooses. */
+/**
+ * Sends batches to the destination without waiting for earlier responses, with the concurrency and
+ * spacing that planner/pacing.ts chooses. A batch that overtakes its predecessor is refused, since
+ * GuardedCommits makes each transaction conditional on the one before. The caller must then resend
+ * it.
+ */
 export class PacedCommits {
   readonly #commits: GuardedCommits;
   readonly #pacing = new Pacing();

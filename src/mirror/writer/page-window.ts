@@ -9,11 +9,12 @@ const WIDEN_FACTOR = 16;
 const LAST_BYTE = 0xff;
 
 /**
- * Chooses where a page's range ends. etcd counts all keys in a range regardless of the limit, and
- * locks its index meanwhile, so pages that all extend to the last key take quadratic time.
+ * Chooses the "window" for each page of a paged read: a key range that holds a few thousand keys.
+ * etcd counts all keys in a range regardless of the limit, and locks its index meanwhile, so pages
+ * that all extend to the last key take quadratic time.
  *
- * A window's end is its first key, cut off at some depth, with the last byte raised by some width.
- * Depth and width adapt to the key counts in the responses.
+ * A window's end is its first key, cut to `depth` bytes, with the last byte raised by `width`: from
+ * `/pods/abc`, depth 7 and width 2 give `/pods/c`. Both adapt to the key counts in the responses.
  */
 export class PageWindow {
   readonly #prefix: ByteString;

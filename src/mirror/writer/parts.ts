@@ -16,7 +16,10 @@ export interface DestinationParts {
   readonly limits: TxnLimits;
   readonly clusterId: bigint;
   readonly checkpointKey: ByteString;
-  /** Identifies this process in the checkpoint. */
+  /**
+   * A random name that identifies this process in the checkpoint, the destination key that records
+   * replication's progress.
+   */
   readonly writerName: string;
   readonly logger: Logger;
 }

@@ -11,8 +11,9 @@ interface Batch {
 }
 
 /**
- * Sends batches of fixed content without waiting for each response. A batch that is refused because
- * it overtook another is resent unchanged, before any later batch.
+ * Sends the batches of a snapshot to the destination without waiting for each response. Each
+ * transaction is conditional on the one before, so a batch that overtakes another is refused. It is
+ * then resent unchanged, before any later batch.
  */
 export class PipelinedBatches {
   readonly #commits: GuardedCommits;

@@ -11,7 +11,10 @@ export interface SourceIdentity {
   readonly clusterId: bigint;
   /** The member ID of etcd-syncer's learner in the source, if it has one. */
   readonly learnerId?: bigint | undefined;
-  /** True if the source is gone, so that no write can loop back. */
+  /**
+   * True during a promotion without the source. Nothing is read from it then, so no write can loop
+   * back.
+   */
   readonly isGone?: boolean;
 }
 

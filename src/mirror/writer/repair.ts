@@ -44,21 +44,26 @@ export interface RepairReport {
   auth: number;
   /** Items that needed no change. */
   right: number;
-  /** Items that were left alone because they do not belong to this pair. */
+  /**
+   * Items that were left alone because etcd-syncer does not replicate them, or they may belong to
+   * another writer.
+   */
   kept: number;
 }
 
 export interface RepairOptions {
   readonly commits: GuardedCommits;
   readonly recovery: LeaseRecovery;
-  /** The state at the destination's checkpoint, which the destination should hold. */
+  /**
+   * The source's data as of the last entry that the destination has, which is what it should hold.
+   */
   readonly state: ConfirmedState;
 }
 
 /**
- * Brings the named keys, leases, users and roles at the destination in line with the state, in
- * guarded transactions that do not advance the position. Only differences are written, so a stale
- * request has no effect. No other write may be in flight.
+ * Repairs the named keys, leases, users and roles at the destination from the state, the local copy
+ * of the source's data. Replication's position does not change. Only differences are written, so a
+ * stale request has no effect. No other write may be in flight.
  */
 export class Repair {
   readonly #parts: DestinationParts;
@@ -83,8 +88,8 @@ export class Repair {
 
   async run({ keys, leases, users, roles }: RepairRequest): Promise<RepairReport> {
     if (keys.length + leases.length + users.length + roles.length === 0) return this.#report;
-    // Lease and auth requests have no guard, so first prove with an empty commit that no other
-    // writer has taken over.
+    // Unlike transactions, lease and auth requests cannot be made conditional on the checkpoint
+    // key. So first commit an empty transaction, which fails if another process has taken over.
     await this.#commit(new Map());
     // Grant leases before the keys that may need them. Revoke them last, since a revoke deletes
     // their keys.
@@ -152,8 +157,8 @@ export class Repair {
   }
 
   /**
-   * Returns the keys of a lease that is about to be revoked. Returns undefined if some are foreign
-   * or they cannot be listed, in which case the lease must stay.
+   * Returns the keys of a lease that is about to be revoked. Returns undefined if some belong to
+   * another writer or they cannot be listed, in which case the lease must stay.
    */
   async #ownedKeysOf(id: bigint): Promise<readonly ByteString[] | undefined> {
     const { client, logger } = this.#parts;
@@ -166,7 +171,10 @@ export class Repair {
     return this.#leaseScope.ownsKeys(keys, state) ? keys : undefined;
   }
 
-  /** Reads values one at a time, because those of all the lease's keys may not fit in memory. */
+  /**
+   * Detaches keys from a lease by rewriting them from the state. Reads values one at a time,
+   * because those of all the lease's keys may not fit in memory.
+   */
   async #unbind(keys: readonly ByteString[], id: bigint): Promise<void> {
     for (const key of keys) {
       const op = this.#opOf(key);

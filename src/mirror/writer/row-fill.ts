@@ -29,9 +29,10 @@ const MAX_SUPERSEDED_FRACTION = 0.25;
 const MIN_SUPERSEDED_ROWS = 10_000;
 
 /**
- * Turns a snapshot's rows into operations as they are read, so that an empty destination is filled
- * during the load instead of after it. Rows that later ones supersede are written too. If there are
- * many, comparing is cheaper; see `isWorthwhile`.
+ * Turns a snapshot's rows (its MVCC revisions, oldest first) into operations as they are read, so
+ * that an empty destination is filled while the snapshot loads instead of afterwards. Rows that
+ * later ones supersede are written too. If there are many, it is cheaper to finish loading and
+ * write only the final difference; see `isWorthwhile`.
  */
 export class RowFill {
   readonly #filter: KeyFilter;
@@ -57,7 +58,8 @@ export class RowFill {
   /** Returns the operation for a row, or undefined if its key is not replicated. */
   op({ key, revision, record }: Row): readonly [ByteString, KeyOp] | undefined {
     this.#rows += 1;
-    // This revision is not compacted, so the file also contains the key's previous write.
+    // The revision is not compacted and did not create the key, so the snapshot also contains the
+    // previous write, which this row supersedes.
     if (revision > this.#compactRevision && record?.version !== 1) this.#superseded += 1;
     const mapped = this.#filter.map(key);
     if (mapped === undefined) return undefined;

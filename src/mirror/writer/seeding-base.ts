@@ -4,6 +4,13 @@ import type { Position } from '../../base/model/position.ts';
 import type { ConfirmedState } from './lease-recovery.ts';
 import type { SeedingMark } from './types.ts';
 
+/*
+ * Seeding brings the destination to a snapshot by writing the difference. That needs a "base" which
+ * says what the destination holds now: preferably the state (the local copy of the source's data),
+ * otherwise all keys read from the destination. The seeding mark, stored at the destination,
+ * records the base and the last key `reached`, so that an interrupted seeding can resume.
+ */
+
 /** The value of `reached` before the first key. */
 export const NO_KEY = '' as ByteString;
 
@@ -14,19 +21,19 @@ interface SeedingBase {
   readonly before: ConfirmedState | undefined;
   /**
    * The source's users and roles that the destination is known to have; undefined if they must be
-   * read. An interrupted run may have changed some, or may have been started because they had been
-   * skipped.
+   * read. They must be read after most interruptions: the earlier attempt may have changed some, or
+   * its purpose may have been to copy users and roles that were not replicated until then.
    */
   readonly authBefore: AuthState | undefined;
 }
 
 /**
- * Chooses what to compare the snapshot with, and the key to start from. The state at the checkpoint
- * describes the destination only if no lease was lost since, because keys are deleted with their
- * lease. An interrupted run is resumed under the same condition.
+ * Chooses what to compare the snapshot with, and the key to start from. The state describes the
+ * destination only if no lease was lost there since, because keys are deleted with their lease. An
+ * interrupted seeding is resumed under the same condition.
  *
- * @param interrupted the progress of an earlier run
- * @param known the state at the destination's checkpoint
+ * @param interrupted the mark of an earlier attempt
+ * @param known the state as of the last entry that the destination has
  * @param existingLeases the destination's leases
  */
 export function chooseBase(

@@ -26,9 +26,9 @@ const GRANTS_AT_ONCE = 1_000;
 /** The state file's mapped memory is released after this many chunks, of up to 1 MiB each. */
 const CHUNKS_PER_RELEASE = 48;
 /**
- * The mark stores at most this many bytes of a key. It is sent with every batch, in the checkpoint
- * and in the guard, and must fit next to the keys. Truncating is safe, because everything that
- * sorts before a key's prefix also sorts before the key.
+ * The mark stores at most this many bytes of the last key reached. It is sent with every batch, in
+ * the checkpoint and in the compare on its previous value, and must fit next to the keys.
+ * Truncating is safe: a prefix sorts before the key, so a restart only repeats some comparisons.
  */
 const MAX_MARK_BYTES = 512;
 
@@ -49,11 +49,14 @@ export interface SeedingTarget {
    */
   readonly before: () => ConfirmedState | undefined;
   /**
-   * Used if `before` returns no state. Returns the source's state at another time: destination data
-   * that it contains is not foreign.
+   * Used if `before` returns no state. Returns the source's data at some other position. What it
+   * contains was replicated, and so may be deleted at the destination.
    */
   readonly owned?: () => ConfirmedState | undefined;
-  /** The source's state in an earlier history, as far as it was written to the destination. */
+  /**
+   * The source's data from before the last `resync`, as far as it was written to the destination.
+   * Used like `owned`.
+   */
   readonly former?: ConfirmedState | undefined;
   /**
    * Only for an empty destination: the rows that make up `state`. `state` has its leases from the
@@ -72,7 +75,7 @@ export interface SeedingTarget {
 }
 
 export interface SeedingReport {
-  /** The base of the comparison; `nothing` if the rows were sent as they were read. */
+  /** What the snapshot was compared with; `nothing` if the rows were sent as they were read. */
   readonly base: SeedingMark['base'] | 'nothing';
   /** The keys compared and written by this process, excluding earlier runs. */
   readonly compared: number;
@@ -81,10 +84,14 @@ export interface SeedingReport {
 }
 
 /**
- * Brings the destination to a snapshot's state by writing the difference in guarded batches. The
- * checkpoint keeps its old position until everything is written, and records the progress in a
- * seeding mark, so that a restart can resume. A key that the snapshot has is never deleted, even
- * temporarily.
+ * Brings the destination to a snapshot by writing the difference. A key that the snapshot has is
+ * never deleted, even temporarily. The checkpoint (the destination key that records replication's
+ * position) keeps its old position until everything is written. Meanwhile it holds a "mark" with
+ * the last key reached, so that a restart can resume.
+ *
+ * A "state" is a local copy of the source's data at some position. Destination data is "foreign" if
+ * it does not belong to this pair (this etcd-syncer with its source and destination); see
+ * ownership.ts.
  */
 export class Seeding {
   readonly #parts: DestinationParts;
@@ -93,12 +100,12 @@ export class Seeding {
   readonly #changedLeases = new Set<bigint>();
   #mark: SeedingMark;
   /** The state that the destination is known to hold; undefined if its keys must be read. */
-  #before: ConfirmedState | undefined;
+  #destinationState: ConfirmedState | undefined;
   /**
    * A state that this pair has written to the destination. Its keys, users and roles may be
    * deleted, and its leases revoked.
    */
-  #owned: ConfirmedState | undefined;
+  #replicatedState: ConfirmedState | undefined;
   /**
    * The destination's users and roles, with permissions under the destination's prefix; undefined
    * if they must be read.
@@ -126,12 +133,12 @@ export class Seeding {
     const { commits } = this.#options;
     const known = this.#target.before();
     const { former, owned } = this.#target;
-    this.#owned = known ?? former ?? (this.#isFirst ? undefined : owned?.());
+    this.#replicatedState = known ?? former ?? (this.#hasNoPosition ? undefined : owned?.());
     const existingLeases = await this.#listDestinationLeases();
     const begun = commits.checkpoint?.seeding;
     const { mark, before, authBefore } = chooseBase(begun, this.#target, known, existingLeases);
     this.#mark = mark;
-    this.#before = before;
+    this.#destinationState = before;
     this.#authBefore = authBefore && renamedAuth(authBefore, filter);
     const { base, reached } = mark;
     logger.info({ ...this.#target.position, base, resumed: reached !== NO_KEY }, 'seeding');
@@ -164,21 +171,21 @@ export class Seeding {
   async #listDestinationLeases(): Promise<Set<bigint>> {
     const { client } = this.#parts;
     const { commits } = this.#options;
-    const known = () => [...leaseIdsOf(this.#target.state), ...leaseIdsOf(this.#owned)];
+    const known = () => [...leaseIdsOf(this.#target.state), ...leaseIdsOf(this.#replicatedState)];
     return await commits.retry('list leases', () => visibleLeaseIds(client, known));
   }
 
-  /** True until the destination has its first position. */
-  get #isFirst(): boolean {
+  /** True until the destination has received its first entry or complete snapshot. */
+  get #hasNoPosition(): boolean {
     return (this.#options.commits.checkpoint?.index ?? 0) === 0;
   }
 
   /**
-   * True if this pair has written to the destination, from the source's current history or an
-   * earlier one.
+   * True if this pair has written to the destination before, even if a `resync` has since reset the
+   * position.
    */
   get #hasWritten(): boolean {
-    return !this.#isFirst || this.#options.commits.checkpoint?.history !== undefined;
+    return !this.#hasNoPosition || this.#options.commits.checkpoint?.history !== undefined;
   }
 
   async #grantLeases(existingLeases: ReadonlySet<bigint>): Promise<void> {
@@ -206,7 +213,7 @@ export class Seeding {
     if (!leases.has(id)) leases.adopt(id, ttl);
     if (!isNeeded) return;
     leases.markInUse(id);
-    const before = this.#before?.getLease(id);
+    const before = this.#destinationState?.getLease(id);
     if (before !== undefined && !leases.isSameTtl(before.ttl, ttl)) this.#changedLeases.add(id);
   }
 
@@ -216,7 +223,7 @@ export class Seeding {
    */
   #isNewLease(id: bigint): boolean {
     if (!this.#hasWritten) return true;
-    return this.#owned !== undefined && this.#owned.getLease(id) === undefined;
+    return this.#replicatedState !== undefined && this.#replicatedState.getLease(id) === undefined;
   }
 
   get #leaseScope(): LeaseScope {
@@ -230,8 +237,9 @@ export class Seeding {
   }
 
   /**
-   * After a merge, a key that the source lacks must be treated as foreign unless a local state
-   * contains it.
+   * After --on-nonempty=merge, a key that the snapshot lacks is kept as foreign unless a local
+   * state contains it. Warns when no such state is available, because keys that the source has
+   * deleted then stay behind.
    */
   #warnOfMerge(): void {
     if (this.#ownership.keys) return;
@@ -243,7 +251,7 @@ export class Seeding {
         { begun, index },
         'seeding from another snapshot was interrupted: keys that it wrote and the source has since deleted look like foreign keys, and are kept. To remove them, stop, finish seeding from that snapshot, and then use this one',
       );
-    } else if (this.#hasWritten && this.#owned === undefined) {
+    } else if (this.#hasWritten && this.#replicatedState === undefined) {
       logger.warn(
         'keys that the source has deleted in the meantime look like foreign keys, and are kept',
       );
@@ -264,23 +272,24 @@ export class Seeding {
   }
 
   #mayDelete(key: ByteString, lease: bigint): boolean {
-    if (this.#before !== undefined || this.#ownership.keys) return true;
+    if (this.#destinationState !== undefined || this.#ownership.keys) return true;
     if (isSessionLease(lease, this.#parts.filter, this.#target.state)) return true;
-    return this.#owned?.getKey(this.#parts.filter.unmap(key)) !== undefined;
+    return this.#replicatedState?.getKey(this.#parts.filter.unmap(key)) !== undefined;
   }
 
   /** Returns true if the operation's key is bound to a lease that no local state has. */
   #isForeign({ expectedLease = 0n }: KeyOp): boolean {
     if (expectedLease === 0n) return false;
-    return ![this.#target.state, this.#owned, this.#before].some(
+    return ![this.#target.state, this.#replicatedState, this.#destinationState].some(
       state => state?.getLease(expectedLease) !== undefined,
     );
   }
 
   /**
-   * Sends the rows as they are read. Returns false if the keys must still be compared, because too
-   * many rows were superseded or a lease was lost along with its keys. In that case, and after an
-   * interruption, the checkpoint keeps the mark that requests a full comparison.
+   * Sends the snapshot's rows to an empty destination as they are read. Returns false if the keys
+   * must still be compared: there are no rows to send, too many were superseded, or a lease was
+   * lost along with its keys. In that case, and after an interruption, the checkpoint keeps the
+   * mark that requests a full comparison.
    */
   async #fill(): Promise<boolean> {
     const { filter } = this.#parts;
@@ -289,9 +298,10 @@ export class Seeding {
     if (rows === undefined) return false;
     const before = recoveries();
     const fill = new RowFill(filter, state, rows.compactRevision);
-    // A batch that was in flight when the rows were requested may have been committed since. The
-    // rows must be read even then, because reading them loads the state.
-    const isEmpty = this.#isFirst;
+    // The caller found the destination empty, but a batch that was in flight then may have been
+    // committed since. The rows must be read even in that case, because reading them loads the
+    // state.
+    const isEmpty = this.#hasNoPosition;
     let read = 0;
     for await (const batch of rows.batches) {
       for (const row of batch) {
@@ -321,7 +331,7 @@ export class Seeding {
     const { state, onProgress } = this.#target;
     const { reached } = this.#mark;
     const existing =
-      this.#before === undefined
+      this.#destinationState === undefined
         ? targetPages({
             client,
             filter,
@@ -329,7 +339,7 @@ export class Seeding {
             keysOnly: false,
             retry: (what, attempt) => commits.retry(what, attempt),
           })
-        : statePages(this.#before, filter, reached);
+        : statePages(this.#destinationState, filter, reached);
     const wanted = this.#unbindChangedLeases(statePages(state, filter, reached));
     const mayDelete = (key: ByteString, lease: bigint): boolean => this.#mayDelete(key, lease);
     for await (const chunk of difference(existing, wanted, mayDelete, filter.sharesKeys)) {
@@ -357,7 +367,8 @@ export class Seeding {
 
   #chunkDone({ reached, compared }: DifferenceChunk): void {
     this.#compared += compared;
-    // Nothing is buffered, so the next batch may record this progress.
+    // With no operations buffered, every write up to `reached` has been sent, so the next batch may
+    // record this progress.
     if (this.#buffer.isEmpty) this.#mark = { ...this.#mark, reached };
   }
 
@@ -436,7 +447,7 @@ export class Seeding {
     const { commits } = this.#options;
     if (auth === undefined) return;
     const wanted = renamedAuth(this.#target.state.auth, filter);
-    const owned = this.#authBefore ?? this.#owned?.auth ?? NEW_AUTH_STATE;
+    const owned = this.#authBefore ?? this.#replicatedState?.auth ?? NEW_AUTH_STATE;
     const existing = this.#authBefore ?? {
       ...(await commits.retry('read users and roles', () => readAuth(client))),
       // The destination's `enabled` is not read. Auth is disabled only if an earlier source state
@@ -445,7 +456,8 @@ export class Seeding {
     };
     const changes = authDifference(existing, wanted, owned);
     for (const change of changes) {
-      // If the destination already has a user with that name, it keeps none of its former settings.
+      // A user of that name may already exist at the destination. Passing the wanted state makes
+      // AuthWriter revoke any extra roles that it has.
       const after = change.kind === 'user-add' ? wanted : undefined;
       await commits.retry('change users and roles', () => auth.apply(change, after));
     }
@@ -471,10 +483,10 @@ export class Seeding {
     const unknown = new Set<bigint>();
     for (const id of existingLeases) {
       if (this.#target.state.getLease(id) !== undefined) continue;
-      (this.#owned?.getLease(id) === undefined ? unknown : owned).add(id);
+      (this.#replicatedState?.getLease(id) === undefined ? unknown : owned).add(id);
     }
     const scope = this.#leaseScope;
-    for (const id of owned) if (this.#owned && scope.needs(id, this.#owned)) leases.markInUse(id);
+    for (const id of owned) if (this.#replicatedState && scope.needs(id, this.#replicatedState)) leases.markInUse(id);
     await commits.retry('revoke leases', () => leases.revoke(owned));
     if (!this.#ownership.leases) return;
     await commits.retry('revoke leases', () => leases.revokeAbandoned(unknown));

@@ -25,8 +25,9 @@ interface SharedLeasesOptions {
 }
 
 /**
- * Tracks which leases this pair uses at a shared destination, and decides whether it may renew or
- * revoke each.
+ * Decides whether this pair (this etcd-syncer with its source and destination) may renew or revoke
+ * each lease at a shared destination. Other pairs that replicate other prefixes, or clients of a
+ * prefix that was already promoted, may use the same lease IDs. Their keys are "foreign".
  *
  * A lease is in use from the moment a replicated key is bound to it until it ends at the source.
  * Such a lease is renewed without further requests. Any other lease is looked up before each
@@ -56,7 +57,10 @@ export class SharedLeases {
     return !this.#options.scope.isFiltered || this.#inUse.has(id);
   }
 
-  /** True when a keepalive that was due has not been sent. */
+  /**
+   * True if the lease's last keepalive was withheld, because it had only foreign keys or is waiting
+   * for a lookup.
+   */
   isOverdue(id: bigint): boolean {
     return this.#foreign.has(id) || this.#queued.has(id);
   }

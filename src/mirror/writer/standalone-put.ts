@@ -23,8 +23,8 @@ const MAX_SMALL_ID = 127;
 const FENCE_TTL_SECONDS = 31_536_000;
 const RETRY_DELAY_MS = 100;
 /**
- * How long an unanswered request may still be applied. A member abandons a client's request after
- * seven seconds.
+ * How long to assume that an unanswered request may still be applied. A member abandons a client's
+ * request after seven seconds; the rest is a margin.
  */
 const LATE_REQUEST_MS = 15_000;
 /** The value of the fence key after a put was sent without the fence lease. */
@@ -40,13 +40,14 @@ type Commits = Pick<GuardedCommits, 'checkpoint' | 'commit' | 'retry'>;
 type Put = Extract<KeyOp, { readonly kind: 'put' }>;
 
 /**
- * Writes a value that fits into a request on its own, but not together with the guard and the
- * checkpoint. It is sent as a plain put between two transactions.
+ * Writes a value that fits into a plain put, but not into a normal transaction. Those also update
+ * the checkpoint key (replication's progress record) and compare its version, which makes a delayed
+ * duplicate fail.
  *
- * Instead of a guard, the put uses a temporary lease, the fence. Once the fence is revoked, no
- * delayed copy of the put can be applied, because etcd refuses a put whose lease is gone. If even
- * the fence's two bytes do not fit, the put is sent without it, and nothing else is written for as
- * long as a delayed copy may arrive.
+ * A plain put has no such compare, so it is bound to a temporary lease, the "fence", and moved to
+ * its real lease afterwards. Once the fence is revoked, etcd refuses any delayed copy of the put.
+ * If even the fence's two bytes do not fit, the put is sent without it, and nothing else is written
+ * for as long as a delayed copy may arrive.
  *
  * Meanwhile, the checkpoint marks the entry as partly written. After a crash, the next process
  * revokes the fence and sends the entry again.
@@ -94,13 +95,17 @@ export class StandalonePut {
       }
       await commits.commit(partial, new Map([[key, { kind: 'bind', lease: op.lease }]]));
       await this.revokeFence();
-      // A delayed copy may have arrived before the fence was revoked, or a lease recovery may have
-      // restored the old value.
+      // Check the result, and start over if it is wrong. A delayed copy may have bound the key to
+      // the fence again before that was revoked, or a lease recovery may have restored the old
+      // value.
     } while (!(await commits.retry('read a value', () => this.#isWritten(key, op))));
     await commits.commit(checkpoint, NO_OPS);
   }
 
-  /** Revokes the fence, if there is one, and with it the keys that an unfinished put left bound to it. */
+  /**
+   * Revokes the fence, if there is one, and with it the keys that an unfinished put left bound to
+   * it. If the fence key says UNFENCED, first waits until no delayed copy of that put can arrive.
+   */
   async revokeFence(): Promise<void> {
     const client = this.#client;
     const commits = this.#commits;

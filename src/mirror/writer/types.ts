@@ -57,13 +57,13 @@ export interface Checkpoint {
   /** Source revision after `index`. */
   readonly revision: number;
   /**
-   * Identifies the process that wrote it. The claim at startup changes it, so that delayed requests
-   * of an earlier process fail.
+   * Identifies the process that wrote it. Each process rewrites the checkpoint under its own name
+   * at startup, so that delayed transactions of an earlier one fail.
    */
   readonly writer: string;
   /**
-   * The last entry up to `index` that has a unique ID (see entryId). It distinguishes the histories
-   * of a source.
+   * The last entry up to `index` that has a unique request ID (see entryId). A source that was
+   * restored from a backup may reuse indexes and terms, but not this ID.
    */
   readonly known?: KnownEntry | undefined;
   /**
@@ -77,9 +77,9 @@ export interface Checkpoint {
    */
   readonly isChangingAuth?: true | undefined;
   /**
-   * Set while the destination matches no single revision of the source. Either it is being seeded
-   * from a snapshot or, if the mark's index is not beyond the checkpoint's, data may be missing and
-   * everything must be compared.
+   * Set while the destination matches no single revision of the source. Either a snapshot is being
+   * written to it ("seeding") or, if the mark's index is not beyond the checkpoint's, data may be
+   * missing and everything must be compared.
    */
   readonly seeding?: SeedingMark | undefined;
   /** Set once the destination is promoted. Nothing is replicated to it afterwards. */
@@ -92,12 +92,13 @@ export interface Checkpoint {
    */
   readonly skipsAuth?: boolean | undefined;
   /**
-   * True if the replicated keys were merged with existing ones, so keys that the source lacks may
-   * be foreign.
+   * True after --on-nonempty=merge: keys that the source lacks may belong to other writers, and
+   * must be kept.
    */
   readonly keepsForeign?: boolean | undefined;
   /**
-   * The history of the source that is replicated (see validateHistory); undefined means the first.
+   * When `resync` last accepted a new history of the source, as Unix time in milliseconds;
+   * undefined if it never has. It serves as an epoch; see validateHistory.
    */
   readonly history?: number | undefined;
   /**
@@ -105,11 +106,11 @@ export interface Checkpoint {
    * destination's.
    */
   readonly diverged?: string | undefined;
-  /** The cluster that has replaced this one as the source. */
+  /** The ID of the cluster that `resync` made the source in place of this one. */
   readonly successor?: bigint | undefined;
   /**
-   * The ID of a learner of etcd-syncer that the source's log contained up to this position (see
-   * `verifyFormerLearner`). It distinguishes the histories of a source.
+   * The member ID of etcd-syncer's learner, once the source's log up to this position contains it.
+   * A restored or rebuilt source does not know that member; see `verifyFormerLearner`.
    */
   readonly learnerId?: bigint | undefined;
   /** Clusters whose changes the source receives through other etcd-syncers; see upstreamOf. */
@@ -138,8 +139,8 @@ export interface Promoted {
    */
   readonly openMs: number | undefined;
   /**
-   * A marker lease, granted when the destination was opened to clients. Its remaining TTL measures
-   * the time since then.
+   * A lease used as a stopwatch: it is granted when the destination is opened to clients and never
+   * renewed, so its remaining TTL gives the time since then without trusting a wall clock.
    */
   readonly witness?: bigint | undefined;
   /** If set, the destination's revision is raised above this before it is opened to clients. */
@@ -155,17 +156,25 @@ export interface Promoted {
   readonly areLeasesSettled: boolean;
 }
 
-/** The progress of seeding, from the checkpoint's position to that of a snapshot. */
+/**
+ * The progress of seeding, that is, of writing a snapshot to the destination. `index` and `term`
+ * are the snapshot's.
+ */
 export interface SeedingMark {
   readonly index: number;
   readonly term: number;
   /** Destination keys up to and including this one match the snapshot; '' if none do yet. */
   readonly reached: ByteString;
-  /** The base of the comparison: the state at the checkpoint, or the keys read from the destination. */
+  /**
+   * What the snapshot is compared with: the local copy of the source as of the checkpoint, or the
+   * keys read from the destination.
+   */
   readonly base: 'state' | 'destination';
 }
 
-/** A held change to users or roles, in its stored form. */
+/**
+ * A change to users or roles that could not be replicated, in its stored form; see held-auth.ts.
+ */
 export interface HeldItem {
   readonly code: 'AUTH_HELD' | 'AUTH_PASSWORD_UNKNOWN';
   readonly what: string;

@@ -4,6 +4,13 @@ import type { Position, SourceKind } from '../../base/model/position.ts';
 import type { SourceIdentity } from './refuse-source.ts';
 import type { Checkpoint, SeedingMark } from './types.ts';
 
+/*
+ * Decides whether replication may continue from the checkpoint, the destination key that records
+ * the last entry written. It is compared with the state, the copy of the source's data in the data
+ * directory. The two must come from the same source and history, and the destination must not have
+ * lost what it once confirmed.
+ */
+
 /**
  * The position and identity of the local state, against which the destination's checkpoint is
  * validated.
@@ -138,12 +145,12 @@ export function refusePromoted({ index, promoted }: Checkpoint): void {
 }
 
 /**
- * Converts a checkpoint for a process that reads the same etcd cluster in a different way (raft or
- * watch).
+ * Converts a checkpoint after --source was changed between raft and watch for the same etcd
+ * cluster.
  *
- * A learner's checkpoint has a revision, from which a watch can continue. A watch's revision does
- * not identify a log entry, so a learner must compare the destination with the source's current
- * state.
+ * A raft checkpoint includes a revision, from which a watch can continue. A watch's revision does
+ * not identify a log entry, so the raft source must start by comparing the destination with the
+ * source's current data.
  *
  * @param kind how this process reads the source
  */
@@ -170,11 +177,12 @@ export function convertCheckpoint(
 }
 
 /**
- * Returns the seeding mark for a destination whose content is unknown. It requests a full
- * comparison with the source's state as of the destination's last entry.
+ * Returns the `seeding` mark for a destination whose content is unknown. Stored in the checkpoint,
+ * it requests a comparison of all keys with the source's data as of the mark's index. Index 0 means
+ * the source's newest data.
  *
- * @param found the destination's checkpoint. If an entry is only partly written, the mark requests
- *   the newest state instead.
+ * @param found the destination's checkpoint, which supplies the index unless an entry is only
+ *   partly written
  */
 export function fullComparisonMark(found: Checkpoint | undefined): SeedingMark {
   const { index = 0, partsDone = 0, seeding = { index } } = found ?? {};

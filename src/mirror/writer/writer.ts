@@ -21,8 +21,13 @@ import type { Checkpoint, EntryEffects, Promoted } from './types.ts';
 import type { LocalPosition } from './validate-checkpoint.ts';
 
 /*
- * Writes effects to the destination exactly once, independently of the kind of source. Read this
- * file, then batch-sender.ts and guarded-commits.ts. planner/ holds the pure logic.
+ * Writes "effects", the destination changes of each source entry, exactly once. Every transaction
+ * also updates the checkpoint, a destination key that records the last entry written, and is
+ * guarded by a compare on that key. An entry is "confirmed" once the destination has it. The
+ * "state" is the local copy of the source's data, and "seeding" is writing a snapshot to the
+ * destination.
+ *
+ * Read this file, then batch-sender.ts and guarded-commits.ts. planner/ holds the pure logic.
  */
 
 /** Monotonic counters for metrics and status. */
@@ -158,9 +163,9 @@ export class DestinationWriter {
   }
 
   /**
-   * Reads the destination's checkpoint, validates it, applies --on-nonempty, and claims it. Retries
-   * while the destination is unreachable. Throws like refuseSource, validateCheckpoint and
-   * neededSeeding.
+   * Reads the destination's checkpoint, validates it, applies --on-nonempty, and claims it by
+   * rewriting it under this process's name. Retries while the destination is unreachable. Throws
+   * like refuseSource, validateCheckpoint and neededSeeding.
    */
   async open(local: LocalPosition): Promise<Checkpoint> {
     const { leases, filter, onNonempty } = this.#options;
@@ -169,8 +174,8 @@ export class DestinationWriter {
       planClaim(found, this.#options, options),
     );
     leases.setScope(new LeaseScope(filter, claimed));
-    // The claim fences all transactions, but an earlier process's standalone put may still be in
-    // flight.
+    // The claim makes an earlier process's delayed transactions fail, but not its plain put of a
+    // very large value; see StandalonePut.
     if (claimed.partsDone > 0 || claimed.seeding !== undefined)
       await this.#standalonePut.revokeFence();
     return claimed;
@@ -187,11 +192,10 @@ export class DestinationWriter {
 
   /**
    * Brings the destination's leases in line with the state before anything else is replicated, and
-   * keeps them alive from then on.
+   * keeps them alive from then on. Rejects if the writer is stopped.
    *
-   * Runs as a job of `run`. Seeding already renews leases, so one may be reported lost in the
-   * meantime, and two concurrent recoveries would mistake each other's checkpoints for their own.
-   * Rejects if the writer is stopped.
+   * It runs inside the send loop, because that loop may already be recovering a lease that was lost
+   * since seeding. Two concurrent recoveries would mistake each other's checkpoints for their own.
    *
    * @param state the state at the destination's checkpoint; later recoveries read it again
    */
@@ -266,7 +270,10 @@ export class DestinationWriter {
     await this.#exclusively('next', () => this.#repairNow(request));
   }
 
-  /** Deletes the checkpoint, for a pair that should not have been started. Call after `stop`. */
+  /**
+   * Deletes the checkpoint, after this process was found to close a replication loop. Call after
+   * `stop`.
+   */
   async withdraw(): Promise<void> {
     await this.#commits.withdraw();
   }
@@ -313,7 +320,7 @@ export class DestinationWriter {
     this.#authRecheck.schedule(subject);
   }
 
-  /** The subjects of unanswered auth requests that may still be applied late. */
+  /** The users and roles with unanswered requests that may still be applied late. */
   get unansweredAuth(): readonly string[] {
     return this.#authRecheck.subjects;
   }
@@ -334,7 +341,7 @@ export class DestinationWriter {
    * if the timeout expires, or the writer fails or stops, before then.
    */
   async drain(timeoutMs: number): Promise<boolean> {
-    await this.#progress.until(() => this.isIdle || this.#hasEnded, { timeoutMs });
+    await this.#progress.until(() => this.isIdle || this.#isStoppedOrFailed, { timeoutMs });
     await this.#stateUpdated;
     return this.isIdle;
   }
@@ -361,23 +368,23 @@ export class DestinationWriter {
 
   /**
    * Pipelines the next batch if it only writes keys. Anything else waits until no batch is in
-   * flight, and due work (see `#dueWork`) then takes priority over the next batch.
+   * flight, and `#priorityWork` then goes before the next batch.
    */
   async #nextStep(): Promise<void> {
     const delayMs = this.#queue.waiting === 0 ? 0 : this.#paced.waitMs;
     if (delayMs > 0) return await this.#sleep(false, delayMs);
     const planned = planBatch(this.#queue.entries, this.#options.limits, this.#queue.sent);
-    const dueWork = this.#dueWork;
-    const isNext = dueWork === undefined && planned !== undefined && 'batch' in planned;
+    const priorityWork = this.#priorityWork;
+    const isNext = priorityWork === undefined && planned !== undefined && 'batch' in planned;
     if (isNext && this.#mayPipeline(planned.batch)) return this.#sendPipelined(planned.batch);
     if (this.#paced.inFlight > 0) return await this.#sleep(planned === undefined);
-    if (dueWork !== undefined) return await dueWork();
+    if (priorityWork !== undefined) return await priorityWork();
     if (planned === undefined) return await this.#idle();
     await this.#sendAlone(planned);
   }
 
   /** The work to do before the next batch, if any: a lease recovery, an auth recheck or a job. */
-  get #dueWork(): (() => Promise<void>) | undefined {
+  get #priorityWork(): (() => Promise<void>) | undefined {
     if (this.#lostLeases.size > 0) return () => this.#recoverLostLeases();
     if (this.#isAuthRecheckDue) return () => this.#recheckAuth();
     const isAtEnd = this.#queue.entries.length === 0;
@@ -455,17 +462,17 @@ export class DestinationWriter {
         this.#wake = undefined;
         resolve();
       };
-      if (this.#hasEnded || (wakesOnSubmit && this.#hasWork)) this.#wake();
+      if (this.#isStoppedOrFailed || (wakesOnSubmit && this.#hasWork)) this.#wake();
     });
     clearTimeout(timer);
   }
 
-  get #hasEnded(): boolean {
+  get #isStoppedOrFailed(): boolean {
     return this.#failure !== undefined || this.#abort.signal.aborted;
   }
 
   get #hasWork(): boolean {
-    return this.#queue.waiting > 0 || (this.#paced.inFlight === 0 && this.#dueWork !== undefined);
+    return this.#queue.waiting > 0 || (this.#paced.inFlight === 0 && this.#priorityWork !== undefined);
   }
 
   async #repairNow(request: RepairRequest): Promise<RepairReport> {
@@ -485,8 +492,8 @@ export class DestinationWriter {
     try {
       return await repair.run(request);
     } catch (error) {
-      // Stop, so that the next start compares the destination after a partial repair. Another batch
-      // would mark it as consistent.
+      // The repair left its mark for a full comparison in the checkpoint. Stop the writer, because
+      // the next batch would clear that mark, and let the next start do the comparison.
       if (!this.consistent) this.#failure ??= toSyncerError(error);
       throw error;
     }

@@ -9,7 +9,10 @@ const REQUEST_INTERVAL_MS = 250;
  * process, this lasts only one election timeout.
  */
 const VOTE_TIMEOUT_MS = 10_000;
-/** An index beyond the end of any log. */
+/**
+ * An index beyond the end of any log. A candidate that will replace the members' logs claims it as
+ * its last index, so that no member refuses its vote for being ahead.
+ */
 const MAX_INDEX = 2 ** 47;
 
 /**
@@ -21,8 +24,9 @@ export type LogEnd = { readonly index: number; readonly logTerm: number } | unde
 export type CampaignRequest = Partial<Message> & Pick<Message, 'type'>;
 
 /**
- * Runs etcd-syncer's campaign to lead the standby. It first learns the real members' terms, then
- * requests their votes in a higher term.
+ * Runs etcd-syncer's campaign to lead the standby in replica mode. Only the real members, which are
+ * the standby's actual etcd servers, vote. The campaign first learns their terms, then requests
+ * their votes in a higher term (see terms.ts).
  */
 export class Election {
   readonly #size: number;

@@ -15,20 +15,23 @@ const LAST_INDEX_PROBE = 2 ** 47;
 
 /** The leader's log, as the followers need to see it. */
 export interface LeaderLog {
-  /** undefined until a new log has been started. */
+  /**
+   * Maps standby indexes to their entries, since the leader stores no log. undefined while there is
+   * no log: a new one starts from a snapshot of the source.
+   */
   readonly logMap: LogMap | undefined;
   readonly lastIndex: number;
   /** The term that outgoing messages carry. */
   readonly term: number;
   /**
-   * The index of the first entry of this leadership. Once a majority has it, all earlier entries
-   * are committed too.
+   * The index of the first entry appended since the last election was won. Once a majority has it,
+   * all earlier entries are committed too.
    */
   readonly leadershipStart: number;
 }
 
 export interface FollowersOptions {
-  /** The virtual member that acts as the leader. */
+  /** The member ID under which etcd-syncer leads. */
   readonly id: bigint;
   readonly members: readonly bigint[];
   readonly log: () => LeaderLog;
@@ -37,7 +40,12 @@ export interface FollowersOptions {
   readonly onUnknownHistory: (member: bigint) => void;
 }
 
-/** Tracks the replication progress of the real members, and derives the commit index from it. */
+/**
+ * The part of `Leader` that tracks how far each real member (an actual etcd server of the standby)
+ * has replicated, and derives the commit index from that. A member that connects is greeted with a
+ * heartbeat, probed with empty appends to find where its log matches, and then either follows or
+ * needs a snapshot. progress.ts lists these states.
+ */
 export class Followers {
   readonly #options: FollowersOptions;
   readonly #members: ReadonlyMap<bigint, Progress>;
@@ -97,8 +105,8 @@ export class Followers {
   }
 
   /**
-   * Call this when a new log has been started. Probes the members that were asked for their last
-   * index against it.
+   * Call this when a new log has been started. Members that were only asked for their last index,
+   * because there was no log to compare with, are now probed against it.
    */
   onLogStarted(): void {
     for (const member of this.all) {
@@ -183,8 +191,9 @@ export class Followers {
   }
 
   /**
-   * Handles a rejected probe. The member's committed entries must either match the leader's log or
-   * precede its base.
+   * Handles a rejected probe by probing at a lower index. If that would be before the start of the
+   * leader's log, the member needs a snapshot. A mismatch among its committed entries means that it
+   * has a different history.
    */
   #handleMismatch(member: Progress, logMap: LogMap, { index, rejectHint, logTerm }: Message): void {
     const { committed, id } = member;

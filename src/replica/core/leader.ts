@@ -15,7 +15,10 @@ import type { Batch, LeaderEvent, LeaderReady, LeaderRecord, MemberView } from '
  * heartbeat.
  */
 const HEARTBEAT_MS = 100;
-/** Maximum number of spans to keep for disconnected members. */
+/**
+ * Maximum number of spans in the log map before it is trimmed. Old spans are kept so that a
+ * disconnected member can catch up without a snapshot.
+ */
 const MAX_SPANS = 1_000;
 /**
  * The limit while a connected member may be waiting for a snapshot, since it needs every span after
@@ -48,12 +51,15 @@ interface PendingRead {
 }
 
 /**
- * The raft leader of the standby, which replicates the source's log to the real members. Like
- * `Learner`, it is a pure state machine without I/O.
+ * The raft leader of the standby, which replicates the source's log to the real members (the
+ * standby's etcd servers). It leads as a virtual member: one that is in the member list, but is
+ * played by etcd-syncer. It is a pure state machine, and `StandbyNode` performs its I/O.
  *
- * The real members run ordinary raft, except that their leader has no vote and stores no log: it
- * derives each entry from the source's log and the log map. Raft's guarantee therefore holds: a
- * leader that lacks a committed entry is not elected.
+ * The real members run ordinary raft, except that their leader has no vote and stores no log. The
+ * standby's log consists of source entries, read from the local copy of the source's log, and
+ * injected entries, which etcd-syncer adds. The log map says which index holds which, in one span
+ * per term. It is persisted with the term in the leader's record. Raft's guarantee holds: a leader
+ * that lacks a committed entry is not elected.
  *
  * 1. Entries are sent only in terms of an election won with a majority of the real members, and
  *    only after the record of those terms is on disk.
@@ -61,8 +67,8 @@ interface PendingRead {
  *    (terms.ts, log-map.ts).
  * 3. An entry is committed once a majority has it on disk. The commit index sent to a member never
  *    exceeds what that member has acknowledged since it last connected (followers.ts).
- * 4. If the leader cannot continue the members' log, it does not guess. It reseeds all members with
- *    a snapshot at an index beyond the end of their logs.
+ * 4. If the leader cannot continue the members' log, it does not guess. It reseeds all members: it
+ *    sends them a snapshot at an index beyond the end of their logs.
  */
 export class Leader {
   readonly #options: LeaderOptions;
@@ -182,7 +188,10 @@ export class Leader {
     return this.#isLeading && this.#followers.get(id)?.state === 'following';
   }
 
-  /** True once replication has ended for good: no further source entry enters the standby's log. */
+  /**
+   * True once a promotion has ended replication for good: no further source entry enters the
+   * standby's log. The leader keeps leading until it has transferred leadership.
+   */
   get hasEnded(): boolean {
     return this.#promotion.ended !== undefined;
   }
@@ -192,12 +201,18 @@ export class Leader {
     return this.#promotion.ended;
   }
 
-  /** The number of revisions that must still be skipped before leadership is transferred. */
+  /**
+   * The number of revisions that a failover must still use up with dummy writes, so that the
+   * standby does not reuse revisions that the lost source may have issued.
+   */
   get revisionsToSkip(): number {
     return this.#promotion.owed;
   }
 
-  /** True if source writes may have been lost and `decideReset` has not taken effect yet. */
+  /**
+   * True if a failover may have lost writes that the standby's watchers have to find out about, and
+   * `decideReset` has not taken effect yet. The "reset" cancels their watches.
+   */
   get isResetDue(): boolean {
     return this.#promotion.isResetDue;
   }

@@ -11,7 +11,9 @@ const LEADER_TIMEOUT_MS = 1_000;
 export interface LeadershipTransferOptions {
   /** The last virtual member. */
   readonly id: bigint;
-  /** The position of the last entry that all members are known to have. */
+  /**
+   * The last entry of etcd-syncer's log for the standby. A candidate must have it to get a vote.
+   */
   readonly end: Position;
   readonly term: number;
   /** The member that should become leader; undefined to vote for whichever member campaigns. */
@@ -32,10 +34,11 @@ export function encodeRemoval(nodeId: bigint, id: bigint): Uint8Array {
 }
 
 /**
- * Transfers leadership to a real member at the end of a promotion. The last virtual member tells a
- * real member to campaign, votes for it, and then proposes its own removal. Until then it counts
- * towards the quorum, so it acknowledges entries like any follower. It stores nothing: only the
- * real members do.
+ * Transfers leadership of the standby from etcd-syncer to a real etcd member, at the end of a
+ * promotion. By then etcd-syncer plays only one of the members that it used to impersonate: the
+ * last virtual member. That member tells a real member to campaign, votes for it, and then proposes
+ * its own removal. Until then it counts towards the quorum, so it acknowledges entries like any
+ * follower. It stores nothing: only the real members do.
  */
 export class LeadershipTransfer {
   readonly #options: LeadershipTransferOptions;

@@ -4,9 +4,10 @@ import { EntryType } from '../../etcd/wire/types.ts';
 const NORMAL = EntryType.Normal;
 
 /**
- * The part of the standby's log that belongs to one term. It starts with injected entries, which
- * are not from the source, and continues with source entries, one for one, until the next span
- * starts. Spans are stored on disk under these field names.
+ * The part of the standby's log that belongs to one term. It starts with injected entries (`own`),
+ * which etcd-syncer adds itself, such as the members' logins and membership changes. It continues
+ * with source entries, one for one, until the next span starts. Spans are stored on disk under
+ * these field names.
  */
 export interface Span {
   readonly term: number;
@@ -45,9 +46,11 @@ export type Run =
     };
 
 /**
- * Maps the indexes of the standby's log to source entries and injected entries, so that the leader
- * needs no log of its own. No other process uses a span's term, so a member that has an entry of
- * that term also has the same preceding entries as this map.
+ * Maps the indexes of the standby's log to source entries and injected entries, so that etcd-syncer
+ * can lead the standby without storing a second log. Injected entries shift the indexes, which is
+ * why a standby index differs from the source index of the same entry. No other process uses a
+ * span's term, so a member that has an entry of that term also has the same preceding entries as
+ * this map.
  */
 export class LogMap {
   /** The position just before the first span. Entries up to here exist only in snapshots. */

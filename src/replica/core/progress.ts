@@ -15,8 +15,8 @@ const WINDOW_BYTES = 16 * 1024 * 1024;
 export type ProgressState = 'away' | 'greeting' | 'probing' | 'following' | 'behind' | 'installing';
 
 /**
- * The leader's view of one real member. It is valid for one session only, because the member may
- * lose its disk between sessions.
+ * What etcd-syncer, as the standby's leader, knows about one of the standby's etcd members. It is
+ * valid for one session (connection) only, because the member may lose its disk between sessions.
  */
 export class Progress {
   readonly id: bigint;

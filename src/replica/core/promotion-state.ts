@@ -1,4 +1,7 @@
-/** The progress of a promotion, stored on disk as part of the leader's record. */
+/**
+ * The progress of a promotion in replica mode, stored on disk under these field names as part of
+ * the leader's record (record-file.ts).
+ */
 export interface PromotionRecord {
   /**
    * The index of the last source entry that the standby receives. After it, their histories
@@ -10,7 +13,10 @@ export interface PromotionRecord {
    * before it was lost.
    */
   readonly owed?: number;
-  /** True from the loss of the source until the open watches have been handled. */
+  /**
+   * True from the start of a failover until the watches that are open at the standby have been
+   * cancelled, or it was decided not to. Their clients may have seen writes that are now lost.
+   */
   readonly isResetDue?: boolean;
   /**
    * The index at which the log restarted with a snapshot of the standby, to cancel those watches.
@@ -19,8 +25,9 @@ export interface PromotionRecord {
 }
 
 /**
- * The steps of a promotion that must survive a crash: end replication, skip revisions, cancel watches. The leader marks a
- * step as done in the same record that holds its entries.
+ * The steps of a promotion that must survive a crash: end replication, skip revisions, cancel
+ * watches (the "reset"). The leader marks a step as done in the same record that holds its entries,
+ * so a crash cannot separate the two. `PromotionRecord` explains the fields.
  */
 export class PromotionState {
   ended: number | undefined;

@@ -22,9 +22,10 @@ const NO_SPACE = 1;
 const ATTRIBUTES = /^\/0\/members\/([0-9a-f]{1,16})\/attributes$/;
 
 /**
- * How to handle an entry that a real member proposes:
+ * How etcd-syncer, as the standby's leader, handles an entry that a standby member proposes:
  *
- * - own: inject it into the standby's log, between the source's entries.
+ * - own: it concerns only the standby and changes no key, as a login does. It is inserted into the
+ *   standby's log between the source's entries ("injected").
  * - write: a client write, which only the source may accept.
  * - no-space: the member has exceeded its own quota.
  * - alarm: any other new alarm. It would stop the standby or, if forwarded, the source, so it is

@@ -3,6 +3,13 @@ import { Reader, WireType, Writer } from '../../etcd/wire/cursor.ts';
 import { decodePayload } from '../../etcd/wire/internal-raft-request.ts';
 import { type Entry, EntryType } from '../../etcd/wire/types.ts';
 
+/*
+ * In replica mode the standby's members apply the source's raft entries, and this file adapts each
+ * entry for them. Most pass unchanged, and those about the source's own members become no-ops.
+ * Transactions that contain reads may get "guards": extra compares or nested reads that change
+ * nothing, but make every member fail the transaction if one does (see `withReadsGuarded`).
+ */
+
 /**
  * The version of the rewrite rules in this file. Increment it whenever a rewritten entry would have
  * a different effect. Members may hold entries from the old rules, and a term and index must
@@ -87,9 +94,10 @@ export function withReadsGuarded(data: Uint8Array, target: GuardTarget): Uint8Ar
   if (txn === undefined) return data;
   const guards = new Writer(0);
   for (const branch of BRANCH_TAGS) guardRevisions(txn.bytes, branch, guards);
-  // Without a user, only a nested write can get past a denied read, because etcd before 3.5.28 and
-  // 3.6.9 does not check its permissions. Revision guards count as nested, so that rewriting twice
-  // adds nothing.
+  // Without a user, a denied read changes the outcome only if the transaction has a nested write:
+  // top-level writes are denied as well, but etcd before 3.5.28 and 3.6.9 does not check nested
+  // ones. The revision guards above are nested transactions too. Counting them here keeps a second
+  // rewrite from adding anything.
   const isNested = guards.length > 0 || hasNested(txn.bytes);
   if ((isNested && !target.checksNested) || hasUser(data)) {
     const isFailureUnseen = (): boolean =>

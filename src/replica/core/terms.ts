@@ -1,8 +1,9 @@
 /*
- * Each leadership of the standby, meaning the period after one won election, owns a range of terms.
- * The election uses the first term, and each batch of injected entries starts the next one.
+ * How etcd-syncer chooses raft terms as the standby's leader. Each leadership, meaning the period
+ * after one won election, owns a range of terms. The election uses the first term, and each batch
+ * of injected entries (those that do not come from the source) starts the next one.
  *
- *   term = leadership * 2^16 + number
+ * The formula is `term = leadership * 2^16 + number`.
  *
  * After the election, messages carry the last term of the range, so the members' term never changes
  * under one leader. Otherwise a member would discard a snapshot whose term became stale during the

@@ -3,11 +3,20 @@ import type { LogMapRecord, Run } from './log-map.ts';
 import type { Progress } from './progress.ts';
 import type { PromotionRecord } from './promotion-state.ts';
 
+/*
+ * The inputs and outputs of `Leader` (leader.ts), the state machine with which etcd-syncer leads
+ * the standby. Real members are the standby's etcd servers; virtual members are played by
+ * etcd-syncer.
+ */
+
 /** The leader's persistent state. A change takes effect only once it is on disk. */
 export interface LeaderRecord extends PromotionRecord {
   /** The highest term in which etcd-syncer has campaigned or led. */
   readonly term: number;
-  /** The log map. undefined if it is unknown, in which case the members need a snapshot. */
+  /**
+   * The log map (log-map.ts), which says what each index of the standby's log holds. `places` is
+   * its name on disk. undefined if it is unknown, in which case the members need a snapshot.
+   */
   readonly places: LogMapRecord | undefined;
 }
 
@@ -23,7 +32,8 @@ export type LeaderEvent =
   /** After a promotion, a real member has taken over as leader. The virtual members only vote. */
   | { readonly kind: 'given-away' }
   /**
-   * Members have committed entries that are not in the leader's log, so all members are reseeded.
+   * Members have committed entries that are not in the leader's log, so all members get a new
+   * snapshot of the source.
    */
   | { readonly kind: 'unknown-history'; readonly member: bigint | undefined }
   | { readonly kind: 'read-index'; readonly member: bigint; readonly context: Uint8Array }

@@ -3,8 +3,8 @@ import { Writer } from '../../etcd/wire/cursor.ts';
 import { decodePayload } from '../../etcd/wire/internal-raft-request.ts';
 
 /**
- * Minimum interval between batches. Each batch starts a term and writes a record, which delays
- * source entries by one fsync.
+ * Minimum interval between batches. Each batch makes the leader start a new term and persist it,
+ * which delays source entries by one fsync.
  */
 const BATCH_INTERVAL_MS = 250;
 const MAX_BATCH = 32;
@@ -41,7 +41,9 @@ export class WriteRejections {
     );
   }
 
-  /** Removes and returns the entries that are due to be injected. */
+  /**
+   * Removes and returns the rejections to append to the standby's log, at most once per interval.
+   */
   take(nowMs: number): readonly Uint8Array[] {
     if (this.#waiting.length === 0 || nowMs - this.#lastBatchMs < BATCH_INTERVAL_MS) return [];
     this.#lastBatchMs = nowMs;

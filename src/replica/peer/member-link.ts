@@ -29,9 +29,10 @@ export interface MemberLinkOptions {
 }
 
 /**
- * The raft streams between one real member and the virtual member that leads. Messages are sent
- * only on streams that the real member has dialed. Those reach the one process that listens at the
- * address in the member list, so only that process can lead.
+ * The raft streams between one etcd server of the standby (a real member) and the member that
+ * etcd-syncer impersonates as its leader (a virtual member). Messages are sent only on streams that
+ * the real member has dialed. Those reach the one process that listens at the address in the member
+ * list, so only that process can lead.
  */
 export class MemberLink {
   readonly #options: MemberLinkOptions;

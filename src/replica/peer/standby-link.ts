@@ -40,8 +40,9 @@ export interface StandbyLinkOptions {
 }
 
 /**
- * The transport to the standby: the virtual members' peer ports, and the streams to the real
- * members.
+ * The raft transport to the standby in replica mode. It listens on the peer ports of the virtual
+ * members, which etcd-syncer impersonates, and keeps streams to the real members, which are etcd
+ * servers. Only the first virtual member, the leader, exchanges raft messages.
  */
 export class StandbyLink {
   readonly stats: TransportStats = {

@@ -9,7 +9,7 @@ import { fetchMembers } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 
 export interface ClientPortsOptions {
-  /** The real members of the standby. */
+  /** The standby's etcd servers, without the members that etcd-syncer impersonates. */
   readonly members: readonly Member[];
   /** The HTTP client and certificates for the standby's peer ports. */
   readonly http: PeerHttp;

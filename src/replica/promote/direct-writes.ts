@@ -28,8 +28,9 @@ export interface DirectWrite {
 type Log = Pick<SegmentedLog, 'base' | 'lastIndex' | 'read'>;
 
 /**
- * Tracks the last direct write to the source. Log entries have no timestamps, so only entries
- * received live are considered.
+ * Tracks the last direct write to the source. A recent one tells a promotion that a client still
+ * uses the source, and would lose its next writes. Log entries have no timestamps, so only entries
+ * received live are considered, not the backlog.
  */
 export class DirectWrites {
   readonly #log: Log;

@@ -36,8 +36,10 @@ interface Host {
 }
 
 /**
- * The steps of a promotion that the standby's leader performs. The caller runs them in this order:
- * `end`, `skipRevisions`, `resetWatches`, `transferLeadership`.
+ * The steps of a promotion that etcd-syncer performs as the standby's raft leader. The caller runs
+ * them in this order: `end`, `skipRevisions`, `resetWatches`, `transferLeadership`. The middle two
+ * matter only if source writes may have been lost. The last removes the virtual members, which
+ * etcd-syncer impersonates, and leaves the real etcd members on their own.
  */
 export class LeaderSteps {
   readonly #options: LeaderStepsOptions;
@@ -61,7 +63,8 @@ export class LeaderSteps {
   }
 
   /**
-   * Skips the revisions that the source may have issued. Client writes are held until this is done.
+   * Raises the standby's revision past those that the source may have issued but never replicated.
+   * Client writes are queued until this is done.
    */
   async skipRevisions(
     buildEntries: (count: number) => Promise<readonly Uint8Array[]>,
@@ -80,8 +83,8 @@ export class LeaderSteps {
   }
 
   /**
-   * Cancels the watches that are open at the members. Call it after `skipRevisions`. Client writes
-   * are held until this is done.
+   * Cancels the watches that are open at the members, so that their clients list again (see
+   * watch-reset.ts). Call it after `skipRevisions`. Client writes are queued until this is done.
    */
   async resetWatches(signal: AbortSignal): Promise<void> {
     if (!this.#leader.isResetDue) return;
@@ -90,9 +93,9 @@ export class LeaderSteps {
     if (this.#host.isTransferringLeadership()) return;
     const hasSnapshot = await this.#options.watchReset.prepare(this.#leader.lastIndex, signal);
     this.#host.handleReady(this.#leader.decideReset(hasSnapshot));
-    const isSettled = (): boolean =>
+    const isResetDecided = (): boolean =>
       !this.#leader.isResetDue || this.#host.isTransferringLeadership();
-    await this.#host.stepped.until(isSettled, { signal });
+    await this.#host.stepped.until(isResetDecided, { signal });
   }
 
   /**

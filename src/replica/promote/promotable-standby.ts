@@ -46,11 +46,18 @@ interface SessionParts {
   readonly forwarders: readonly bigint[];
   /** Aborted when the session ends. */
   readonly ended: AbortSignal;
-  /** Aborted when the standby has removed the last virtual member. */
+  /**
+   * Aborted when the standby has removed the last of the members that etcd-syncer impersonates (its
+   * virtual members), which completes the leadership transfer.
+   */
   readonly removed: AbortSignal;
 }
 
-/** Carries out the steps of a promotion on a running session. promotion.ts decides their order. */
+/**
+ * Carries out the steps of a promotion on a running `ReplicaSession`. promotion.ts decides their
+ * order, and its `Promotable` documents each method. `link` is etcd-syncer's side as a learner of
+ * the source, and `node` is its side as the leader of the standby.
+ */
 export class PromotableStandby implements Promotable {
   readonly #context: Context;
   readonly #parts: SessionParts;
@@ -195,7 +202,8 @@ export class PromotableStandby implements Promotable {
 
   async transferLeadership(signal: AbortSignal): Promise<void> {
     const { node, ended, removed } = this.#parts;
-    // Nothing more is sent after a failure. The next process resumes from the record.
+    // If the session fails, the remaining steps are abandoned. The next process resumes them from
+    // the leader's record on disk.
     const running = AbortSignal.any([signal, ended]);
     const until = AbortSignal.any([running, removed]);
     try {

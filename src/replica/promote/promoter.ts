@@ -13,7 +13,10 @@ type PromoterContext = Pick<ModeContext, 'promotions' | 'logger' | 'signal'> & {
   readonly errors: Pick<ModeContext['errors'], 'recent'>;
 };
 
-/** Starts promotions in replica mode, or queues them until a session is open. */
+/**
+ * Starts promotions in replica mode. A promotion needs a session (`ReplicaSession`, the running
+ * connection to the standby), so a request that arrives before one is open waits for it.
+ */
 export class Promoter {
   readonly #context: PromoterContext;
   #wasPromoted = false;
@@ -65,8 +68,8 @@ export class Promoter {
   }
 
   /**
-   * Queues the request without marking it as running, because the mode opens a session only when
-   * the promotion queue is idle.
+   * Makes the request the current promotion without marking it as running. `ReplicaMode` waits for
+   * running promotions before it opens a session, so the two would wait for each other.
    */
   #enqueue(request: PromotionRequest): void {
     const { promotions, errors } = this.#context;

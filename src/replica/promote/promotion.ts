@@ -30,7 +30,10 @@ const MAX_KEY_CHARACTERS = 80;
 const CATCH_UP_TIMEOUT_MS = 30_000;
 /** How long to wait for lagging members once a majority has caught up. */
 const STRAGGLER_MS = 10_000;
-/** The same wait while client writes are held. */
+/**
+ * The same wait while writes from the standby's clients are paused. It is short because those
+ * clients are waiting.
+ */
 const HELD_STRAGGLER_MS = 200;
 /** Timeout for removing the learner from the source. */
 const REMOVAL_TIMEOUT_MS = 15_000;
@@ -42,11 +45,12 @@ const OFFLINE_REMOVAL_TIMEOUT_MS = 1_000;
 
 /**
  * The view of the standby and the source that a promotion needs. The methods are listed in the
- * order in which they are called.
+ * order in which they are called. A "direct write" is one that a client sent to the source itself,
+ * rather than through the standby with --forward-writes.
  */
 export interface Promotable {
   readonly clusterId: bigint;
-  /** The peer URLs of the real members. */
+  /** The peer URLs of the standby's etcd members. */
   readonly members: readonly string[];
   readonly silentMs: number | undefined;
   readonly received: number;
@@ -100,7 +104,10 @@ export interface Promotable {
    *   They will be skipped, and the estimate is returned.
    */
   endReplication(isSourceLost: boolean, signal: AbortSignal): Promise<LostRevisions | undefined>;
-  /** Resolves once a real member leads and all virtual members have been removed. */
+  /**
+   * Resolves once one of the standby's etcd members leads, and the members that etcd-syncer
+   * impersonated have been removed.
+   */
   transferLeadership(signal: AbortSignal): Promise<void>;
   /**
    * Removes the learner from the source and marks the promotion as complete. Returns false if the
@@ -116,9 +123,13 @@ export interface ReplicaPromotionOptions {
 }
 
 /**
- * One promotion in replica mode. It reads the source's commit index, holds writes until the standby
- * has all entries, ends replication, and transfers leadership to a real member. Clients that
- * already use the standby see a pause of a few tenths of a second.
+ * One promotion in replica mode, where etcd-syncer is the standby's raft leader. It reads the
+ * source's commit index, holds (queues) client writes until the standby has all entries, ends
+ * replication, and transfers leadership to one of the standby's etcd members. Clients that already
+ * use the standby see a pause of a few tenths of a second.
+ *
+ * If source writes may be lost, the standby also skips the revisions that those writes may have
+ * used, and cancels its clients' watches.
  */
 export class ReplicaPromotion implements Promotion {
   readonly request: PromotionRequest;
@@ -383,7 +394,7 @@ export class ReplicaPromotion implements Promotion {
     }
     await pause(QUIET_MS, signal);
     // Forwarded writes continue, so the members may never have the very latest entry.
-    const isDone = (isLate: boolean): boolean => isLate || standby.confirmedByAll >= first;
+    const isDone = (isStragglerWaitOver: boolean): boolean => isStragglerWaitOver || standby.confirmedByAll >= first;
     await this.#waitForIndex(first, STRAGGLER_MS, signal, isDone);
     const quietUpTo = standby.committed;
     await this.#requireNoWritesAfter(first);
@@ -425,8 +436,9 @@ export class ReplicaPromotion implements Promotion {
   }
 
   /**
-   * Looks for clients of the source that one second of its log does not reveal. Throws
-   * PROMOTE_SOURCE_WRITTEN if they block the promotion; with --accept-loss, only warns.
+   * Looks for clients that still use the source, although they wrote nothing during QUIET_MS:
+   * recent writes, and open keepalive or watch streams. Throws PROMOTE_SOURCE_WRITTEN if they block
+   * the promotion; with --accept-loss, only warns.
    */
   async #requireSourceUnused(): Promise<void> {
     const { standby } = this.#options;
@@ -476,7 +488,7 @@ export class ReplicaPromotion implements Promotion {
    */
   async #drainOffline(signal: AbortSignal): Promise<void> {
     const { standby } = this.#options;
-    const isDone = (isLate: boolean): boolean => !standby.isLeading || this.#isCaughtUp(isLate);
+    const isDone = (isStragglerWaitOver: boolean): boolean => !standby.isLeading || this.#isCaughtUp(isStragglerWaitOver);
     if (standby.isLeading)
       await this.#waitForIndex(standby.committed, STRAGGLER_MS, signal, isDone);
     if (!(standby.isLeading || standby.hasCompleteLog)) {
@@ -510,9 +522,9 @@ export class ReplicaPromotion implements Promotion {
     }
   }
 
-  readonly #isCaughtUp = (isLate: boolean): boolean => {
+  readonly #isCaughtUp = (isStragglerWaitOver: boolean): boolean => {
     const { areAllCaughtUp, isMajorityCaughtUp } = this.#options.standby;
-    return areAllCaughtUp || (isMajorityCaughtUp && isLate);
+    return areAllCaughtUp || (isMajorityCaughtUp && isStragglerWaitOver);
   };
 
   #recordBlocker(error: SyncerError): SyncerError {

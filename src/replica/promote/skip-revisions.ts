@@ -1,5 +1,12 @@
 import { Writer } from '../../etcd/wire/cursor.ts';
 
+/*
+ * In replica mode the standby continues the source's revisions. After a failover, clients may have
+ * seen source revisions that were never replicated, and the standby must not reuse those for other
+ * writes. It therefore skips an estimated number of revisions, through dummy writes that
+ * etcd-syncer appends to its log.
+ */
+
 /**
  * The minimum number of revisions to skip. A source that failed without warning may have issued
  * this many that were never replicated.
@@ -8,7 +15,7 @@ const MIN_SKIPPED_REVISIONS = 1_000;
 /** The maximum number of revisions to skip. Members apply this many in a few seconds. */
 export const MAX_SKIPPED_REVISIONS = 100_000;
 /**
- * The user for the injected requests, in case auth is enabled. The highest possible auth revision
+ * The user for the requests built here, in case auth is enabled. The highest possible auth revision
  * is never rejected as stale.
  */
 const ROOT = { name: 'root', authRevision: Number.MAX_SAFE_INTEGER };

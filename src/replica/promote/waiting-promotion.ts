@@ -2,7 +2,11 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { Promotion } from '../../server/promotion/queue.ts';
 import type { PromotionRequest, PromotionStatus } from '../../server/promotion/types.ts';
 
-/** A promotion that was requested before a session was open. */
+/**
+ * Stands in for a promotion that was requested before replica mode had connected to the standby. It
+ * gives /status something to show until `Promoter` starts the real one, or refuses it. In the
+ * status, `hindrances` is the released name for blockers.
+ */
 export class WaitingPromotion implements Promotion {
   readonly phase = undefined;
   readonly isRecorded = false;

@@ -60,9 +60,9 @@ export class WatchReset {
   /**
    * Saves a snapshot of the standby, unless no member has a watch. Returns true once it is on disk.
    * A failure must not stop a failover, so it is only recorded in `failure`.
-   *
-   * @param index the standby's last entry, which is the compaction. No write may follow it until
-   *   the snapshot is installed.
+   * @param index the standby's last entry: the compaction that ends the skipping of revisions
+   *   (skip-revisions.ts). No write may follow it until the snapshot is installed, or the snapshot
+   *   would undo that write.
    */
   async prepare(index: number, signal: AbortSignal): Promise<boolean> {
     const { logger } = this.#context;

@@ -25,7 +25,10 @@ export interface SeederOptions {
   readonly signal: AbortSignal;
 }
 
-/** Downloads snapshots of the source and sends them to the standby's members. */
+/**
+ * Seeds the standby in replica mode: downloads snapshots of the source, and sends them to the
+ * standby's members as raft snapshots. `SnapshotSupply` decides when.
+ */
 export class Seeder {
   readonly #options: SeederOptions;
   #savedBytes = 0;

@@ -14,7 +14,7 @@ export interface SnapshotSenderOptions {
   /** The directory for the rewritten database. */
   readonly dir: string;
   readonly http: PeerHttp;
-  /** The virtual member that acts as leader. */
+  /** The member ID under which etcd-syncer leads the standby. */
   readonly from: bigint;
   readonly headers: () => Record<string, string>;
   readonly signal: AbortSignal;
@@ -29,8 +29,9 @@ export interface Transfer {
 }
 
 /**
- * Rewrites a snapshot for the standby's members and sends it to them. The rewritten database is
- * kept for the next member. Transfers may overlap only if they use the same snapshot and position.
+ * Rewrites a snapshot so that it has the standby's member list and log position instead of the
+ * source's, and sends it to the standby's members. The rewritten database is kept for the next
+ * member. Transfers may overlap only if they use the same snapshot and position.
  */
 export class SnapshotSender {
   readonly #options: SnapshotSenderOptions;

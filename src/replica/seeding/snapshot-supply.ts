@@ -27,7 +27,7 @@ const EMPTY_REVISION = 1;
 const RESET_ATTEMPTS = 5;
 
 export interface SnapshotSupplyOptions {
-  /** The real members. */
+  /** The standby's etcd members. */
   readonly members: readonly Member[];
   /** The local copy of the source's log. */
   readonly log: SegmentedLog;
@@ -58,8 +58,12 @@ interface Host {
 }
 
 /**
- * Decides when the standby's members need a snapshot, and which one. All members are seeded when a
- * new log starts. A single member is reseeded when it falls behind the local log.
+ * Decides when the standby's members need a snapshot, and which one. To seed a member is to send it
+ * a snapshot of the source. All members are seeded when etcd-syncer starts a new raft log for the
+ * standby, and a single member when it needs entries that the local log no longer has.
+ *
+ * A failover may instead send the watch-reset snapshot: a copy of the standby's own database, whose
+ * installation cancels the members' watches (promote/watch-reset.ts).
  */
 export class SnapshotSupply {
   readonly #options: SnapshotSupplyOptions;
@@ -250,15 +254,16 @@ export class SnapshotSupply {
     const { seeder, log, logger } = this.#options;
     const { id } = member;
     const { newest = 0 } = seeder;
-    // The local log has not reached the snapshot yet. A newer snapshot would only make the member
-    // wait longer.
+    // If the local log has not reached the snapshot yet, wait for the log. Downloading a newer
+    // snapshot would only make the member wait longer.
     const isAhead = newest > log.lastIndex;
     const isCoveredByLog = newest >= log.base.index && !isAhead;
     const position = isCoveredByLog ? this.#leader.beginInstall(id, newest) : undefined;
     if (position === undefined) {
       const isMapped = (): boolean => this.#leader.isMapped(newest);
       if (newest < minIndex && !isAhead) await this.#ensureSnapshot(minIndex);
-      // Each attempt sends a request to the source, so pause if there is no event to wait for.
+      // The caller retries at once, and each attempt queries the source. So wait for the log to
+      // reach the snapshot or, if it already has, for a fixed time.
       else if (isMapped()) await sleep(RETRY_MS);
       else await this.#host.stepped.until(isMapped, { timeoutMs: RETRY_MS });
       return;

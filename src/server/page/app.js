@@ -1,6 +1,13 @@
 import { Chart } from './chart.js';
 import { ago, bytes, count, entriesWord, exact, seconds, secondsParts } from './format.js';
 
+/*
+ * The script of the status page. It polls /status and /v1/history and renders them;
+ * status/status.ts explains their fields. The "verdict" is the one-line assessment at the top.
+ * Under --ha, `writer` is the active instance, `standby` a passive one, and `replica` this
+ * instance's name.
+ */
+
 const STATUS_MS = 2_000;
 /** A hidden tab still polls, more slowly, because its title shows the verdict. */
 const HIDDEN_MS = 30_000;

@@ -30,13 +30,19 @@ export interface Promotion {
   readonly phase: Phase | undefined;
   /** True once the promotion has finished or was refused. */
   readonly hasEnded: boolean;
-  /** True once the promotion has been recorded, after which it cannot be undone. */
+  /**
+   * True once the promotion has begun to end replication durably. From then on it cannot be
+   * cancelled or undone.
+   */
   readonly isRecorded: boolean;
   /** Cancels the promotion. Returns false if it is too late. */
   cancel(): boolean;
 }
 
-/** Allows one promotion at a time, and keeps the latest one for /status. */
+/**
+ * Allows one promotion at a time, and keeps the latest one for /status. A promotion ends
+ * replication and makes the destination writable. The mode carries it out.
+ */
 export class PromotionQueue {
   readonly #start: (request: PromotionRequest) => void;
   #current: Promotion | undefined;
@@ -77,7 +83,8 @@ export class PromotionQueue {
     if (current === undefined) return undefined;
     requireSameOptions(current.request, request);
     const isCancelled = current.cancel();
-    // Cancelling a promotion that had not started replaces it with one that has a status.
+    // Read `#current` again: cancelling a promotion that was still waiting to start may have
+    // replaced it with one that reports the cancellation.
     const cancelled = this.#current;
     if (isCancelled) await this.#running;
     return cancelled?.status;
@@ -97,7 +104,8 @@ export class PromotionQueue {
         !current.hasEnded && promoteCommandLine(current.request) === promoteCommandLine(request)
       );
     }
-    // The remaining steps use the recorded options, so any request joins.
+    // A promotion that is past the point of no return finishes with its stored options, so any
+    // request joins it, whatever its own options.
     if (current.isRecorded) return true;
     if (current.hasEnded) return false;
     requireSameOptions(current.request, request);

@@ -12,7 +12,10 @@ const body = z.strictObject({
   dry_run: z.boolean().default(false),
   accept_loss: z.boolean().default(false),
   check: z.boolean().default(false),
-  /** If absent, the revision is raised only if that is quick. */
+  /**
+   * --bump-revision: how far to raise the destination's revision above the source's. If absent, the
+   * revision is raised only if that is quick. `PromotionRequest` explains the other fields.
+   */
   bump_margin: count.optional(),
   bump_limit: count.optional(),
   lease_grace: count.default(0),

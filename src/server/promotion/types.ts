@@ -2,6 +2,13 @@ import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { formatCount } from '../../base/util/units.ts';
 
+/*
+ * The request and status of a promotion, which ends replication and makes the destination writable.
+ * Mirror mode has two extra tasks. It raises ("bumps") the destination's revision above the
+ * source's, so that clients never see revisions go back. And it restores the TTLs of leases, which
+ * were raised during replication so that they would not expire at the destination.
+ */
+
 /** Default for --lease-limit: how long restoring lease TTLs may delay clients. */
 export const LEASE_LIMIT_SECONDS = 30;
 /**
@@ -43,8 +50,8 @@ export interface PromotionRequest {
 }
 
 /**
- * The steps of a promotion, in order, as reported in /status. After `refused`, replication
- * continues as before.
+ * The steps of a promotion, in order, as reported in /status. STEP_LABELS says what the less
+ * obvious ones mean. After `refused`, replication continues as before.
  */
 const STEPS = [
   'asking the source',
@@ -167,8 +174,8 @@ export interface PromotionFacts {
   readonly committed: number;
   readonly confirmed: number;
   /**
-   * The highest source revision according to the promotion record; undefined = there is no record
-   * yet.
+   * The highest source revision according to the record that a promotion stores when it ends
+   * replication; undefined = there is no record yet.
    */
   readonly recordedHighestRevision?: number | undefined;
   /** The index at which replication ended; undefined = it has not ended. */

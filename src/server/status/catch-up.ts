@@ -1,9 +1,10 @@
 import type { Logger } from '../../base/logger.ts';
 
 /**
- * Tracks whether the destination has caught up with the source, which it has once it confirms the
- * first commit index that the source reported. If committed entries later stop arriving, it must
- * catch up again, to the source's commit index at that time.
+ * Tracks whether the destination has caught up with the source. A busy source is a moving target,
+ * so the goal is fixed: the first commit index that the source reported (the `barrier`). If
+ * committed entries later stop arriving, the destination must catch up again, to the source's
+ * commit index at that time.
  */
 export class CatchUp {
   readonly #logger: Logger;

@@ -54,7 +54,10 @@ function exportStatus(metrics: Metrics, current: Status): void {
   });
 }
 
-/** Sets the gauges that must have no series while their status field is a placeholder. */
+/**
+ * Sets the gauges whose status field may hold a placeholder (see figures.ts). Such a gauge has no
+ * series until the value is real, since a 0 would be misleading.
+ */
 function exportFigures(metrics: Metrics, current: Status): void {
   const { positions, destination, lag } = current;
   const available = figureFilter(current);
@@ -85,7 +88,10 @@ function exportFigures(metrics: Metrics, current: Status): void {
   metrics.set('etcd_syncer_log_full', available('log_bytes', Number(current.log_full === true)));
 }
 
-/** @param ha undefined without --ha */
+/**
+ * In the metric names, `standby` means a passive instance, not the standby cluster.
+ * @param ha undefined without --ha
+ */
 function exportHa(metrics: Metrics, ha: HaStatus | undefined): void {
   for (const role of ROLES)
     metrics.set('etcd_syncer_role', ha && Number(ha.role === role), { role });

@@ -20,7 +20,10 @@ export const POSITIONS = [
   'checkpoint',
 ] as const;
 
-/** The figures that do not apply to each configuration. */
+/**
+ * The figures that do not apply to each configuration: mirror mode with one of its three sources,
+ * or replica mode.
+ */
 const NOT_APPLICABLE: Readonly<Record<Configuration, readonly Figure[]>> = {
   raft: [],
   watch: [],

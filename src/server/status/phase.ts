@@ -19,8 +19,10 @@ export const PHASES = [
 export type Phase = (typeof PHASES)[number];
 
 /**
- * The progress of a bootstrap or a check. A bootstrap first loads the snapshot into a new local
- * state, then makes the destination match it. The watch source reads all source keys before that.
+ * The progress of a bootstrap, which brings the destination to a snapshot of the source, or of a
+ * check, which compares the two clusters. A bootstrap first loads the snapshot into etcd-syncer's
+ * local copy of the data, then writes the differences to the destination. With --source=watch, it
+ * reads all source keys before that.
  */
 export interface Progress {
   readonly step:

@@ -37,7 +37,7 @@ export interface SourcePeer {
   readonly lastError: string | undefined;
 }
 
-/** The outcome of --publish-name. */
+/** The outcome of --publish-name, which gives the learner a name in the source's member list. */
 export interface PublishStatus {
   readonly state: 'waiting' | 'refused' | 'proposed' | 'published';
   /** Why it was refused. */

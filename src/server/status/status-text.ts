@@ -7,6 +7,12 @@ import type { PublishStatus, WatchStatus, ZooKeeperStatus } from './source-statu
 import type { CheckStatus, Status } from './status.ts';
 import { describeSnapshot } from './verdict.ts';
 
+/*
+ * Formats /status as text, for the `status` command and for logs. status.ts explains the fields.
+ * The "verdict" is the one-line assessment of health, and `available` omits fields that hold only a
+ * placeholder. Under --ha, `writer` is the active instance and `standby` a passive one.
+ */
+
 /**
  * The terminal that the status is shown on. Both fields are undefined when the output goes to a
  * file or a pipe.

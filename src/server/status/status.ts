@@ -51,7 +51,7 @@ export interface Verdict {
 interface ReplicaStatus {
   readonly leading: boolean;
   readonly term: number;
-  /** The standby's last entry, and the last entry that a majority of its real members has. */
+  /** The standby's last entry, and the last entry that a majority of its etcd members has. */
   readonly index: number;
   readonly committed: number;
   /**
@@ -98,7 +98,17 @@ export type Figure =
   | 'log_bytes'
   | 'auth_held';
 
-/** The body of /status; IDs are hex strings. */
+/**
+ * The body of /status; IDs are hex strings.
+ *
+ * `positions` has the source index of the last entry at each stage: `received` from the source,
+ * `committed` by its quorum, `durable` in the local log, `resolved` into key changes, `confirmed`
+ * by the destination, and saved in the `checkpoint`, the destination key from which replication
+ * resumes.
+ *
+ * `destination.guard_failures` counts transactions that found an unexpected checkpoint. `auth_held`
+ * lists changes to users and roles that were not applied and need an operator.
+ */
 export interface Status extends SourceSections {
   readonly version: string;
   /** undefined = the process runs an older release. */
@@ -150,8 +160,9 @@ export interface Status extends SourceSections {
     readonly retries: number;
     readonly consistent: boolean;
     /**
-     * True while nothing can be written: the last attempt failed, or the checkpoint has not been
-     * claimed yet.
+     * True while nothing can be written: the last attempt failed, or this process has not yet taken
+     * ownership of the checkpoint. In replica mode, the standby lacks a quorum or has not elected
+     * etcd-syncer.
      */
     readonly blocked: boolean;
   };
@@ -166,7 +177,7 @@ export interface Status extends SourceSections {
   readonly auth_held: readonly {
     readonly code: string;
     readonly what: string;
-    /** The argument for `auth settle`. */
+    /** The user or role, in the form that `auth settle` takes to mark the change as resolved. */
     readonly subject: string;
     /** ISO 8601. */
     readonly since: string;

@@ -12,6 +12,12 @@ import type { Phase } from './phase.ts';
 import { describeStall } from './stall.ts';
 import type { SnapshotProgress, Status, Verdict } from './status.ts';
 
+/*
+ * Derives the verdict, the one-line assessment at the top of `status` and the status page. Some
+ * released names mislead: the phase `standby` and `ha.standby` mean a passive instance under --ha,
+ * `ha.writer` is the active instance, and the phase `seating` means connecting to the source.
+ */
+
 /** Lag up to this is normal. */
 const LAG_WARNING_SECONDS = 5;
 /** The threshold of the alert EtcdSyncerLagging. */
@@ -239,7 +245,8 @@ function assessReplicating(status: Status): Assessment {
       action: 'Run `etcd-syncer check` to list them, and add `--repair` to fix them.',
     });
   }
-  // This comes last because it is routine: with a root user on both sides, its password is always held.
+  // Changes to users and roles that await an operator come last, because one is routine: with a
+  // root user on both sides, its password is never copied automatically.
   if (auth_held.length > 0) {
     problems.push({
       text: `${auth_held.length} user and role changes have not been applied`,

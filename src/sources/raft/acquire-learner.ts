@@ -20,32 +20,33 @@ interface AcquireLearnerOptions {
 
 /**
  * Finds or adds the learner, and records it in the data directory. If the learner was removed from
- * the same source and added again, it continues with the existing log.
+ * the same source and added again, it continues with the existing log. Used without --ha.
  *
- * Retries while the source is unreachable. With --join, throws SEAT_LEFT or SEAT_PROMOTED rather
- * than replace a learner that was removed by `leave` or promoted to voter.
+ * Retries while the source is unreachable. With --join, throws SEAT_LEFT or SEAT_PROMOTED ("seat"
+ * in an error code means the learner) rather than replace a learner that was removed by `leave` or
+ * promoted to voter.
  */
 export async function acquireLearner(
   { config, logger }: Context,
   source: SourceAccess,
   { signal, onRetry, checkReady }: AcquireLearnerOptions,
 ): Promise<LearnerMembership> {
-  const before = await config.dataDir.identity.read();
-  if (config.join && before !== undefined) await refuseIfLeft(config.dataDir, before.memberId);
+  const storedIdentity = await config.dataDir.identity.read();
+  if (config.join && storedIdentity !== undefined) await refuseIfLeft(config.dataDir, storedIdentity.memberId);
   const options = {
     http: source.http,
     source: source.client,
     sourcePeers: config.sourcePeers,
-    knownPeers: before?.sourcePeers,
+    knownPeers: storedIdentity?.sourcePeers,
     advertiseUrls: advertiseUrls(config),
     name: config.name,
     join: config.join,
     beforeAdding: async (clusterId: bigint) => {
-      if (before !== undefined && (await config.dataDir.promotedLearners.has(before.memberId)))
-        throw await promotedLearnerError(config, source.client, before.memberId);
+      if (storedIdentity !== undefined && (await config.dataDir.promotedLearners.has(storedIdentity.memberId)))
+        throw await promotedLearnerError(config, source.client, storedIdentity.memberId);
       await checkReady(clusterId);
     },
-    clusterId: before?.clusterId,
+    clusterId: storedIdentity?.clusterId,
     signal,
     logger,
   };
@@ -56,9 +57,9 @@ export async function acquireLearner(
     maxDelayMs: 2_000,
     onRetry,
   });
-  if (before !== undefined && before.memberId !== membership.memberId) {
+  if (storedIdentity !== undefined && storedIdentity.memberId !== membership.memberId) {
     logger.warn(
-      { before: before.memberId.toString(16), now: membership.memberId.toString(16) },
+      { before: storedIdentity.memberId.toString(16), now: membership.memberId.toString(16) },
       'the learner has a new member ID',
     );
   }

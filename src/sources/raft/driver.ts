@@ -11,8 +11,9 @@ import { LearnerSession } from './learner-session.ts';
 import { requireSourceLeader } from './source-access.ts';
 
 /**
- * Drives the raft source. Under --ha only the active instance is a learner; passive instances
- * follow its log.
+ * Creates what runs for --source=raft in each role: a LearnerSession, which joins the source, or a
+ * PassiveFollower. Under --ha only the active instance is a learner; passive instances copy its log
+ * over HTTP. A `Term` here is one period as the active instance, not a raft term.
  */
 export class RaftDriver implements SourceDriver<Storage> {
   readonly routes: readonly Route[] = feedRoutes(() => this.#session?.feed);

@@ -22,7 +22,10 @@ const CHECKPOINT_TIMEOUT_MS = 5_000;
 export interface FirstAppendsOptions {
   readonly learner: Learner;
   readonly log: SegmentedLog;
-  /** The destination's checkpoint; undefined until it is claimed. */
+  /**
+   * The destination's record of the last entry written to it; undefined until this process has read
+   * and claimed it.
+   */
   readonly checkpoint: () => Checkpoint | undefined;
   /** Receives the held messages in their original order. */
   readonly deliver: (message: Message) => void;
@@ -31,12 +34,13 @@ export interface FirstAppendsOptions {
 
 /**
  * Holds back each new leader's first appends until the tail of the local log has been read from
- * disk. The leader must prove that it has those entries before the learner accepts anything from
- * it; see `HistoryCheck`.
+ * disk. A source that was restored from a backup reuses indexes and terms, so raft's own log
+ * matching would not notice it. The learner therefore makes the leader resend that tail, and
+ * compares the entries' request IDs, before it accepts anything (see `HistoryCheck`).
  */
 export class FirstAppends {
   readonly #options: FirstAppendsOptions;
-  readonly #claim = new Condition();
+  readonly #checkpointAvailable = new Condition();
   #knownLeader = { from: 0n, term: 0 };
   #waiting: Message[] = [];
   #reading: Promise<void> = Promise.resolve();
@@ -68,7 +72,7 @@ export class FirstAppends {
 
   /** Wakes the wait for the destination's checkpoint. */
   checkpointClaimed(): void {
-    this.#claim.notify();
+    this.#checkpointAvailable.notify();
   }
 
   /** Resolves once no log read is in flight. */
@@ -101,8 +105,9 @@ export class FirstAppends {
   }
 
   /**
-   * Reads the log from the last committed entry that has a unique ID. `tail` is empty if no such
-   * entry is known.
+   * Reads the log from the last committed entry that has a request ID, which is unique across
+   * clusters. If the log has none, falls back to the one in the destination's checkpoint. `tail` is
+   * empty if there is neither.
    */
   async #readTail(): Promise<{ readonly last: number; readonly tail: readonly Entry[] }> {
     const { learner, log } = this.#options;
@@ -134,7 +139,7 @@ export class FirstAppends {
    */
   async #lastEntryAtDestination(): Promise<KnownEntry | undefined> {
     const { checkpoint, log } = this.#options;
-    await this.#claim.until(() => checkpoint() !== undefined, { timeoutMs: CHECKPOINT_TIMEOUT_MS });
+    await this.#checkpointAvailable.until(() => checkpoint() !== undefined, { timeoutMs: CHECKPOINT_TIMEOUT_MS });
     const { index = 0, known } = checkpoint() ?? {};
     const hasLogBase = index >= log.base.index;
     return hasLogBase && known !== undefined && known.index <= log.base.index ? known : undefined;

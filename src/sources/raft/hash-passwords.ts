@@ -32,7 +32,7 @@ export async function hashPasswords(
     const hashes = JSON.parse((await running).stdout) as (string | null)[];
     return hashes.map(hash => hash ?? undefined);
   } catch {
-    // Without hashes these users are put on hold and reported, as if their passwords were unknown.
+    // Without hashes these users are not replicated, and are reported as having unknown passwords.
     return [];
   } finally {
     for (const password of passwords) password.fill(0);

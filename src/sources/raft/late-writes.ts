@@ -3,6 +3,11 @@ import { EntryType, type Request } from '../../etcd/wire/types.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import { isRequestOf } from './request-id.ts';
 
+/*
+ * Finds the client writes in a raft log after a given index. A promotion uses this to tell whether
+ * the source is still being written to, and how many writes came too late to be replicated.
+ */
+
 const READ_BYTES = 256 * 1024;
 /** Request kinds that count as writes. Read-only transactions never enter the log. */
 export const WRITES: ReadonlySet<Request['kind']> = new Set([

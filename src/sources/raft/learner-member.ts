@@ -13,6 +13,13 @@ import { refuseEtcdServer } from './ha/learner-plan.ts';
 import { detectPeerUrlMismatch } from './peer-url-mismatch.ts';
 import { addCommand, addLearner, listMembers, notListed, ownMember } from './source-members.ts';
 
+/*
+ * Finds etcd-syncer's learner among the source's members by its peer URL, or adds it. A
+ * `ClusterView` is the cluster ID and member list that one server reported. "Seat" in an error code
+ * means the learner, and PEER_ELSEWHERE that the source's peer URLs lead to a different server than
+ * its client URLs.
+ */
+
 const RECHECK_MS = 5_000;
 const ANY_KEY = new Uint8Array([1]);
 
@@ -181,15 +188,15 @@ function membershipIn(
   for (const view of views) {
     refuseOtherSource(options, view.clusterId);
     const candidates = view.members.filter(({ id }) => id === (options.memberId ?? id));
-    const own = ownMember(candidates, options.advertiseUrls);
-    if (own === undefined) continue;
-    refuseEtcdServer(own);
+    const learner = ownMember(candidates, options.advertiseUrls);
+    if (learner === undefined) continue;
+    refuseEtcdServer(learner);
     return {
       clusterId: view.clusterId,
-      memberId: own.id,
-      peerUrls: own.peerUrls,
-      others: view.members.filter(member => member.id !== own.id),
-      isVoter: !own.isLearner,
+      memberId: learner.id,
+      peerUrls: learner.peerUrls,
+      others: view.members.filter(member => member.id !== learner.id),
+      isVoter: !learner.isLearner,
     };
   }
   return undefined;

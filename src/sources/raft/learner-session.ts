@@ -22,7 +22,10 @@ const RETRY_MS = 2_000;
 const REPLACE_DELAY_MS = { first: 100, last: 60_000 };
 
 export interface LearnerSessionOptions {
-  /** undefined without --ha. */
+  /**
+   * This instance's period as the active one, which manages the shared learner; undefined without
+   * --ha.
+   */
   readonly activeTerm: SharedLearnerTerm | undefined;
   readonly snapshotOut: string | undefined;
   /** Aborted when the process stops or the instance is no longer active. */
@@ -32,7 +35,13 @@ export interface LearnerSessionOptions {
 
 type AcquiredLearner = Pick<OpenLearner, 'membership' | 'storage' | 'source'>;
 
-/** Acquires the learner for mirror mode, and replaces it when its log is lost. */
+/**
+ * Runs the raft source in mirror mode: opens the data directory, finds or adds the learner, checks
+ * that the source was not restored from a backup, and hands a RaftSource to the pipeline.
+ *
+ * If the local log has lost entries that the learner acknowledged (LOG_LOST), the leader may never
+ * resend them, so the session replaces the learner.
+ */
 export class LearnerSession implements SourceSession {
   readonly #context: RunContext;
   readonly #options: LearnerSessionOptions;
@@ -57,7 +66,8 @@ export class LearnerSession implements SourceSession {
     using source = await openSource(this.#context, this.#noteError);
     const learner = await this.#acquire(start, source);
     const close = async (): Promise<void> => {
-      // Closing waits for passive instances that are copying the state, which may take minutes.
+      // Step down first, so that a takeover is not delayed: closing waits for passive instances
+      // that are copying the state, which may take minutes.
       if (signal.aborted) await activeTerm?.resign();
       await closeStorage(learner.storage);
     };
@@ -80,7 +90,7 @@ export class LearnerSession implements SourceSession {
     if (error.code !== 'LOG_LOST' || !config.join) return false;
     errors.report(error);
     this.#lostLearner = (await config.dataDir.identity.read())?.memberId;
-    // Under --ha the shared record decides which learner is removed.
+    // Under --ha the next `acquire` removes it, as the learner record at the destination dictates.
     if (activeTerm === undefined) await this.#removeLearner();
     await pause(Math.random() * this.#replaceDelayMs, signal);
     this.#replaceDelayMs = Math.min(2 * this.#replaceDelayMs, REPLACE_DELAY_MS.last);
@@ -140,8 +150,8 @@ export class LearnerSession implements SourceSession {
     const onRetry = this.#noteError;
     const checkReady = async (clusterId: bigint): Promise<void> => {
       await checkReadyToJoin(this.#context, { source, storage, signal, onRetry, clusterId });
-      // Repeat the loop check, because one of the clusters may have been unreachable the first
-      // time.
+      // Check again that the destination does not replicate back into the source. One of the
+      // clusters may have been unreachable the first time.
       await start.refuseReversed();
     };
     if (activeTerm === undefined || storage === undefined) {
@@ -160,8 +170,8 @@ export class LearnerSession implements SourceSession {
   }
 
   /**
-   * Checks that the source knows a former learner before any entry is accepted. Retries until the
-   * source answers.
+   * Checks that the source remembers the ID of an earlier learner, which a restored or rebuilt
+   * cluster would not. Runs before any entry is accepted, and retries until the source answers.
    */
   async #verifyHistory(
     formerId: bigint,
@@ -203,8 +213,8 @@ export class LearnerSession implements SourceSession {
         const { http } = source;
         await verifyFormerLearner({ http, sourcePeers, membership, formerId, signal }).catch(
           error => {
-            // If the source has died it sends nothing more, and the entries already received must not
-            // wait for it.
+            // Ignore an unreachable source. It sends nothing more that would need checking, and the
+            // entries already received must not wait for it.
             if (!isRetried(toSyncerError(error).code)) throw error;
           },
         );
@@ -226,7 +236,10 @@ export class LearnerSession implements SourceSession {
     }
   }
 
-  /** Without this record, the next start would add another learner. */
+  /**
+   * Records that the learner was promoted to voter. Otherwise the next start would add another
+   * learner, which would probably be promoted too.
+   */
   async #recordPromoted(memberId: bigint): Promise<void> {
     const { config, logger } = this.#context;
     const { activeTerm } = this.#options;

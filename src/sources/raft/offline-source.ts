@@ -16,8 +16,9 @@ import { retireLearner } from './retire-learner.ts';
 import { SourceVersions } from './source-versions.ts';
 
 /**
- * The raft source without a connection, for an offline promotion. It serves the entries in the
- * local log that are known to be committed.
+ * The raft source without a connection, for promoting the destination while the source is down. It
+ * serves the entries in the local log that are known to be committed, so that the destination gets
+ * them before it opens to clients.
  */
 export class RaftOfflineSource implements OfflineSource {
   readonly local: Storage;
@@ -73,8 +74,10 @@ export class RaftOfflineSource implements OfflineSource {
 
   onCheckpoint(checkpoint: Checkpoint): void {
     const { log } = this.local;
-    // The local log may end before the checkpoint, or in uncommitted entries from a deposed leader.
-    // Everything up to an entry from the checkpoint's own term is certainly in the source's log.
+    // The checkpoint names the last entry written to the destination, which proves that entry
+    // committed. But the local log may end before it, or in uncommitted entries from a deposed
+    // leader. Only if the local entry is from the checkpoint's own term is everything up to it
+    // certainly in the source's log.
     const commonIndex = Math.min(checkpoint.index, log.lastIndex);
     if (log.termAt(commonIndex) === checkpoint.term) {
       this.#committed = Math.max(this.#committed, commonIndex);
@@ -100,8 +103,9 @@ export class RaftOfflineSource implements OfflineSource {
 }
 
 /**
- * Returns the ID of the learner to remove. With --ha the learner record overrides the data
- * directory, because another instance may have added a newer learner.
+ * Returns the ID of the learner to remove from the source. With --ha the record that the instances
+ * share at the destination overrides the data directory, because another instance may have added a
+ * newer learner.
  */
 async function learnerToRetire({
   config,

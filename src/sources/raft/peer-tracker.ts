@@ -15,20 +15,21 @@ import type { LearnerMembership } from './learner-member.ts';
 type ConfChangeEffect = 'none' | 'peers' | 'removed' | 'promoted';
 
 /**
- * Tracks the members that the transport connects to, by applying conf changes as they commit. This
- * is separate from the membership in the state, which only advances with the destination.
+ * Tracks the members that the transport connects to, by applying conf changes as they commit. The
+ * local copy of the source's data has a member list too, but that advances only as entries are
+ * written to the destination, so it is too stale to dial while the destination is down.
  */
 export class PeerTracker {
   readonly #self: Member;
   readonly #semantics: (entry: Entry) => Semantics;
   readonly #removedBefore: () => ReadonlySet<bigint>;
   /** Includes the learner itself, because it occupies a peer URL and a learner slot. */
-  #state: MembershipState = NEW_MEMBERSHIP;
+  #membership: MembershipState = NEW_MEMBERSHIP;
 
   /**
-   * @param semantics how the source's members apply an entry
-   * @param removedBefore IDs that the local state knows as removed, including removals before the
-   *   learner joined or within a snapshot
+   * @param semantics how the source's members apply an entry, which depends on their etcd version
+   * @param removedBefore returns the removed IDs in the local copy of the source's data, which
+   *   include removals before the learner joined or within a snapshot
    */
   constructor(
     { memberId, peerUrls, isVoter, others }: Omit<LearnerMembership, 'clusterId'>,
@@ -42,7 +43,7 @@ export class PeerTracker {
   }
 
   get others(): readonly Member[] {
-    return [...this.#state.members.values()].filter(({ id }) => id !== this.#self.id);
+    return [...this.#membership.members.values()].filter(({ id }) => id !== this.#self.id);
   }
 
   get voters(): number {
@@ -52,18 +53,20 @@ export class PeerTracker {
   /** Replaces the members, for example with those of a snapshot. */
   replace(members: readonly Member[]): void {
     const all = [...members.filter(({ id }) => id !== this.#self.id), this.#self];
-    this.#state = { ...this.#state, members: new Map(all.map(member => [member.id, member])) };
+    this.#membership = { ...this.#membership, members: new Map(all.map(member => [member.id, member])) };
   }
 
   /**
    * Merges a member list reported by a source member, and returns true if it has a new member or
-   * peer URL. That happens if a conf change was wrongly treated as rejected (the source allows more
-   * learners than configured here), or if the entry cannot arrive until the new URL is dialed. The
-   * list may be stale, so known URLs are kept until an entry replaces them.
+   * peer URL. The list may be stale, so known URLs are kept until an entry replaces them.
+   *
+   * Conf changes alone can miss a member in two ways. One may be wrongly treated as rejected,
+   * because the source allows more learners than configured here. Or the leader is at a URL that is
+   * not known yet, and so cannot deliver the very entry that announces that URL.
    */
   merge(members: readonly Member[]): boolean {
-    const { members: known } = this.#state;
-    const removed = new Set([...this.#state.removed, ...this.#removedBefore()]);
+    const { members: known } = this.#membership;
+    const removed = new Set([...this.#membership.removed, ...this.#removedBefore()]);
     const missed = members.flatMap(member => {
       const urls = known.get(member.id)?.peerUrls ?? [];
       const isKnown = member.peerUrls.every(url => urls.includes(url));
@@ -75,8 +78,8 @@ export class PeerTracker {
   }
 
   /**
-   * Applies a committed conf change. Changes that the source rejects have no effect, nor do changes
-   * from before discovery, which only repeat what is already known.
+   * Applies a committed conf change. A change that etcd would reject has no effect. That also
+   * covers old entries that add a member which is already in the initial list.
    */
   apply(entry: Entry): ConfChangeEffect {
     const { type, nodeId, context } = decodeConfChange(entry.data);
@@ -85,7 +88,7 @@ export class PeerTracker {
       return decodeConfChangeContext(context).isPromote ? 'promoted' : 'none';
     }
     try {
-      this.#state = changeMembers(entry.data, this.#state, this.#semantics(entry));
+      this.#membership = changeMembers(entry.data, this.#membership, this.#semantics(entry));
       return 'peers';
     } catch (error) {
       if (error instanceof Refusal) return 'none';

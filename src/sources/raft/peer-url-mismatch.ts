@@ -21,11 +21,11 @@ interface SourceViews {
  * Returns PEER_ELSEWHERE if the source's peer URLs lead to a different server than its client URLs,
  * and undefined if there is no sign of that. Performs no I/O.
  *
- * A member started with etcd's defaults advertises http://localhost:2380, which on the standby's
- * host is the standby itself. IDs are derived from that URL, so both clusters have the same cluster
- * ID and member ID, and only member names and client URLs distinguish them. If those match too,
- * loopback peer URLs combined with non-loopback client URLs are enough evidence, unless the
- * operator set --source-peers explicitly, for example for a tunnel.
+ * A source member started with etcd's defaults advertises http://localhost:2380. If etcd-syncer
+ * runs on a destination host, that URL leads to the destination. IDs are derived from the URL, so
+ * both clusters have the same cluster ID and member ID, and only member names and client URLs
+ * distinguish them. If those match too, loopback peer URLs combined with non-loopback client URLs
+ * are enough evidence, unless the operator set --source-peers explicitly, for example for a tunnel.
  */
 export function detectPeerUrlMismatch(sourceViews: SourceViews): SyncerError | undefined {
   const { listed, views, endpoints, sourcePeers } = sourceViews;

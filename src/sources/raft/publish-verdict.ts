@@ -2,6 +2,12 @@ import type { MembershipState } from '../../base/model/changes.ts';
 import { type PublishForm, publishForm } from '../../raft/publish-form.ts';
 import type { MemberAnswer, NoAnswer } from './member-answers.ts';
 
+/*
+ * With --publish-name, the learner proposes its name to the source, as every etcd member does at
+ * start-up, so that `member list` shows it as started. This file is the pure safety check for that
+ * proposal; publisher.ts polls the members and sends it.
+ */
+
 /** A consistent view of everything that the decision to publish depends on. */
 export interface PublishInputs {
   readonly memberId: bigint;
@@ -16,7 +22,10 @@ export interface PublishInputs {
 type PublishVerdict =
   | { readonly kind: 'published' }
   | { readonly kind: 'refused'; readonly reason: string }
-  /** `facts` is a fingerprint of the cluster. Two consecutive polls must produce the same one. */
+  /**
+   * `form` is the entry's encoding, v2 or v3. `facts` summarizes it and the members' versions; the
+   * publisher proposes only after two consecutive polls have given the same summary.
+   */
   | { readonly kind: 'allowed'; readonly form: PublishForm; readonly facts: string };
 
 /**
@@ -27,12 +36,12 @@ type PublishVerdict =
 export function decidePublish(inputs: PublishInputs): PublishVerdict {
   const { memberId, name, membership, others, answers } = inputs;
   const { members, removed, clusterVersion } = membership;
-  const own = members.get(memberId);
+  const learner = members.get(memberId);
   if (removed.has(memberId)) return refused('the learner was removed');
-  if (own === undefined)
+  if (learner === undefined)
     return refused('the entry that adds the learner has not been applied locally');
-  if (!own.isLearner) return refused('the learner was promoted to voter');
-  if (own.name === name && own.clientUrls.length === 0) return { kind: 'published' };
+  if (!learner.isLearner) return refused('the learner was promoted to voter');
+  if (learner.name === name && learner.clientUrls.length === 0) return { kind: 'published' };
   const known = [...members.keys()].filter(id => id !== memberId);
   if (!sameIds(known, others)) return refused('the membership is changing');
   const validAnswers: MemberAnswer[] = [];

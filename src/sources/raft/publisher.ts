@@ -22,7 +22,7 @@ export interface PublisherOptions {
   readonly isReady: () => boolean;
   readonly commit: () => number;
   readonly resolved: () => number;
-  /** The membership as of the resolved entries. */
+  /** The membership as of `resolved()`, the last entry applied to the local state. */
   readonly membership: () => MembershipState;
   /** The other members as of the committed entries. */
   readonly others: () => readonly Member[];
@@ -37,8 +37,13 @@ export interface PublisherOptions {
 }
 
 /**
- * Publishes the learner's name, without client URLs, so that etcd lists it as started
- * (EtcdServer.publish). Runs once per learner, and finishes when the committed entry comes back.
+ * With --publish-name, publishes the learner's name, without client URLs, so that etcd lists it as
+ * started (EtcdServer.publish). Runs once per learner, and finishes when the committed entry comes
+ * back.
+ *
+ * A wrongly encoded entry would crash members. So it is proposed only after two consecutive polls
+ * of all members agree that it is safe (see `decidePublish`), and everything committed at the first
+ * poll has been applied locally.
  */
 export class Publisher {
   readonly #options: PublisherOptions;

@@ -9,12 +9,12 @@ const LOST_LOG_MS = 5_000;
  * Timeout for reading a leader's commit index, when checking that it has not lost committed
  * entries.
  */
-const HISTORY_MS = 10_000;
+const COMMIT_INDEX_TIMEOUT_MS = 10_000;
 /**
- * Shorter timeout for a leader that may be deposed. It allows only one request, because a follower
- * would forward each.
+ * Shorter timeout for a leader that may have been deposed. It leaves no time for a retry, because
+ * if that member is a follower by now, it forwards every request to the real leader.
  */
-const OUTDATED_MS = 1_000;
+const STALE_LEADER_TIMEOUT_MS = 1_000;
 
 interface RaftEventsOptions {
   readonly lastIndex: () => number;
@@ -28,7 +28,11 @@ interface RaftEventsOptions {
   readonly onFailed: (error: SyncerError) => void;
 }
 
-/** Turns the learner's events into log lines, metrics and fatal errors. */
+/**
+ * Turns the events of the `Learner` raft state machine into log lines, metrics and fatal errors.
+ * Two are fatal: SOURCE_HISTORY_DIVERGED, when the source no longer has entries that it had
+ * committed, and LOG_LOST, when the local log no longer has entries that the learner acknowledged.
+ */
 export class RaftEvents {
   readonly #context: RunContext;
   readonly #options: RaftEventsOptions;
@@ -90,15 +94,17 @@ export class RaftEvents {
 
   /**
    * Reads the leader's commit index, and fails if it is below the local one. A leader always has
-   * every committed entry, unless it was restored from a backup. Its entries do not reveal a
-   * restore if it was elected in the term of the lost entries or an earlier one.
+   * every committed entry, unless it was restored from a backup. Comparing entries is not enough:
+   * it misses a restored leader whose term is no higher than that of the lost entries.
+   *
+   * @param staleLeader a leader from an older term, to ask instead of the current one
    */
-  async #compareHistory(commit: number, outdated: bigint | undefined): Promise<void> {
+  async #compareHistory(commit: number, staleLeader: bigint | undefined): Promise<void> {
     if (this.#isComparing) return;
     const { readIndex, signal, onFailed } = this.#options;
     this.#isComparing = true;
-    const timeoutMs = outdated === undefined ? HISTORY_MS : OUTDATED_MS;
-    const leaderCommit = await readIndex.request(timeoutMs, signal, outdated);
+    const timeoutMs = staleLeader === undefined ? COMMIT_INDEX_TIMEOUT_MS : STALE_LEADER_TIMEOUT_MS;
+    const leaderCommit = await readIndex.request(timeoutMs, signal, staleLeader);
     this.#isComparing = false;
     if (leaderCommit === undefined || leaderCommit >= commit) return;
     const text = `the source's commit index went back to ${leaderCommit} from ${commit}`;

@@ -29,8 +29,8 @@ const DISK_BACKLOG_BYTES = 64 * 1024 * 1024;
 const MAX_UNWRITTEN_BYTES = 2 * DISK_BACKLOG_BYTES;
 /**
  * Minimum interval between heartbeat responses while appends are dropped, because a probing leader
- * resends its append for each one. It is below etcd's election timeout, within which the leader
- * must get a response if the learner has just been promoted to voter.
+ * resends its append for each one. It must stay below etcd's election timeout: if the learner has
+ * just been promoted to voter, the leader may need its responses to keep its quorum.
  */
 const THROTTLED_RESPONSE_MS = 800;
 
@@ -136,7 +136,11 @@ export class RaftNode {
     return this.#arrival.until(() => this.#received >= index, { timeoutMs, signal });
   }
 
-  /** Releases the appends that are waiting for the destination's checkpoint; see `FirstAppends`. */
+  /**
+   * Call once the destination's checkpoint (its record of the last entry written) is available.
+   * `FirstAppends` may be holding back appends until it can compare that entry with the leader's
+   * log.
+   */
   checkpointClaimed(): void {
     this.#firstAppends.checkpointClaimed();
   }

@@ -40,15 +40,17 @@ export interface OpenLearner
    */
   readonly hasLostSource?: (silentMs: number | undefined) => boolean;
   /**
-   * Verifies that the source also knows this former learner. Throws SOURCE_HISTORY_DIVERGED if it
-   * does not.
+   * Verifies that the source remembers the ID of an earlier learner, which a restored or rebuilt
+   * cluster would not. Throws SOURCE_HISTORY_DIVERGED if it does not.
    */
   readonly checkFormerLearner: (formerId: bigint) => Promise<void>;
 }
 
 /**
- * Follows an etcd cluster as a raft learner. `SourceLink` receives the entries and `RaftEntries`
- * works out their effects. With --ha, passive instances follow the log through `feed`.
+ * Follows an etcd cluster as a raft learner, and presents it to the mirror pipeline as a
+ * `SourceStream`, which documents the methods. `SourceLink` receives entries into the local log,
+ * and `RaftEntries` re-executes them against the state, the local copy of the source's data. With
+ * --ha, passive instances follow the log through `feed`.
  */
 export class RaftSource implements SourceStream {
   readonly entries: SourceEntries;
@@ -105,7 +107,7 @@ export class RaftSource implements SourceStream {
       errors,
       onFailed: consumer.onFailed,
     });
-    const steps = new RaftEntries({
+    const raftEntries = new RaftEntries({
       log,
       state,
       profile: () => this.#link.profileAt(state.resolved.index + 1),
@@ -116,16 +118,17 @@ export class RaftSource implements SourceStream {
       }),
     });
     this.entries = {
-      read: (from, to) => steps.read(from, to),
-      decide: entry => steps.decide(entry as Entry),
+      read: (from, to) => raftEntries.read(from, to),
+      decide: entry => raftEntries.decide(entry as Entry),
       skipped: () => this.v2Keys.recordSkipped(),
     };
   }
 
   get identity(): StreamIdentity {
     const { clusterId, memberId } = this.#options.membership;
-    // Until the entry that added the learner has been applied, the learner may belong to a
-    // different history.
+    // The checkpoint stores the learner's ID as a marker of the source's history, but only once the
+    // entry that added the learner has been applied. Until then, the replicated data may come from
+    // before a restore, and so from a history that never had this learner.
     const isMemberProven = this.#storage.state.membership.members.has(memberId);
     return { kind: 'raft', clusterId, memberId, isMemberProven };
   }
@@ -184,7 +187,8 @@ export class RaftSource implements SourceStream {
   async verify({ index, learnerId }: Checkpoint): Promise<void> {
     this.#link.node.checkpointClaimed();
     if (learnerId !== undefined) await this.#options.checkFormerLearner(learnerId);
-    // Not awaited, because the source may be down.
+    // Checks that the source has committed the checkpoint's entry. Not awaited, because the source
+    // may be down.
     void this.#link.verifyHistory(index);
   }
 

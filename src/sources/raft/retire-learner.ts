@@ -5,7 +5,10 @@ import { removeLearner } from './remove-learner.ts';
 
 const BARRIER_TIMEOUT_MS = 5_000;
 const LEAVE_TIMEOUT_MS = 5_000;
-/** How long to wait for the entries up to the barrier, which are already in flight. */
+/**
+ * How long to wait for the entries up to the barrier (the source's commit index, read with
+ * ReadIndex), which are already in flight.
+ */
 const RECEIVE_TIMEOUT_MS = 2_000;
 
 interface RetireOptions {
@@ -31,8 +34,9 @@ export interface LearnerConnection extends Pick<SourceStream, 'barrier' | 'write
 }
 
 /**
- * Removes the learner during a promotion. A promotion must not wait for the source, so if the
- * source is unreachable the result tells the operator what remains to be done.
+ * Removes the learner from the source when the destination is promoted, and counts in `missed` the
+ * writes that the source accepted after replication ended. A promotion must not wait for the
+ * source, so if the source is unreachable the result tells the operator what remains to be done.
  */
 export async function retireLearner(
   context: Context,
@@ -87,8 +91,8 @@ async function removeByProposal(
   if (connection === undefined || barrier === undefined)
     return { text: manualRemovalAdvice(id), missed: undefined };
   await connection.untilReceived(barrier, RECEIVE_TIMEOUT_MS, signal);
-  // A source that does not commit the removal may have become unreachable while still accepting
-  // writes.
+  // If the removal does not commit, the connection may have broken while the source still accepts
+  // writes, so their number is unknown.
   if (!(await connection.leave(LEAVE_TIMEOUT_MS, signal)))
     return { text: manualRemovalAdvice(id), missed: undefined };
   const text = `${id} was removed`;

@@ -41,9 +41,12 @@ interface SnapshotGuardOptions {
 }
 
 /**
- * Protects the source from the cost of its own snapshots. A member's database grows while it sends
- * one, so the guard aborts a transfer before the database reaches its quota. If snapshots repeat
- * because the entries after each arrive too slowly, the guard backs off.
+ * Protects the source from the cost of sending snapshots to the learner. While a member sends one,
+ * its database cannot reuse freed pages and grows, so the guard aborts the transfer before the
+ * database reaches its quota (SOURCE_SPACE).
+ *
+ * If the leader trims the entries after a snapshot before they have arrived, it must send another.
+ * The guard counts these "rounds" and backs off (SNAPSHOT_ROUNDS).
  */
 export class SnapshotGuard {
   readonly #options: SnapshotGuardOptions;

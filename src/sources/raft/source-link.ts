@@ -43,11 +43,16 @@ export interface SourceLinkOptions {
   /** True once the destination has everything that was committed before this start. */
   readonly isCaughtUp: () => boolean;
   readonly onCommitted: (commit: number) => void;
-  /** See RaftNodeEvents. */
+  /**
+   * Called when more entries have been fsynced. Setting it also removes the pause between fsyncs.
+   */
   readonly onDurable?: () => void;
   /** Called when the leader reports its commit index; see `leaderCommit`. */
   readonly onLeaderCommit: () => void;
-  /** The destination's checkpoint; undefined until it is claimed. */
+  /**
+   * The destination's record of the last entry written to it; undefined until this process has read
+   * and claimed it.
+   */
   readonly checkpoint: () => Checkpoint | undefined;
   /** Called when a snapshot is ready to be loaded. */
   readonly onSnapshot: () => void;
@@ -62,9 +67,11 @@ export interface SourceLinkOptions {
 }
 
 /**
- * The learner's connection to the source. It wires together the raft state machine, the local log
- * and the peer transport, and tracks the source's members and their versions. Committed entries end
- * up in the log, where everything downstream reads them.
+ * The learner's connection to the source, in both mirror and replica mode. It wires together the
+ * raft state machine, the local log and the peer transport, and tracks the source's members and
+ * their versions. Committed entries end up in the log, where everything downstream reads them.
+ * `storage.state` is the local copy of the source's data, and "seat" in an error code means the
+ * learner.
  */
 export class SourceLink {
   readonly learner: Learner;
@@ -77,11 +84,11 @@ export class SourceLink {
   readonly #options: SourceLinkOptions;
   readonly #peers: PeerTracker;
   readonly #versions: SourceVersions;
-  readonly #watch: LearnerWatch;
+  readonly #membershipWatch: LearnerWatch;
   readonly #readIndex: ReadIndex;
   readonly #events: RaftEvents;
-  readonly #intake: SnapshotIntake;
-  readonly #guard: SnapshotGuard;
+  readonly #snapshotIntake: SnapshotIntake;
+  readonly #snapshotGuard: SnapshotGuard;
   readonly #lastCaughtUp: TimestampFile;
   /** True if the learner needs a snapshot, but the leader cannot connect to send it. */
   #isSnapshotBlocked = false;
@@ -114,7 +121,8 @@ export class SourceLink {
     );
     this.#versions = new SourceVersions(context, {
       voters: () => this.voters,
-      // Entries that arrived before the response may already have been applied.
+      // Entries that arrived while the request was in flight may already have been applied as
+      // entries of the previous versions, so the index must cover them too.
       sourceIndex: async () => {
         const index = await this.awaitReadIndex();
         return index === undefined ? undefined : Math.max(index, this.node.commit);
@@ -130,20 +138,20 @@ export class SourceLink {
       log,
       send: messages => this.transport.send(messages),
       maxLogBytes: config.logMaxSize,
-      isVoter: () => this.#watch.isPromoted,
+      isVoter: () => this.#membershipWatch.isPromoted,
       now: () => performance.now(),
       hashPasswords,
       checkpoint: options.checkpoint,
       events: {
         onCommit: options.onCommitted,
         onDurable: options.onDurable,
-        onConfChange: entry => this.#watch.handleConfChange(entry),
+        onConfChange: entry => this.#membershipWatch.handleConfChange(entry),
         onEvent: event => this.#events.handle(event),
         onLogFull: options.onLogFull,
         onFailed: error => onFailed(toSyncerError(error)),
       },
     });
-    this.#watch = new LearnerWatch({
+    this.#membershipWatch = new LearnerWatch({
       memberId: membership.memberId,
       learner: this.learner,
       peers: this.#peers,
@@ -175,7 +183,7 @@ export class SourceLink {
       signal,
       onFailed,
     });
-    this.#intake = new SnapshotIntake({
+    this.#snapshotIntake = new SnapshotIntake({
       pending: storage.snapshots,
       node: this.node,
       readIndex: this.#readIndex,
@@ -190,7 +198,7 @@ export class SourceLink {
       onV2Keys: options.onV2Keys,
       onFailed,
     });
-    this.#guard = new SnapshotGuard({
+    this.#snapshotGuard = new SnapshotGuard({
       sizes: options.source.sizes,
       members: () => this.#peers.others,
       committed: () => Math.max(this.node.commit, this.leaderCommit.index),
@@ -251,7 +259,10 @@ export class SourceLink {
     return this.#versions.eras;
   }
 
-  /** Returns the profile that the members applied the entry at `index` with. */
+  /**
+   * Returns the facts, such as the members' etcd versions at the time, that determine what the
+   * entry at `index` did.
+   */
   profileAt(index: number): SourceProfile {
     const { clusterVersion } = this.#options.storage.state.membership;
     return this.#versions.profileAt(index, clusterVersion);
@@ -264,7 +275,7 @@ export class SourceLink {
     await this.node.start();
     await this.transport.start(this.#dialed(membership.others), signal);
     this.#updatePeers();
-    if (membership.isVoter) this.#watch.handlePromoted();
+    if (membership.isVoter) this.#membershipWatch.handlePromoted();
     this.#publishing = this.publisher?.run(this.#options.signal);
     void this.leaderCommit.run();
     void this.#failOnLearnerLoss();
@@ -301,14 +312,14 @@ export class SourceLink {
    * removal was not observed in time.
    */
   async leave(timeoutMs: number, signal: AbortSignal): Promise<boolean> {
-    return await this.#watch.leave(timeoutMs, signal);
+    return await this.#membershipWatch.leave(timeoutMs, signal);
   }
 
   /** Stops the link. Abort the signal in the options first. */
   async stop(): Promise<void> {
     // Whatever the reason for stopping, a promoted learner must leave first: it counts towards the
     // quorum until it is removed.
-    if (this.#watch.isPromoted) await this.leave(REMOVAL_MS, new AbortController().signal);
+    if (this.#membershipWatch.isPromoted) await this.leave(REMOVAL_MS, new AbortController().signal);
     await this.transport.stop();
     await this.#publishing;
     await this.#versions.idle();
@@ -316,7 +327,7 @@ export class SourceLink {
     await this.node.stop();
     // Stop these two last, because until now raft could still send them an event that starts a
     // timer.
-    this.#watch.stop();
+    this.#membershipWatch.stop();
     this.#events.stop();
   }
 
@@ -402,14 +413,14 @@ export class SourceLink {
           this.learner.markPartialAppend(this.#arrivedMs);
         },
         onAppendsLost: from => this.learner.appendsLost(from),
-        onSnapshot: (message, file) => this.#intake.accept(message, file),
-        onSnapshotStarted: transfer => void this.#guard.watch(transfer),
-        onSnapshotAccepted: () => this.#guard.waitForBacklog(),
+        onSnapshot: (message, file) => this.#snapshotIntake.accept(message, file),
+        onSnapshotStarted: transfer => void this.#snapshotGuard.watch(transfer),
+        onSnapshotAccepted: () => this.#snapshotGuard.waitForBacklog(),
         onSnapshotRefused: (error, waitMs) => {
           this.node.ignoreLeader(waitMs);
           if (error !== undefined) errors.report(snapshotRefused(error, waitMs));
         },
-        onRemoved: by => this.#watch.removedBy(by),
+        onRemoved: by => this.#membershipWatch.removedBy(by),
         onDuplicateId: () =>
           errors.report(
             new SyncerError(
@@ -420,7 +431,7 @@ export class SourceLink {
         onUntrustedPeer: error => void errors.record(error),
         onNotDialed: () => errors.report(notDialed(membership)),
         onVersions: versions => this.#versions.update([...versions.values()]),
-        onMembers: members => this.#watch.handleMemberList(members),
+        onMembers: members => this.#membershipWatch.handleMemberList(members),
       },
     });
   }
@@ -432,7 +443,7 @@ export class SourceLink {
       memberId: membership.memberId,
       name: config.name,
       logger,
-      isReady: () => isCaughtUp() && !this.#watch.isPromoted && this.learner.leader !== 0n,
+      isReady: () => isCaughtUp() && !this.#membershipWatch.isPromoted && this.learner.leader !== 0n,
       commit: () => this.node.commit,
       resolved: () => storage.state.resolved.index,
       membership: () => storage.state.membership,

@@ -66,9 +66,9 @@ export async function listMembers(source: EtcdClient): Promise<ClusterView> {
 }
 
 /**
- * Adds the learner to the source and returns its ID. Throws SEAT_SLOT_TAKEN, naming the learner
- * that has the slot, or SOURCE_UNREACHABLE if an earlier attempt added it but the members do not
- * list it yet.
+ * Adds the learner to the source and returns its ID. Throws SEAT_SLOT_TAKEN if the source already
+ * has as many learners as it allows (usually one), or SOURCE_UNREACHABLE if an earlier attempt
+ * added it but the members do not list it yet.
  */
 export async function addLearner(source: EtcdClient, peerUrls: readonly string[]): Promise<bigint> {
   try {

@@ -20,15 +20,19 @@ interface SourceVersionsOptions {
   /** Called with SOURCE_UNSUPPORTED_VERSION. */
   readonly onUnsupported: (error: SyncerError) => void;
   /**
-   * Called with SOURCE_PATCH_FIRST whenever the members' versions change and the warning still
-   * applies.
+   * Called with SOURCE_PATCH_FIRST, a warning that the members should get a newer patch release
+   * before an upgrade, whenever their versions change and the warning still applies.
    */
   readonly onWarning?: (error: SyncerError) => void;
 }
 
 /**
- * Tracks the etcd versions of the source's members, which determine what each entry does. An era is
- * a range of the log during which the members ran one set of versions.
+ * Tracks the etcd versions of the source's members. etcd-syncer re-executes raft entries, and some
+ * have different results in different versions.
+ *
+ * A "reading" is one way in which a member may apply an entry. A "profile" lists the possible
+ * readings, the default first. An "era" is a range of the log during which the members ran one set
+ * of versions.
  */
 export class SourceVersions {
   readonly #context: Context;
@@ -156,7 +160,10 @@ export class SourceVersions {
       });
   }
 
-  /** Finds the index after which the members have run the known versions. */
+  /**
+   * Sets `#since`, and the end of any open era, to the source's current commit index: the members
+   * are known to run the new versions from there on.
+   */
   async #findSince(): Promise<void> {
     this.#since = Number.POSITIVE_INFINITY;
     this.#generation += 1;
@@ -175,8 +182,8 @@ export class SourceVersions {
 }
 
 /**
- * Returns a comparison key for the order of the versions' readings, of which the first is used. The
- * order changes during a rolling upgrade.
+ * Returns a key that changes whenever the versions' order by frequency does, as during a rolling
+ * upgrade. The order matters because the most common version provides the default reading.
  */
 function orderOf(versions: readonly string[]): string {
   return sortByFrequency(versions).join();

@@ -11,6 +11,13 @@ import type { LeaseCache } from './lease-cache.ts';
 import type { RangeReader } from './range-reader.ts';
 import type { WatchResources } from './resources.ts';
 
+/*
+ * Builds a snapshot of a watched source from paged range reads, for the initial copy or after
+ * events were lost. The "log" is the local log of watch events, which keeps growing meanwhile. The
+ * result is a "pending" snapshot: a file that the pipeline later loads and writes to the
+ * destination.
+ */
+
 const PARTIAL_FILE = 'picture.partial';
 const READ_BYTES = 1024 * 1024;
 
@@ -35,7 +42,10 @@ export interface SnapshotSummary {
   readonly keys: number;
   /** Number of keys whose values had to be fetched. */
   readonly fetched: number;
-  /** undefined = no value was fetched. */
+  /**
+   * A recent put by which a later restore of the source can be detected; undefined if no value was
+   * fetched.
+   */
   readonly fingerprint: HistoryFingerprint | undefined;
 }
 

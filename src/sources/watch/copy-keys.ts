@@ -40,9 +40,11 @@ export interface CopyResult {
 }
 
 /**
- * Copies all keys in the ranges into a snapshot. A revision is never reused, so a key's mod
- * revision shows whether the local copy is current. Throws SOURCE_HISTORY_DIVERGED if the local
- * copy of a key is newer than the source's.
+ * Copies all of the source's keys in the ranges into a snapshot file. To save bandwidth, it lists
+ * keys without values and takes a value from the local copy if the mod revisions match. If many
+ * keys turn out to differ, it switches to reading whole pages.
+ *
+ * Throws SOURCE_HISTORY_DIVERGED if the local copy of a key is newer than the source's.
  */
 export async function copyKeys(snapshot: RowSink, options: CopyOptions): Promise<CopyResult> {
   const copy = new KeyCopy(snapshot, options);
@@ -126,8 +128,8 @@ class KeyCopy implements CopyResult {
   }
 
   /**
-   * Fetches keys with their values. A key that was deleted in the meantime is skipped: the watch
-   * reports its deletion.
+   * Fetches keys with their values. If a compaction has moved the reader to a newer revision, a key
+   * may be gone by now. It is skipped, since the watch reports its deletion.
    */
   async #fetch(keys: readonly ByteString[]): Promise<readonly Uint8Array[]> {
     const { reader, retry } = this.#options;

@@ -29,9 +29,10 @@ export function isWholeKeyspace([range]: readonly KeyRange[]): boolean {
 }
 
 /**
- * Makes the first copy by downloading the source's database (Maintenance.Snapshot), which requires
- * the root role if auth is enabled. This costs the source less than paged reads, and provides all
- * leases, users and password hashes at one revision. The watches start after that revision.
+ * Makes a watch source's initial copy of all keys by downloading its database
+ * (Maintenance.Snapshot), which requires the root role if auth is enabled. This costs the source
+ * less than paged reads, and provides all leases, users and password hashes at one revision. The
+ * watches start after that revision.
  */
 export class DatabaseCopy {
   readonly #resources: WatchResources;
@@ -52,8 +53,9 @@ export class DatabaseCopy {
   }
 
   /**
-   * Adds the database to the pending snapshots and resets the log to its revision. Returns
-   * undefined if the download fails; the caller must then read the keys in pages.
+   * Downloads the database, queues it for the pipeline to load, and resets the local event log to
+   * its revision. Returns undefined if the download fails; the caller must then read the keys in
+   * pages.
    */
   async run(signal: AbortSignal): Promise<SnapshotSummary | undefined> {
     const { context, local, log } = this.#resources;
@@ -125,8 +127,9 @@ async function inspectDatabase(file: string): Promise<DownloadedDatabase> {
 }
 
 /**
- * Returns the fingerprint of the newest put that its own transaction does not also delete, if there
- * is one.
+ * Returns the fingerprint (key, revision and hash) of the newest put that its own transaction does
+ * not also delete, if there is one. Reading that key again later shows whether the source was
+ * restored.
  */
 async function newestPut(snapshot: SnapshotFile): Promise<HistoryFingerprint | undefined> {
   const deleted = new Set<ByteString>();

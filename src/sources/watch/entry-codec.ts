@@ -8,6 +8,11 @@ import { Reader, WireError, Writer } from '../../etcd/wire/cursor.ts';
 import { EVENT_TAG } from './messages.ts';
 
 /*
+ * Encodes one revision of a watched source for the local log, and turns it into changes to the
+ * state, the local copy of the source's data.
+ */
+
+/*
  * The encoding of a revision, in memory and on disk. As in protobuf, fields may repeat and appear
  * in any order.
  *
@@ -155,7 +160,8 @@ function changesOf(
   const deleted: ByteString[] = [];
   for (const [key, { record }] of written) {
     const head = before.getKeyHead(key);
-    // The state already has this put if a key comparison fetched it.
+    // The state already has this put if a full read of the source's keys, made after events were
+    // lost, fetched it.
     if (record !== undefined && head?.modRevision === record.modRevision) continue;
     const previousLease = attachedLease(before, key, head);
     if (previousLease !== 0n && previousLease !== record?.lease) detachedLeases.add(previousLease);

@@ -7,11 +7,11 @@ import type { RevisionPart } from './messages.ts';
  * Each record of the underlying SegmentedLog holds revisions that arrived together. Integers are
  * big-endian:
  *
- *   n x { u48 revision, u48 length, data } see entry-codec.ts; no data = no watched key changed up
- * to here
+ *   n x { u48 revision, u48 length, data }
  *
- * A record's index is only a sequence number. Its term is the last revision in it, so the log's
- * lookup by term finds a revision.
+ * See entry-codec.ts for the data. A revision without data means that no watched key changed up to
+ * it. SegmentedLog was made for raft entries: here a record's index is only a sequence number, and
+ * its term is the last revision in it, so that the log's lookup by term finds a revision.
  */
 const PART_HEADER_BYTES = 12;
 /** Target size of a record; a single revision may be larger. */
@@ -21,8 +21,8 @@ const SEGMENT_BYTES = 64 * 1024 * 1024;
 const MIN_SEGMENTS = 8;
 const TYPE = 0;
 /**
- * Number of trailing records that are searched for a history fingerprint. That many very rarely
- * hold only deletes.
+ * Number of trailing records that `newest` reads. Its caller needs a recent put, and that many
+ * records very rarely hold only deletes.
  */
 const NEWEST_RECORDS = 4;
 

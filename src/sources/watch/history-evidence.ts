@@ -35,7 +35,10 @@ export interface Observation extends SourceHeader {
 export interface HistoryRecord extends SourceHeader {
   /** 0 = unknown. */
   readonly index: number;
-  /** The source's current raft log started at this revision or later. */
+  /**
+   * A lower bound for the revision at which the source's current raft log started: the highest
+   * value of revision minus raft index seen so far.
+   */
   readonly logStart: number;
 }
 

@@ -7,8 +7,8 @@ import { fieldsOf, keyOf } from './key-walk.ts';
 import { readRangePage } from './messages.ts';
 
 /**
- * A key as the source had it at one revision. History is immutable, so the same read must give the
- * same result until that revision is compacted.
+ * A key as the source had it at one revision. The same read must give the same result until that
+ * revision is compacted, so a different result shows that the source was restored from a backup.
  */
 export interface HistoryFingerprint {
   readonly key: ByteString;

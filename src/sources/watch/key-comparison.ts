@@ -20,17 +20,21 @@ interface ComparisonOptions {
   /** Returns the revision of the destination's checkpoint; 0 = unknown. */
   readonly destinationRevision: () => number;
   /**
-   * Called when the source is idle at this revision and the local state differs. A repair needs a
-   * later revision.
+   * Called when the source is idle at this revision and the local state differs. The repair must
+   * wait for the source's next write, because a snapshot can only replace an older state.
    */
   readonly onIdleMismatch: (revision: number) => void;
   readonly signal: AbortSignal;
 }
 
 /**
- * Scans all keys of the source and fetches those that are missing or outdated locally, while the
- * watches deliver new events. Used after a gap, and for a first copy that does not use the source's
- * database.
+ * Scans all keys of a watched source and fetches those that are missing or outdated in the state
+ * (the local copy of its data), while the watches deliver new events. The result is a snapshot for
+ * the pipeline to load.
+ *
+ * Used after a "gap", a range of revisions whose events were lost, for example to a compaction.
+ * Also makes the "first copy", the initial read of all keys, when the source's database is not
+ * downloaded.
  */
 export class KeyComparison {
   readonly #resources: WatchResources;
@@ -42,7 +46,8 @@ export class KeyComparison {
   #done = 0;
   #total = 0;
   /**
-   * False when the gap cannot be distinguished from a restore. No key may be deleted in that case.
+   * False if the source may have been restored from a backup during the gap. No key may be deleted
+   * in that case.
    */
   #isContinuous = true;
 
@@ -66,8 +71,8 @@ export class KeyComparison {
     options: ComparisonOptions,
   ): Promise<KeyComparison | undefined> {
     const comparison = new KeyComparison(resources, access, options);
-    await comparison.#untilLoaded();
-    if (!(comparison.#isFirstCopy || (await comparison.#untilNewer()))) return undefined;
+    await comparison.#waitForFirstCopyLoaded();
+    if (!(comparison.#isFirstCopy || (await comparison.#waitForNewerRevision()))) return undefined;
     await comparison.#begin();
     return comparison;
   }
@@ -76,7 +81,7 @@ export class KeyComparison {
    * Waits until a pending first copy is loaded into the state: keys are compared with it, and its
    * users are carried over.
    */
-  async #untilLoaded(): Promise<void> {
+  async #waitForFirstCopyLoaded(): Promise<void> {
     const { state } = this.#resources.local;
     const isLoaded = (): boolean => state.confirmed.index > 0 || this.#isFirstCopy;
     await state.confirmedAdvanced.until(isLoaded, { signal: this.#signal });
@@ -86,7 +91,7 @@ export class KeyComparison {
    * Waits until the source is ahead of the log and the destination. Returns false if it is idle and
    * the state equals it.
    */
-  async #untilNewer(): Promise<boolean> {
+  async #waitForNewerRevision(): Promise<boolean> {
     const { client, log } = this.#resources;
     const { state } = this.#resources.local;
     const { destinationRevision, onIdleMismatch } = this.#options;
@@ -140,8 +145,8 @@ export class KeyComparison {
       if (isFirstCopy) await history.verifyFirstCopy(this.#signal);
       else this.#isContinuous = await history.verifyGap(gapAfter, this.#signal);
     });
-    // The log may lack events up to this revision, so nothing is committed until all keys have been
-    // read.
+    // Move the log to this revision, so that the watches start after it. It may lack earlier
+    // events, so the caller does not let the pipeline read it until all keys have been read.
     if (isFirstCopy) await log.reset(this.#reader.first);
     else log.append([], this.#reader.first);
   }
@@ -197,8 +202,9 @@ export class KeyComparison {
   }
 
   /**
-   * Returns the users and roles that were already replicated. Range reads do not include them, and
-   * a snapshot without them would delete them at the destination.
+   * Returns the users and roles that were already replicated, from the current state or from the
+   * one that was set aside by a `resync`. Range reads do not include them, and a snapshot without
+   * them would delete them at the destination.
    */
   async #auth(): Promise<AuthState> {
     const { state, former } = this.#resources.local;

@@ -49,17 +49,19 @@ export interface LeaseAuthPollerOptions {
 }
 
 /**
- * Polls the source for what a watch does not show: leases that have no keys or have lost them, users and roles. Each
- * difference from the state becomes a change that belongs to no revision.
+ * Polls the source for what a watch does not show: leases that have no keys or have lost them,
+ * users and roles. It compares them with the state, the local copy of the source's data, whose
+ * `resolved.index` is the last revision applied to it. The pipeline collects the differences with
+ * `take`, as changes that belong to no revision.
  */
 export class LeaseAuthPoller {
   readonly #options: LeaseAuthPollerOptions;
   /** TTLs in seconds of source leases that the state may lack, or have with a different TTL. */
-  readonly #granted = new Map<bigint, number>();
+  readonly #pendingTtls = new Map<bigint, number>();
   /**
    * Leases that are gone at the source, each with a revision by which all its keys were deleted.
    */
-  readonly #ended = new Map<bigint, number>();
+  readonly #goneAtRevision = new Map<bigint, number>();
   /** Leases that may have expired, or been granted again under the same ID. */
   readonly #toRecheck = new Set<bigint>();
   #rechecking: Promise<void> | undefined;
@@ -68,8 +70,9 @@ export class LeaseAuthPoller {
   /** True when the destination is known to have the same users and roles as the local state. */
   #isAuthInSync: boolean;
   /**
-   * Every user and role that the state has had in the meantime: the previous active instance may
-   * not have deleted those that were removed.
+   * Every user and role that the state has had while the destination was not known to match it. The
+   * destination may still have any of them, for example if the previous active instance did not get
+   * to delete one.
    */
   #everSeenAuth = NEW_AUTH_STATE;
   #mayListLeases = true;
@@ -121,26 +124,26 @@ export class LeaseAuthPoller {
 
   /** Returns the pending changes relative to the current state, if there are any. */
   take(): Applied | undefined {
-    // The first copy assumes an empty destination: a lease that was granted before it, and is not
-    // in it, would never be revoked.
+    // Wait for the initial snapshot. Writing it assumes an empty destination, so a lease that was
+    // granted there earlier, and is not in the snapshot, would never be revoked.
     if (this.#options.state.resolved.index === 0) return undefined;
-    if (this.#granted.size + this.#ended.size === 0 && this.#auth === undefined) return undefined;
+    if (this.#pendingTtls.size + this.#goneAtRevision.size === 0 && this.#auth === undefined) return undefined;
     const changes = [...this.#leaseChanges(), ...this.#authChanges()];
     return changes.length === 0 ? undefined : { outcome: { kind: 'applied' }, changes };
   }
 
   *#leaseChanges(): Generator<Change> {
     const { state } = this.#options;
-    for (const [id, ttl] of this.#granted) {
+    for (const [id, ttl] of this.#pendingTtls) {
       const local = state.getLease(id);
       if (local === undefined) yield { kind: 'lease-grant', id, ttl };
       else if (local.ttl !== ttl) yield { kind: 'lease-ttl', id, ttl };
     }
-    this.#granted.clear();
-    for (const [id, revision] of this.#ended) {
+    this.#pendingTtls.clear();
+    for (const [id, revision] of this.#goneAtRevision) {
       // The lease's keys must be deleted first, by their own events.
       if (state.resolved.index < revision) continue;
-      this.#ended.delete(id);
+      this.#goneAtRevision.delete(id);
       // A lease that still has keys was granted again under the same ID.
       if (state.getLease(id) !== undefined && hasNoKeys(state, id))
         yield { kind: 'lease-revoke', id };
@@ -188,7 +191,7 @@ export class LeaseAuthPoller {
     this.recheckLeases(local.filter(id => !atSource.has(id) && hasNoKeys(state, id)));
     const missing = [...atSource].filter(id => state.getLease(id) === undefined);
     for (const [id, ttl] of await leases.ttls(missing)) this.#recordTtl(id, ttl);
-    if (this.#granted.size > 0) onChanges();
+    if (this.#pendingTtls.size > 0) onChanges();
     return atSource.size;
   }
 
@@ -219,9 +222,9 @@ export class LeaseAuthPoller {
         const revision = answers.some(([, ttl]) => ttl === 0) ? await fetchRevision() : 0;
         for (const [id, ttl] of answers) {
           this.#recordTtl(id, ttl);
-          if (ttl === 0) this.#ended.set(id, revision);
+          if (ttl === 0) this.#goneAtRevision.set(id, revision);
         }
-        if (this.#granted.size + this.#ended.size > 0) onChanges();
+        if (this.#pendingTtls.size + this.#goneAtRevision.size > 0) onChanges();
       }
     } catch (error) {
       // The next listing of all leases finds these leases again.
@@ -234,9 +237,9 @@ export class LeaseAuthPoller {
    * report.
    */
   #recordTtl(id: bigint, ttl: number): void {
-    this.#ended.delete(id);
-    if (ttl === 0 || ttl === this.#options.state.getLease(id)?.ttl) this.#granted.delete(id);
-    else this.#granted.set(id, ttl);
+    this.#goneAtRevision.delete(id);
+    if (ttl === 0 || ttl === this.#options.state.getLease(id)?.ttl) this.#pendingTtls.delete(id);
+    else this.#pendingTtls.set(id, ttl);
   }
 
   async #pollAuth(): Promise<void> {
@@ -245,8 +248,8 @@ export class LeaseAuthPoller {
     let wasPassive = isPassive();
     while (!signal.aborted) {
       const isDue = performance.now() >= dueMs || wasPassive !== isPassive();
-      // Wait for the first copy: it may include users and roles, which saves a second database
-      // download.
+      // Wait for the initial snapshot: it may include users and roles, which saves a second
+      // database download.
       if (isDue && state.resolved.index > 0) {
         wasPassive = isPassive();
         await this.#readAuth(false);

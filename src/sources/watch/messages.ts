@@ -2,11 +2,11 @@ import { KeyValueFields } from '../../etcd/wire/backend.ts';
 import { Reader, WireError } from '../../etcd/wire/cursor.ts';
 
 /*
- * Minimal decoders for the source's responses. Events and rows stay encoded until they are needed,
- * and are written to disk as received.
+ * Minimal decoders for the source's responses. Events and rows (KeyValues) stay encoded until they
+ * are needed, and are written to disk as received. The protobuf field numbers are:
  *
- *   WatchResponse 1 header, 2 watch_id, 3 created, 4 canceled, 5 compact_revision, 6 cancel_reason,
- * 7 fragment, 11 events*
+ *   WatchResponse   1 header, 2 watch_id, 3 created, 4 canceled, 5 compact_revision,
+ *                   6 cancel_reason, 7 fragment, 11 events*
  *   Event           1 type (0 put, 1 delete), 2 kv, 3 prev_kv
  *   RangeResponse   1 header, 2 kvs*, 3 more, 4 count
  *   ResponseHeader  1 cluster_id, 2 member_id, 3 revision, 4 raft_term

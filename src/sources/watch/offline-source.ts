@@ -27,8 +27,9 @@ export function retireResultOf(end: ReplicationEnd, revision: number | undefined
 }
 
 /**
- * Opens the data directory without following the source. The log may hold revisions that the
- * destination lacks. The source's last revision is unknown.
+ * Opens the data directory for a promotion that does not follow the source, usually because it is
+ * down. The local event log may hold revisions that the destination lacks. The source's last
+ * revision is unknown.
  */
 export const openOfflineWatch: OpenOfflineSource = async options => {
   const { config, clusterId } = options;
@@ -38,8 +39,8 @@ export const openOfflineWatch: OpenOfflineSource = async options => {
   const log = await EntryLog.open(dataDir.watch, clusterId, logMaxSize);
   const record = await readWatchState(dataDir.watch);
   const reached = localStateIndex(local);
-  // A log with a gap is unusable: applying it would produce keys that the source had already
-  // deleted.
+  // A log with a gap (lost events) is unusable: applying it could leave keys that the source had
+  // already deleted.
   const isUsable = record?.hasGap !== true && log.base <= reached;
   const committed = isUsable ? Math.max(log.last, reached) : reached;
   return {

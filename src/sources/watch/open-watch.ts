@@ -39,7 +39,10 @@ async function memberIdsOf(client: EtcdClient): Promise<readonly bigint[]> {
   return (members ?? []).map(({ ID }) => toId(ID));
 }
 
-/** Opens the client, the log and the stored state that a WatchSource needs. */
+/**
+ * Opens the client, the local log of watch events and the record of how complete that log is, which
+ * together are all that a WatchSource needs.
+ */
 export async function openWatch(
   context: RunContext,
   clusterId: bigint,

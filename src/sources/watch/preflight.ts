@@ -55,8 +55,8 @@ export async function* watchPreflight(
 }
 
 /**
- * Summarizes in one finding whether --source=watch could replace the learner, and with which
- * limitations.
+ * For the preflight of --source=raft: summarizes in one finding whether --source=watch could
+ * replace the learner, and with which limitations. In the check's name, "seat" means the learner.
  */
 export async function checkWatchAlternative(options: SourcePreflightOptions): Promise<Finding> {
   const check = 'without a seat';

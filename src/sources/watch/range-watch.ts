@@ -17,7 +17,10 @@ const MAX_DELAY_MS = 2_000;
  */
 const MAX_MESSAGE_BYTES = 64 * 1024 * 1024;
 
-/** The reason why a watch cannot deliver the next events. */
+/**
+ * The reason why a watch cannot deliver the next events. The caller must then read all keys to find
+ * out what it missed.
+ */
 export type Gap = 'compacted' | 'too large';
 
 /** The range of one watch, and the receiver of its events. */
@@ -39,8 +42,8 @@ export interface WatchedRange {
 export interface RangeWatchOptions {
   readonly client: Pick<EtcdClient, 'watchBytes' | 'dropToken'>;
   /**
-   * Checks that the source still has the known history. No message of a new stream is used until it
-   * resolves.
+   * Checks that the source was not restored from a backup or replaced while disconnected. No
+   * message of a new stream is used until it resolves.
    */
   readonly verify: () => Promise<unknown>;
   readonly onGap: (gap: Gap) => void;
@@ -49,7 +52,10 @@ export interface RangeWatchOptions {
   readonly signal: AbortSignal;
 }
 
-/** The state of one stream. Messages are held back from the watch's confirmation until the history is verified. */
+/**
+ * The state of one stream. Once the source has confirmed the watch, further messages are buffered
+ * until `verify` has resolved.
+ */
 class Attempt {
   stage: 'creating' | 'verifying' | 'open' | 'ended' = 'creating';
   stream: WatchStream | undefined;

@@ -14,7 +14,8 @@ interface Lane {
   readonly waiting: RevisionPart[];
   waitingBytes: number;
   /**
-   * An unconfirmed progress notification, which may have overtaken events, and its arrival time.
+   * A progress notification that is not trusted yet, because it may have overtaken events, and its
+   * arrival time.
    */
   claim: { readonly revision: number; readonly atMs: number } | undefined;
 }
@@ -103,7 +104,10 @@ export class RevisionMerger {
     state.claim = revision > state.reached ? { revision, atMs: nowMs } : undefined;
   }
 
-  /** Records that a read found a range unchanged up to a revision. Events up to it that still arrive cancel out, and are dropped. */
+  /**
+   * Records that a read found a range unchanged up to a revision. Any events up to it that still
+   * arrive have no net effect, like a put and a delete of the same key, and are dropped.
+   */
   skipTo(lane: number, revision: number): void {
     const state = this.#laneAt(lane);
     state.lastEventRevision = Math.max(state.lastEventRevision, revision);

@@ -20,7 +20,7 @@ export class SilenceDetector {
   #timeoutMs = FIRST_TIMEOUT_MS;
   #readStartedMs: number | undefined;
   #nextReadMs = 0;
-  /** A read has shown that events are due. */
+  /** A read has shown that the range has changed, so the stream should deliver events. */
   #isChanged = false;
 
   /**

@@ -45,7 +45,11 @@ export interface SourceAuthOptions {
   readonly verify: () => Promise<unknown>;
 }
 
-/** Reads the source's users, roles and permissions, if the source user is allowed to. */
+/**
+ * Reads the source's users, roles and permissions, if the source user is allowed to. A watch does
+ * not show them, so they are polled. The client API never returns password hashes, so any change
+ * also means downloading the source's database, which is rate-limited.
+ */
 export class SourceAuth {
   readonly #options: SourceAuthOptions;
   /**
@@ -94,10 +98,10 @@ export class SourceAuth {
       ) {
         return this.#last;
       }
-      const known =
+      const withoutDownload =
         withoutHashes.users.size === 0 ? withoutHashes : status && this.#localIfCurrent(status);
-      if (known === undefined && !(isUrgent || this.#mayFetch)) return undefined;
-      const auth = known ?? (await this.#fetch());
+      if (withoutDownload === undefined && !(isUrgent || this.#mayFetch)) return undefined;
+      const auth = withoutDownload ?? (await this.#fetch());
       await this.#options.verify();
       this.#last = auth;
       this.#lastVersion = version;
@@ -110,8 +114,8 @@ export class SourceAuth {
   }
 
   /**
-   * Returns the state's users and roles if they are current, as after a restart or a first copy
-   * from the database.
+   * Returns the users and roles in the local state if they are current, as after a restart or an
+   * initial download of the database.
    */
   #localIfCurrent({
     enabled,

@@ -24,20 +24,24 @@ const WRONG_SOURCE_CODES = [
 ];
 
 /**
- * Checks that the server at the source's address still has the history that the destination was
- * built from. Anything that can delete data at the destination is verified here first. Evidence of
- * a different history stops replication, even if the caller ignores the rejection.
+ * Detects that a watched source was restored from a backup or replaced, and so has a different
+ * "history". Anything that can delete data at the destination is verified here first. Evidence of a
+ * different history is also passed to `onFailed`, so replication stops even if the caller catches
+ * the error.
+ *
+ * The evidence is the source's revision, term and raft index (see history-evidence.ts), and a
+ * fingerprint: the hash of a recently replicated key, which is read again at the same revision.
  */
 export class SourceHistory {
   readonly #resources: WatchResources;
   readonly #queries: SourceQueries;
   readonly #consumer: SourceConsumer;
   /**
-   * The revision of the destination's checkpoint at startup; 0 = it had none, or it is not known
-   * yet.
+   * The last source revision that the destination had at startup; 0 = it had none, or it is not
+   * known yet.
    */
   #destinationRevision = 0;
-  readonly #destinationKnown: Promise<void>;
+  readonly #destinationRevisionKnown: Promise<void>;
   #onDestinationKnown: () => void = () => undefined;
   #verifying: Promise<unknown> = Promise.resolve();
   #queued: Promise<boolean> | undefined;
@@ -46,14 +50,15 @@ export class SourceHistory {
     this.#resources = resources;
     this.#queries = queries;
     this.#consumer = consumer;
-    this.#destinationKnown = new Promise(resolve => {
+    this.#destinationRevisionKnown = new Promise(resolve => {
       this.#onDestinationKnown = resolve;
     });
   }
 
   /** Adds the destination's position to the evidence. It is the only evidence when the data directory was lost. */
   setDestinationRevision(revision: number): void {
-    // The first copy may have been made before the destination answered.
+    // The initial copy of the source may have been made before the destination answered, so check
+    // what was recorded then against this revision.
     const reason = findLogStartConflict(
       this.#resources.watchState.history?.logStart ?? 0,
       revision,
@@ -63,7 +68,10 @@ export class SourceHistory {
     this.#onDestinationKnown();
   }
 
-  /** A quick check by revision, term and Status. Returns the source's current revision. */
+  /**
+   * The quick check, for regular polls: revision, term and Status. Returns the source's current
+   * revision, and throws SOURCE_HISTORY_DIVERGED on a contradiction.
+   */
   async check(): Promise<number> {
     const observed = await this.#observe(false);
     if (observed.term > (this.#resources.watchState.history?.term ?? 0))
@@ -71,7 +79,13 @@ export class SourceHistory {
     return observed.revision;
   }
 
-  /** A full check. Returns true when the raft index could be read, which rules out a restore with a revision bump. */
+  /**
+   * The full check, which adds the fingerprint and falls back to /metrics for the raft index.
+   * Throws SOURCE_HISTORY_DIVERGED on a contradiction.
+   *
+   * @returns true if the check was conclusive; false if the raft index was unreadable, so that a
+   *   restore with --bump-revision could have gone unnoticed
+   */
   verify(): Promise<boolean> {
     // All streams reopen together and share one check, which must not have started before they
     // requested it.
@@ -87,26 +101,33 @@ export class SourceHistory {
   }
 
   /**
-   * Checks the gap after `revision`. Returns false when a restore cannot be ruled out, in which
-   * case no key of the state may be deleted. Throws SOURCE_HISTORY_DIVERGED if the destination may
-   * also hold keys that the state does not know.
+   * Call when the events after `revision` were lost (a "gap"), which is also what a restore looks
+   * like. Returns false if a restore cannot be ruled out; the caller must then not delete any key
+   * of its local copy. Throws SOURCE_HISTORY_DIVERGED instead if the destination is also ahead of
+   * that copy, because deletions could then not even be detected.
    */
   async verifyGap(revision: number, signal: AbortSignal): Promise<boolean> {
     if (await this.#continuesFrom(revision)) return true;
-    return await this.#verifyDestinationBeyond(revision, signal);
-  }
-
-  /** Checks a first copy before it replaces what the destination may hold from an earlier data directory. */
-  async verifyFirstCopy(signal: AbortSignal): Promise<void> {
-    if (!(await this.verify())) await this.#verifyDestinationBeyond(0, signal);
+    return await this.#verifyFromDestinationIfAhead(revision, signal);
   }
 
   /**
-   * Returns false when the destination is not beyond `revision`. Otherwise, throws unless the
-   * source continues from the destination's position.
+   * Call before the initial copy of the source is written to the destination, which may hold data
+   * from an earlier data directory. Throws SOURCE_HISTORY_DIVERGED if it does and a restore cannot
+   * be ruled out.
    */
-  async #verifyDestinationBeyond(revision: number, signal: AbortSignal): Promise<boolean> {
-    await orAborted(this.#destinationKnown, signal);
+  async verifyFirstCopy(signal: AbortSignal): Promise<void> {
+    if (!(await this.verify())) await this.#verifyFromDestinationIfAhead(0, signal);
+  }
+
+  /**
+   * The fallback after an inconclusive check. If the destination is ahead of `revision`, returns
+   * true when the source continues from the destination's position, and throws when that is
+   * uncertain. Returns false if the destination is not ahead, and so neither adds evidence nor has
+   * more to lose.
+   */
+  async #verifyFromDestinationIfAhead(revision: number, signal: AbortSignal): Promise<boolean> {
+    await orAborted(this.#destinationRevisionKnown, signal);
     if (this.#destinationRevision <= revision) return false;
     if (await this.#continuesFrom(this.#destinationRevision)) return true;
     throw unverifiedGapError(this.#destinationRevision, 'copying it again could delete keys');
@@ -148,8 +169,9 @@ export class SourceHistory {
     const reported = isFull
       ? ((await queries.detectServer()) ?? (await raftFromMetrics()))
       : await queries.raftPosition();
-    // A member that lags behind the known revisions proves nothing. Its revision may have been read
-    // after its index, so it is capped at the header's, which was read before.
+    // A member that lags behind the known revisions proves nothing. Also, a member does not report
+    // its index and revision atomically, and a revision newer than the index would look like a
+    // restore. So the revision is capped at that of the earlier header.
     const isUsable = reported !== undefined && reported.revision >= Math.max(...known.revisions);
     const raft = isUsable
       ? { ...reported, revision: Math.min(reported.revision, header.revision) }

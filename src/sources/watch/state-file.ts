@@ -10,8 +10,10 @@ const FILE = 'standing.json';
 const FORMAT = 1;
 
 /**
- * The stored form of WatchState: how far the log and the state are complete, and which history they
- * belong to.
+ * The stored form of WatchState: up to which revision the local copy of a watched source is
+ * complete, and the evidence by which a restore of the source is detected. The file keeps older
+ * names: `whole` is `completeUpTo`, `broken` is `hasGap`, `landmark` is `fingerprint`, and `raft`
+ * is `history`.
  */
 export interface WatchStateRecord {
   /** The watched ranges. */
@@ -24,11 +26,11 @@ export interface WatchStateRecord {
    */
   readonly hasGap: boolean;
   /**
-   * Distinguishes the source's history from that of a restored source; undefined = no key was put
-   * yet.
+   * The hash of a recent put, which a restored source would not reproduce; undefined = no key was
+   * put yet.
    */
   readonly fingerprint: HistoryFingerprint | undefined;
-  /** undefined = the source has not answered yet. */
+  /** The source's last verified revision and raft position; undefined = it has not answered yet. */
   readonly history: HistoryRecord | undefined;
 }
 

@@ -48,7 +48,8 @@ export interface WatchFeedOptions extends RangeWatchOptions {
    */
   readonly isProgressReliable: () => boolean;
   /**
-   * Returns the highest revision for which progress is accepted; later events may have been lost.
+   * Returns the highest revision for which progress is accepted. Some etcd versions lose events
+   * silently, and later revisions have not been checked for that yet.
    */
   readonly maxProgress: () => number;
   /** Called while events are waiting for other ranges whose progress is capped by `maxProgress`. */
@@ -67,7 +68,13 @@ export interface WatchFeedOptions extends RangeWatchOptions {
   readonly onFailed: (error: SyncerError) => void;
 }
 
-/** Watches all ranges and appends their events to the log, as complete revisions in order. */
+/**
+ * Watches all ranges and appends their events to the local log, as complete revisions in order.
+ *
+ * Each range has its own watch, identified by an index (its "lane"). A transaction may span ranges,
+ * so a revision is "released" to the log only when every watch has reached it. A quiet watch shows
+ * that with a progress notification, which this class requests.
+ */
 export class WatchFeed {
   readonly #options: WatchFeedOptions;
   readonly #merger: RevisionMerger;
@@ -216,7 +223,8 @@ export class WatchFeed {
     } catch (error) {
       if (!signal.aborted) onError(toSyncerError(error));
     }
-    // Events that arrived during the read may be the first half of a change that the read could not see.
+    // Discard the result if events arrived during the read. The read cannot see a key that was
+    // created and deleted again, so skipping ahead could keep the put and drop the delete.
     const isCurrent = this.#merger.reachedBy(lane) === from && !signal.aborted;
     this.#silenceDetectors[lane]?.readFinished(isCurrent && !isQuiet, performance.now());
     if (!isCurrent || !isQuiet) return;

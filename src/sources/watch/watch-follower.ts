@@ -21,9 +21,12 @@ const GAP_TEXTS = {
 } as const;
 
 /**
- * Keeps the local log of the source's events complete. It reads all keys for the first copy.
- * Whenever events are missing, it restarts the watches and fetches the keys that differ. WatchFeed
- * receives the events; DatabaseCopy and KeyComparison read the keys.
+ * Keeps the local log of the source's events complete. WatchFeed receives the events. Two cases
+ * need a "full read" of all keys instead, by DatabaseCopy or KeyComparison: the "first copy" into
+ * an empty data directory, and a "gap", when events were lost and the watches must restart.
+ *
+ * A full read produces a snapshot that replaces the state, the local copy of the source's data.
+ * Until it is done, the pipeline may not read new entries from the log.
  */
 export class WatchFollower {
   readonly #resources: WatchResources;
@@ -41,23 +44,28 @@ export class WatchFollower {
   #committed = 0;
   /** The full read in progress. */
   #fullRead: KeyComparison | DatabaseCopy | undefined;
-  /** True when part of a revision arrived late during a key comparison. */
+  /**
+   * True if, during a key comparison, a watch delivered events of a revision that was already
+   * logged.
+   */
   #hasLateParts = false;
   /** The revision of the last full read or key comparison. */
-  #comparedAt = 0;
+  #comparedRevision = 0;
   /** The source's revision at the last `poll` that found no missing events. */
-  #polledAt = 0;
+  #polledRevision = 0;
   /**
-   * If the state is known to differ at some revision, the next one. Replication is not caught up
-   * until that arrives.
+   * If the state is known to differ from the idle source, the source's next revision, which the
+   * repair needs. Replication is not caught up until that arrives.
    */
   #requiredRevision = 0;
   /** The newest revision with events that this process has received. */
-  #writtenAt = 0;
+  #lastEventRevision = 0;
   #comparisons = 0;
   #fullPauses = 0;
   #receivedBytes = 0;
-  /** An early poll in flight, started because events are held back until it completes. */
+  /**
+   * An extra `poll` in flight, started because events are waiting for `#maxProgress` to advance.
+   */
   #earlyPoll: Promise<void> | undefined;
 
   constructor(resources: WatchResources, access: SourceAccess, consumer: SourceConsumer) {
@@ -74,7 +82,7 @@ export class WatchFollower {
 
   /** The newest revision at which keys may have changed, as far as this process has seen. */
   get changedAt(): number {
-    return Math.max(this.#writtenAt, this.#comparedAt);
+    return Math.max(this.#lastEventRevision, this.#comparedRevision);
   }
 
   /** Number of key comparisons, excluding the first copy. */
@@ -142,7 +150,7 @@ export class WatchFollower {
     try {
       const revision = await history.check();
       if (await this.#detectLostEvents()) return revision;
-      this.#polledAt = revision;
+      this.#polledRevision = revision;
       this.#feed?.requestProgress(revision);
       return Math.max(revision, this.#requiredRevision);
     } catch (error) {
@@ -176,7 +184,7 @@ export class WatchFollower {
    * revision.
    */
   handleGapBefore(revision: number): Promise<void> | undefined {
-    if (revision <= this.#comparedAt) return undefined;
+    if (revision <= this.#comparedRevision) return undefined;
     this.#handleGap('events lost');
     return this.#resources.watchState.save();
   }
@@ -266,7 +274,7 @@ export class WatchFollower {
       verify: () => history.verify(),
       onAppended: (revision: number, parts: readonly RevisionPart[]) => {
         watchState.recordAppended(parts);
-        this.#writtenAt = parts.at(-1)?.revision ?? this.#writtenAt;
+        this.#lastEventRevision = parts.at(-1)?.revision ?? this.#lastEventRevision;
         if (watchState.fullReadReason === undefined) this.#commit(revision);
       },
       onFull: () => {
@@ -313,7 +321,7 @@ export class WatchFollower {
       if (snapshot === undefined) return;
       const { fingerprint, ...summary } = snapshot;
       logger.info({ ...summary, reason }, 'read all keys of the source');
-      this.#comparedAt = summary.revision;
+      this.#comparedRevision = summary.revision;
       if (reason !== 'first copy') this.#comparisons += 1;
       await watchState.markResynced(summary.revision, fingerprint);
       this.#consumer.onSnapshotReady();
@@ -377,6 +385,6 @@ export class WatchFollower {
   get #maxProgress(): number {
     return this.#queries.watchBugs?.losesEvents === false
       ? Number.POSITIVE_INFINITY
-      : this.#polledAt;
+      : this.#polledRevision;
   }
 }

@@ -38,11 +38,11 @@ const FINAL_POLL_TIMEOUT_MS = 5_000;
 
 /**
  * Follows an etcd cluster through watches on its client port. This is the source to use when
- * etcd-syncer cannot join as a learner.
+ * etcd-syncer cannot join as a learner. `SourceStream` documents the methods.
  *
  * Events are appended to the local log as they arrive, and the pipeline reads them from there.
- * WatchFollower fills the log, evaluateRevision turns a revision into changes, and LeaseAuthPoller
- * covers what produces no events.
+ * WatchFollower fills the log, evaluateRevision turns a revision into changes to the state (the
+ * local copy of the source's data), and LeaseAuthPoller covers what produces no events.
  */
 export class WatchSource implements SourceStream {
   readonly identity: StreamIdentity;
@@ -195,13 +195,13 @@ export class WatchSource implements SourceStream {
 
   holds({ index }: Position): boolean {
     const { log, watchState } = this.#resources;
-    // Missing events leave a gap in the log.
+    // While all keys need to be read again, the log has lost events and must not be used.
     return watchState.fullReadReason === undefined && index >= log.base && index <= log.last;
   }
 
   async verify({ index }: Checkpoint): Promise<void> {
-    // Auth changes create no revision, so a first copy at the checkpoint's revision may still have
-    // different users than the destination.
+    // The data directory is new, but the destination already has data. Auth changes create no
+    // revision, so its users may differ from the source's even if both are at the same revision.
     if (index > 0 && this.#resources.local.state.confirmed.index === 0)
       this.#poller.invalidateAuth();
     this.#history.setDestinationRevision(index);
@@ -230,8 +230,8 @@ export class WatchSource implements SourceStream {
         await this.#queries.revisionWithin(FINAL_POLL_TIMEOUT_MS, signal, ask),
       );
     } catch (error) {
-      // The destination is already marked as promoted, so this error only leaves the source's last
-      // revision unknown.
+      // The destination is already promoted, so this error only leaves the source's last revision
+      // unknown.
       this.#resources.context.errors.record(toSyncerError(error));
       return retireResultOf(end, undefined);
     }

@@ -22,8 +22,9 @@ export interface WatchStateOptions {
 }
 
 /**
- * Tracks how far the local log and state are complete and which history they belong to, and stores
- * that for the next start.
+ * Tracks up to which revision the local copy of a watched source is complete. It also holds the
+ * evidence by which a restore of the source is detected: its raft position, and a fingerprint, the
+ * hash of a recent put. Both are stored in standing.json for the next start.
  */
 export class WatchState {
   readonly #options: WatchStateOptions;
@@ -65,7 +66,8 @@ export class WatchState {
       fingerprint = newer;
       break;
     }
-    // Without standing.json, the state was built by a learner and is complete up to its position.
+    // Without standing.json, any existing data was received with --source=raft, and is complete up
+    // to its position.
     const watchState = new WatchState(options, record?.completeUpTo ?? position, fingerprint);
     watchState.history = record?.history;
     if (position === 0) watchState.fullReadReason = 'first copy';

@@ -76,8 +76,8 @@ export function changesOfBatch({ zxid, nodes }: NodeBatch, before: StateReader):
 }
 
 /**
- * Finishes the transaction and returns its changes. If there are any, the last one sets the fixed
- * REVISION.
+ * Finishes the transaction and returns its changes. WriteTxn ends them with a new etcd revision,
+ * which is replaced here, because a ZooKeeper source always reports the same REVISION.
  */
 function finishTxn(keys: WriteTxn): Change[] {
   const changes = keys.finish();
@@ -91,8 +91,8 @@ function applyOperation(keys: WriteTxn, operation: Operation): void {
   if (operation.kind === 'delete' || isEmptyRoot(key, operation.data))
     keys.deleteRange(key, successor(key));
   else if (operation.kind === 'set') keys.put(key, operation.data, keys.get(key)?.lease ?? 0n);
-  // The record keeps the session even if it has ended. That marks the key as ephemeral; it is
-  // written without a lease.
+  // The local record keeps the session even if it has ended, to mark the key as ephemeral. The key
+  // is then written to the destination without a lease.
   else keys.put(key, operation.data, leaseOfOwner(operation.owner, keys.state));
 }
 

@@ -20,8 +20,9 @@ const MAX_ROUNDS = 8;
 const MAX_BYTES = 32 * 1024 * 1024;
 
 /**
- * Follows an ensemble as a client, with recursive watches (ZooKeeper 3.6 and later). Less exact
- * than QuorumPort.
+ * Follows an ensemble as a client, with recursive watches (ZooKeeper 3.6 and later). Unlike
+ * QuorumPort it sees no transactions, digests or sessions. It rereads the nodes that changed and
+ * reports them in batches, so it may skip intermediate values.
  */
 export class ClientPort implements Port {
   readonly role = 'client';
@@ -37,8 +38,9 @@ export class ClientPort implements Port {
   }
 
   async subscribe(listener: EnsembleListener): Promise<Subscription> {
-    // The batches of an earlier process ended at different zxids, so replication can only continue
-    // from a snapshot that is newer than the checkpoint.
+    // Wait for the destination's checkpoint, its record of the last zxid written. An earlier
+    // process ended its batches at different zxids, so replication can only continue from a
+    // snapshot that is at least as new.
     await listener.waitForCheckpoint();
     const { signal } = listener;
     const client = await ZooKeeperClient.open({
@@ -93,7 +95,10 @@ class Watcher implements Subscription {
     await this.#client.sync();
   }
 
-  /** Throws ZOOKEEPER_LEFT when nodes change faster than they can be read. */
+  /**
+   * Throws ZOOKEEPER_LEFT, which makes the caller reconnect and read everything again, when nodes
+   * change faster than they can be read.
+   */
   async follow(): Promise<never> {
     const { history, onSynced, onPing } = this.#listener;
     await this.#readAll();
@@ -142,8 +147,8 @@ class Watcher implements Subscription {
       history.tree.update(path, node, history.zxid);
       await onNodes([{ path, data: node.data }]);
     });
-    // Read the ancestors of missing roots: their pzxid distinguishes a deletion from a different
-    // history.
+    // Read the ancestors of missing roots. Their pzxid shows whether a root was deleted, or never
+    // existed because this is a different or restored ensemble.
     const missing = this.#scope.roots.filter(root => !history.tree.has(fromByteString(root)));
     for (const ancestor of new Set(missing.flatMap(ancestorsOf))) {
       const node = await this.#client.read(ancestor);

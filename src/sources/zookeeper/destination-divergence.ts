@@ -14,9 +14,11 @@ import type { DataTree } from './tree.ts';
 /**
  * Returns the reason why a snapshot cannot come from the ensemble that the destination was
  * replicated from, or undefined if it can. Used when the data directory was lost and the
- * destination's keys are the only evidence. Every node that is as old as the checkpoint must exist
- * at the destination, and every key there must match such a node, or one that was changed or
- * deleted since. Keys with a lease prove nothing, since they may have expired.
+ * destination's keys are the only evidence.
+ *
+ * The checkpoint's `index` is the last zxid written to the destination. Every node last written at
+ * or before it must exist there, and every key there must match such a node, or one that was
+ * changed or deleted since. Keys with a lease prove nothing, since they may have expired.
  */
 export async function findDestinationDivergence(
   context: Context,
@@ -43,7 +45,8 @@ export async function findDestinationDivergence(
         const path = Buffer.from(filter.unmap(key), 'latin1');
         const node = tree.find(path);
         if (node !== undefined) presentSlots.add(node.slot);
-        // If the destination has other writers, only missing keys are evidence.
+        // With `keepsForeign` the destination also has keys from other writers, so only missing
+        // keys are evidence.
         if (lease !== 0n || keepsForeign) continue;
         survivors.count(node, index);
         const isConsistent =

@@ -8,10 +8,11 @@ const INTERVAL_MS = 3_600_000;
 export type DigestAction = 'none' | 'snapshot' | 'report';
 
 /**
- * Decides what to do when the leader's digest differs from the local one. One snapshot repairs any
- * fault in the local copy. A mismatch that survives it comes from the leader (a JVM charset other
- * than UTF-8, or a digest that has drifted from its tree), and more snapshots would only load the
- * leader and stall replication.
+ * Decides what to do when the digest (ZooKeeper's checksum of the whole tree) that the leader sends
+ * with a transaction differs from the local one. One snapshot repairs any fault in the local copy.
+ * A mismatch that survives it comes from the leader (a JVM charset other than UTF-8, or a digest
+ * that has drifted from its tree), and more snapshots would only load the leader and stall
+ * replication.
  */
 export class DigestPolicy {
   #snapshotMs = Number.NEGATIVE_INFINITY;

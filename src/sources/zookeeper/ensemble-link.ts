@@ -58,6 +58,10 @@ export interface EnsembleLinkOptions extends EnsembleSnapshotIntakeOptions {
 /**
  * Follows an ensemble across reconnects and leader changes. It emits the entries after the last one
  * received or, if the ensemble cannot supply them, a full snapshot.
+ *
+ * A `Port` makes each connection, as an observer or as a client. `History` holds the local copy of
+ * the tree, whose digest (checksum) is compared with the leader's. When the destination falls too
+ * far behind, the link disconnects with ZOOKEEPER_LEFT, and reconnects once the queue has drained.
  */
 export class EnsembleLink {
   readonly history = new History();
@@ -211,7 +215,8 @@ export class EnsembleLink {
         onPing: zxid => {
           this.#wasPinged = true;
           onPing(zxid);
-          // A postponed snapshot is also due on an idle ensemble.
+          // Check here too: a snapshot that was postponed after a mismatch must be requested even
+          // if no further transaction arrives.
           this.#checkDigest();
         },
         onWarning: warning => this.#warn(warning),
@@ -253,7 +258,11 @@ export class EnsembleLink {
     }
   }
 
-  /** Acts on a digest mismatch. A complete snapshot is never dropped for it: transactions are applied meanwhile. */
+  /**
+   * Acts on a digest mismatch, by reconnecting for a new snapshot or by warning. A new one is not
+   * requested while the last is pending or too recent; transactions continue to be applied
+   * meanwhile.
+   */
   #checkDigest(): void {
     const { digestDiffers, zxid } = this.history;
     const nowMs = performance.now();

@@ -19,8 +19,8 @@ export interface ZooKeeperEntry extends SourceEntry {
 }
 
 /**
- * A transaction received as an observer. The tree's digest after it distinguishes it from those of
- * other histories.
+ * A transaction received as an observer. The tree's digest after it serves as its unique ID, since
+ * a different or restored ensemble may reuse the zxid.
  */
 export class TransactionEntry implements ZooKeeperEntry {
   readonly index: number;
@@ -38,7 +38,10 @@ export class TransactionEntry implements ZooKeeperEntry {
     for (const path of transaction.closes?.paths ?? []) this.bytes += path.length;
   }
 
-  /** Encoded on demand, which happens once per batch of writes to the destination. */
+  /**
+   * The digest, wrapped as the request ID of a raft entry, which is where the pipeline looks for an
+   * entry's ID. Encoded on demand, once per batch of writes to the destination.
+   */
   get data(): Uint8Array {
     return placeholderEntry(this.index, this.#transaction.digest ?? 0n).data;
   }

@@ -26,8 +26,8 @@ export class ZooKeeperEntryQueue {
   read(from: number, to: number, limit: number): readonly ZooKeeperEntry[] {
     const start = this.#offsetOf(from);
     const entries = this.#entries.slice(start, Math.min(this.#offsetOf(to + 1), start + limit));
-    // The first zxid of an epoch is not a transaction, but another instance's snapshot may have
-    // that position.
+    // The first zxid of an epoch is not a transaction, but another --ha instance may have written a
+    // snapshot at that position. An empty entry lets the pipeline reach it.
     const isEpochStart = entries.length === 0 && to % 2 ** 32 === 0;
     return isEpochStart ? [new NodeBatchEntry({ zxid: to, nodes: new Map() })] : entries;
   }

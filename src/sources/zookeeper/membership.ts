@@ -55,8 +55,9 @@ export class Membership {
       ),
     );
     const unlisted = voters.filter((_, i) => isListed[i] !== true);
-    // Behind NAT or a proxy, or with observerMasterPort, no address matches. Only the number of
-    // servers can be compared then.
+    // Behind NAT or a proxy, or with observerMasterPort, no address matches. If there are at least
+    // as many endpoints as voters, they are assumed to cover the initial ones, and only servers
+    // added later are reported.
     const isTranslated = unlisted.length === voters.length;
     const isEnough = endpoints.length >= voters.length;
     return unlisted

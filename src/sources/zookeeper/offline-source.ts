@@ -6,9 +6,10 @@ import {
 } from '../../storage/data-dir/storage.ts';
 
 /**
- * Opens the data directory without following the ensemble. It holds the state that the destination
- * has, and possibly a pending snapshot. Transactions are only kept in memory, and are nearly always
- * confirmed within milliseconds.
+ * Opens the data directory for a promotion that does not follow the ensemble, usually because it is
+ * down. The directory holds the data that the destination already has, and possibly a snapshot that
+ * is not loaded yet. There are no entries to replay: transactions are only kept in memory, and
+ * nearly always reach the destination within milliseconds.
  */
 export const openOfflineEnsemble: OpenOfflineSource = async ({ config, clusterId }) => {
   const local = await openLocalState(config.dataDir, clusterId, 'zookeeper');

@@ -29,8 +29,9 @@ function hashToId(name: string): bigint {
 }
 
 /**
- * Prepares the port and the files that a ZooKeeperSource needs. Throws SOURCE_CLUSTER_MISMATCH if
- * the data directory belongs to a different source.
+ * Prepares what a ZooKeeperSource needs: its files, and a `Port` that connects as an observer if
+ * quorum ports are configured (`config.ensemble`), and otherwise as a client. Throws
+ * SOURCE_CLUSTER_MISMATCH if the data directory belongs to a different source.
  */
 export async function openZooKeeper(
   context: RunContext,

@@ -25,7 +25,7 @@ export interface PingProgressOptions {
 
 /**
  * Tracks the latest zxid reported by the leader, whose pings carry the last transaction that it has
- * proposed.
+ * proposed. Lag is measured against it, and a promotion waits for it through `barrier`.
  */
 export class PingProgress extends ProgressTracker {
   readonly #options: PingProgressOptions;
@@ -45,7 +45,8 @@ export class PingProgress extends ProgressTracker {
     const index = isEpochStart ? received() : zxid;
     // The distance between zxids of different epochs is not a number of transactions.
     if (index - this.index < 2 ** 32) this.measureRate(index, nowMs);
-    // A ping reports a proposal, which is lost if its leader fails before committing it.
+    // At the start of an epoch the position may go back: an earlier ping may have reported a
+    // proposal that was lost with its leader.
     this.record(isEpochStart ? index : Math.max(this.index, index), nowMs);
     this.#pings += 1;
     onProgress();

@@ -35,7 +35,8 @@ export async function* zookeeperPreflight(
         : checkAsClient(access(), scopeOf(config)),
     );
     yield* findings;
-    // `run` checks the prefixes against its own copy of the tree.
+    // `withInbound` is false when `run` calls this. It checks the prefixes itself, against its own
+    // copy of the tree.
     if (withInbound && (isObserver || findings.some(({ state }) => state === 'ok'))) {
       yield* await checkNodes(options, access);
     }

@@ -29,8 +29,8 @@ export function covers({ roots, excluded }: Scope, path: ByteString): boolean {
 }
 
 /**
- * A state at zxid `since` or later was read with the last of the scopes; an older one with any of
- * them.
+ * The scopes that the local state may have been read with. Once the state has reached zxid `since`,
+ * only the last one applies; before that, any of them may.
  */
 interface ScopeRecord {
   readonly scopes: readonly Scope[];
@@ -49,9 +49,10 @@ const FORMAT: FileFormat<ScopeRecord> = {
 };
 
 /**
- * Remembers which nodes the local state was read from, across changes of the port or the prefixes.
- * The absence of a node that was never read proves nothing: neither that the history differs, nor
- * that its key must be deleted.
+ * Remembers which nodes (the scope) were read into the state, the local copy of the ensemble's
+ * data. The scope changes with the prefixes, and between observer and client. The absence of a node
+ * that was never read proves nothing: neither that this is a different ensemble, nor that its key
+ * must be deleted.
  */
 export class StateScope {
   readonly #file: AtomicFile<ScopeRecord>;

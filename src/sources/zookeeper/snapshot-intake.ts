@@ -22,11 +22,17 @@ const LAG_TIMEOUT_MS = 10_000;
 const FILE = 'zookeeper.db';
 
 export interface EnsembleSnapshotIntakeOptions {
-  /** The local state, which must be a past state of the ensemble. */
+  /**
+   * The local copy of the ensemble's data, which must be a past state of it. `resolved.index` is
+   * the last zxid applied to it.
+   */
   readonly known: KnownState;
   readonly scope: Pick<StateScope, 'hasChanged' | 'common' | 'recordSnapshot'>;
   readonly snapshots: PendingSnapshots;
-  /** Resolves with the destination's checkpoint once it has been read. */
+  /**
+   * Resolves with the destination's checkpoint, its record of the last zxid written, once that has
+   * been read.
+   */
   readonly checkpoint: () => Promise<Checkpoint>;
   /** See findDestinationDivergence. */
   readonly findDestinationDivergence: (
@@ -45,8 +51,11 @@ export interface EnsembleSnapshotIntakeOptions {
 }
 
 /**
- * Writes the tree that an ensemble sends to a snapshot file, verifies that it continues the known
- * history, and hands it to the pipeline.
+ * Writes the tree that an ensemble sends to a snapshot file, verifies that it comes from the same
+ * ensemble as the data already replicated, and hands it to the pipeline.
+ *
+ * ZooKeeper's snapshots are fuzzy, so there are two phases. "Collecting" adds nodes and concurrent
+ * transactions until the tree is consistent. "Finishing" completes the file and verifies it.
  */
 export class EnsembleSnapshotIntake {
   readonly #history: History;
@@ -131,7 +140,8 @@ export class EnsembleSnapshotIntake {
       return;
     }
     clearTimeout(this.#lagTimer);
-    // A state with a different scope must be replaced, which takes a strictly newer snapshot.
+    // If the prefixes have changed, the local state has the wrong set of nodes. Only a strictly
+    // newer snapshot can replace it, so wait for the next transaction.
     if (scope.hasChanged && this.#history.zxid === known.resolved.index) return;
     const writer = this.#collecting;
     this.#collecting = undefined;

@@ -10,7 +10,10 @@ import type { DataTree, TreeNode } from './tree.ts';
 /** Keys checked per turn of the event loop, which takes a few milliseconds. */
 const KEYS_PER_TURN = 1_000;
 
-/** The parts of the local state that are needed to compare histories. */
+/**
+ * The parts of the local state that are needed here. The state is the local copy of the replicated
+ * nodes, as etcd keys: `modRevision` holds the mzxid, and `lease` the owning session.
+ */
 export type KnownState = Pick<StateReader, 'getKeyHead' | 'scanKeys'> & {
   /** The last transaction in the state. */
   readonly resolved: { readonly index: number };

@@ -19,8 +19,9 @@ interface Row {
 type Lease = readonly [bigint, number];
 
 /**
- * Writes a snapshot file of an ensemble, with each node once, in its final state. Changes that
- * arrive during the transfer replace the rows of their nodes.
+ * Writes an ensemble's tree as a snapshot file for the pipeline: one row (an encoded etcd KeyValue)
+ * per node, and one lease per session. Changes that arrive during the transfer replace the rows of
+ * their nodes, so each node appears once, in its final state.
  */
 export class TreeSnapshotWriter {
   readonly path: string;

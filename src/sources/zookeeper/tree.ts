@@ -46,7 +46,10 @@ export interface SnapshotNode {
   readonly data: Buffer;
 }
 
-/** A node of a snapshot, with the fields that the tree keeps. */
+/**
+ * A node of a snapshot, with the fields that the tree keeps. `isOpen` is true if its ACL grants
+ * everything to world:anyone.
+ */
 export interface LoadedNode extends SnapshotNode {
   /** STAT_BYTES in the digest's order. */
   readonly stat: Buffer;
@@ -56,7 +59,7 @@ export interface LoadedNode extends SnapshotNode {
 /** The fields of a node that a client reads and the tree keeps. */
 export interface NodeData {
   readonly data: Buffer;
-  /** czxid, mzxid and pzxid. */
+  /** `created` is the czxid, `modified` the mzxid, and `childrenChanged` the pzxid. */
   readonly created: number;
   readonly modified: number;
   readonly childrenChanged: number;
@@ -68,7 +71,7 @@ export interface NodeData {
 export interface TreeNode {
   /** The node's slot in the tree's memory, unique as long as the node exists. */
   readonly slot: number;
-  /** czxid and mzxid. */
+  /** `created` is the czxid, and `modified` the mzxid. */
   readonly created: number;
   readonly modified: number;
   readonly version: number;
@@ -93,8 +96,8 @@ export class DataTree {
    */
   readonly #slots = new Map<number, number>();
   /** The slots of each session's nodes. Up to ZooKeeper 3.5, closeSession does not list them. */
-  readonly #owned = new Map<bigint, Set<number>>();
-  /** Open sessions, with their timeouts in milliseconds. */
+  readonly #slotsByOwner = new Map<bigint, Set<number>>();
+  /** The live sessions, with their timeouts in milliseconds. */
   readonly sessions = new Map<bigint, number>();
   readonly #seed: number;
   #digest = 0n;
@@ -152,7 +155,7 @@ export class DataTree {
     const slot = this.#add(path, this.#slotOf(parentOf(path)));
     const node = this.#node(slot);
     stat.copy(node, 0);
-    this.#fill(slot, node, path, data, isOpen);
+    this.#completeNode(slot, node, path, data, isOpen);
   }
 
   /**
@@ -172,14 +175,15 @@ export class DataTree {
       this.load({ path, data: current.data, stat, isOpen: true });
       if (current.owner !== 0n) this.sessions.set(current.owner, ASSUMED_TIMEOUT_MS);
     }
-    if (before === undefined || this.#owned.get(before.owner)?.size !== 0) return;
-    this.#owned.delete(before.owner);
+    if (before === undefined || this.#slotsByOwner.get(before.owner)?.size !== 0) return;
+    this.#slotsByOwner.delete(before.owner);
     this.sessions.delete(before.owner);
   }
 
   /**
    * Applies a transaction as a server replays it over a fuzzy snapshot: its effect may already be
-   * present, or already undone (DataTree.java: createNode, deleteNode, killSession).
+   * present, or already undone (DataTree.java: createNode, deleteNode, killSession). `opens` is the
+   * timeout of a session that it creates, and `closes` is set if it closes one.
    */
   apply(transaction: Transaction): void {
     const { zxid, session, closes } = transaction;
@@ -188,11 +192,11 @@ export class DataTree {
     if (closes === undefined) return;
     this.sessions.delete(session);
     for (const path of closes.paths ?? []) this.#delete(path, zxid);
-    for (const slot of this.#owned.get(session) ?? []) {
+    for (const slot of this.#slotsByOwner.get(session) ?? []) {
       this.#recordChildDeleted(this.#node(slot).readInt32LE(PARENT), zxid);
       this.#remove(slot);
     }
-    this.#owned.delete(session);
+    this.#slotsByOwner.delete(session);
   }
 
   #change(operation: Operation, { zxid, time }: Transaction): void {
@@ -236,7 +240,7 @@ export class DataTree {
     for (const at of [CZXID, MZXID, PZXID]) writeLong(node, zxid, at);
     for (const at of [CTIME, MTIME]) writeLong(node, time, at);
     node.writeBigUInt64BE(owner, OWNER);
-    this.#fill(slot, node, path, data, isOpen);
+    this.#completeNode(slot, node, path, data, isOpen);
   }
 
   #recordChildCreated(parent: Buffer, version: number, zxid: number): void {
@@ -280,14 +284,14 @@ export class DataTree {
   }
 
   /** Completes a node whose stat is already written. */
-  #fill(slot: number, node: Buffer, path: Buffer, data: Buffer, isOpen: boolean): void {
+  #completeNode(slot: number, node: Buffer, path: Buffer, data: Buffer, isOpen: boolean): void {
     node.writeUInt32LE(crcOf(path, data), CRC);
     this.#setAclFlag(node, isOpen);
     this.#addToDigest(node);
     const owner = node.readBigUInt64BE(OWNER);
     if (owner === 0n) return;
-    const owned = this.#owned.get(owner);
-    if (owned === undefined) this.#owned.set(owner, new Set([slot]));
+    const owned = this.#slotsByOwner.get(owner);
+    if (owned === undefined) this.#slotsByOwner.set(owner, new Set([slot]));
     else owned.add(slot);
   }
 
@@ -295,7 +299,7 @@ export class DataTree {
     const node = this.#node(slot);
     this.#subtractFromDigest(node);
     this.#setAclFlag(node, true);
-    this.#owned.get(node.readBigUInt64BE(OWNER))?.delete(slot);
+    this.#slotsByOwner.get(node.readBigUInt64BE(OWNER))?.delete(slot);
     this.#slots.delete(node.readDoubleLE(HASH));
     this.#free.push(slot);
   }

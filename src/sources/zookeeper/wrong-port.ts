@@ -85,8 +85,10 @@ export async function refuseWrongPorts(
 }
 
 /**
- * Refuses wrong ports until the first successful connection. Later failures are always retried: the options have worked
- * once, and exiting would let the sessions' leases expire.
+ * Wraps a Port, and fails with ZOOKEEPER_WRONG_PORT if its addresses are the wrong kind of
+ * ZooKeeper port. It checks only until the first successful connection. Later failures are always
+ * retried: the options have worked once, and exiting would let the leases that stand for sessions
+ * expire at the destination.
  */
 export class CheckedPort implements Port {
   readonly #port: Port;

@@ -53,10 +53,10 @@ interface ZooKeeperSourceOptions {
 /**
  * Follows a ZooKeeper ensemble as an observer or as a client. EnsembleLink receives the
  * transactions, changesOf maps them to etcd changes, and DataTree verifies them against the
- * leader's digest.
+ * leader's digest. `SourceStream` documents the methods.
  *
- * Only the state is kept on disk. After a restart the whole tree is transferred again, and only the
- * differences are written.
+ * Only the state, the local copy of the replicated data, is kept on disk; there is no log. After a
+ * restart the whole tree is transferred again, and only the differences are written.
  */
 export class ZooKeeperSource implements SourceStream {
   readonly identity: StreamIdentity;
@@ -99,8 +99,8 @@ export class ZooKeeperSource implements SourceStream {
       onSynced: () => this.#commit(),
       onSnapshotReady: index => this.#onSnapshotReady(index),
       onPing: zxid => {
-        // Until the snapshot is verified, the ping may be from a different ensemble, so it must not
-        // satisfy a barrier.
+        // Until the snapshot is verified, the ping may be from a different ensemble. It counts as
+        // lag, but must not give a waiting promotion its final position (see `barrier`).
         if (this.#link.isSnapshotPending) this.#recordAhead(zxid);
         else this.#progress.recordPing(zxid);
       },
@@ -229,8 +229,9 @@ export class ZooKeeperSource implements SourceStream {
     this.#resolveCheckpoint(checkpoint);
     const { seeding, keepsForeign = false } = checkpoint;
     if (seeding === undefined || keepsForeign || !this.#options.scope.hasChanged) return;
-    // Wait for the first snapshot: comparing the destination with the old state would delete the
-    // keys of nodes that were never read.
+    // The destination is about to be compared in full (`seeding`), but the state was read with
+    // other prefixes. Wait for the first snapshot, or the comparison would delete the keys of nodes
+    // that were never read.
     await this.#advanced.until(() => this.#committed > 0, { signal: this.#consumer.signal });
   }
 

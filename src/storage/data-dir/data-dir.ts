@@ -13,7 +13,11 @@ import { TimestampFile } from './timestamp-file.ts';
 
 /*
  * The layout of the data directory. Read this file first, then storage.ts. A directory written by
- * any released version can be opened in full.
+ * any released version can be opened in full, so file names never change; the getters explain them.
+ *
+ * The "log" holds the entries received from the source, and the "state" is a local copy of the
+ * source's data. A "history" is the source's sequence of changes: restoring the source from a
+ * backup, followed by `resync`, starts a new one.
  */
 
 /**
@@ -192,7 +196,10 @@ export class DataDir {
     return this.#pathOf('standby');
   }
 
-  /** With --mode=replica: the standby's own snapshot, while a failover cancels its watches. */
+  /**
+   * With --mode=replica: a snapshot of the standby's own data, which exists only while a failover
+   * cancels the standby's watches.
+   */
   get standbySnapshot(): string {
     return this.#pathOf('standbySnapshot');
   }
@@ -220,7 +227,10 @@ export class DataDir {
     return this.#file('sourceVersions', VERSIONS_FORMAT);
   }
 
-  /** The readings chosen for ambiguous entries. */
+  /**
+   * The interpretation chosen for each entry that the source's members may have applied
+   * differently.
+   */
   get settledReadings(): AtomicFile<SettledEntries> {
     return this.#file('settledReadings', SETTLED_FORMAT);
   }

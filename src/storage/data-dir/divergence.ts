@@ -3,6 +3,12 @@ import { pause } from '../../base/util/pause.ts';
 import type { AtomicFile } from './atomic-file.ts';
 import type { DataDir } from './data-dir.ts';
 
+/*
+ * A source has "diverged" if it no longer has entries that it once committed, typically after a
+ * restore from a backup. Replication must then stay stopped, even across restarts, until an
+ * operator runs `resync`.
+ */
+
 /** Delay before reading the source's commit index a second time. */
 const RECHECK_MS = 5_000;
 

@@ -13,9 +13,10 @@ import type { DataDir } from './data-dir.ts';
 const NEEDED_STATES = 2;
 
 /**
- * The source's state from a former history, as far as it was replicated. Replication never resumes
- * from it. It only identifies which users, roles, leases and keys at the destination were written
- * by this pair and may be deleted.
+ * The local copy of the source's data from a former history, that is, from before the source was
+ * restored or rebuilt and `resync` was run. Replication never resumes from it. It only identifies
+ * which users, roles, leases and keys at the destination were replicated from this source, and so
+ * may be deleted.
  */
 export class FormerState {
   readonly #dataDir: DataDir;

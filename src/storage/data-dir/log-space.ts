@@ -14,7 +14,10 @@ interface LogSpaceOptions {
   readonly onFailed: (error: SyncerError) => void;
 }
 
-/** Trims entries that are no longer needed, and reports when the log is full. */
+/**
+ * Trims the local raft log, and reports when it is full. An entry can go once the destination has
+ * it and the state, the local copy of the source's data, has it on disk (`state.durable`).
+ */
 export class LogSpace {
   readonly #options: LogSpaceOptions;
   #isFull = false;
@@ -23,7 +26,7 @@ export class LogSpace {
     this.#options = options;
   }
 
-  /** Call after entries have been confirmed. */
+  /** Call after the destination has confirmed more entries. */
   async trim(): Promise<void> {
     const { log, maxBytes } = this.#options;
     await log.trim(this.#trimmable);

@@ -7,9 +7,12 @@ import type { AtomicFile, FileFormat } from './atomic-file.ts';
 const KEPT_FOR_PASSIVE_INSTANCES = 1_000;
 
 /**
- * Stores the reading (the interpretation) chosen for each ambiguous entry, in a small file in the
- * data directory. A replay after a crash, or on a passive instance, must produce the result that
- * the destination got, whatever the members would answer by then.
+ * Members of the source may apply the same entry differently, for example during an upgrade. Each
+ * possible interpretation is a "reading", and choosing one "settles" the entry.
+ *
+ * This class stores those choices in a small file in the data directory. A replay after a crash, or
+ * on a passive instance, must produce the result that the destination got, whatever the members
+ * would answer by then.
  */
 export class SettledReadings {
   readonly #file: AtomicFile<SettledEntries>;
@@ -38,7 +41,8 @@ export class SettledReadings {
   }
 
   /**
-   * Adds a reading durably. Of the readings up to index `durable`, only the most recent are kept.
+   * Adds a reading durably. This instance never replays the entries up to index `durable`, so only
+   * the most recent of their readings are kept.
    */
   async add(settled: SettledReading, durable: number): Promise<void> {
     const { forgotten, readings } = this.#entries;

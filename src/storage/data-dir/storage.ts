@@ -9,6 +9,12 @@ import type { DataDir } from './data-dir.ts';
 import { FormerState } from './former-state.ts';
 import { SettledReadings } from './settled-readings.ts';
 
+/*
+ * Opens and closes what a source keeps in the data directory. The "state" is a local copy of the
+ * source's data, and its `confirmed` position is the last entry that the destination has too. A
+ * "pending" snapshot has been received but not yet loaded into the state.
+ */
+
 const SEGMENT_BYTES = 64 * 1024 * 1024;
 /** Disk space is freed in whole segments, so a small log gets small segments. */
 const MIN_SEGMENTS_PER_LOG = 8;
@@ -17,7 +23,10 @@ const MIN_SEGMENTS_PER_LOG = 8;
 export interface LocalState {
   readonly state: State;
   readonly snapshots: PendingSnapshots;
-  /** The source history that this data belongs to. */
+  /**
+   * The source history that this data belongs to: 0 at first, and the time of the last `resync`
+   * after that.
+   */
   readonly history: number;
   readonly former: FormerState;
 }

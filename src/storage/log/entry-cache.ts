@@ -2,8 +2,8 @@ import type { Entry } from '../../etcd/wire/types.ts';
 import type { EntryRun } from './entry-run.ts';
 
 /**
- * Caches the newest entries, up to a size limit. Entries that are not on disk yet are never
- * evicted.
+ * Caches the log's newest entries, up to a size limit, as runs: encoded groups of consecutive
+ * entries from one term. Entries that are not on disk yet are never evicted.
  */
 export class EntryCache {
   readonly #maxBytes: number;

@@ -13,7 +13,10 @@ export interface Mark {
   readonly offset: number;
 }
 
-/** A sparse index from entry indexes to positions on disk. */
+/**
+ * A sparse index for the log's segment files. Each "mark" gives the file and offset of one entry,
+ * and a read scans forward from the nearest one.
+ */
 export class EntryMarks {
   #list: Mark[] = [];
   #sinceLast = MARK_EVERY;

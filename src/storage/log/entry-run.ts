@@ -2,7 +2,8 @@ import { uint48At } from '../../base/model/bytes.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
 
 /*
- * A run is a sequence of consecutive entries from one term. Integers are big-endian.
+ * The log stores and caches entries in "runs": sequences of consecutive entries from one term,
+ * which share one header and one checksum. Integers are big-endian.
  *
  *   u48 term, u48 first index, n x { u8 entry type, u32 length, data }
  */

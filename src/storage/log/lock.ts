@@ -4,7 +4,7 @@ import { SyncerError, systemCode } from '../../base/errors/errors.ts';
 import { restoreOwnership } from '../../base/util/files.ts';
 import { type SocketPath, socketPath } from '../../base/util/socket-path.ts';
 
-const SETTLE_MS = 50;
+const RACE_WINDOW_MS = 50;
 const STALE_SOCKET_CODES: readonly unknown[] = ['ECONNREFUSED', 'ENOENT', 'ENOTSOCK'];
 
 /** Holds the data directory until it is released or the process exits for any reason. */
@@ -67,12 +67,13 @@ function listen(path: string): Promise<Server | undefined> {
 }
 
 /**
- * Two processes may both have removed a stale socket. The one whose socket ends up at the path
- * wins.
+ * Returns true if the socket at the path is not replaced within a short wait. Two processes may
+ * both have found a stale socket, and the slower one then removes the new socket of the faster. The
+ * one whose socket ends up at the path wins.
  */
 async function stillOwnsSocket(path: string): Promise<boolean> {
   const before = await inode(path);
-  await new Promise(resolve => setTimeout(resolve, SETTLE_MS));
+  await new Promise(resolve => setTimeout(resolve, RACE_WINDOW_MS));
   const after = await inode(path);
   return before !== undefined && before === after;
 }
@@ -93,7 +94,8 @@ function isAlive(path: string): Promise<boolean> {
       socket.destroy();
       resolve(true);
     });
-    // Only these errors prove that the owner is gone. A frozen owner's backlog fills up: EAGAIN.
+    // Only these errors prove that the owner is gone. Others do not: a suspended owner's listen
+    // backlog fills up, which gives EAGAIN.
     socket.once('error', error => resolve(!STALE_SOCKET_CODES.includes(systemCode(error))));
   });
 }

@@ -13,7 +13,10 @@ const SEGMENT_NAME = /^(\d{16})\.log$/;
 /** The contents of the log, as read from its segments. */
 export interface LogContents {
   readonly segments: Segment[];
-  /** Segments that a reset replaced, but that were not removed because of a crash. */
+  /**
+   * Segments that are obsolete because the log was restarted from a snapshot
+   * (`SegmentedLog.reset`), but that a crash left behind.
+   */
   readonly replaced: readonly Segment[];
   readonly marks: EntryMarks;
   readonly terms: LogTerms;
@@ -21,7 +24,8 @@ export interface LogContents {
 }
 
 /**
- * Reads the segments in `dir`. A torn write at the end of the last segment is truncated; anything
+ * Rebuilds the local raft log's in-memory index at startup, by reading its segment files in `dir`;
+ * see records.ts for the format. A torn write at the end of the last segment is truncated. Anything
  * else that is unreadable is corruption.
  *
  * Throws LOG_DAMAGED with the file and offset, LOG_FORMAT or SOURCE_CLUSTER_MISMATCH.
@@ -142,7 +146,8 @@ class Recovery {
   #beginSegment(segment: Segment): void {
     const { index, term } = segment.base;
     if (this.#segments.length === 0 || this.#terms.termAt(index) !== term) {
-      // This is the first segment or a reset, so earlier segments are obsolete.
+      // The segment's base (the entry before its first) is not in the log read so far. It is either
+      // the first segment or follows a reset, which makes earlier segments obsolete.
       this.#terms = new LogTerms(segment.base);
       this.#replaced.push(...this.#segments);
       this.#segments = [];

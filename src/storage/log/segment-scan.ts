@@ -74,8 +74,9 @@ export async function scanSegment(
 }
 
 /**
- * Distinguishes corruption from a torn write. Returns true if a later batch record shows that the
- * bytes at `damagedAt` had already been fsynced, which means that they were corrupted afterwards.
+ * Distinguishes corruption from a torn write. Each write to a segment begins with a batch record,
+ * which says how much of the file was already fsynced. Returns true if a later one covers
+ * `damagedAt`, which means that those bytes were corrupted afterwards.
  */
 export async function wasDurable(file: FileHandle, damagedAt: number): Promise<boolean> {
   const { size } = await file.stat();

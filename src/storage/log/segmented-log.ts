@@ -15,8 +15,9 @@ import { scanSegment } from './segment-scan.ts';
 import { WriteBuffer } from './write-buffer.ts';
 
 /*
- * The durable local log of received entries. It treats entries as opaque. Read this file first,
- * then records.ts.
+ * The durable local log of entries received from the source, similar to etcd's WAL. It treats
+ * entries as opaque. They are stored in "runs" (consecutive entries from one term), and found
+ * through "marks" (a sparse index of file offsets). Read this file first, then records.ts.
  */
 
 const SEGMENT_BYTES = 64 * 1024 * 1024;
@@ -139,8 +140,8 @@ export class SegmentedLog {
   }
 
   /**
-   * Returns the size of the entries after `index`. It is exact at each mark and interpolated in
-   * between.
+   * Returns the size of the entries after `index`. It is exact where the sparse index has a mark,
+   * and interpolated in between.
    */
   bytesAfter(index: number): number {
     if (index >= this.lastIndex) return 0;
@@ -288,7 +289,10 @@ export class SegmentedLog {
     await this.sync();
   }
 
-  /** Discards all entries and restarts the log after a snapshot or checkpoint. */
+  /**
+   * Discards all entries and restarts the log after `base`, the position of a snapshot or of the
+   * destination's checkpoint.
+   */
   async reset(base: Position): Promise<void> {
     await this.sync();
     const dropped = this.#segments;
@@ -354,8 +358,8 @@ export class SegmentedLog {
   }
 
   /**
-   * Begins the next write with a new segment if the current one is full, and otherwise with a batch
-   * record.
+   * Begins the next write with a new segment if the current one is full. Otherwise begins it with a
+   * batch record, which lets recovery tell corruption from a torn write.
    */
   #beginWrite(): void {
     if (this.#buffer.bytes > 0) return;

@@ -269,8 +269,9 @@ async function readAt(
 }
 
 /**
- * Opens a pending snapshot in either format. The whole file was verified before it became pending.
- * Throws SNAPSHOT_FOREIGN if it does not match its recorded position.
+ * Opens a received snapshot that is waiting to be loaded, in this format or as an etcd database.
+ * The whole file was verified when it was received. Throws SNAPSHOT_FOREIGN if it does not match
+ * its recorded position.
  */
 export async function openKeySnapshot({ file, position }: PendingSnapshot): Promise<KeySnapshot> {
   if (await isKeySnapshotFile(file)) return await KeySnapshotFile.open(file);

@@ -43,9 +43,9 @@ interface LoadOptions {
 }
 
 /**
- * Loads a snapshot into a new store: the latest row of each key, the leases and their attached
- * keys, and the metadata. The position is written last, so a store without one is an interrupted
- * load, which is started over.
+ * Loads a snapshot into a new store, etcd-syncer's on-disk copy of the source's data: the latest
+ * row of each key, the leases and their attached keys, and the metadata. The position is written
+ * last, so a store without one is an interrupted load, which is started over.
  *
  * Follows etcd 3.6: mvcc store restore, lessor initAndRecover, authStore Recover and alarms
  * restore.

@@ -10,7 +10,10 @@ import { decodeMembership, encodeMembership } from '../state/meta-codec.ts';
 export const RECEIVING_PREFIX = 'receiving-';
 const RECORD_NAME = /^(\d{1,16})-(\d{1,16})\.json$/;
 
-/** A snapshot that is stored durably but has not been loaded into the state yet. */
+/**
+ * A snapshot that is stored durably, but has not been loaded into the local copy of the source's
+ * data yet.
+ */
 export interface PendingSnapshot {
   readonly position: Position;
   /** The path of the snapshot: a bbolt database or a key snapshot file. */
@@ -25,9 +28,9 @@ export interface PendingSnapshot {
 }
 
 /**
- * The snapshots in the data directory. Each consists of a database and a JSON record. The record is
- * written last, by an atomic rename: from then on the snapshot is valid, and the log may start
- * after it.
+ * The snapshots of the source that wait in the data directory to be loaded. Each consists of a
+ * database and a JSON record. The record is written last, by an atomic rename. From then on the
+ * snapshot survives a crash, so the local log need not contain the entries before it.
  */
 export class PendingSnapshots {
   readonly #dir: string;
@@ -84,13 +87,13 @@ export class PendingSnapshots {
       await syncDirectory(this.#dir);
       await replaceFile(record, JSON.stringify({ ...position, members, rows }));
     } catch (error) {
-      // If the disk is full, the leader's next attempt needs the space.
+      // The disk may be full. Free the space for the source's next attempt to send a snapshot.
       await rm(pending.file, { force: true });
       throw error;
     }
     this.#pending.set(position.index, pending);
-    // Snapshots can pile up while the destination is unreachable. Keep only the oldest, which may
-    // be being written to the destination, and the newest.
+    // Snapshots can pile up while the destination is unreachable. Keep only the newest, and the
+    // oldest, whose transfer to the destination may be in progress.
     const [oldest, newest] = [Math.min(...this.#pending.keys()), Math.max(...this.#pending.keys())];
     await this.#remove(index => index > oldest && index < newest);
   }

@@ -2,8 +2,9 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import type { AuthState, MembershipState } from '../../base/model/changes.ts';
 
 /*
- * The state's metadata is stored as JSON: IDs as hex strings, byte strings unchanged (one code unit
- * per byte), and password hashes in base64.
+ * Encodes the parts of the local copy of the source that are not keys or leases: auth, membership
+ * and alarms. They are stored as JSON, with IDs as hex strings, byte strings unchanged (one code
+ * unit per byte), and password hashes in base64.
  */
 
 export function encodeAuth(auth: AuthState): string {

@@ -29,7 +29,10 @@ const MAX_CHANGES_PER_TURN = 20_000;
 /** The reads that the overlay needs from its base table. */
 export interface BaseTable<Value, Head = Value> {
   get(key: ByteString): Value | undefined;
-  /** Returns only part of the value, where that is cheaper. */
+  /**
+   * Returns the value's "head": only its fixed fields, where that is cheaper than reading all of
+   * it.
+   */
   head(key: ByteString): Head | undefined;
   scan(start: ByteString, end: ByteString | undefined): Iterable<readonly [ByteString, Value]>;
 }
@@ -37,8 +40,10 @@ export interface BaseTable<Value, Head = Value> {
 const compare = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);
 
 /**
- * Layers in-memory changes over a table on disk, and reads both as one ordered table. Nearly all
- * reads are point lookups, so the keys are sorted lazily, on the first range scan.
+ * Layers in-memory changes over a table on disk, and reads both as one ordered table. The changes
+ * are those of source entries that the destination has not confirmed yet; they are written to the
+ * base table once it has. Nearly all reads are point lookups, so the keys are sorted lazily, on the
+ * first range scan.
  */
 export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Value>
   implements BaseTable<Value, Head>
@@ -58,8 +63,8 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
   #bytes = 0;
 
   /**
-   * @param keyOf maps a row's key to the key that `deleteKeys` matches it by. Defaults to the row's
-   *   own key.
+   * @param keyOf maps a row's key to the key that `deleteKeys` matches it by, for a table whose
+   *   rows are keyed by a lease ID plus an etcd key. Defaults to the row's own key.
    */
   constructor(base: BaseTable<Value, Head>, keyOf = (row: ByteString): ByteString => row) {
     this.#base = base;

@@ -1,6 +1,13 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 
+/*
+ * A redo log for the state's lmdb store. A write of very many keys would block the event loop as
+ * one transaction, so `Store.commitInTurns` splits it into several. To keep it atomic across a
+ * crash, the chunks are first stored as records in the meta table, followed by a commit record, and
+ * only then applied.
+ */
+
 const TABLE_NAMES = ['key', 'lease', 'attachment'] as const;
 export type TableName = (typeof TABLE_NAMES)[number];
 
@@ -15,8 +22,8 @@ export interface TableWrite {
 export type MetaRow = readonly [name: string, text: string];
 
 /**
- * A redo record for a write that spans several transactions. It is either one chunk of the write,
- * stored before it is applied, or the record that commits all chunks. Applying it is idempotent.
+ * Either one chunk of `writes`, or the commit record with the new metadata `rows`. Applying it is
+ * idempotent.
  */
 export interface Redo {
   readonly rows: readonly MetaRow[];

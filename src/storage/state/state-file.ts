@@ -4,8 +4,8 @@ import { SyncerError, systemCode } from '../../base/errors/errors.ts';
 
 const FILE = 'data.mdb';
 /**
- * Holds an earlier size of the lmdb file, in decimal. That file never shrinks, so a smaller one has
- * been truncated.
+ * Records the size that the lmdb file had when it was last opened or closed, in decimal. lmdb never
+ * shrinks its file, so a smaller one has been truncated.
  */
 const SIZE_FILE = 'data.size';
 /**

@@ -6,7 +6,10 @@ import type { BaseTable } from './overlay-table.ts';
 import { decodeKeyHead, decodeKeyRecord, decodeLeaseRecord } from './record-codec.ts';
 import type { Meta, Store } from './store.ts';
 
-/** The three large tables, with decoded values. */
+/**
+ * The three large tables of the state (the local copy of the source's data), with decoded values.
+ * `attachment` has one empty row per lease ID and attached key, like the map in etcd's lessor.
+ */
 export interface Tables {
   readonly key: BaseTable<KeyRecord, KeyHead>;
   readonly lease: BaseTable<LeaseRecord>;

@@ -21,9 +21,10 @@ import {
 import { type Meta, Store } from './store.ts';
 
 /*
- * The local copy of the source's data. It is stored on disk up to the position that the destination
- * has confirmed, and held in memory beyond that. It accepts changes from any kind of source. Read
- * this file, then store.ts.
+ * The "state": the local copy of the source's data, for any kind of source. An entry is "resolved"
+ * once its changes are applied in memory, and "confirmed" once the destination has it too and the
+ * changes are in the store. The stored copy thus shows what the destination holds. The checkpoint
+ * is the destination's own record of its last entry. Read this file, then store.ts.
  */
 
 interface OverlayTables extends Tables {
@@ -32,7 +33,11 @@ interface OverlayTables extends Tables {
   readonly attachment: OverlayTable<true>;
 }
 
-/** The index up to which entries should be in the store, and the matching checkpoint. */
+/**
+ * The index up to which entries should be in the store, and the index in the destination's
+ * checkpoint. The latter may be lower, because entries that change nothing at the destination are
+ * not written there.
+ */
 interface Confirmation {
   readonly index: number;
   readonly checkpointIndex: number;
@@ -230,9 +235,10 @@ export class State extends TableReader {
   }
 
   /**
-   * Opens the store for the snapshot at `index`. If its position is that index, it is fully loaded.
-   * Otherwise it is empty. The caller must pass it to `switchTo` or `closeGeneration`. Throws
-   * INTERNAL if it is the current store and has advanced since, because a load would overwrite it.
+   * Opens a separate store (a "generation"; see generations.ts) for the snapshot at `index`. If its
+   * position is that index, it is fully loaded. Otherwise it is empty. The caller must pass it to
+   * `switchTo` or `closeGeneration`. Throws INTERNAL if it is the current store and has advanced
+   * since, because a load would overwrite it.
    */
   async openGeneration(index: number): Promise<Store> {
     const dir = this.#generations.dirOf(index);
@@ -432,8 +438,8 @@ export class State extends TableReader {
   }
 
   /**
-   * Yields at least one write per key, so that the work in each turn of the event loop stays
-   * bounded.
+   * Expands a bulk delete into writes for the keys and their lease attachments. It yields at least
+   * one write per key, so that the work in each turn of the event loop stays bounded.
    */
   *#deletes(keys: readonly ByteString[]): Generator<TableWrite> {
     for (const key of keys) {

@@ -42,7 +42,10 @@ const MAP_BYTES = 16 * 1024 ** 3;
 /** The state's metadata: everything that is small enough to keep in memory. */
 export interface Meta {
   readonly position: Position;
-  /** The index of the last checkpoint known to be at the destination; 0 if there is none. */
+  /**
+   * The index of the last checkpoint (the destination's record of its last entry) that is known to
+   * be written there; 0 if there is none.
+   */
   readonly checkpointIndex: number;
   readonly revision: number;
   readonly compactRevision: number;
@@ -62,11 +65,11 @@ const NEW_META: Meta = {
 };
 
 /**
- * The state's on-disk store: an lmdb environment with one table each for keys, leases and lease
- * attachments. A transaction is visible when `commit` resolves, and on disk when `flushed`
- * resolves. A process crash preserves the last committed transaction, and a power failure the last
- * flushed one (lmdb's overlapping sync). Either way the data and its position match, because they
- * are written together.
+ * The on-disk part of the state, the local copy of the source's data: an lmdb environment with one
+ * table each for keys, leases and lease attachments. A transaction is visible when `commit`
+ * resolves, and on disk when `flushed` resolves. A process crash preserves the last committed
+ * transaction, and a power failure the last flushed one (lmdb's overlapping sync). Either way the
+ * data and its position match, because they are written together.
  */
 export class Store {
   readonly key: OrderedTable;
@@ -146,7 +149,8 @@ export class Store {
     if (source !== 'raft') return;
     const before = this.#last;
     const index = before.position.index === 0 ? 0 : before.revision;
-    // The checkpoint's revision is unknown. Record only whether there was a checkpoint.
+    // The revision that matches the checkpoint's raft index is unknown. Record only whether there
+    // was a checkpoint, as 1 or 0.
     const checkpointIndex = Math.min(before.checkpointIndex, 1);
     const meta = { ...before, position: { index, term: 0 }, checkpointIndex };
     await this.#transaction(() => {

@@ -16,7 +16,7 @@ import type { CheckReport } from '../../../src/mirror/check/report.ts';
 import { Findings } from '../../../src/mirror/check/report.ts';
 import { isSampled } from '../../../src/mirror/check/sampling.ts';
 import { scopeOf } from '../../../src/mirror/check/scope.ts';
-import { settledDifferences } from '../../../src/mirror/check/settle.ts';
+import { persistentDifferences } from '../../../src/mirror/check/settle.ts';
 import type { Difference } from '../../../src/mirror/check/types.ts';
 
 describe('sampling', () => {
@@ -223,7 +223,7 @@ describe('settling', () => {
     destination: bytes('missing'),
   });
   const settle = (rounds: string[][], arrives: boolean) =>
-    settledDifferences({
+    persistentDifferences({
       compare: async () =>
         (rounds.length > 1 ? (rounds.shift() ?? []) : (rounds[0] ?? [])).map(difference),
       committedIndex: async () => 12,

@@ -1,7 +1,11 @@
 import { APPLIES } from '../../model/configuration.ts';
 import type { ErrorSection } from './description.ts';
 
-/** Errors from the destination, and from writing to it. */
+/**
+ * Errors from the destination, which the texts also call "the standby", and from writing to it. The
+ * "checkpoint" is the key there that records the last source entry written. A source gets a
+ * different "history" when it is restored from a backup or rebuilt.
+ */
 export const DESTINATION_ERRORS = {
   CHECK_DIFFERENT: {
     what: 'The destination differs from the source.',

@@ -5,8 +5,16 @@ const EMPTY_DATA_DIR =
   'Check the disk of --data-dir (`dmesg`). If the source is down, keep the directory and see docs/failover.md. Otherwise empty --data-dir and restart etcd-syncer.';
 
 /**
- * Errors of this process, its host, data directory and ports, and of other instances under --ha. In
- * this file "STANDBY" in a released code means a passive instance, not the standby cluster.
+ * Errors of this process, its host, data directory and ports, and of other instances under --ha.
+ *
+ * Published codes never change, so some names mislead. The four STANDBY_* codes here concern a
+ * passive instance, one that waits to replace the active one: it is too far behind (BEHIND), cannot
+ * load data (COLD), cannot be served now for any of several reasons (EARLY), or received invalid
+ * data (STREAM). In the texts, "the standby" is always the destination cluster.
+ *
+ * The "state" is the data directory's copy of the source's data. The "checkpoint" is the key at the
+ * destination that records the last entry written. An entry is "ambiguous" if members of the source
+ * may have applied it differently (see ENTRY_AMBIGUOUS).
  */
 export const LOCAL_ERRORS = {
   DATA_DIR: {

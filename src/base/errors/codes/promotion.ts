@@ -1,7 +1,11 @@
 import { APPLIES } from '../../model/configuration.ts';
 import type { ErrorSection } from './description.ts';
 
-/** Reasons why `promote` did not promote the destination. */
+/**
+ * Reasons why `promote` did not promote the destination, that is, end replication and open it to
+ * clients. In PROMOTE_STANDBY, whose name cannot change, "STANDBY" means a passive instance under
+ * --ha.
+ */
 export const PROMOTION_ERRORS = {
   PROMOTE_SOURCE_SILENT: {
     what: 'The promotion was refused because the source does not report its latest write.',

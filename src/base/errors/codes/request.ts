@@ -1,7 +1,11 @@
 import { APPLIES } from '../../model/configuration.ts';
 import type { ErrorSection } from './description.ts';
 
-/** Errors in the input of a command or admin request: its options, arguments and files. */
+/**
+ * Errors in the input of a command or admin request: its options, arguments and files. "PAIR" means
+ * two matching revisions in CHECK_NO_PAIR, and a source with its destination in PAIR_REVERSED. A
+ * "held" auth change is one that could not be applied at the destination and waits for an operator.
+ */
 export const REQUEST_ERRORS = {
   CONFIG_INVALID: {
     what: 'An option is invalid.',

@@ -3,7 +3,11 @@ import type { ErrorSection } from './description.ts';
 
 const CORRECT_LOGIN = 'Correct --source-user and its password.';
 
-/** Errors of the source, its members, and the data that they send. */
+/**
+ * Errors of the source, its members, and the data that they send. In the texts, "the standby" and
+ * "the destination" are the same cluster, and SEAT_* codes (learner.ts) concern etcd-syncer's
+ * learner in the source. Published codes never change, so rely on `what` where a name is obscure.
+ */
 export const SOURCE_ERRORS = {
   PREFIX_UNMATCHED: {
     what: 'A --prefix matches nothing at the source, or an --exclude-prefix has no effect.',

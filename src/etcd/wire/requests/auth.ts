@@ -4,11 +4,15 @@ import type { Reader } from '../cursor.ts';
 import type { Request } from '../types.ts';
 
 /*
- *   AuthUserAddRequest           1 name, 2 password, 3 options { 1 no_password }, 4 hashedPassword (3.5+)
- *   AuthUserChangePassword       1 name, 2 password, 3 hashedPassword (3.5+)
- *   AuthUserGrantRole            1 user, 2 role        AuthUserRevokeRole  1 name, 2 role
- *   AuthRoleGrantPermission      1 name, 2 perm { 1 permType, 2 key, 3 range_end }
- *   AuthRoleRevokePermission     1 role, 2 key, 3 range_end
+ * Decoders for the user and role requests in raft log entries. Their protobuf fields:
+ *
+ *   AuthUserAddRequest        1 name, 2 password, 3 options { 1 no_password },
+ *                             4 hashedPassword (3.5+)
+ *   AuthUserChangePassword    1 name, 2 password, 3 hashedPassword (3.5+)
+ *   AuthUserGrantRole         1 user, 2 role
+ *   AuthUserRevokeRole        1 name, 2 role
+ *   AuthRoleGrantPermission   1 name, 2 perm { 1 permType, 2 key, 3 range_end }
+ *   AuthRoleRevokePermission  1 role, 2 key, 3 range_end
  *   AuthUserDelete, UserGet, RoleAdd, RoleGet, RoleDelete   1 name or role
  */
 

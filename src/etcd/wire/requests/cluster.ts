@@ -2,6 +2,8 @@ import type { Reader } from '../cursor.ts';
 import type { Request } from '../types.ts';
 
 /*
+ * Decoders for the cluster requests in raft log entries. Their protobuf fields:
+ *
  *   ClusterVersionSetRequest     1 ver
  *   ClusterMemberAttrSetRequest  1 member_ID, 2 MemberAttributes { 1 name, 2 client_urls* }
  *   DowngradeInfoSetRequest      1 enabled, 2 ver

@@ -2,6 +2,8 @@ import type { Reader } from '../cursor.ts';
 import type { Request } from '../types.ts';
 
 /*
+ * Decoders for the lease and alarm requests in raft log entries. Their protobuf fields:
+ *
  *   LeaseGrantRequest       1 TTL, 2 ID
  *   LeaseRevokeRequest      1 ID
  *   LeaseCheckpointRequest  1 checkpoints* { 1 ID, 2 remaining_TTL }

@@ -12,24 +12,24 @@ import type {
  * Auth is disabled first and enabled last, because root cannot be removed while it is enabled. A
  * password that is 'unknown' in `before` is set again.
  *
- * @param owned the users and roles to delete if `after` lacks them. Any others may belong to
- *   another writer, and are kept.
+ * @param deletable the users and roles to delete if `after` lacks them. Any others may have been
+ *   created at the destination by someone else, and are kept.
  */
 export function authDifference(
   before: AuthState,
   after: AuthState,
-  owned: Pick<AuthState, 'users' | 'roles'>,
+  deletable: Pick<AuthState, 'users' | 'roles'>,
 ): AuthMutation[] {
   const changes: AuthMutation[] = [];
   if (before.enabled && !after.enabled) changes.push({ kind: 'disable' });
   for (const role of after.roles.values()) changes.push(...roleChanges(before.roles, role));
   for (const user of after.users.values()) changes.push(...userChanges(before.users, user));
   for (const name of before.users.keys()) {
-    if (!after.users.has(name) && owned.users.has(name))
+    if (!after.users.has(name) && deletable.users.has(name))
       changes.push({ kind: 'user-delete', name });
   }
   for (const name of before.roles.keys()) {
-    if (!after.roles.has(name) && owned.roles.has(name))
+    if (!after.roles.has(name) && deletable.roles.has(name))
       changes.push({ kind: 'role-delete', name });
   }
   if (!before.enabled && after.enabled) changes.push({ kind: 'enable' });
@@ -80,8 +80,8 @@ function isSamePermission(a: Permission, b: Permission): boolean {
 }
 
 /**
- * The destination does not reveal whether a user has a password, so a user that should have one is
- * assumed to.
+ * Returns true if both users have a password, or neither has. The destination does not reveal this,
+ * so a user that was read from it is assumed to have one.
  */
 function isSameKind(existing: User, user: User): boolean {
   return (existing.noPassword === true) === (user.noPassword === true);

@@ -15,12 +15,14 @@ export interface AuthRequestsOptions {
   readonly onUnanswered: (subject: string) => void;
 }
 
-/** The result of an auth request. A refused request is held. */
+/** The result of an auth request. `done-before` means that the change was already in place. */
 type AuthOutcome = 'done' | 'done-before' | 'refused';
 
 /**
- * Sends requests to etcd's Auth service, and records the changes that could not be replicated as
- * held.
+ * Sends requests to the destination's Auth service. A refused change does not stop replication. It
+ * is "held": recorded for the operator under its subject (the user or role that it concerns). The
+ * record is "settled", or dropped, when a later request succeeds or the operator runs `auth
+ * settle`.
  */
 export class AuthRequests {
   readonly #client: Pick<EtcdClient, 'auth'>;

@@ -2,13 +2,16 @@ import { isUtf8 } from 'node:buffer';
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { AuthMutation } from '../../../base/model/changes.ts';
 
+/*
+ * A subject is a string that names what an auth change concerns: `alice`, `role:reader`, or `auth`
+ * for enabling and disabling. Changes that could not be replicated are recorded by subject, and the
+ * operator passes one to `etcd-syncer auth settle` to mark them as resolved.
+ */
+
 /** The subject for enabling or disabling auth, which concerns no user or role. */
 export const AUTH_SUBJECT = 'auth';
 
-/**
- * Returns what a mutation is about (a user, a role or AUTH_SUBJECT), in the form that `auth settle`
- * accepts.
- */
+/** Returns what a mutation is about: a user, a role or AUTH_SUBJECT. */
 export function subjectOf(mutation: AuthMutation): string {
   switch (mutation.kind) {
     case 'enable':

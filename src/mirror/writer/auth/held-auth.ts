@@ -19,13 +19,14 @@ const SUFFIX = '.json';
 const MTIME_RESOLUTION_NS = 1_000_000_000n;
 
 /**
- * A change to users or roles that could not be replicated. It is shown in the status until it is
- * settled.
+ * A "held" change: a change to users or roles that could not be replicated, and that replication
+ * has moved past. It is shown in the status until it is "settled", either by a later successful
+ * change or by an operator with `auth settle`.
  */
 export interface HeldAuth {
   readonly code: 'AUTH_HELD' | 'AUTH_PASSWORD_UNKNOWN';
   readonly what: string;
-  /** What the change is about, in the form that `auth settle` accepts; see subjectOf. */
+  /** The user or role that the change concerns, as `auth settle` names it; see subjectOf. */
   readonly subject: string;
 }
 
@@ -112,7 +113,10 @@ export class HeldAuthFiles implements HeldAuthStore {
     return true;
   }
 
-  /** Replaces the held items with those of the active instance, preserving their `since`. */
+  /**
+   * On a passive --ha instance: replaces the held items with those of the active instance,
+   * preserving their `since`.
+   */
   replace(items: readonly HeldAuthRecord[]): void {
     for (const { subject, code, what } of this.items) {
       if (!items.some(item => isSame(item, { subject, code, what })))

@@ -8,15 +8,16 @@ import type { AuthRequests } from './auth-requests.ts';
 import { nameText, roleSubject } from './auth-subject.ts';
 
 /**
- * How a role's permissions at the destination compare with the source's. `long` means that they
- * match the computed list, but the list is so long that the source's Go version may have sorted
- * equal keys differently.
+ * How a role's permissions at the destination compare with the list that etcd-syncer computed for
+ * the source. `order` means the same rights in another order. `long` means that the lists match,
+ * but the source's real list may differ: Go's sort is unstable above STABLE_ENTRIES, and its result
+ * depends on the Go version.
  */
 type ListState = 'equal' | 'long' | 'order' | 'different';
 
 /**
- * Texts for a role whose permissions differ, or may differ, from the source's. They identify stored
- * held items, so they must not change.
+ * Texts for a role whose permissions differ, or may differ, from the source's. Stored records are
+ * identified by their text, so these must not change.
  */
 const HOLD_REASONS = {
   order: 'has the same rights in another order than at the source',
@@ -29,9 +30,12 @@ const HOLD_REASONS = {
 const STABLE_ENTRIES = 12;
 
 /**
- * Writes the permissions of roles. If a role has several permissions on one key, the effect of a
- * grant depends on the order of the list, and repeating the grant may duplicate it. For such roles,
- * the destination's list is read and compared before and after each grant.
+ * Writes the permissions of roles at the destination. If a role has several permissions on one key,
+ * the effect of a grant depends on the order of the list, and repeating the grant may duplicate it.
+ * For such roles, the destination's list is read and compared before and after each grant.
+ *
+ * A difference that remains is "held", that is, recorded for the operator. The record is "settled",
+ * or dropped, once the lists match.
  */
 export class RolePermissions {
   readonly #client: Pick<EtcdClient, 'rolePermissions'>;

@@ -7,6 +7,12 @@ import { authDifference } from './auth-difference.ts';
 import { AUTH_SUBJECT, roleSubject, subjectOf } from './auth-subject.ts';
 import type { AuthWriter } from './auth-writer.ts';
 
+/*
+ * Retries "held" auth changes: those that could not be replicated and were recorded for the
+ * operator, by subject (a user, a role, or the enabling of auth). A subject is "settled", and its
+ * records dropped, once its changes are applied. This runs at startup and during a promotion.
+ */
+
 interface SettleHeldOptions {
   readonly client: EtcdClient;
   readonly auth: AuthWriter;
@@ -61,7 +67,11 @@ export async function settleAtStart({
   logger.warn({ code: 'AUTH_HELD', changes: held }, text);
 }
 
-/** Brings the subjects to their state at the source, as far as the destination permits. */
+/**
+ * Brings the subjects to their state at the source, as far as the destination permits. Whether auth
+ * is enabled at the destination is not read: it is assumed to be wrong, so that AUTH_SUBJECT always
+ * gets a request.
+ */
 export async function settleSubjects(
   subjects: ReadonlySet<string>,
   { client, auth, wanted, retry }: SettleHeldOptions,

@@ -4,6 +4,12 @@ import type { TxnLimits } from '../../../config/txn-limits.ts';
 import type { AuthEffect, EntryEffects } from '../types.ts';
 import { deleteOf, fitsRequest, type KeyOp, mergeOps, opBytes } from './key-op.ts';
 
+/*
+ * Groups queued source entries into destination transactions, without any I/O. An entry's "effects"
+ * are the changes that it requires at the destination. Writes to the same key within a batch are
+ * merged, because etcd refuses a transaction that puts a key twice.
+ */
+
 /** The effects of consecutive entries, written in one destination transaction. */
 export interface Batch {
   /** Position of the last entry. */
@@ -21,8 +27,8 @@ export interface Batch {
   /** Leases to revoke after the transaction. */
   readonly revokes: ReadonlySet<bigint>;
   /**
-   * Leases that are both granted and revoked within this batch. They are never created, but a
-   * crashed process may have created them.
+   * Leases that are both granted and revoked within this batch. This batch never creates them, but
+   * a crashed process that grouped the entries differently may have.
    */
   readonly transient: ReadonlySet<bigint>;
   /** Auth changes to make before the transaction. An entry with one gets a batch of its own. */

@@ -16,8 +16,9 @@ export interface DifferenceChunk {
  * key. Only one page of each is in memory at a time.
  *
  * @param mayDelete returns false to keep an unwanted key
- * @param sharesKeys if true, each operation is conditional on its key's current lease; see
- *   `expectedLease` in KeyOp
+ * @param sharesKeys true if the destination's own clients may write the same keys, as in a service
+ *   registry. Each operation is then conditional on its key's current lease; see `expectedLease` in
+ *   KeyOp.
  */
 export async function* difference(
   existing: AsyncIterable<KeyPage>,

@@ -5,10 +5,11 @@ import type { Effect, EntryEffects } from '../types.ts';
 import { renamedAuth, renamedMutation } from './renamed-auth.ts';
 
 /**
- * Returns an entry's effects at the destination. Key changes go through the filter. Leases are
- * granted regardless of the filter, because a replicated key may be bound to any of them later.
+ * Translates the changes that an entry made at the source into its "effects": the changes to make
+ * at the destination. Keys are filtered and renamed. Leases are granted regardless of the filter,
+ * because a replicated key may be bound to any of them later.
  *
- * @param state the source's state before the entry
+ * @param state the source's data before the entry
  * @param entry the entry as it appears in the source's log
  */
 export function effectsOf(

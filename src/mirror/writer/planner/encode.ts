@@ -33,8 +33,10 @@ interface GuardedTxn {
 }
 
 /**
- * Encodes a batch as a Txn request: guard, operations, checkpoint. Operations that exceed one
- * transaction's limit are spread over nested transactions.
+ * Encodes a batch as a Txn request with three parts: the guard, the operations, and a put of the
+ * checkpoint key, which records replication's progress. The guard compares that key with what the
+ * previous batch left, so that a batch applies at most once and in order. Operations that exceed
+ * etcd's --max-txn-ops are spread over nested transactions.
  */
 export function encodeTxn(txn: GuardedTxn, limits: TxnLimits): Uint8Array {
   const { checkpointKey, guardVersion, guardValue, fence, checkpoint, ops } = txn;
@@ -61,7 +63,7 @@ export function encodeTxn(txn: GuardedTxn, limits: TxnLimits): Uint8Array {
   return writer.take();
 }
 
-/** A run of consecutive operations that share one transaction. */
+/** Consecutive operations that share one nested transaction: their number and encoded size. */
 interface OpList {
   readonly ops: number;
   readonly bytes: number;

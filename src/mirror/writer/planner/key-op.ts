@@ -9,11 +9,11 @@ import {
 } from '../../../etcd/wire/txn-encode.ts';
 
 /**
- * An operation that brings a key, or a range of keys, to its state at the source.
+ * An operation that brings a destination key, or a range of keys, to its state at the source.
  *
- * `expectedLease` is set if other writers may use the same key names. It is the lease that the
- * replicated key should have at the destination before the operation. A key that is bound to
- * another lease is foreign, and is left alone.
+ * `expectedLease` is set if the destination's own clients may write the same keys, as in a service
+ * registry. It is the lease that the replicated key should have before the operation. A key that is
+ * bound to another lease belongs to such a client, and is left alone.
  */
 export type KeyOp =
   | {
@@ -43,7 +43,7 @@ const NESTING_BYTES = 1;
  * Returns the put that writes a source record to the destination, or a delete if there is no
  * record.
  *
- * @param liveLease see liveLeases
+ * @param liveLease maps the ID of a lease that no longer exists to 0n, and any other to itself
  */
 export function opOf(record: KeyRecord | undefined, liveLease: (id: bigint) => bigint): KeyOp {
   if (record === undefined) return DELETE_KEY;
@@ -51,8 +51,8 @@ export function opOf(record: KeyRecord | undefined, liveLease: (id: bigint) => b
 }
 
 /**
- * Returns the leases under which the destination's key counts as this pair's, or undefined if the
- * operation is unconditional.
+ * Returns the leases (0n for none) that the destination's key may have for the operation to apply,
+ * or undefined if it is unconditional.
  */
 export function ownedLeases(op: TxnOp): readonly bigint[] | undefined {
   if (op.kind === 'bind' || op.expectedLease === undefined) return undefined;
@@ -62,7 +62,7 @@ export function ownedLeases(op: TxnOp): readonly bigint[] | undefined {
 
 /**
  * Merges two operations on one key. The result is the second, with the `expectedLease` of the
- * first.
+ * first, because the destination never sees the state between them.
  */
 export function mergeOps(before: KeyOp, op: KeyOp): KeyOp {
   return before.expectedLease === undefined || before.expectedLease === op.expectedLease

@@ -1,4 +1,4 @@
-/** At most eight megabytes in flight. */
+/** With batches of up to 512 KiB, this keeps about 8 MiB in flight at most. */
 const MAX_IN_FLIGHT = 16;
 /**
  * Batches this far apart almost always stay in order at the server, which handles each request in
@@ -21,10 +21,11 @@ const MIN_IN_FLIGHT = 2;
 const REMEASURE_MS = 1_000;
 
 /**
- * Decides when the next batch may be sent while others are in flight. It allows as many as fit into
- * one round trip, a few milliseconds apart: one or two on a fast link, several over a long
- * distance. More would only queue at the server, and without a gap they would overtake each other.
- * The caller supplies the time.
+ * Decides when the next batch may be sent to the destination while others are in flight. It allows
+ * as many as fit into one round trip, a few milliseconds apart: one or two on a fast link, several
+ * over a long distance. More would only queue at the server. Without a gap they would overtake each
+ * other, and a batch that arrives out of order is refused and must be resent. The caller supplies
+ * the time.
  */
 export class Pacing {
   #gapMs = MIN_GAP_MS;

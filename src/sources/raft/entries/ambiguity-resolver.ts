@@ -33,9 +33,12 @@ interface AmbiguityResolverOptions {
 }
 
 /**
- * Settles ambiguous entries: those with several readings, because the source's members may have
- * applied them differently. The reference member's reading wins. If it cannot be determined, the
- * entry is reported and keeps its default reading.
+ * Chooses one result for an ambiguous entry. A "reading" is one way in which a member may have
+ * applied an entry, depending for example on its etcd version; an entry is ambiguous if its
+ * readings give different results. To "settle" it is to choose a reading and store the choice.
+ *
+ * The resolver reads the affected keys from the member named by --reference-member, and picks the
+ * reading that matches them. If that fails, the entry is reported and keeps its default reading.
  */
 export class AmbiguityResolver {
   readonly #options: AmbiguityResolverOptions;
@@ -46,9 +49,9 @@ export class AmbiguityResolver {
   }
 
   /**
-   * Returns the profile to apply an entry with. A reading that was already settled, before a
-   * restart or by the active instance, is final regardless of the versions that the members run
-   * now. Otherwise returns `profile`.
+   * Returns `profile`, the set of possible readings, narrowed to one if this entry was already
+   * settled before a restart or by the active instance. That choice is final, whatever versions the
+   * members run now.
    */
   profileOf({ index, term }: Entry, profile: SourceProfile): SourceProfile {
     const reading = this.#options.settled.get(index, term);
@@ -60,6 +63,8 @@ export class AmbiguityResolver {
    * and returns `applied`. Whenever a reference member is configured, the chosen reading is stored
    * durably so that a replay does not ask again.
    *
+   * @param applied the result of the default reading, with the alternatives
+   * @param before the state before the entry
    * @param durable index up to which entries are never replayed
    */
   async settle(

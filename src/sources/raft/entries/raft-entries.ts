@@ -14,15 +14,18 @@ const READ_BYTES = 256 * 1024;
 
 export interface RaftEntriesOptions {
   readonly log: SegmentedLog;
-  /** The state just before the entry being decided. */
+  /** The local copy of the source's data, as of just before the entry passed to `decide`. */
   readonly state: State;
-  /** Returns the profile that the source's members applied the next entry with. */
+  /**
+   * Returns the facts, such as the members' etcd versions, that determine what the next entry does.
+   */
   readonly profile: () => SourceProfile;
   readonly resolver: AmbiguityResolver;
 }
 
 /**
- * Reads committed entries from the raft log and works out the effect that each had at the source.
+ * Supplies the pipeline with committed entries from the local raft log. The log holds requests, not
+ * results, so `decide` re-executes each one against the local state, as the source's members did.
  */
 export class RaftEntries implements SourceEntries<Entry> {
   readonly #options: RaftEntriesOptions;
@@ -41,7 +44,8 @@ export class RaftEntries implements SourceEntries<Entry> {
   }
 
   /**
-   * Synchronous unless the entry needs many keys read, or is ambiguous and goes to the resolver.
+   * Returns the entry's changes. Synchronous unless it needs many keys read, or is ambiguous:
+   * members may have applied it differently, and the resolver must choose one result.
    */
   decide(entry: Entry): Applied | Promise<Applied> {
     const { state, profile, resolver } = this.#options;

@@ -39,7 +39,8 @@ export class ReferenceMember {
   }
 
   /**
-   * Reads the keys at a revision. The reads are serializable, so they reflect this member alone.
+   * Reads the keys at a revision, or returns 'future' if the member has not reached that revision.
+   * The reads are serializable, so they reflect this member alone.
    */
   async readAt(revision: number, keys: readonly ByteString[]): Promise<ObservedRecords> {
     try {

@@ -6,6 +6,12 @@ import type { RunningSyncer } from '../../../server/admin-client.ts';
 import { corruptFeed, FeedDecoder } from './feed-frames.ts';
 import { LOG_PATH, STATE_PATH } from './log-feed.ts';
 
+/*
+ * The passive instance's side of the HTTP feed that log-feed.ts serves under --ha. It fetches the
+ * active instance's log, or a copy of its state (the local database of the source's data). The
+ * error code STANDBY_COLD means that a passive instance could not load either, and will retry.
+ */
+
 /**
  * The active instance first copies its state to its own disk, and sends empty parts in the
  * meantime.
@@ -13,8 +19,8 @@ import { LOG_PATH, STATE_PATH } from './log-feed.ts';
 const COPY_TIMEOUT_MS = 120_000;
 /**
  * A state copy is fsynced in chunks of this size. A single fsync at the end could outlast the time
- * for which the active instance keeps the log after the copy (`INSTALL_MS`). Large fsyncs would
- * make it drop this instance as stuck (`STUCK_MS`).
+ * for which the active instance keeps the log after the copy (`INSTALL_MS`). Larger chunks would
+ * stall the download for so long that the active instance disconnects (`STUCK_MS`).
  */
 const FLUSH_BYTES = 16 * 1024 ** 2;
 

@@ -23,11 +23,15 @@ const ENTRY_HEADER_BYTES = 17;
 const MAX_PAYLOAD_BYTES = 512 * 1024 * 1024;
 const FrameType = { Entries: 1, Positions: 2, Part: 3, End: 4 } as const;
 
-/** The active instance's progress. Sent as JSON, so the field names are part of the wire format. */
+/**
+ * The active instance's progress, and everything else that a passive instance needs to apply
+ * entries the same way. Sent as JSON, so the field names are part of the wire format. `commit` is
+ * the last committed entry, and `confirmed` the last that has been written to the destination.
+ */
 export interface FeedPositions {
   readonly commit: number;
   readonly confirmed: number;
-  /** Index of the last checkpoint that the destination has confirmed. */
+  /** The source index in the last checkpoint (progress record) known to be at the destination. */
   readonly checkpoint: number;
   /** The raft term. */
   readonly term: number;
@@ -40,10 +44,14 @@ export interface FeedPositions {
   readonly isDeaf?: boolean;
   /** Seconds since the active instance was last caught up with the source, in steps of ten. */
   readonly levelSeconds?: number | undefined;
-  /** User and role changes that are on hold. Omitted when unchanged. */
+  /**
+   * Changes to users and roles that could not be replicated, and wait for an operator. Omitted when
+   * unchanged.
+   */
   readonly held?: readonly HeldItem[];
   /**
-   * The settled readings of ambiguous entries, at least up to `confirmed`. Omitted when unchanged.
+   * The interpretation chosen for each entry that members may have applied differently, at least up
+   * to `confirmed`. Omitted when unchanged.
    */
   readonly settled?: SettledEntries;
 }

@@ -3,6 +3,13 @@ import type { Member } from '../../../base/model/changes.ts';
 import type { LearnerRecord } from '../../../mirror/ha/learner-record.ts';
 import { hasUrl } from '../source-members.ts';
 
+/*
+ * Under --ha, the instances that replicate one source to one destination (a "pair") take turns at
+ * running a single learner. The learner record, a key at the destination, says which instance used
+ * it last and lists all instances' peer URLs. Its `fruitless` field counts the consecutive new
+ * learners that never caught up. This file makes the decision; shared-learner.ts carries it out.
+ */
+
 /** What a newly active instance needs to know to choose its learner. */
 export interface LearnerFacts {
   readonly record: LearnerRecord | undefined;
@@ -73,8 +80,8 @@ export function planLearner(facts: LearnerFacts): LearnerPlan {
   const failedAttempts = keep === undefined ? (record?.fruitless ?? 0) : 0;
   const delayMs =
     failedAttempts === 0 ? 0 : Math.min(MAX_DELAY_MS, FIRST_DELAY_MS * 2 ** (failedAttempts - 1));
-  // If a learner with one of the pair's URLs exists, an operator added it deliberately after the
-  // promoted one.
+  // An earlier promotion to voter no longer blocks anything if a learner with one of the pair's
+  // URLs exists: an operator must have added it deliberately since then.
   const promoted = pairMembers.length === 0 ? record?.promoted : undefined;
   return { keep: keep?.id, remove: others.map(({ id }) => id), promoted, delayMs };
 }

@@ -19,12 +19,21 @@ import {
   positionsFrame,
 } from './feed-frames.ts';
 
+/*
+ * The active instance's side of the HTTP feed under --ha; feed-client.ts is the other side. The
+ * "state" is the local database of the source's data, and an entry is "confirmed" once it has been
+ * written to the destination. In the error codes, STANDBY means a passive instance: STANDBY_EARLY
+ * tells it to retry later, for whatever reason, and STANDBY_BEHIND to fetch a copy of the state.
+ */
+
 export const LOG_PATH = '/ha/log';
 export const STATE_PATH = '/ha/state';
 
 const READ_BYTES = 512 * 1024;
 const PART_BYTES = 1024 * 1024;
-/** Positions are sent at most this often, and at least every HEARTBEAT_MS. */
+/**
+ * Progress updates (`FeedPositions`) are sent at most this often, and at least every HEARTBEAT_MS.
+ */
 const POSITIONS_MS = 50;
 const HEARTBEAT_MS = 500;
 /** A passive instance that reads nothing for this long is disconnected. */
@@ -46,21 +55,23 @@ interface LogFeedOptions {
   readonly logger: Logger;
 }
 
-/** A connected passive instance. */
-interface Follower {
+/** A connected passive instance. `next` is the index of the next entry to send to it. */
+interface PassiveConnection {
   next: number;
   wake: () => void;
   readonly done: Promise<void>;
 }
 
 /**
- * Runs in the active instance and keeps passive instances warm. It streams committed entries to
- * each from its own position and, at shutdown, every entry that was acknowledged. An instance that
- * needs entries that were already trimmed gets a copy of the state instead.
+ * Keeps passive instances up to date, so that a takeover needs no snapshot from the source. It
+ * streams committed entries to each from its own position. At shutdown it also sends the
+ * uncommitted entries that the learner acknowledged to the leader, which a successor needs to
+ * resume the learner. An instance that needs entries that were already trimmed gets a copy of the
+ * state instead.
  */
 export class LogFeed {
   readonly #options: LogFeedOptions;
-  readonly #followers = new Set<Follower>();
+  readonly #connections = new Set<PassiveConnection>();
   /** Indexes of the state copies that are being sent or installed. */
   readonly #copies = new Set<{ readonly index: number }>();
   #isCopying = false;
@@ -71,20 +82,23 @@ export class LogFeed {
   }
 
   get followerCount(): number {
-    return this.#followers.size;
+    return this.#connections.size;
   }
 
   /** No passive instance needs the entries up to this index. */
   get unneededUpTo(): number {
     let lowest = Number.POSITIVE_INFINITY;
     for (const { index } of this.#copies) lowest = Math.min(lowest, index);
-    for (const { next } of this.#followers) lowest = Math.min(lowest, next - 1);
+    for (const { next } of this.#connections) lowest = Math.min(lowest, next - 1);
     return lowest;
   }
 
-  /** Call when entries have been committed or confirmed. */
+  /**
+   * Wakes the streams. Call when the source has committed, or the destination confirmed, more
+   * entries.
+   */
   notify(): void {
-    for (const { wake } of this.#followers) wake();
+    for (const { wake } of this.#connections) wake();
   }
 
   /**
@@ -94,7 +108,7 @@ export class LogFeed {
   async finish(): Promise<void> {
     this.#isFinishing = true;
     this.notify();
-    const all = Promise.all([...this.#followers].map(({ done }) => done));
+    const all = Promise.all([...this.#connections].map(({ done }) => done));
     await Promise.race([all, new Promise(resolve => setTimeout(resolve, FINISH_MS).unref())]);
   }
 
@@ -108,7 +122,7 @@ export class LogFeed {
     const query = new URL(request.url ?? '', 'http://localhost').searchParams;
     const [from, term] = [parseNatural(query.get('from')), parseNatural(query.get('term'))];
     const { commit } = this.#options.positions();
-    if (this.#isFinishing || this.#followers.size >= MAX_FOLLOWERS || from > commit) {
+    if (this.#isFinishing || this.#connections.size >= MAX_FOLLOWERS || from > commit) {
       throw new SyncerError(
         'STANDBY_EARLY',
         `the active instance, at entry ${commit}, cannot send its log right now`,
@@ -119,26 +133,26 @@ export class LogFeed {
       throw new SyncerError('STANDBY_BEHIND', text);
     }
     let end: () => void = () => undefined;
-    const follower: Follower = {
+    const connection: PassiveConnection = {
       next: from + 1,
       wake: () => undefined,
       done: new Promise(resolve => {
         end = resolve;
       }),
     };
-    this.#followers.add(follower);
+    this.#connections.add(connection);
     logger.info(
       { index: from, address: request.socket.remoteAddress },
       'passive instance connected',
     );
     try {
       sendHeaders(response);
-      await this.#streamTo(follower, response);
+      await this.#streamTo(connection, response);
     } catch (error) {
       logger.info({ reason: errorText(error) }, 'passive instance disconnected');
       response.destroy();
     } finally {
-      this.#followers.delete(follower);
+      this.#connections.delete(connection);
       end();
     }
   }
@@ -198,47 +212,47 @@ export class LogFeed {
     }
   }
 
-  async #streamTo(follower: Follower, response: ServerResponse): Promise<void> {
+  async #streamTo(connection: PassiveConnection, response: ServerResponse): Promise<void> {
     const { log, positions } = this.#options;
-    response.on('close', () => follower.wake());
+    response.on('close', () => connection.wake());
     let sentJson = '';
-    let sentHeld: string | undefined = '';
+    let sentHeldAuthJson: string | undefined = '';
     let settled: SettledEntries | undefined;
     let sentAtMs = 0;
     while (!response.destroyed) {
       const isLast = this.#isFinishing;
-      const { settled: currentSettled, ...current } = positions();
+      const { settled: chosenReadings, ...current } = positions();
       const limit = isLast ? log.durableIndex : current.commit;
-      if (limit >= follower.next) {
-        const entries = await log.read(follower.next, limit, READ_BYTES);
+      if (limit >= connection.next) {
+        const entries = await log.read(connection.next, limit, READ_BYTES);
         await this.#write(response, entriesFrame(entries));
-        follower.next += entries.length;
+        connection.next += entries.length;
       }
       const text = JSON.stringify(current);
       const sinceMs = performance.now() - sentAtMs;
       if ((text !== sentJson && sinceMs >= POSITIONS_MS) || sinceMs >= HEARTBEAT_MS) {
-        const currentHeld = JSON.stringify(current.held);
+        const heldAuthJson = JSON.stringify(current.held);
         const { held: _, ...rest } = current;
         const update = {
-          ...(currentHeld === sentHeld ? rest : current),
-          ...(currentSettled === settled ? {} : { settled: currentSettled }),
+          ...(heldAuthJson === sentHeldAuthJson ? rest : current),
+          ...(chosenReadings === settled ? {} : { settled: chosenReadings }),
         };
         await this.#write(response, positionsFrame(update));
-        [sentJson, sentHeld, settled, sentAtMs] = [
+        [sentJson, sentHeldAuthJson, settled, sentAtMs] = [
           text,
-          currentHeld,
-          currentSettled,
+          heldAuthJson,
+          chosenReadings,
           performance.now(),
         ];
       }
-      if (limit >= follower.next) continue;
+      if (limit >= connection.next) continue;
       if (isLast) {
         await this.#write(response, Buffer.concat([positionsFrame(positions()), endFrame()]));
         response.end();
         return;
       }
-      if (this.#isFinishing || positions().commit >= follower.next) continue;
-      await waitForWake(follower, text === sentJson ? HEARTBEAT_MS : POSITIONS_MS);
+      if (this.#isFinishing || positions().commit >= connection.next) continue;
+      await waitForWake(connection, text === sentJson ? HEARTBEAT_MS : POSITIONS_MS);
     }
   }
 
@@ -268,15 +282,15 @@ function sendHeaders(response: ServerResponse): void {
   response.flushHeaders();
 }
 
-async function waitForWake(follower: Follower, ms: number): Promise<void> {
+async function waitForWake(connection: PassiveConnection, ms: number): Promise<void> {
   await new Promise<void>(resolve => {
     const timer = setTimeout(resolve, ms);
-    follower.wake = () => {
+    connection.wake = () => {
       clearTimeout(timer);
       resolve();
     };
   });
-  follower.wake = () => undefined;
+  connection.wake = () => undefined;
 }
 
 function parseNatural(text: string | null): number {

@@ -17,6 +17,14 @@ import { SourceVersions } from '../source-versions.ts';
 import { isFatal, openLog, receiveState, withoutFatalErrors } from './feed-client.ts';
 import { corruptFeed, FeedDecoder, type FeedFrame, type FeedPositions } from './feed-frames.ts';
 
+/*
+ * Under --ha, only the active instance is a learner of the source. A passive instance is "warm"
+ * while it keeps receiving the active one's log, so that it can take over without a snapshot. In
+ * the error codes here, STANDBY means a passive instance: STANDBY_EARLY is "retry later",
+ * STANDBY_BEHIND "the entries needed were trimmed", and STANDBY_COLD "the data could not be
+ * loaded".
+ */
+
 const READ_BYTES = 512 * 1024;
 const SILENT_MS = 3_000;
 const RETRY_MS = 250;
@@ -29,9 +37,9 @@ const COPY_RETRY_MS = 5_000;
 const OPERATOR_RETRY_MS = 60_000;
 
 /**
- * Keeps a passive instance warm. It mirrors the active instance's log, and applies entries to the
- * local state as far as the destination has confirmed them. If the entries it needs were trimmed,
- * it downloads a copy of the state. It never writes to the source or the destination.
+ * Mirrors the active instance's log, and applies entries to the local state (the local copy of the
+ * source's data) as far as the destination has confirmed them. If the entries it needs were
+ * trimmed, it downloads a copy of the state. It never writes to the source or the destination.
  */
 export class PassiveFollower implements Follower<Storage> {
   readonly #context: RunContext;
@@ -109,15 +117,16 @@ export class PassiveFollower implements Follower<Storage> {
   }
 
   /**
-   * Drops the state of a former history, now that the destination has been fully resynchronized.
+   * Deletes the state that was kept from before the source was restored or rebuilt, now that the
+   * destination has been fully resynchronized.
    */
   async dropFormerHistory(): Promise<void> {
     await this.#storage.former.drop();
   }
 
   /**
-   * True if the active instance reports that it has lost the source, or has no log to send. It may
-   * have no learner.
+   * True if the active instance reports that it has lost the source (`isDeaf`), or the last attempt
+   * to follow it failed with STANDBY_EARLY. It may then have no learner.
    */
   get suspectsActive(): boolean {
     return this.#suspectsActive && !this.#abort.signal.aborted;
@@ -279,8 +288,8 @@ export class PassiveFollower implements Follower<Storage> {
     this.#positions = positions;
     this.#suspectsActive = positions.isDeaf === true;
     if (!this.#suspectsActive) this.#lastContact.record();
-    // This instance shares the active one's caught-up time only if it has every entry that the
-    // active one has committed.
+    // `levelSeconds` is the time since the active instance was last caught up with the source. It
+    // applies to this instance only if it has every entry that the active one has committed.
     if (positions.levelSeconds !== undefined && positions.commit <= this.#matchIndex) {
       this.#lastCaughtUp.record(positions.levelSeconds * 1_000);
     }
@@ -307,8 +316,8 @@ export class PassiveFollower implements Follower<Storage> {
   }
 
   /**
-   * Stores the active instance's settled readings durably before their entries are applied, since a
-   * restart may replay them.
+   * Stores how the active instance interpreted entries that members may have applied differently.
+   * That must be durable before the entries are applied, since a restart may replay them.
    */
   async #storeSettled(entries: SettledEntries): Promise<void> {
     const { state, settled } = this.#storage;

@@ -27,8 +27,8 @@ interface AcquireOptions {
    */
   readonly lostLearnerId: bigint | undefined;
   /**
-   * True if a promotion is waiting for the learner. Without one, the promotion would treat the
-   * source as dead.
+   * True if a promotion of the destination is waiting, in which case a new learner is added without
+   * backoff. Without a learner, the promotion would treat the source as dead.
    */
   readonly isUrgent: boolean;
   readonly signal: AbortSignal;
@@ -40,7 +40,11 @@ interface AcquireOptions {
   readonly checkReady: (clusterId: bigint) => Promise<void>;
 }
 
-/** Manages the learner that all --ha instances share, for one term as the active instance. */
+/**
+ * Manages the learner that all --ha instances share, for one term as the active instance (not a
+ * raft term). The instances coordinate through the learner record, a key at the destination that
+ * says which of them used the learner last, and at which log position it handed the learner over.
+ */
 export class SharedLearnerTerm {
   readonly leadership: Leadership;
   readonly signal: AbortSignal;

@@ -23,6 +23,14 @@ import {
 import { addLearner, listMembers, removeMember } from '../source-members.ts';
 import { type LearnerFacts, planLearner } from './learner-plan.ts';
 
+/*
+ * Under --ha, the instances take turns at running one learner in the source. They coordinate
+ * through the learner record, a key at the destination that only the active instance may write. It
+ * says which instance used the learner last, lists all instances' peer URLs, and counts in
+ * `fruitless` the consecutive new learners that never caught up. "Seat" in an error code means the
+ * learner.
+ */
+
 export interface SharedLearnerOptions extends Omit<FindLearnerOptions, 'join' | 'source'> {
   readonly source: EtcdClient;
   readonly clusterId: bigint;
@@ -203,8 +211,10 @@ async function removeStaleLearner(
 }
 
 /**
- * @param peerUrls the URLs of all instances. A learner that has them was added late by a deposed
- *   active instance.
+ * Adds a learner. If the slot is taken by one that a deposed active instance added at the last
+ * moment, throws a retryable error, so that the next attempt removes it.
+ *
+ * @param peerUrls the URLs of all instances, by which such a learner is recognized
  */
 async function addSharedLearner(
   options: SharedLearnerOptions,

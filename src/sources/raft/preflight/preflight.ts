@@ -65,8 +65,8 @@ async function* checkSourceCluster(
   yield* await collectFindings('source certificates', () =>
     checkServerCertificates('source', serversOfSource(config, urls)),
   );
-  const learner = checkLearner(config, cluster);
-  yield learner;
+  const learnerFinding = checkLearner(config, cluster);
+  yield learnerFinding;
   yield* await collectFindings('data directory', () => checkDataDirIdentity(config, cluster));
   yield* await collectFindings('source rights', () => checkSourcePermissions(source.client));
   // Skip this check if the source user may not read the keys.
@@ -80,11 +80,11 @@ async function* checkSourceCluster(
     return largest === undefined ? [] : await checkSnapshotSpace(config, largest.bytes);
   });
   const ownUrls = advertiseUrls(config);
-  const own = ownMember(cluster.members, ownUrls);
+  const ownLearner = ownMember(cluster.members, ownUrls);
   if (withInbound) {
     yield* await collectFindings('source reaches us', () =>
-      checkInbound(config.listenPeerUrls, ownUrls.join(', '), own !== undefined, signal),
+      checkInbound(config.listenPeerUrls, ownUrls.join(', '), ownLearner !== undefined, signal),
     );
   }
-  return { clusterId: cluster.clusterId, learnerId: own?.id };
+  return { clusterId: cluster.clusterId, learnerId: ownLearner?.id };
 }

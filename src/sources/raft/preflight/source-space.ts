@@ -34,7 +34,8 @@ export async function readSizes(
 
 /**
  * Checks that a member can send a snapshot under the current write load without exceeding its
- * quota.
+ * quota. The transfer keeps a read transaction open, so the database cannot reuse freed pages and
+ * grows with every write until the transfer ends.
  */
 export async function checkSourceSpace(
   sizes: Pick<DatabaseSizes, 'read'>,
@@ -48,7 +49,12 @@ export async function checkSourceSpace(
   return evaluateSpace(before, after, performance.now() - startMs);
 }
 
-/** @param after sorted largest first */
+/**
+ * Estimates the write rate from two samples, and from it the bandwidth that a snapshot needs to
+ * finish before the database is full.
+ *
+ * @param after sorted largest first
+ */
 export function evaluateSpace(
   before: readonly DatabaseSize[],
   after: readonly DatabaseSize[],

@@ -16,6 +16,11 @@ import { detectManager } from '../learner-promoted.ts';
 import type { SourceAccess } from '../source-access.ts';
 import { addCommand, ownMember } from '../source-members.ts';
 
+/*
+ * The individual checks that `preflight` runs against a source before a learner joins it. Each
+ * returns findings for the report. "Seat", in a check's name or an error code, means the learner.
+ */
+
 /**
  * Returns the source's cluster ID and members, after verifying that its client and peer URLs lead
  * to the same cluster.
@@ -47,11 +52,11 @@ export function checkLearner(
 ): Finding {
   const check = 'seat';
   const urls = advertiseUrls(config);
-  const own = ownMember(members, urls);
-  if (own !== undefined) {
-    refuseEtcdServer(own);
-    const text = `member ${own.id.toString(16)} has this instance's peer URL`;
-    return own.isLearner
+  const learner = ownMember(members, urls);
+  if (learner !== undefined) {
+    refuseEtcdServer(learner);
+    const text = `member ${learner.id.toString(16)} has this instance's peer URL`;
+    return learner.isLearner
       ? ok(check, text)
       : failed(check, 'SEAT_PROMOTED', `${text} and is a voting member`);
   }

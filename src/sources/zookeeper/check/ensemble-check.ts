@@ -35,6 +35,13 @@ import { type Scope, scopeOf } from '../scope.ts';
 import { isTtl } from '../transaction.ts';
 import { openEnsembleAccess } from './ensemble-access.ts';
 
+/*
+ * Implements `etcd-syncer check` for a ZooKeeper source. The "checkpoint" is the key at the
+ * destination that records the last zxid written, and `AlignedPairs` waits for it to reach a given
+ * zxid. A "foreign" key was written to the destination by another client, and is not a difference.
+ * An "unsettled" difference may only be a change that has not been replicated yet.
+ */
+
 /** Maximum number of times a differing key is rechecked while it keeps changing. */
 const MAX_RECHECKS = 5;
 const RECHECK_MS = 200;
@@ -115,8 +122,8 @@ export class EnsembleCheck {
   }
 
   /**
-   * Throws CHECK_NO_CHECKPOINT, CHECK_NO_PAIR, SOURCE_HISTORY_DIVERGED, or SOURCE_PERMISSION if an
-   * ACL hides a node.
+   * Runs the check. Throws CHECK_NO_CHECKPOINT, CHECK_NO_PAIR if the checkpoint gives no position
+   * to compare at, SOURCE_HISTORY_DIVERGED, or SOURCE_PERMISSION if an ACL hides a node.
    */
   async run(): Promise<CheckReport> {
     const { destination, clusterId, onNonempty } = this.#options;
@@ -265,9 +272,9 @@ export class EnsembleCheck {
     for (let round = 0; remaining.length > 0 && round < MAX_RECHECKS; round += 1) {
       const before = await this.#readSourceNodes(remaining);
       zxid = before.zxid;
-      const hasArrived = isAdvancing && (await this.#pairs.reaches(zxid));
+      const isDestinationCaughtUp = isAdvancing && (await this.#pairs.reaches(zxid));
       const actualKeys = await this.#readDestinationKeys(remaining);
-      const after = hasArrived ? await this.#readSourceNodes(remaining) : before;
+      const after = isDestinationCaughtUp ? await this.#readSourceNodes(remaining) : before;
       const changing = new Map<ByteString, number>();
       for (const key of remaining) {
         const [nodeBefore, actual, nodeAfter] = [
@@ -278,12 +285,13 @@ export class EnsembleCheck {
         const differences = this.#differencesOf(key, nodeBefore, actual);
         if (differences.length === 0 || this.#differencesOf(key, nodeAfter, actual).length === 0)
           continue;
-        // A key that was not rewritten since the previous round already reflects all transactions
-        // before that round.
+        // The difference is real if the node did not change between the two reads. It is also real
+        // if the key was not rewritten since the previous round, although the destination has since
+        // received the node's changes up to that round.
         const isStable =
           isSame(nodeBefore, nodeAfter) ||
           (actual !== undefined && actual.revision === previousRevisions.get(key));
-        if (!hasArrived) this.#unsettled.add(differences);
+        if (!isDestinationCaughtUp) this.#unsettled.add(differences);
         else if (isStable) await this.#recordDifferences(differences, nodeBefore, actual);
         else changing.set(key, actual?.revision ?? 0);
       }
@@ -347,12 +355,13 @@ export class EnsembleCheck {
     const source = { value: node.data, lease: expected.lease };
     const row = { key, source, destination };
     if (destination === undefined) return [presenceDifference('key-missing', row)];
-    // A session of server 255 looks like a TTL.
-    const isBound = [expected.lease, leaseOf(node.owner)].includes(destination.lease);
+    // Accept the owner's lease too: the ephemeralOwner of a session on server 255 looks like that
+    // of a TTL node, for which no lease is expected.
+    const hasExpectedLease = [expected.lease, leaseOf(node.owner)].includes(destination.lease);
     const isEqual =
       expected.content === NO_VALUE || Buffer.compare(node.data, destination.value) === 0;
     return [
-      ...(isBound ? [] : [bindingDifference(row)]),
+      ...(hasExpectedLease ? [] : [bindingDifference(row)]),
       ...(isEqual ? [] : [valueDifference(key, node.data, destination.value)]),
     ];
   }
@@ -366,9 +375,9 @@ export class EnsembleCheck {
     node: ClientNode | undefined,
     actual: ActualKey | undefined,
   ): Promise<void> {
-    const isShared =
+    const hasUnknownLease =
       actual !== undefined && actual.lease !== 0n && !this.#sessions.has(actual.lease);
-    const isReplicated = isShared ? await this.#isReplicated(actual) : true;
+    const isReplicated = hasUnknownLease ? await this.#isReplicated(actual) : true;
     if (isReplicated === undefined) this.#unknown += 1;
     else if (!isReplicated || (node === undefined && actual?.lease === 0n && this.#keepsForeign)) {
       this.#foreign += 1;
