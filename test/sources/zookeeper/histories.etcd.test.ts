@@ -20,7 +20,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('histories of Zo
     }
     await churn.end();
     await syncer.caughtUp();
-    expect(await pair.differences()).toEqual([]);
+    await pair.equal();
     const before = await pair.keys();
     expect(before.size).toBeGreaterThan(50);
     const [server] = ensemble.servers;
@@ -87,7 +87,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('histories of Zo
     await write(ensemble, 100, { seed: 8 });
     syncer.start();
     await syncer.caughtUp();
-    expect(await pair.differences()).toEqual([]);
+    await pair.equal();
     const before = await pair.keys();
     await syncer.kill('SIGKILL');
     rmSync(syncer.dataDir, { recursive: true });

@@ -7,20 +7,16 @@ import { RegistryPair } from './kit/registry-pair.ts';
 
 const SASL = 'zookeeper.authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider';
 
-/** No token is configured: a running process is called through its admin socket, and needs only --data-dir. */
+/** No token is configured, so a running process must be called through its admin socket. */
 async function promote(pair: RegistryPair, ...args: readonly string[]): Promise<void> {
-  const { httpAddress, dataDir, isRunning } = pair.syncer;
-  const standalone = isRunning ? [] : [`--http-listen=${httpAddress}`, ...pair.args];
-  await using program = new Program([
-    'promote',
-    '--json',
-    `--data-dir=${dataDir}`,
-    ...standalone,
-    ...args,
-  ]);
+  const { httpAddress, dataDir } = pair.syncer;
+  // The process exits when it finds another ensemble, so `promote` must also be able to run alone.
+  const local = [`--http-listen=${httpAddress}`, `--data-dir=${dataDir}`];
+  await using program = new Program(['promote', '--json', ...local, ...pair.args, ...args]);
   expect(await program.exited(), program.stdout + program.stderr).toBe(0);
   const { step, url } = JSON.parse(program.stdout);
-  expect([step, url]).toEqual(['done', isRunning ? `unix:${dataDir}/admin.sock` : undefined]);
+  expect(step).toBe('done');
+  if (pair.syncer.isRunning) expect(url).toBe(`unix:${dataDir}/admin.sock`);
 }
 
 describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('promotion from ZooKeeper', () => {
