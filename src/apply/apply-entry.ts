@@ -55,7 +55,9 @@ export function applyPayload(
   if (payload.kind === 'v2') {
     const { method, path, value } = payload;
     const changes = applyV2(method, path, value, state.membership);
-    return changes.length === 0 && isV2Write(method, path) ? UNREPLICATED_V2_WRITE : toApplied(changes);
+    return changes.length === 0 && isV2Write(method, path)
+      ? UNREPLICATED_V2_WRITE
+      : toApplied(changes);
   }
   const { request, header } = payload;
   const { readings, minLeaseTtl } = profile;

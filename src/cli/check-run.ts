@@ -136,7 +136,8 @@ export function confirmedIndexProbe(
     try {
       const { source, destination, positions } = await fetchStatus(running);
       const isSameClusters =
-        source.cluster_id === sourceId.toString(16) && destination.cluster_id === destinationId.toString(16);
+        source.cluster_id === sourceId.toString(16) &&
+        destination.cluster_id === destinationId.toString(16);
       return isSameClusters ? positions.confirmed : undefined;
     } catch (error) {
       if (!(error instanceof SyncerError)) throw error;

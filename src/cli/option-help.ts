@@ -46,7 +46,9 @@ export function configureOptionHelp(commander: Commander, command: Command): voi
   const standard = new Help();
   commander.configureHelp({
     visibleOptions: shown =>
-      standard.visibleOptions(shown).filter(option => !(isInapplicable(option) && choice().isExplicit)),
+      standard
+        .visibleOptions(shown)
+        .filter(option => !(isInapplicable(option) && choice().isExplicit)),
     optionDescription: option => {
       const appliesTo = BY_FLAG.get(option.long)?.appliesTo;
       const description = standard.optionDescription(option);

@@ -130,7 +130,11 @@ export class ReplicaMode implements Mode {
       const clusterId = await findClusterId(this.#context, identifyRaftSource, signal);
       const { dataDir } = this.#context.config;
       const summary = await readRecordSummary(dataDir.standby);
-      const cluster = await this.#discoverStandby(standbyTls, clusterId, summary?.hasEnded === true);
+      const cluster = await this.#discoverStandby(
+        standbyTls,
+        clusterId,
+        summary?.hasEnded === true,
+      );
       const storage = await openLearnerStorage(this.#context, clusterId);
       await runThenClose(
         () => this.#joinAndRun({ source, standbyTls, storage, cluster }, summary),

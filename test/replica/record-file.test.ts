@@ -22,7 +22,11 @@ test('a record is read back after a restart', async () => {
   await writeRecord(path, of, record);
   expect(await readRecord(path, of)).toEqual(record);
   expect(await readRecord(path, { ...of, standby: 9n })).toBeUndefined();
-  expect(await readRecordSummary(path)).toEqual({ learner: 3n, members: of.members, hasEnded: true });
+  expect(await readRecordSummary(path)).toEqual({
+    learner: 3n,
+    members: of.members,
+    hasEnded: true,
+  });
 });
 
 test('login tokens are not stored', async () => {
@@ -46,7 +50,11 @@ test('reads a record in the older format, which has no learner ID', async () => 
   };
   writeFileSync(path, JSON.stringify(before));
   expect(await readRecord(path, of)).toEqual(before.record);
-  expect(await readRecordSummary(path)).toEqual({ learner: undefined, members: [], hasEnded: false });
+  expect(await readRecordSummary(path)).toEqual({
+    learner: undefined,
+    members: [],
+    hasEnded: false,
+  });
 });
 
 test('a damaged record counts as missing', async () => {

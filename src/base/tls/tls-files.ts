@@ -47,7 +47,10 @@ export async function loadTlsFiles(files: TlsFiles): Promise<TlsMaterial> {
     // holds both. If so, explain how to convert it. If the file cannot be read, just report the
     // missing option.
     const givenPath = cert ?? key ?? '';
-    const advice = keystoreAdvice(await readFile(givenPath).catch(() => Buffer.alloc(0)), givenPath);
+    const advice = keystoreAdvice(
+      await readFile(givenPath).catch(() => Buffer.alloc(0)),
+      givenPath,
+    );
     throw filesError(
       advice ?? `only ${givenPath} is given: a certificate and its key must be set together`,
     );

@@ -81,7 +81,11 @@ function missing(kind: 'user-missing' | 'role-missing', subject: ByteString): Di
   return { kind, subject, source: 'there' as ByteString, destination: 'missing' as ByteString };
 }
 
-function* roleDifferences(user: User, replicated: User, isSyncerUser: boolean): Generator<Difference> {
+function* roleDifferences(
+  user: User,
+  replicated: User,
+  isSyncerUser: boolean,
+): Generator<Difference> {
   const difference = (source: string, destination: string): Difference => ({
     kind: 'user-role',
     subject: user.name,
@@ -96,7 +100,8 @@ function* roleDifferences(user: User, replicated: User, isSyncerUser: boolean): 
       yield difference(`role ${role}`, 'not granted');
   }
   for (const role of replicated.roles) {
-    if (!user.roles.includes(role) && !isSyncerUser) yield difference('not granted', `role ${role}`);
+    if (!user.roles.includes(role) && !isSyncerUser)
+      yield difference('not granted', `role ${role}`);
   }
 }
 

@@ -209,7 +209,10 @@ export class Check {
     const { destination, filter, checkpointPrefix, waitMs, onNonempty } = this.#options;
     const committed = await this.#committedIndex();
     const key = checkpointKey(checkpointPrefix, clusterId);
-    const { checkpoint: found, answeredBy } = await this.#readCheckpointUnlessSameCluster(clusterId, key);
+    const { checkpoint: found, answeredBy } = await this.#readCheckpointUnlessSameCluster(
+      clusterId,
+      key,
+    );
     if (found?.diverged !== undefined) {
       throw new SyncerError('SOURCE_HISTORY_DIVERGED', found.diverged);
     }
@@ -272,7 +275,10 @@ export class Check {
    * checkpoint key is read from both. A real source has no such key, or a different one from when
    * it was a standby itself.
    */
-  async #readCheckpointUnlessSameCluster(clusterId: bigint, key: ByteString): Promise<FoundCheckpoint> {
+  async #readCheckpointUnlessSameCluster(
+    clusterId: bigint,
+    key: ByteString,
+  ): Promise<FoundCheckpoint> {
     const { source, destination } = this.#options;
     const read = (client: EtcdClient): Promise<FoundCheckpoint> =>
       this.#retryBudget.run('read the checkpoint', () => readCheckpoint(client, key));

@@ -64,7 +64,9 @@ export async function compareLeases(options: LeaseComparisonOptions): Promise<Le
   const atDestination = await list(destination, checkpointPrefix, () =>
     visibleLeaseIds(destination, () => leaseIds(source)),
   );
-  const ofSyncer = await retryBudget.run('list leases', () => syncerLeases(destination, checkpointPrefix));
+  const ofSyncer = await retryBudget.run('list leases', () =>
+    syncerLeases(destination, checkpointPrefix),
+  );
   const atSource = await list(source, sourcePrefix, () => leaseIds(source));
   const differences: Difference[] = [];
   const common: bigint[] = [];

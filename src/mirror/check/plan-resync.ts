@@ -48,8 +48,11 @@ export interface ResyncPlan {
  */
 export function planResync(facts: ResyncFacts): ResyncPlan {
   const { clusterId, found, isForced } = facts;
-  const ofThisCluster = found.find(({ checkpoint }) => checkpoint.clusterId === clusterId)?.checkpoint;
-  if (ofThisCluster !== undefined && ofThisCluster.successor === undefined) return planForSameCluster(ofThisCluster, facts);
+  const ofThisCluster = found.find(
+    ({ checkpoint }) => checkpoint.clusterId === clusterId,
+  )?.checkpoint;
+  if (ofThisCluster !== undefined && ofThisCluster.successor === undefined)
+    return planForSameCluster(ofThisCluster, facts);
   const before = findFormerCheckpoint(facts);
   if (before === undefined && !isForced) {
     const text = `the destination has no checkpoint of cluster ${clusterId.toString(16)}, or of any other cluster with these prefixes: \`run\` seeds it without a resync`;
@@ -65,7 +68,8 @@ export function planResync(facts: ResyncFacts): ResyncPlan {
 function planForSameCluster(current: Checkpoint, facts: ResyncFacts): ResyncPlan {
   refusePromoted(current);
   const { sourceRevision = current.revision, recordedDivergence, isForced } = facts;
-  const isPending = current.history !== undefined && current.index === 0 && current.seeding !== undefined;
+  const isPending =
+    current.history !== undefined && current.index === 0 && current.seeding !== undefined;
   if (isPending && current.diverged === undefined) {
     return { reason: 'a resync was already requested', before: current, next: undefined };
   }

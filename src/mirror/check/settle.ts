@@ -43,7 +43,9 @@ interface PersistentDifferences {
  * comparison is repeated once the destination has everything that the source had committed at the
  * first attempt.
  */
-export async function persistentDifferences(options: RecheckOptions): Promise<PersistentDifferences> {
+export async function persistentDifferences(
+  options: RecheckOptions,
+): Promise<PersistentDifferences> {
   const { compare, committedIndex, pairs, retryBudget } = options;
   let remaining = await compare();
   if (remaining.length === 0) return { differences: [], isCertain: true };

@@ -357,7 +357,9 @@ export class Promoter {
   }
 
   #runWith(request: PromotionRequest, pipeline: Pipeline, hasWaitedForSource: boolean): void {
-    const promotion = this.#create(request, pipeline.source.identity.clusterId, { isLate: hasWaitedForSource });
+    const promotion = this.#create(request, pipeline.source.identity.clusterId, {
+      isLate: hasWaitedForSource,
+    });
     this.#context.promotions.add(promotion, () => this.#run(promotion, pipeline));
   }
 

@@ -486,7 +486,8 @@ export class Seeding {
       (this.#replicatedState?.getLease(id) === undefined ? unknown : owned).add(id);
     }
     const scope = this.#leaseScope;
-    for (const id of owned) if (this.#replicatedState && scope.needs(id, this.#replicatedState)) leases.markInUse(id);
+    for (const id of owned)
+      if (this.#replicatedState && scope.needs(id, this.#replicatedState)) leases.markInUse(id);
     await commits.retry('revoke leases', () => leases.revoke(owned));
     if (!this.#ownership.leases) return;
     await commits.retry('revoke leases', () => leases.revokeAbandoned(unknown));

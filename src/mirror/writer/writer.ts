@@ -472,7 +472,9 @@ export class DestinationWriter {
   }
 
   get #hasWork(): boolean {
-    return this.#queue.waiting > 0 || (this.#paced.inFlight === 0 && this.#priorityWork !== undefined);
+    return (
+      this.#queue.waiting > 0 || (this.#paced.inFlight === 0 && this.#priorityWork !== undefined)
+    );
   }
 
   async #repairNow(request: RepairRequest): Promise<RepairReport> {

@@ -394,7 +394,8 @@ export class ReplicaPromotion implements Promotion {
     }
     await pause(QUIET_MS, signal);
     // Forwarded writes continue, so the members may never have the very latest entry.
-    const isDone = (isStragglerWaitOver: boolean): boolean => isStragglerWaitOver || standby.confirmedByAll >= first;
+    const isDone = (isStragglerWaitOver: boolean): boolean =>
+      isStragglerWaitOver || standby.confirmedByAll >= first;
     await this.#waitForIndex(first, STRAGGLER_MS, signal, isDone);
     const quietUpTo = standby.committed;
     await this.#requireNoWritesAfter(first);
@@ -488,7 +489,8 @@ export class ReplicaPromotion implements Promotion {
    */
   async #drainOffline(signal: AbortSignal): Promise<void> {
     const { standby } = this.#options;
-    const isDone = (isStragglerWaitOver: boolean): boolean => !standby.isLeading || this.#isCaughtUp(isStragglerWaitOver);
+    const isDone = (isStragglerWaitOver: boolean): boolean =>
+      !standby.isLeading || this.#isCaughtUp(isStragglerWaitOver);
     if (standby.isLeading)
       await this.#waitForIndex(standby.committed, STRAGGLER_MS, signal, isDone);
     if (!(standby.isLeading || standby.hasCompleteLog)) {

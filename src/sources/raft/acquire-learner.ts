@@ -32,7 +32,8 @@ export async function acquireLearner(
   { signal, onRetry, checkReady }: AcquireLearnerOptions,
 ): Promise<LearnerMembership> {
   const storedIdentity = await config.dataDir.identity.read();
-  if (config.join && storedIdentity !== undefined) await refuseIfLeft(config.dataDir, storedIdentity.memberId);
+  if (config.join && storedIdentity !== undefined)
+    await refuseIfLeft(config.dataDir, storedIdentity.memberId);
   const options = {
     http: source.http,
     source: source.client,
@@ -42,7 +43,10 @@ export async function acquireLearner(
     name: config.name,
     join: config.join,
     beforeAdding: async (clusterId: bigint) => {
-      if (storedIdentity !== undefined && (await config.dataDir.promotedLearners.has(storedIdentity.memberId)))
+      if (
+        storedIdentity !== undefined &&
+        (await config.dataDir.promotedLearners.has(storedIdentity.memberId))
+      )
         throw await promotedLearnerError(config, source.client, storedIdentity.memberId);
       await checkReady(clusterId);
     },

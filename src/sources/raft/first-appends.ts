@@ -139,7 +139,9 @@ export class FirstAppends {
    */
   async #lastEntryAtDestination(): Promise<KnownEntry | undefined> {
     const { checkpoint, log } = this.#options;
-    await this.#checkpointAvailable.until(() => checkpoint() !== undefined, { timeoutMs: CHECKPOINT_TIMEOUT_MS });
+    await this.#checkpointAvailable.until(() => checkpoint() !== undefined, {
+      timeoutMs: CHECKPOINT_TIMEOUT_MS,
+    });
     const { index = 0, known } = checkpoint() ?? {};
     const hasLogBase = index >= log.base.index;
     return hasLogBase && known !== undefined && known.index <= log.base.index ? known : undefined;

@@ -53,7 +53,10 @@ export class PeerTracker {
   /** Replaces the members, for example with those of a snapshot. */
   replace(members: readonly Member[]): void {
     const all = [...members.filter(({ id }) => id !== this.#self.id), this.#self];
-    this.#membership = { ...this.#membership, members: new Map(all.map(member => [member.id, member])) };
+    this.#membership = {
+      ...this.#membership,
+      members: new Map(all.map(member => [member.id, member])),
+    };
   }
 
   /**

@@ -319,7 +319,8 @@ export class SourceLink {
   async stop(): Promise<void> {
     // Whatever the reason for stopping, a promoted learner must leave first: it counts towards the
     // quorum until it is removed.
-    if (this.#membershipWatch.isPromoted) await this.leave(REMOVAL_MS, new AbortController().signal);
+    if (this.#membershipWatch.isPromoted)
+      await this.leave(REMOVAL_MS, new AbortController().signal);
     await this.transport.stop();
     await this.#publishing;
     await this.#versions.idle();
@@ -443,7 +444,8 @@ export class SourceLink {
       memberId: membership.memberId,
       name: config.name,
       logger,
-      isReady: () => isCaughtUp() && !this.#membershipWatch.isPromoted && this.learner.leader !== 0n,
+      isReady: () =>
+        isCaughtUp() && !this.#membershipWatch.isPromoted && this.learner.leader !== 0n,
       commit: () => this.node.commit,
       resolved: () => storage.state.resolved.index,
       membership: () => storage.state.membership,

@@ -127,7 +127,8 @@ export class LeaseAuthPoller {
     // Wait for the initial snapshot. Writing it assumes an empty destination, so a lease that was
     // granted there earlier, and is not in the snapshot, would never be revoked.
     if (this.#options.state.resolved.index === 0) return undefined;
-    if (this.#pendingTtls.size + this.#goneAtRevision.size === 0 && this.#auth === undefined) return undefined;
+    if (this.#pendingTtls.size + this.#goneAtRevision.size === 0 && this.#auth === undefined)
+      return undefined;
     const changes = [...this.#leaseChanges(), ...this.#authChanges()];
     return changes.length === 0 ? undefined : { outcome: { kind: 'applied' }, changes };
   }
