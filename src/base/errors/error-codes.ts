@@ -44,12 +44,12 @@ export function actionOf(code: ErrorCode, configuration: Configuration): string 
 
 /**
  * Formats the advice that replaces the default action for some values of --source and --mode, one
- * line per distinct text: "With --mode=replica: ...".
+ * line per distinct text: "With --mode=replica, instead: ...".
  */
 export function otherActionsOf({ actionIn = {} }: ErrorDescription): readonly string[] {
   return [...new Set(Object.values(actionIn))].map(action => {
     const flags = CONFIGURATIONS.filter(each => actionIn[each] === action).map(flagsOf);
-    return `With ${flags.join(' or ')}: ${action}`;
+    return `With ${flags.join(' or ')}, instead: ${action}`;
   });
 }
 

@@ -127,7 +127,7 @@ export const DESTINATION_ERRORS = {
     what: 'The destination has no checkpoint (the key in which etcd-syncer records its progress), although it confirmed entries earlier.',
     why: 'The destination was emptied or replaced, or the checkpoint key was deleted.',
     action:
-      "If --dest-endpoints names the wrong cluster, correct it. Otherwise, to overwrite the destination with the source's data, run `etcd-syncer resync --force` with the same options as `run`.",
+      "If --dest-endpoints names the wrong cluster, correct it. Otherwise, to overwrite the destination with the source's data, run `etcd-syncer resync --force` with the same options as `run`. If the destination still has keys, add --on-nonempty=prune to delete those that the source does not have, or --on-nonempty=merge to keep them.",
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
@@ -141,7 +141,7 @@ export const DESTINATION_ERRORS = {
   },
   DEST_FENCED: {
     what: 'Another etcd-syncer has claimed the checkpoint, the key at the destination that records replication progress.',
-    why: 'A second process replicates the same source to this destination. This one has written nothing since. With --ha, it does not exit: another instance has become active, and this one waits as a passive instance.',
+    why: 'A second process replicates the same source to this destination. The process that reports this error has written nothing since. With --ha, it does not exit: another instance has become active, and this one waits as a passive instance.',
     action:
       'If all processes run with --ha, no action is needed. Otherwise run only one process, or start all of them with --ha. If they are meant to replicate different keys, give each its own --checkpoint-prefix.',
     effect: 'stops',

@@ -2,7 +2,7 @@ import { APPLIES } from '../../model/configuration.ts';
 import type { ErrorSection } from './description.ts';
 
 const EMPTY_DATA_DIR =
-  'Check the disk of --data-dir (`dmesg`). If the source is down, keep the directory and see docs/failover.md. Otherwise empty --data-dir and restart etcd-syncer.';
+  'Check the disk of --data-dir (`dmesg`). If the source is down, keep the directory and see docs/failover.md. Otherwise empty --data-dir and restart etcd-syncer. The destination keeps its data, and only differences are written.';
 
 /**
  * Errors of this process, its host, data directory and ports, and of other instances under --ha.
@@ -52,7 +52,7 @@ export const LOCAL_ERRORS = {
     what: "etcd-syncer's raft log in --data-dir is damaged.",
     why: 'A record in the middle fails its checksum: the disk lost or changed data. etcd-syncer can rebuild its data directory as long as the source is up.',
     action:
-      'Check the disk of --data-dir (`dmesg`). If the source is down, keep the directory and see docs/failover.md. Otherwise empty --data-dir and restart etcd-syncer with --join, which replaces its learner (non-voting membership in the source) if needed. See "The disk is lost" in docs/maintenance.md.',
+      'Check the disk of --data-dir (`dmesg`). If the source is down, keep the directory and see docs/failover.md. Otherwise empty --data-dir and restart etcd-syncer with --join, which replaces its learner (non-voting membership in the source) if needed. The destination keeps its data, and only differences are written. See "The disk is lost" in docs/maintenance.md.',
     actionIn: {
       watch: EMPTY_DATA_DIR,
       replica:
@@ -100,7 +100,7 @@ export const LOCAL_ERRORS = {
     what: "etcd-syncer's state (its copy of the source's data in --data-dir) is damaged.",
     why: 'A record cannot be read back. etcd-syncer can rebuild its data directory as long as the source is up.',
     action:
-      'Check the disk of --data-dir (`dmesg`). If the source is down, keep the directory and see docs/failover.md. Otherwise empty --data-dir and restart etcd-syncer with --join, which replaces its learner (non-voting membership in the source) if needed. See "The disk is lost" in docs/maintenance.md.',
+      'Check the disk of --data-dir (`dmesg`). If the source is down, keep the directory and see docs/failover.md. Otherwise empty --data-dir and restart etcd-syncer with --join, which replaces its learner (non-voting membership in the source) if needed. The destination keeps its data, and only differences are written. See "The disk is lost" in docs/maintenance.md.',
     actionIn: {
       watch: EMPTY_DATA_DIR,
       zookeeper: EMPTY_DATA_DIR,
@@ -110,9 +110,9 @@ export const LOCAL_ERRORS = {
   },
   STATE_FORMAT: {
     what: "etcd-syncer's state (its copy of the source's data in --data-dir) is not compatible with this version or this source.",
-    why: 'It has a different format version, or belongs to another source cluster or another kind of --source. The message says which.',
+    why: 'It has a different format version, or was written with another kind of --source. The message says which.',
     action:
-      'If the format differs, use the version of etcd-syncer that wrote it. If the source differs, correct --source and its URLs, or use another --data-dir.',
+      'If the format differs, use the version of etcd-syncer that wrote it. If the kind of source differs, correct --source, or use another --data-dir.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
@@ -128,7 +128,7 @@ export const LOCAL_ERRORS = {
     what: "The contents of etcd-syncer's data directory belong to an earlier history of the source, and are no longer used.",
     why: "`etcd-syncer resync` was run, typically after the source was restored from a backup. `run` continues: it empties its data directory, and overwrites the destination with the source's current data. Two commands exit instead, and leave the directory unchanged: `promote`, and `bootstrap` with a snapshot file.",
     action:
-      'If `run` reported this, no action is needed. If another command did and the source is up, start `run`, wait until `etcd-syncer status` shows `replicating`, and repeat the command. If the source is lost, do not start `run`: see "Manual promotion" in docs/failover.md.',
+      'If `run` reported this, no action is needed. If another command did and the source is up, start `run`, wait until `etcd-syncer status` shows `replicating`, and repeat `promote`; `bootstrap` is then no longer needed. If the source is lost, do not start `run`: see "Manual promotion" in docs/failover.md.',
     effect: 'reported',
     appliesTo: APPLIES.mirror,
   },
@@ -168,7 +168,7 @@ export const LOCAL_ERRORS = {
     what: 'etcd-syncer cannot open its peer port.',
     why: 'The address is already in use, or does not belong to this host.',
     action:
-      'If the address in the message is in use, find the process with `ss -ltnp`, and stop it or choose another port. Otherwise correct --listen-peer-urls.',
+      'If the address in the message is in use, find the process with `ss -ltnp`. Do not stop an etcd member or an etcd-syncer that is replicating. If you choose another port, the peer URL that the source has for etcd-syncer must still reach it. Otherwise correct --listen-peer-urls.',
     actionIn: {
       replica:
         'If the address in the message is in use, find the process with `ss -ltnp`. Otherwise correct --listen-peer-urls or --standby-listen-peer-urls, whichever has that address.',
@@ -188,7 +188,7 @@ export const LOCAL_ERRORS = {
     what: 'etcd-syncer cannot open its HTTP port for health and metrics.',
     why: 'The address is already in use, or does not belong to this host.',
     action:
-      'If the address is in use, find the process with `ss -ltnp`, and stop it or choose another port. Otherwise correct --http-listen.',
+      'If the address is in use, find the process with `ss -ltnp`. If it should be running, such as another etcd-syncer, choose another port with --http-listen. If the address does not belong to this host, correct --http-listen.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },

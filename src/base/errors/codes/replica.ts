@@ -90,7 +90,7 @@ export const REPLICA_ERRORS = {
     what: 'etcd-syncer refused a membership change at the standby.',
     why: 'The virtual members (those that etcd-syncer impersonates) must remain the majority, so that no other leader can be elected. The message gives the reason for the refusal.',
     action:
-      'To replace a member, remove the old one before adding the new one ("Replace a member" in docs/replica-mode.md). Other changes are possible after `etcd-syncer promote`.',
+      'To replace a member, remove the old one before adding the new one ("Replace a member" in docs/replica-mode.md). Other membership changes must wait until replication has ended with a failover or switchover.',
     effect: 'reported',
     appliesTo: ['replica'],
   },

@@ -142,7 +142,7 @@ export const SOURCE_ERRORS = {
     what: "The source's log has an entry that no supported release of etcd can apply.",
     why: 'The source runs a newer minor version than this etcd-syncer knows, or the entry is corrupt.',
     action:
-      'If the source runs a newer etcd, upgrade etcd-syncer. Otherwise inspect the entry with `etcd-syncer log dump --from=INDEX --to=INDEX`, using the index in the message, and report a bug.',
+      'If the source runs a newer etcd, upgrade etcd-syncer. Otherwise stop the service, inspect the entry with `etcd-syncer log dump --data-dir=DIR --from=INDEX --to=INDEX`, using the index in the message, and report a bug.',
     effect: 'stops',
     appliesTo: ['raft'],
   },
@@ -190,7 +190,7 @@ export const SOURCE_ERRORS = {
     what: "The source's log has a transaction that crashes every etcd member.",
     why: 'The transaction deletes a range, and also puts a key in that range with ignore_value or ignore_lease. This triggers a bug in etcd. The transaction was not applied at the destination.',
     action:
-      'Repair the source first: it cannot get past this entry either. To see the transaction, run `etcd-syncer log dump --from=INDEX --to=INDEX` with the entry number in the message.',
+      'The source cannot get past this entry either. Fail over to the destination, which has not applied it (docs/failover.md), or restore the source from a backup. To see the transaction, stop the service and run `etcd-syncer log dump --data-dir=DIR --from=INDEX --to=INDEX` with the entry number in the message.',
     effect: 'stops',
     appliesTo: ['raft'],
   },
@@ -198,7 +198,7 @@ export const SOURCE_ERRORS = {
     what: 'Members of the source may disagree on the result of an entry.',
     why: 'Up to etcd 3.6, the member that proposes a transaction checks ranges that the other members skip. Results can also depend on alarms and patch versions, and after an upgrade it is unknown which patch version applied an older entry. etcd-syncer used the result of a member that did not propose the entry.',
     action:
-      'Compare the keys in the message on each member of the source: `etcdctl --endpoints=MEMBER get KEY`. To let one specific member decide such entries in future, set --reference-member.',
+      'Compare the keys in the message on each member of the source: `etcdctl --endpoints=MEMBER get KEY`. If they agree, no action is needed. If they differ, write the correct value at the source again, which repairs every member and the destination. To follow the member that your clients use in future, set --reference-member to its client URL.',
     effect: 'reported',
     appliesTo: ['raft'],
   },
@@ -214,7 +214,7 @@ export const SOURCE_ERRORS = {
     what: 'A server that etcd-syncer took for a member of the source belongs to another cluster.',
     why: "It rejected the source's cluster ID with HTTP 412, or sent a different cluster ID.",
     action:
-      'Compare --source-peers with the peer URLs in `etcdctl member list` at the source, and remove any others.',
+      'From this host, check that every URL in --source-peers, and every peer URL in `etcdctl member list` at the source, reaches a member of the source. Correct the URL that reaches another cluster.',
     effect: 'retried',
     appliesTo: APPLIES.learner,
   },

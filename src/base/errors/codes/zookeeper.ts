@@ -70,7 +70,7 @@ export const ZOOKEEPER_ERRORS = {
     what: 'A ZooKeeper node has too many children to be listed at the client port.',
     why: 'A server sends all names in one reply, and this one exceeds 256 MiB. `check` always uses the client port, even if `run` is an observer.',
     action:
-      'If `run` failed, replicate as an observer, with the quorum ports in --source-endpoints. Otherwise skip the node with --exclude-prefix.',
+      'If `run` failed, replicate as an observer, with the quorum ports in --source-endpoints, or stop replicating the node with --exclude-prefix (on a filled destination, see DEST_NOT_EMPTY). If `check` failed, pass --exclude-prefix to `check` only.',
     effect: 'stops',
     appliesTo: ['zookeeper'],
   },
