@@ -3,7 +3,7 @@ import { createLogger, type Logger } from '../base/logger.ts';
 import type { ProgramConfig } from '../config/options/program.ts';
 import { type AdminConfig, openRunning, type RunningSyncer } from '../server/admin-client.ts';
 
-/* Output and signal handling shared by the short-lived commands. */
+/* Shared by the short-lived commands: output, signals, and finding the running etcd-syncer. */
 
 const STOP_SIGNALS = ['SIGTERM', 'SIGINT'] as const;
 

@@ -20,7 +20,7 @@ export async function logPreflight(
       environment,
       logger: silent,
       signal,
-      withInbound: false,
+      isStandalone: false,
     };
     for await (const { check, state, code, text } of modeOf(config).preflight(options)) {
       if (signal.aborted) return;

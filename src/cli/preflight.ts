@@ -74,7 +74,7 @@ async function runChecks(
   const logger = stderrLogger(config);
   const signal = interruptSignal('interrupted before all checks had run');
   const findings: Finding[] = [];
-  const options = { config, environment: process.env, logger, signal, withInbound: true };
+  const options = { config, environment: process.env, logger, signal, isStandalone: true };
   for await (const finding of modeOf(config).preflight(options)) {
     signal.throwIfAborted();
     onFinding(finding);

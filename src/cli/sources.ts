@@ -18,12 +18,11 @@ import { zookeeperSource } from '../sources/zookeeper/source.ts';
 const raft: Source = {
   ...raftSource,
   async *preflight(options) {
-    const { config, withInbound, signal } = options;
+    const { config, isStandalone, signal } = options;
     const identity = yield* raftSource.preflight(options);
-    // `withInbound` is true for the `preflight` command, and false for the checks at the start of
-    // `run`. Only the command mentions the alternative, since by the time of `run` the operator has
-    // chosen.
-    const hasChoice = withInbound && config.mode === 'mirror' && config.sourceEndpoints.length > 0;
+    // Only the `preflight` command mentions the alternative, since by the time of `run` the
+    // operator has chosen.
+    const hasChoice = isStandalone && config.mode === 'mirror' && config.sourceEndpoints.length > 0;
     if (hasChoice && !signal.aborted) yield await checkWatchAlternative(options);
     return identity;
   },

@@ -18,7 +18,7 @@ import { stepDownRoute } from './ha/step-down-requester.ts';
 import type { Pipeline } from './pipeline/pipeline.ts';
 import { Promoter } from './promote/promoter.ts';
 import { Replication } from './replicate.ts';
-import type { Election, SourceDriver, Term } from './source/driver.ts';
+import type { ActivePeriod, HaElection, SourceDriver } from './source/driver.ts';
 import { findClusterId } from './source/find-cluster-id.ts';
 import type { DriverOptions, Source } from './source/source.ts';
 import { SourceFailures } from './source-failures.ts';
@@ -161,13 +161,13 @@ export class MirrorMode implements Mode {
     logger.warn(`${text}: starting over with a full comparison of the destination`);
   }
 
-  async #replicate(term: Term<unknown> | undefined): Promise<void> {
+  async #replicate(period: ActivePeriod<unknown> | undefined): Promise<void> {
     this.#phase = 'seating';
     const replication = new Replication(this.#context, {
       source: this.#source,
       driver: this.#driver,
       promoter: this.#promoter,
-      term,
+      period,
       stopping: this.#context.signal,
       onPipeline: pipeline => {
         this.#pipeline = pipeline;
@@ -201,7 +201,7 @@ export class MirrorMode implements Mode {
     }
   }
 
-  async #campaign(election: Election): Promise<void> {
+  async #campaign(election: HaElection): Promise<void> {
     const { config, environment, logger, errors, signal } = this.#context;
     const { clusterId, client } = election;
     const promoter = this.#promoter;
@@ -230,9 +230,9 @@ export class MirrorMode implements Mode {
       },
     });
     this.#instance = instance;
-    await instance.run(async activeTerm => {
+    await instance.run(async period => {
       try {
-        await this.#replicate({ ...activeTerm, clusterId, client, instance });
+        await this.#replicate({ ...period, clusterId, client, instance });
       } finally {
         this.#pipeline = undefined;
         promoter.onDeposed();

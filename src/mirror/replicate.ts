@@ -11,7 +11,7 @@ import { refuseReversed } from './guards/refuse-reversed.ts';
 import { Pipeline } from './pipeline/pipeline.ts';
 import type { Promoter } from './promote/promoter.ts';
 import type { MirrorPromotion } from './promote/promotion.ts';
-import type { OpenedSource, SourceDriver, SourceSession, Term } from './source/driver.ts';
+import type { ActivePeriod, OpenedSource, SourceDriver, SourceSession } from './source/driver.ts';
 import { findClusterId } from './source/find-cluster-id.ts';
 import type { Source } from './source/source.ts';
 import { refusePromoted, validateHistory } from './writer/validate-checkpoint.ts';
@@ -21,7 +21,7 @@ export interface ReplicationOptions {
   readonly driver: SourceDriver;
   readonly promoter: Promoter;
   /** This instance's period as the active one. Undefined without --ha. */
-  readonly term: Term<unknown> | undefined;
+  readonly period: ActivePeriod<unknown> | undefined;
   /** Aborted when the process is asked to stop. */
   readonly stopping: AbortSignal;
   readonly onPipeline: (pipeline: Pipeline) => void;
@@ -43,11 +43,11 @@ export class Replication {
   #hasWarnedOfPermission = false;
 
   constructor(context: RunContext, options: ReplicationOptions) {
-    const { driver, term, stopping } = options;
+    const { driver, period, stopping } = options;
     this.#context = context;
     this.#options = options;
-    this.#signal = term === undefined ? stopping : AbortSignal.any([stopping, term.signal]);
-    this.#session = driver.activate(this.#signal, term);
+    this.#signal = period === undefined ? stopping : AbortSignal.any([stopping, period.signal]);
+    this.#session = driver.activate(this.#signal, period);
   }
 
   async run(): Promise<void> {
@@ -86,7 +86,7 @@ export class Replication {
   }
 
   async #storedClusterId(): Promise<bigint | undefined> {
-    return this.#options.term?.clusterId ?? (await this.#context.config.dataDir.clusterId());
+    return this.#options.period?.clusterId ?? (await this.#context.config.dataDir.clusterId());
   }
 
   async #identify(): Promise<bigint> {
@@ -100,7 +100,7 @@ export class Replication {
    */
   async #follow(clusterId: bigint): Promise<void> {
     const { config } = this.#context;
-    const { promoter, term } = this.#options;
+    const { promoter, period } = this.#options;
     const checkpoint = await readCheckpointEarly(this.#context, clusterId);
     if (checkpoint !== undefined) {
       refusePromoted(checkpoint);
@@ -110,7 +110,7 @@ export class Replication {
       // Refuse to start if another etcd-syncer replicates in the opposite direction. A waiting
       // promotion is about to end this direction anyway, and under --ha the check ran when the
       // instance started.
-      if (!promoter.isAwaitingSource && term === undefined) await this.#refuseReversed();
+      if (!promoter.isAwaitingSource && period === undefined) await this.#refuseReversed();
       await this.#session.follow({
         clusterId,
         checkpoint,
@@ -127,9 +127,9 @@ export class Replication {
 
   async #replicate(source: OpenedSource): Promise<'stopped' | 'promoted'> {
     const { errors } = this.#context;
-    const { promoter, term } = this.#options;
+    const { promoter, period } = this.#options;
     using client = await openDestinationClient(this.#context, {
-      gate: term?.leadership,
+      gate: period?.leadership,
       preopensTxnStream: true,
       onTlsError: error => errors.record(error),
     });
@@ -138,21 +138,21 @@ export class Replication {
   }
 
   async #runPipeline(source: OpenedSource, client: EtcdClient, signal: AbortSignal): Promise<void> {
-    const { promoter, term, stopping, onPipeline, onChecks } = this.#options;
+    const { promoter, period, stopping, onPipeline, onChecks } = this.#options;
     const pipeline: Pipeline = new Pipeline(this.#context, {
       source,
       client,
-      fence: term && (() => term.leadership.fence),
+      fence: period && (() => period.leadership.fence),
       refuseReversed: this.#refuseReversed,
       onCaughtUp: () => this.#session.caughtUp?.(),
       onWriting: () => promoter.onWriting(pipeline),
     });
     onPipeline(pipeline);
     const stop = (): void => pipeline.stop();
-    const abandon = (): void => pipeline.abandon(toSyncerError(term?.signal.reason));
+    const abandon = (): void => pipeline.abandon(toSyncerError(period?.signal.reason));
     if (stopping.aborted) stop();
     stopping.addEventListener('abort', stop);
-    term?.signal.addEventListener('abort', abandon);
+    period?.signal.addEventListener('abort', abandon);
     const checks = await ScheduledCheck.start(this.#context, {
       isReplicating: () => pipeline.phase === 'replicating',
       confirmedIndex: () => pipeline.confirmed,
@@ -167,7 +167,7 @@ export class Replication {
       if (promoter.isOpen) await promoter.settle(source.storage.state, client, stopping);
     } finally {
       stopping.removeEventListener('abort', stop);
-      term?.signal.removeEventListener('abort', abandon);
+      period?.signal.removeEventListener('abort', abandon);
       await promoter.idle();
       await checks?.stop();
     }
@@ -178,8 +178,8 @@ export class Replication {
    * dry run.
    */
   async #promoteOffline(promotion: MirrorPromotion, clusterId: bigint): Promise<boolean> {
-    const { promoter, term } = this.#options;
-    const gate = term?.leadership;
+    const { promoter, period } = this.#options;
+    const gate = period?.leadership;
     await this.#session.release();
     const client = await openDestinationClient(this.#context, { gate });
     try {

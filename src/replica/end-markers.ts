@@ -3,22 +3,23 @@ import { errorText, SyncerError } from '../base/errors/errors.ts';
 import type { DataDir } from '../storage/data-dir/data-dir.ts';
 
 /*
- * Marker files in the data directory that end replica mode for good. After a divergence or a
- * promotion, a restarted process must not lead the standby again.
+ * After a divergence or a promotion, a restarted process must not lead the standby again. A marker
+ * file in the data directory prevents that for as long as the file exists.
  */
 
 /**
  * Writes a marker file saying that the standby has diverged, so that a restart does not resume
- * replication. Also deletes the stored raft state (record-file.ts), so that all members get a new
- * snapshot once an operator removes the marker. Returns the error to exit with. Never rejects.
+ * replication. Also deletes the file with etcd-syncer's raft state as the standby's leader, so that
+ * all members get a new snapshot once an operator removes the marker. Returns the error to exit
+ * with. Never rejects.
  */
 export async function markStandbyDiverged(
-  { standby, standbyDiverged }: DataDir,
+  { standby: raftStatePath, standbyDiverged }: DataDir,
   { message }: SyncerError,
 ): Promise<SyncerError> {
   try {
     await standbyDiverged.write(message);
-    await rm(standby, { force: true });
+    await rm(raftStatePath, { force: true });
     return new SyncerError('STANDBY_DIVERGED', `${message} (recorded in ${standbyDiverged.path})`);
   } catch (cause) {
     const text = `${message}; do not restart etcd-syncer, because the divergence could not be recorded: ${errorText(cause)}`;
@@ -33,7 +34,8 @@ export async function markStandbyPromoted({ standbyPromoted }: DataDir): Promise
 
 /**
  * Prevents a start if a marker file exists: throws STANDBY_DIVERGED after a divergence, and
- * STANDBY_REMOVED after a promotion.
+ * STANDBY_REMOVED after a promotion. That code refers to etcd-syncer's removal from the standby,
+ * which is part of a promotion.
  */
 export async function requireNoEndMarker({
   standbyDiverged,

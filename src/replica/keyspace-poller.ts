@@ -38,7 +38,7 @@ export class KeyspacePoller {
   #isUnauthorized = false;
   #leases: number | undefined;
   #pending: (KeyspaceStats & { readonly index: number }) | undefined;
-  #confirmed: KeyspaceStats = { revision: undefined, leases: undefined };
+  #reachedSample: KeyspaceStats = { revision: undefined, leases: undefined };
 
   constructor(options: KeyspacePollerOptions) {
     this.#options = options;
@@ -47,7 +47,7 @@ export class KeyspacePoller {
   /** The latest sample that the standby has reached. */
   get atStandby(): KeyspaceStats {
     this.#advance();
-    return this.#confirmed;
+    return this.#reachedSample;
   }
 
   /** Polls until the signal is aborted or replication ends. */
@@ -78,7 +78,7 @@ export class KeyspacePoller {
 
   #advance(): void {
     if (this.#pending === undefined || this.#options.confirmed() < this.#pending.index) return;
-    this.#confirmed = this.#pending;
+    this.#reachedSample = this.#pending;
     this.#pending = undefined;
   }
 

@@ -36,10 +36,10 @@ import { mayDiffer, requireCompatibleVersions } from './versions.ts';
 export async function* replicaPreflight(options: SourcePreflightOptions): AsyncGenerator<Finding> {
   yield* hostPreflight(options);
   const identity = yield* raftSource.preflight(options);
-  // `withInbound` is false for the checks that `run` makes at startup. If that start resumes a
-  // promotion, skip the standby checks, since some virtual members may have been removed already.
+  // If `run` is resuming a promotion, skip the standby checks, since some virtual members may have
+  // been removed already.
   const isPromoting =
-    !options.withInbound &&
+    !options.isStandalone &&
     (await readRecordSummary(options.config.dataDir.standby))?.hasEnded === true;
   if (!options.signal.aborted && !isPromoting) yield* checkStandby(options, identity);
 }
@@ -48,7 +48,7 @@ async function* checkStandby(
   options: SourcePreflightOptions,
   identity: SourceIdentity | undefined,
 ): AsyncGenerator<Finding> {
-  const { config, logger, signal, withInbound } = options;
+  const { config, logger, signal, isStandalone } = options;
   using source = await openSource(options);
   const tls = await TlsSource.open(standbyFilesOf(config), logger);
   const http = new PeerHttp(tls);
@@ -81,7 +81,7 @@ async function* checkStandby(
       signal.throwIfAborted();
       return [releases, await checkQuota(source, standby, voters)];
     });
-    if (withInbound) {
+    if (isStandalone) {
       const dialed = standby.virtual.flatMap(({ peerUrls }) => peerUrls).join(', ');
       const about = { check: 'standby reaches us', code: 'STANDBY_NOT_DIALED' } as const;
       yield* await collectFindings(about.check, () =>

@@ -42,6 +42,7 @@ const OFFLINE_AFTER_MS = 3_000;
  */
 const CONNECT_TIMEOUT_MS = 15_000;
 
+/** The clients, storage and standby membership that are opened before the first session. */
 type Parts = Pick<ReplicaSessionOptions, 'source' | 'standbyTls' | 'storage' | 'cluster'>;
 type SessionParts = Parts & Pick<ReplicaSessionOptions, 'learner' | 'isOffline' | 'signal'>;
 
@@ -49,12 +50,18 @@ type SessionParts = Parts & Pick<ReplicaSessionOptions, 'learner' | 'isOffline' 
  * In replica mode, etcd-syncer is the raft leader of a dedicated standby and replicates the
  * source's log to its members, so both clusters have the same revisions. Read this file, then
  * session.ts and core/leader.ts. The invariants are in docs/internals/replica-mode.md.
+ *
+ * The standby has "real" members, which are etcd processes, and "virtual" members, which
+ * etcd-syncer impersonates. The virtual members form the majority, so no real one can be elected.
+ *
+ * `hasEnded` means that a promotion has ended replication, not that a session has finished.
+ * STANDBY_REMOVED means that etcd-syncer was removed from the standby, as a promotion does.
  */
 
 /**
- * Implements --mode=replica: joins the source as a learner (the phase `seating`), then runs one
- * `ReplicaSession` for each membership of the standby. An offline session runs without the source,
- * from the local log alone, so that a failover is possible while the source is down.
+ * Implements --mode=replica: joins the source as a learner, then runs one `ReplicaSession` for each
+ * membership of the standby. An offline session runs without the source, from the local log alone,
+ * so that a failover is possible while the source is down.
  */
 export class ReplicaMode implements Mode {
   readonly routes = [];
@@ -119,6 +126,7 @@ export class ReplicaMode implements Mode {
   async #replicate(): Promise<void> {
     const { signal } = this.#context;
     const logger = this.#context.logger;
+    // The name that /status reports for joining the source as a learner.
     this.#phase = 'seating';
     using source = await openSource(this.#context, this.#noteError);
     const standbyTls = await TlsSource.open(
@@ -129,6 +137,8 @@ export class ReplicaMode implements Mode {
     try {
       const clusterId = await findClusterId(this.#context, identifyRaftSource, signal);
       const { dataDir } = this.#context.config;
+      // Part of the raft state that an earlier run stored as the standby's leader, if there was
+      // one.
       const summary = await readRecordSummary(dataDir.standby);
       const cluster = await this.#discoverStandby(
         standbyTls,
@@ -151,13 +161,13 @@ export class ReplicaMode implements Mode {
     const { sourcePeers } = this.#context.config;
     const { http } = parts.source;
     const identity = await this.#context.config.dataDir.identity.read();
-    const known = identity && summary && previousLearner(identity, summary.members);
-    if (known !== undefined && summary?.hasEnded === true) {
+    const former = identity && summary && formerMembership(identity, summary.members);
+    if (former !== undefined && summary?.hasEnded === true) {
       // The rest of the promotion does not need the source, which may be dead.
-      await this.#runSessions({ ...parts, learner: known, isOffline: true, signal });
+      await this.#runSessions({ ...parts, learner: former, isOffline: true, signal });
       return;
     }
-    const learner = await this.#joinSource(parts, known);
+    const learner = await this.#joinSource(parts, former);
     if (learner === undefined) return;
     const formerId = summary?.learner ?? identity?.memberId;
     if (formerId !== undefined) {
@@ -180,12 +190,12 @@ export class ReplicaMode implements Mode {
    * Joins the source as a learner, retrying indefinitely. While the source is unreachable, runs an
    * offline session so that the standby can still be promoted. If it is promoted, returns undefined
    * once the process is told to stop.
-   * @param known the previous learner; undefined if there was none, or this data directory has
+   * @param former the former learner; undefined if there was none, or this data directory has
    *   never led the standby
    */
   async #joinSource(
     parts: Parts,
-    known: LearnerMembership | undefined,
+    former: LearnerMembership | undefined,
   ): Promise<LearnerMembership | undefined> {
     const joining = new AbortController();
     const offlineAbort = new AbortController();
@@ -203,9 +213,9 @@ export class ReplicaMode implements Mode {
       this.#noteError(error);
       if (isPromoted()) joining.abort();
       const hasWaitedForSource = performance.now() - startedMs >= OFFLINE_AFTER_MS;
-      if (offlineSession !== undefined || known === undefined || !hasWaitedForSource) return;
+      if (offlineSession !== undefined || former === undefined || !hasWaitedForSource) return;
       const signal = AbortSignal.any([this.#context.signal, offlineAbort.signal]);
-      const running = this.#runSessions({ ...parts, learner: known, isOffline: true, signal });
+      const running = this.#runSessions({ ...parts, learner: former, isOffline: true, signal });
       offlineSession = running.catch((failure: unknown) => joining.abort(failure));
     };
     // A cluster usually allows only one learner, so join only if the learner can be used.
@@ -269,8 +279,8 @@ export class ReplicaMode implements Mode {
   }
 
   /**
-   * Checks that the peer ports of the members that etcd-syncer impersonates can be bound. Throws
-   * LISTEN_FAILED or TLS_FILES.
+   * Checks that the peer ports of the virtual members can be bound. Throws LISTEN_FAILED or
+   * TLS_FILES.
    */
   async #checkListenUrls(tls: TlsSource): Promise<void> {
     const server = new PeerServer(
@@ -317,7 +327,7 @@ export class ReplicaMode implements Mode {
 }
 
 /** Rebuilds the learner's membership as it was at the last contact with the source. */
-function previousLearner(
+function formerMembership(
   { clusterId, memberId, peerUrls }: Identity,
   members: readonly bigint[],
 ): LearnerMembership {

@@ -33,7 +33,7 @@ import { Seeder } from './seeding/seeder.ts';
 import { SnapshotSender } from './seeding/snapshot-sender.ts';
 import { StandbyNode } from './standby-node.ts';
 import { VersionChecker } from './version-checker.ts';
-import { allCheckNested, clusterVersionRequest } from './versions.ts';
+import { allAuthorizeNestedTxns, clusterVersionRequest } from './versions.ts';
 
 /** Interval between version checks. Members of either cluster may be upgraded at any time. */
 const VERSION_CHECK_MS = 5_000;
@@ -447,7 +447,7 @@ export class ReplicaSession {
     // could apply a transaction that fails at the standby. `withReadsGuarded` prevents that.
     const voters = this.link.members.filter(({ isLearner }) => !isLearner).length;
     const target = {
-      checksNested: allCheckNested(this.link.versions, voters),
+      checksNested: allAuthorizeNestedTxns(this.link.versions, voters),
       isAwaited: () => true,
     };
     node.propose(learner.proposals.propose(withReadsGuarded(data, target)));

@@ -3,7 +3,7 @@ import type { Member } from '../base/model/changes.ts';
 import { parseVersionResponse } from '../sources/raft/member-answers.ts';
 import type { StandbyLink } from './peer/standby-link.ts';
 import {
-  allCheckNested,
+  allAuthorizeNestedTxns,
   mayDiffer,
   newClusterVersion,
   oldestMinorVersion,
@@ -45,7 +45,7 @@ export class VersionChecker {
 
   /** True if all standby members check permissions in nested transactions. */
   get standbyChecksNested(): boolean {
-    return allCheckNested(this.#standbyVersions, this.#options.members.length);
+    return allAuthorizeNestedTxns(this.#standbyVersions, this.#options.members.length);
   }
 
   /** Checks the versions that both clusters last reported. Call it every few seconds. */

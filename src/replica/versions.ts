@@ -14,8 +14,8 @@ const FIRST_MINOR = 5;
 const LAST_MINOR = 7;
 
 /**
- * Version-dependent behaviours that may differ between source and standby, because the standby's
- * members do not decide them or they affect no key.
+ * Version-dependent behaviours that `mayDiffer` ignores, because they do not change the standby's
+ * keys. They concern reads in a transaction, learners, the AuthStatus request and the v2 API.
  */
 const IRRELEVANT_SEMANTICS: ReadonlySet<string> = new Set<keyof Semantics>([
   'stripTopLevelRanges',
@@ -25,7 +25,7 @@ const IRRELEVANT_SEMANTICS: ReadonlySet<string> = new Set<keyof Semantics>([
   'v2Requests',
 ]);
 
-/** Returns the oldest minor version among `versions`, as major.minor. */
+/** Returns the oldest minor version among `versions`, as major.minor, capped at `LAST_MINOR`. */
 export function oldestMinorVersion(versions: readonly string[]): string {
   return `3.${Math.min(LAST_MINOR, ...versions.map(minorOf))}`;
 }
@@ -55,7 +55,7 @@ export function requireCompatibleVersions(
 }
 
 /**
- * Returns true if these versions may apply some requests differently, which matters when auth is
+ * Returns true if these versions might apply some requests differently, which matters when auth is
  * enabled or the source is out of space.
  */
 export function mayDiffer(source: readonly string[], standby: readonly string[]): boolean {
@@ -71,7 +71,7 @@ export function mayDiffer(source: readonly string[], standby: readonly string[])
  * Returns true if the versions of all `count` members are known, and all check permissions in
  * nested transactions.
  */
-export function allCheckNested(versions: readonly string[], count: number): boolean {
+export function allAuthorizeNestedTxns(versions: readonly string[], count: number): boolean {
   return versions.length >= count && versions.every(each => semanticsOf(each).nestedTxnAuth);
 }
 

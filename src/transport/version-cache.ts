@@ -19,7 +19,7 @@ export class VersionCache {
   /** Each member's /version response. */
   readonly #bodies = new Map<bigint, string>();
   /** The version of each member, as N.N.N. */
-  readonly #servers = new Map<bigint, string>();
+  readonly #versions = new Map<bigint, string>();
   #leader = 0n;
   #failure = 'no members are known';
   readonly #abort = new AbortController();
@@ -56,11 +56,11 @@ export class VersionCache {
 
   /** The value for the X-Server-Version header, which must always be a plain N.N.N. */
   get serverVersion(): string | undefined {
-    return this.#servers.get(this.#leader) ?? this.#servers.values().next().value;
+    return this.#versions.get(this.#leader) ?? this.#versions.values().next().value;
   }
 
   versionOf(id: bigint): string | undefined {
-    return this.#servers.get(id);
+    return this.#versions.get(id);
   }
 
   /**
@@ -69,9 +69,9 @@ export class VersionCache {
    */
   learnVersion(id: bigint, version: unknown): void {
     const server = plainVersion(version);
-    if (server === undefined || server === this.#servers.get(id)) return;
-    this.#servers.set(id, server);
-    this.#events.onVersions(new Map(this.#servers));
+    if (server === undefined || server === this.#versions.get(id)) return;
+    this.#versions.set(id, server);
+    this.#events.onVersions(new Map(this.#versions));
   }
 
   /** Queries all members once. Returns true if any member's version is known. */
@@ -80,14 +80,14 @@ export class VersionCache {
     // Get the peers again: a member that joined in the meantime may already have reported its
     // version.
     const peers = this.#peers();
-    for (const id of this.#servers.keys()) {
+    for (const id of this.#versions.keys()) {
       if (peers.some(peer => peer.id === id)) continue;
       this.#bodies.delete(id);
-      this.#servers.delete(id);
+      this.#versions.delete(id);
     }
     // The cache may have been stopped while the requests were in flight.
-    if (!this.#abort.signal.aborted) this.#events.onVersions(new Map(this.#servers));
-    return this.#servers.size > 0;
+    if (!this.#abort.signal.aborted) this.#events.onVersions(new Map(this.#versions));
+    return this.#versions.size > 0;
   }
 
   async run(): Promise<void> {
@@ -108,7 +108,7 @@ export class VersionCache {
       const server = serverVersion(body);
       if (server === undefined) continue;
       this.#bodies.set(peer.id, body);
-      this.#servers.set(peer.id, server);
+      this.#versions.set(peer.id, server);
       return;
     }
   }

@@ -31,7 +31,7 @@ export interface GrpcListener {
   readonly onEnd: (error: ServiceError | null) => void;
 }
 
-/** One HTTP/2 connection to a gRPC server. */
+/** One HTTP/2 connection to a gRPC server. Unlike grpc-js, it exposes partly received messages. */
 export class Http2Connection {
   readonly #session: ClientHttp2Session;
   /** Chunks received across all calls, used to tell a slow link from a dead one. */
@@ -41,7 +41,7 @@ export class Http2Connection {
     const session = connect(urlOf(endpoint), {
       checkServerIdentity,
       ...tls?.material,
-      lookup: lookUpShuffled,
+      lookup: lookUpRotated,
       maxSessionMemory: SESSION_MB,
       settings: { initialWindowSize: WINDOW_BYTES },
     });
@@ -182,10 +182,10 @@ export class GrpcCall {
 }
 
 /**
- * A DNS name may list all members in a fixed order. Without shuffling, every reconnect would reach
- * the same failed member.
+ * A DNS name may list all members in a fixed order. The list is rotated by a random amount, or
+ * every reconnect would reach the same failed member.
  */
-const lookUpShuffled: LookupFunction = (hostname, options, callback) => {
+const lookUpRotated: LookupFunction = (hostname, options, callback) => {
   lookup(hostname, options, (error, found, family) => {
     if (error !== null || !Array.isArray(found)) return callback(error, found, family);
     const first = Math.floor(Math.random() * found.length);

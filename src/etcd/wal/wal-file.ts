@@ -45,6 +45,8 @@ export function* readWalFile(options: WalFileOptions): Generator<LocatedRecord> 
   while (at + FRAME_HEADER_BYTES <= bytes.length) {
     const frame = readFrame(bytes, at);
     if (frame === undefined) {
+      // A zero length before a valid record is damage, unless the length ends a sector: a torn
+      // write may have stored the record's sector but not the previous one.
       const endsSector = (at + FRAME_HEADER_BYTES) % SECTOR_BYTES === 0;
       if (!endsSector && hasWrongFrameLength(bytes, at, 0, crc))
         throw walDamaged(path, at, 'a complete record has a frame length of zero');

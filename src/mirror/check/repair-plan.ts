@@ -14,12 +14,14 @@ export const REPAIR_ACTIONS = [
 type RepairAction = (typeof REPAIR_ACTIONS)[number];
 
 /**
- * The action for each kind of difference. Undefined if writing to the destination cannot repair it.
+ * The action for each kind of difference. Every kind has one at present; undefined is for a kind
+ * that writing to the destination cannot repair.
  */
 const ACTION_OF: Readonly<Record<DifferenceKind, RepairAction | undefined>> = {
   'key-missing': 'put',
   'key-extra': 'delete',
   value: 'put',
+  // The key is attached to a different lease in the two clusters.
   binding: 'put',
   'lease-missing': 'grant lease',
   'lease-extra': 'revoke lease',
@@ -28,7 +30,8 @@ const ACTION_OF: Readonly<Record<DifferenceKind, RepairAction | undefined>> = {
   'user-role': 'change user',
   'role-missing': 'change role',
   permission: 'change role',
-  // Replicates the source's password again.
+  // The same user name and password give different login results in the two clusters. The repair
+  // replicates the source's password again.
   login: 'change user',
 };
 

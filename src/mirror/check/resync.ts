@@ -54,8 +54,8 @@ export interface ResyncReport extends ResyncPlan {
 export async function resync(options: ResyncOptions): Promise<ResyncReport> {
   const { config } = options;
   const { clusterId } = await options.identify(options);
-  const isReachable = config.sourceEndpoints.length > 0;
-  using source = isReachable ? await openSourceClient(options) : undefined;
+  const hasSourceEndpoints = config.sourceEndpoints.length > 0;
+  using source = hasSourceEndpoints ? await openSourceClient(options) : undefined;
   using client = await openDestinationClient(options);
   for (let attempt = 1; ; attempt += 1) {
     const report = await attemptResync(options, source, client, clusterId);

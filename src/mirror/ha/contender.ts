@@ -30,7 +30,7 @@ import { StepDownRequester } from './step-down-requester.ts';
  * High availability: several etcd-syncer instances elect one active instance, through a leased key
  * at the destination. Only that one writes. Read this file, then leadership.ts.
  *
- * "Leader", "follower" and "term" refer to this election, not to raft. A follower keeps a passive
+ * "Leader" and "follower" refer to this election, not to raft. A follower keeps a passive
  * instance's local data current, and is "warm" if a takeover could continue from that data. The
  * released role names are `writer` (active), `standby` (passive) and `candidate` (no instance is
  * active).
@@ -114,7 +114,7 @@ export interface ContenderOptions<Has> extends PassiveRole<Has> {
 }
 
 /** A period in which this instance is the active one. */
-export interface ActiveTerm<Has> {
+export interface ContenderPeriod<Has> {
   readonly leadership: Leadership;
   /** The data that this instance kept while it was passive. The receiver must close it. */
   readonly data: Has;
@@ -124,7 +124,7 @@ export interface ActiveTerm<Has> {
    */
   readonly signal: AbortSignal;
   /**
-   * Ends the term early, from inside the callback of `Contender.run`. The callback must not write
+   * Ends the period early, from inside the callback of `Contender.run`. The callback must not write
    * to the destination afterwards.
    */
   readonly resign: () => Promise<void>;
@@ -135,11 +135,11 @@ export interface ActiveTerm<Has> {
   readonly learnerDueIn: (delayMs: number) => void;
 }
 
-/** The contender's own state for the current term. */
-interface TermState {
+/** The contender's own state for the current period. */
+interface PeriodState {
   /**
-   * When the term started, or when the learner was or will be added. Silence before that time does
-   * not count as a lost source.
+   * When the period started, or when the learner was or will be added. Silence before that time
+   * does not count as a lost source.
    */
   learnerDueMs: number;
   readonly lost: AbortController;
@@ -161,7 +161,7 @@ export class Contender<Has> {
   #follower: Follower<Has> | undefined;
   readonly #stepDownRequester: StepDownRequester;
   #takeovers = 0;
-  #term: TermState | undefined;
+  #period: PeriodState | undefined;
   #hasSteppedDown = false;
   /** Set while no instance may lead, until an operator has resolved this error. */
   #haltReason: SyncerError | undefined;
@@ -210,7 +210,7 @@ export class Contender<Has> {
    *   is no learner
    */
   hasLostSource(silentMs: number | undefined, heartbeatMs = 0): boolean {
-    const activeMs = this.#term === undefined ? 0 : performance.now() - this.#term.learnerDueMs;
+    const activeMs = this.#period === undefined ? 0 : performance.now() - this.#period.learnerDueMs;
     return hasLostSource(
       { activeMs, silentMs },
       Math.max(this.#options.heartbeatIntervalMs, heartbeatMs),
@@ -218,25 +218,25 @@ export class Contender<Has> {
   }
 
   /**
-   * Handles a step-down request from a passive instance. Ends the term and returns true if this
+   * Handles a step-down request from a passive instance. Ends the period and returns true if this
    * instance has lost the source.
    */
   stepDown(silentMs: number | undefined, heartbeatMs?: number): boolean {
-    const term = this.#term;
-    if (term === undefined || !this.hasLostSource(silentMs, heartbeatMs)) return false;
+    const period = this.#period;
+    if (period === undefined || !this.hasLostSource(silentMs, heartbeatMs)) return false;
     const text =
       'this instance has lost contact with the source, and another instance can reach it';
-    term.lost.abort(new SyncerError('SOURCE_UNHEARD', text, { silent_ms: silentMs }));
+    period.lost.abort(new SyncerError('SOURCE_UNHEARD', text, { silent_ms: silentMs }));
     return true;
   }
 
   /**
-   * Calls `write` for each term that this instance wins, and resolves when `write` returns after a
-   * stop request. If `write` fails because another instance took over or this one stepped down, the
-   * instance becomes passive again. Any other error from `write`, and any permanent destination
+   * Calls `write` for each period that this instance wins, and resolves when `write` returns after
+   * a stop request. If `write` fails because another instance took over or this one stepped down,
+   * the instance becomes passive again. Any other error from `write`, and any permanent destination
    * error, is thrown.
    */
-  async run(write: (term: ActiveTerm<Has>) => Promise<void>): Promise<void> {
+  async run(write: (period: ContenderPeriod<Has>) => Promise<void>): Promise<void> {
     const { errors, logger } = this.#options;
     for (;;) {
       const follower = await this.#options.openFollower();
@@ -244,8 +244,8 @@ export class Contender<Has> {
       const leadership = await this.#awaitElection(follower);
       const lost = new AbortController();
       leadership.start(successor => lost.abort(fencedBy(successor)));
-      const term: TermState = { learnerDueMs: performance.now(), lost };
-      this.#term = term;
+      const period: PeriodState = { learnerDueMs: performance.now(), lost };
+      this.#period = period;
       this.#hasSteppedDown = false;
       this.#role = 'writer';
       this.#takeovers += 1;
@@ -258,7 +258,7 @@ export class Contender<Has> {
         this.#follower = undefined;
         const resign = () => this.#resign(leadership);
         const learnerDueIn = (delayMs: number): void => {
-          term.learnerDueMs = performance.now() + delayMs;
+          period.learnerDueMs = performance.now() + delayMs;
         };
         await write({ leadership, data, signal: lost.signal, resign, learnerDueIn });
         return;
@@ -275,7 +275,7 @@ export class Contender<Has> {
   }
 
   async #resign(leadership: Leadership): Promise<void> {
-    this.#term = undefined;
+    this.#period = undefined;
     this.#role = 'candidate';
     await leadership.resign();
   }

@@ -249,7 +249,7 @@ const CHECK = 'other etcd-syncers';
  * destination to the source. Each is recognized by the checkpoint key that it keeps in the cluster
  * it writes to.
  */
-export async function checkOtherPairs(
+export async function checkOtherSyncers(
   { checkpointPrefix, destIsClone }: Pick<DestinationConfig, 'checkpointPrefix' | 'destIsClone'>,
   source: Reader | undefined,
   destination: Reader,

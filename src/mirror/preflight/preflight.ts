@@ -16,7 +16,7 @@ import {
   checkDestinationHealth,
   checkDestinationPermissions,
   checkDestinationRevision,
-  checkOtherPairs,
+  checkOtherSyncers,
   checkRequestLimits,
 } from './destination.ts';
 import { checkDisk, checkHttpPort, checkRemoteAdmin } from './local.ts';
@@ -33,8 +33,8 @@ export async function* hostPreflight(options: SourcePreflightOptions): AsyncGene
   const { config } = options;
   yield* await collectFindings('disk', () => checkDisk(config));
   yield* checkRemoteAdmin(config);
-  // `withInbound` is false when `run` makes these checks, because it already holds the port.
-  if (options.withInbound) yield* await collectFindings('http port', () => checkHttpPort(config));
+  // Only the `preflight` command tests the port, because `run` already holds it.
+  if (options.isStandalone) yield* await collectFindings('http port', () => checkHttpPort(config));
   yield* await collectFindings('our certificates', () => checkLocalCertificates(config));
 }
 
@@ -45,8 +45,8 @@ export async function* mirrorPreflight(
   const { config, logger, signal } = options;
   yield* hostPreflight(options);
   const identity = yield* preflight(options);
-  const isReachable = config.sourceEndpoints.length > 0;
-  const source = isReachable ? await openSourceClient(options) : undefined;
+  const hasSourceEndpoints = config.sourceEndpoints.length > 0;
+  const source = hasSourceEndpoints ? await openSourceClient(options) : undefined;
   const destination = await openDestinationClient(options);
   const destTls = await TlsSource.open(tlsFilesOf('dest', config), logger);
   const close = (): void => {
@@ -57,9 +57,8 @@ export async function* mirrorPreflight(
   // Closing the clients fails the requests in flight immediately.
   signal.addEventListener('abort', close);
   try {
-    // Skipped in `run` (`withInbound` is false), which checks the prefixes against its local copy
-    // of the source instead.
-    if (options.withInbound && identity !== undefined && config.source !== 'zookeeper') {
+    // Skipped in `run`, which checks the prefixes against its local copy of the source instead.
+    if (options.isStandalone && identity !== undefined && config.source !== 'zookeeper') {
       yield* await collectFindings('prefixes', () =>
         checkPrefixes(
           config,
@@ -118,7 +117,7 @@ async function* checkDestination(
   const sourceId = identity?.clusterId;
   if (sourceId !== undefined) {
     yield* await collectFindings('other etcd-syncers', () =>
-      checkOtherPairs(config, source, destination, sourceId),
+      checkOtherSyncers(config, source, destination, sourceId),
     );
   }
   yield* await collectFindings('limits', () => checkRequestLimits(config, source, destination));

@@ -15,16 +15,18 @@ const REQUESTS_PER_LEASE = 3;
 const KEY_CHARACTERS = 80;
 
 /**
- * Counts the entries that the source reported as committed, but that did not arrive in time. The
- * destination may have received some of them through another instance.
+ * Counts the entries that the source reported as committed, but that did not arrive in time. All
+ * three values are source indexes: `sourceCommitted` is the source's own commit index, `committed`
+ * the last committed entry that this instance has, and `confirmed` the last one written to the
+ * destination. `confirmed` can be the higher of those two if another instance wrote it.
  */
 function missingEntries({ sourceCommitted, committed, confirmed }: PromotionFacts): number {
   return countEntriesBetween(Math.max(committed, confirmed), sourceCommitted);
 }
 
 /**
- * Decides from the collected facts whether the destination can be promoted. Lists the blockers (the
- * released field is `hindrances`) and the warnings.
+ * Decides from the collected facts whether the destination can be promoted. Lists the blockers and
+ * the warnings. Blockers are named `hindrances` in the JSON output, which must stay compatible.
  */
 export function evaluatePromotion(
   facts: PromotionFacts,
@@ -84,12 +86,15 @@ function findBlockers(facts: PromotionFacts, request: PromotionRequest): Promoti
       text: `the comparison found ${differences} differences`,
     });
   }
+  // `bumpMargin` is the value of --bump-revision, and undefined without that flag.
   if (facts.mayCompact === false && request.bumpMargin !== undefined) {
     found.push({
       code: 'DEST_PERMISSION',
       text: 'the destination user may not compact, which --bump-revision needs: grant it the root role',
     });
   }
+  // Raising the destination's revision takes one write per revision. `rates.revisions` is the
+  // measured number of such writes per second.
   const { revisions = 0, rates } = facts.work ?? {};
   const seconds = Math.ceil(revisions / (rates?.revisions ?? revisions));
   if (request.bumpMargin !== undefined && seconds > request.bumpLimit) {
@@ -110,6 +115,7 @@ function describeWrites({ lateWrites, lateKeys = [] }: PromotionFacts): string {
   return `${count}, ${lateWrites > keys.length ? 'the last ' : ''}to ${keys.join(', ')}`;
 }
 
+/** `isWriting` is true while etcd-syncer replicates. It says nothing about client writes. */
 function startWarnings({ isSourceAnswering, isWriting }: PromotionFacts): PromotionIssue[] {
   if (isWriting || !isSourceAnswering) return [];
   return [
@@ -141,6 +147,8 @@ function lossWarnings(facts: PromotionFacts, { acceptLoss }: PromotionRequest): 
   if (lateWrites > 0) {
     found.push({ text: 'the source is still receiving writes: any from now on are lost' });
   }
+  // `received` is the last index received from the source, and `endedAt` the index at which
+  // replication ended.
   const count = unapplied(facts);
   if (count > 0) {
     found.push({
@@ -156,6 +164,7 @@ function missedWriteWarnings({ missed = 0 }: PromotionFacts): PromotionIssue[] {
   return [{ text }];
 }
 
+/** `held` lists the changes to users and roles that were not applied to the destination. */
 function unappliedAuthWarnings({ held }: PromotionFacts): PromotionIssue[] {
   return held.map(({ code, what }) => ({ code, text: what }));
 }
@@ -180,6 +189,7 @@ function raisedTtlWarnings(
   if (rates === undefined) {
     return [{ text: `${restoring}, for as many as fit into ${leaseLimit} s (--lease-limit)` }];
   }
+  // `rates.revisions`, single writes per second, serves as the estimate for lease requests too.
   const seconds = Math.ceil((REQUESTS_PER_LEASE * count) / rates.revisions);
   if (seconds <= leaseLimit) return [{ text: `${restoring}, which takes about ${seconds} s` }];
   const fitting = formatCount(Math.floor((leaseLimit * rates.revisions) / REQUESTS_PER_LEASE));

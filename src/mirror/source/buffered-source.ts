@@ -10,7 +10,7 @@ import type { SourceConsumer, SourceStream } from './stream.ts';
 
 const RECORD_MS = 1_100;
 
-/** A source's open files and clients. */
+/** A source's open files and clients. `open` creates the stream that reads from the source. */
 export interface Connection {
   readonly open: (consumer: SourceConsumer) => SourceStream;
   readonly close: () => void;

@@ -2,7 +2,7 @@ import type { SyncerError } from '../../base/errors/errors.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { Route } from '../../server/http/routes.ts';
 import type { LocalState } from '../../storage/data-dir/storage.ts';
-import type { ActiveTerm, Contender, PassiveRole } from '../ha/contender.ts';
+import type { Contender, ContenderPeriod, PassiveRole } from '../ha/contender.ts';
 import type { Checkpoint } from '../writer/types.ts';
 import type { SourceConsumer, SourceStream } from './stream.ts';
 
@@ -20,23 +20,23 @@ export interface SourceDriver<Data = unknown> {
    */
   readonly followers: number | undefined;
   /** With --ha: how this instance keeps up while another one is active. */
-  passive(election: Election): PassiveRole<Data>;
+  passive(election: HaElection): PassiveRole<Data>;
   /**
    * Starts a period in which this instance writes to the destination. Without --ha there is only
-   * one such period, and `term` is undefined.
+   * one such period, and `period` is undefined.
    */
-  activate(signal: AbortSignal, term?: Term<Data>): SourceSession;
+  activate(signal: AbortSignal, period?: ActivePeriod<Data>): SourceSession;
 }
 
 /** With --ha: where the instances of one source elect the active one. */
-export interface Election {
+export interface HaElection {
   readonly clusterId: bigint;
   /** A destination client with short deadlines. */
   readonly client: EtcdClient;
 }
 
-/** With --ha: a period in which this instance is the active one. This is not a raft term. */
-export interface Term<Data> extends ActiveTerm<Data>, Election {
+/** With --ha: a period in which this instance is the active one. */
+export interface ActivePeriod<Data> extends ContenderPeriod<Data>, HaElection {
   readonly instance: Pick<Contender<Data>, 'hasLostSource' | 'recordKey' | 'self'>;
 }
 

@@ -7,7 +7,7 @@ import type { PassiveRole } from '../ha/contender.ts';
 import { SourceFollower } from '../ha/source-follower.ts';
 import { checkpointKey } from '../writer/checkpoint.ts';
 import { BufferedSource, type OpenConnection } from './buffered-source.ts';
-import type { Election, SourceDriver, SourceSession, Term } from './driver.ts';
+import type { ActivePeriod, HaElection, SourceDriver, SourceSession } from './driver.ts';
 
 /**
  * The interval at which these sources are polled for their position, or report it by themselves.
@@ -45,7 +45,7 @@ export class IndependentDriver implements SourceDriver<BufferedSource> {
     this.#connect = connect;
   }
 
-  passive({ clusterId, client }: Election): PassiveRole<BufferedSource> {
+  passive({ clusterId, client }: HaElection): PassiveRole<BufferedSource> {
     const { config, logger, errors } = this.#context;
     const key = checkpointKey(utf8ToByteString(config.checkpointPrefix), clusterId);
     let follower: SourceFollower | undefined;
@@ -64,8 +64,8 @@ export class IndependentDriver implements SourceDriver<BufferedSource> {
     };
   }
 
-  activate(signal: AbortSignal, term?: Term<BufferedSource>): SourceSession {
-    let inherited = term?.data;
+  activate(signal: AbortSignal, period?: ActivePeriod<BufferedSource>): SourceSession {
+    let inherited = period?.data;
     const take = (): BufferedSource | undefined => {
       const source = inherited;
       inherited = undefined;
@@ -79,7 +79,7 @@ export class IndependentDriver implements SourceDriver<BufferedSource> {
         const close = async (): Promise<void> => {
           // Give up the --ha leadership first, so that the next instance need not wait for this one
           // to close.
-          if (signal.aborted) await term?.resign();
+          if (signal.aborted) await period?.resign();
           await source.close();
         };
         const replicate = () => start.replicate({ ...opened, isStarted: source.isFollowed });

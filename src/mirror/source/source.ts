@@ -77,10 +77,10 @@ export type OpenOfflineSource = (options: OfflineSourceOptions) => Promise<Offli
 export interface SourcePreflightOptions extends Context {
   readonly signal: AbortSignal;
   /**
-   * If true, listen on the configured ports to test inbound connections. False when `run` already
-   * listens on them.
+   * True for the `preflight` command. False for the checks at the start of `run`, which skip
+   * binding the configured ports and matching the prefixes, because `run` does both itself.
    */
-  readonly withInbound: boolean;
+  readonly isStandalone: boolean;
 }
 
 /**
@@ -88,7 +88,7 @@ export interface SourcePreflightOptions extends Context {
  * or TLS file is unusable.
  */
 export type IsAnswering = (
-  options: Omit<SourcePreflightOptions, 'withInbound'>,
+  options: Omit<SourcePreflightOptions, 'isStandalone'>,
 ) => Promise<boolean>;
 
 /**

@@ -1,7 +1,10 @@
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 
-/** A revision that no cluster reaches, and that readers of the log can still decode as a safe integer. */
+/**
+ * A revision that no cluster reaches. The request enters the cluster's raft log, so an etcd-syncer
+ * that reads that log must be able to decode it as a safe integer.
+ */
 const UNREACHABLE_REVISION = Number.MAX_SAFE_INTEGER;
 
 /**

@@ -166,12 +166,11 @@ export interface PromotionFacts {
    * reported none.
    */
   readonly sourceCommitted: number;
-  /**
-   * The last index received from the source, known to be committed, and confirmed by the
-   * destination.
-   */
+  /** The last index received from the source. */
   readonly received: number;
+  /** The last received index that is known to be committed. */
   readonly committed: number;
+  /** The last source index that the destination has confirmed. */
   readonly confirmed: number;
   /**
    * The highest source revision according to the record that a promotion stores when it ends

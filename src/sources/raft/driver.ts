@@ -1,19 +1,24 @@
 import type { RunContext } from '../../config/context.ts';
 import type { PassiveRole } from '../../mirror/ha/contender.ts';
-import type { Election, SourceDriver, SourceSession, Term } from '../../mirror/source/driver.ts';
+import type {
+  ActivePeriod,
+  HaElection,
+  SourceDriver,
+  SourceSession,
+} from '../../mirror/source/driver.ts';
 import type { DriverOptions } from '../../mirror/source/source.ts';
 import type { Route } from '../../server/http/routes.ts';
 import { closeStorage, openStorage, type Storage } from '../../storage/data-dir/storage.ts';
 import { feedRoutes } from './ha/log-feed.ts';
 import { PassiveFollower } from './ha/passive-follower.ts';
-import { SharedLearnerTerm } from './ha/shared-learner-term.ts';
+import { SharedLearnerPeriod } from './ha/shared-learner-period.ts';
 import { LearnerSession } from './learner-session.ts';
 import { requireSourceLeader } from './source-access.ts';
 
 /**
- * Creates what runs for --source=raft in each role: a LearnerSession, which joins the source, or a
- * PassiveFollower. Under --ha only the active instance is a learner; passive instances copy its log
- * over HTTP. A `Term` here is one period as the active instance, not a raft term.
+ * The driver for --source=raft. The active instance runs a LearnerSession, which joins the source
+ * as a learner. Under --ha, each passive instance runs a PassiveFollower, which copies the active
+ * instance's log over HTTP.
  */
 export class RaftDriver implements SourceDriver<Storage> {
   readonly routes: readonly Route[] = feedRoutes(() => this.#session?.feed);
@@ -26,13 +31,15 @@ export class RaftDriver implements SourceDriver<Storage> {
     this.#options = options;
   }
 
+  /** Number of passive instances that are copying the log, not of raft followers. */
   get followers(): number | undefined {
     return this.#session?.feed?.followerCount;
   }
 
-  passive({ clusterId }: Election): PassiveRole<Storage> {
+  passive({ clusterId }: HaElection): PassiveRole<Storage> {
     const { config } = this.#context;
     return {
+      // An upper bound: the source's heartbeat interval is shorter than its election timeout.
       heartbeatIntervalMs: config.sourceElectionTimeout * 1_000,
       openFollower: async () => {
         this.#session = undefined;
@@ -44,9 +51,9 @@ export class RaftDriver implements SourceDriver<Storage> {
     };
   }
 
-  activate(signal: AbortSignal, term?: Term<Storage>): SourceSession {
+  activate(signal: AbortSignal, period?: ActivePeriod<Storage>): SourceSession {
     this.#session = new LearnerSession(this.#context, {
-      activeTerm: term && new SharedLearnerTerm(this.#context, term),
+      activePeriod: period && new SharedLearnerPeriod(this.#context, period),
       snapshotOut: this.#options.snapshotOut,
       signal,
       openStorage: clusterId => openLearnerStorage(this.#context, clusterId),

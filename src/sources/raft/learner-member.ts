@@ -71,7 +71,7 @@ export async function findLearner(options: FindLearnerOptions): Promise<LearnerM
   const views = await discover(options.http, peers);
   const listed = membershipIn(options, views);
   if (listed !== undefined) return listed;
-  const isListed = await verifyPeerUrls(options, views);
+  const isListed = await verifySameCluster(options, views);
   if (isListed || options.memberId !== undefined) throw notListed();
   if (!options.join || source === undefined) throw learnerMissing(options);
   await requireReachableMember(options, views);
@@ -115,7 +115,7 @@ export async function untilMembersAreCurrent({
  *
  * Throws SOURCE_CLUSTER_MISMATCH or PEER_ELSEWHERE.
  */
-export async function verifyPeerUrls(
+export async function verifySameCluster(
   {
     source,
     sourcePeers,

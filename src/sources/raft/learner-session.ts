@@ -9,7 +9,7 @@ import { closeStorage, runThenClose, type Storage } from '../../storage/data-dir
 import { acquireLearner } from './acquire-learner.ts';
 import { verifyFormerLearner } from './former-learner.ts';
 import type { LogFeed } from './ha/log-feed.ts';
-import type { SharedLearnerTerm } from './ha/shared-learner-term.ts';
+import type { SharedLearnerPeriod } from './ha/shared-learner-period.ts';
 import type { LearnerMembership } from './learner-member.ts';
 import { promotedLearnerError } from './learner-promoted.ts';
 import { checkReadyToJoin } from './preflight/ready-to-join.ts';
@@ -26,7 +26,7 @@ export interface LearnerSessionOptions {
    * This instance's period as the active one, which manages the shared learner; undefined without
    * --ha.
    */
-  readonly activeTerm: SharedLearnerTerm | undefined;
+  readonly activePeriod: SharedLearnerPeriod | undefined;
   readonly snapshotOut: string | undefined;
   /** Aborted when the process stops or the instance is no longer active. */
   readonly signal: AbortSignal;
@@ -62,13 +62,13 @@ export class LearnerSession implements SourceSession {
 
   async follow(start: SourceStart): Promise<void> {
     const { logger } = this.#context;
-    const { activeTerm, signal } = this.#options;
+    const { activePeriod, signal } = this.#options;
     using source = await openSource(this.#context, this.#noteError);
     const learner = await this.#acquire(start, source);
     const close = async (): Promise<void> => {
       // Step down first, so that a takeover is not delayed: closing waits for passive instances
       // that are copying the state, which may take minutes.
-      if (signal.aborted) await activeTerm?.resign();
+      if (signal.aborted) await activePeriod?.resign();
       await closeStorage(learner.storage);
     };
     await runThenClose(() => this.#replicate(start, learner), close, logger);
@@ -76,22 +76,22 @@ export class LearnerSession implements SourceSession {
 
   async release(): Promise<void> {
     this.#feed = undefined;
-    await this.#options.activeTerm?.close();
+    await this.#options.activePeriod?.close();
   }
 
   caughtUp(): void {
-    this.#options.activeTerm?.caughtUp();
+    this.#options.activePeriod?.caughtUp();
   }
 
   /** A learner whose log is lost cannot be resumed. With --join it is replaced. */
   async recover(error: SyncerError): Promise<boolean> {
     const { config, errors } = this.#context;
-    const { activeTerm, signal } = this.#options;
+    const { activePeriod, signal } = this.#options;
     if (error.code !== 'LOG_LOST' || !config.join) return false;
     errors.report(error);
     this.#lostLearner = (await config.dataDir.identity.read())?.memberId;
     // Under --ha the next `acquire` removes it, as the learner record at the destination dictates.
-    if (activeTerm === undefined) await this.#removeLearner();
+    if (activePeriod === undefined) await this.#removeLearner();
     await pause(Math.random() * this.#replaceDelayMs, signal);
     this.#replaceDelayMs = Math.min(2 * this.#replaceDelayMs, REPLACE_DELAY_MS.last);
     return true;
@@ -118,10 +118,10 @@ export class LearnerSession implements SourceSession {
    */
   async #acquire(start: SourceStart, source: SourceAccess): Promise<AcquiredLearner> {
     const { config } = this.#context;
-    const { activeTerm, openStorage } = this.#options;
-    const clusterId = activeTerm?.clusterId ?? (await config.dataDir.clusterId());
+    const { activePeriod, openStorage } = this.#options;
+    const clusterId = activePeriod?.clusterId ?? (await config.dataDir.clusterId());
     const storage =
-      activeTerm?.takeStorage() ??
+      activePeriod?.takeStorage() ??
       (clusterId === undefined ? undefined : await openStorage(clusterId));
     try {
       const last = (await config.dataDir.identity.read())?.memberId;
@@ -146,7 +146,7 @@ export class LearnerSession implements SourceSession {
     storage: Storage | undefined,
     signal: AbortSignal,
   ): Promise<LearnerMembership> {
-    const { activeTerm } = this.#options;
+    const { activePeriod } = this.#options;
     const onRetry = this.#noteError;
     const checkReady = async (clusterId: bigint): Promise<void> => {
       await checkReadyToJoin(this.#context, { source, storage, signal, onRetry, clusterId });
@@ -154,11 +154,11 @@ export class LearnerSession implements SourceSession {
       // clusters may have been unreachable the first time.
       await start.refuseReversed();
     };
-    if (activeTerm === undefined || storage === undefined) {
+    if (activePeriod === undefined || storage === undefined) {
       return acquireLearner(this.#context, source, { signal, onRetry, checkReady });
     }
     const [lostLearnerId, isUrgent] = [this.#lostLearner, start.isUrgent];
-    return activeTerm.acquire({
+    return activePeriod.acquire({
       signal,
       onRetry,
       checkReady,
@@ -196,14 +196,14 @@ export class LearnerSession implements SourceSession {
     { membership, storage, source }: AcquiredLearner,
   ): Promise<void> {
     const { config } = this.#context;
-    const { activeTerm, snapshotOut, signal } = this.#options;
+    const { activePeriod, snapshotOut, signal } = this.#options;
     let recording: Promise<void> | undefined;
     const learner: OpenLearner = {
       membership,
       storage,
       source,
       snapshotOut,
-      hasLostSource: silentMs => activeTerm?.hasLostSource(silentMs) === true,
+      hasLostSource: silentMs => activePeriod?.hasLostSource(silentMs) === true,
       onPromoted: () => {
         recording = this.#recordPromoted(membership.memberId);
       },
@@ -227,7 +227,7 @@ export class LearnerSession implements SourceSession {
     };
     try {
       const outcome = await start.replicate({ storage, openStream });
-      if (outcome === 'stopped') await activeTerm?.handOver(membership, storage);
+      if (outcome === 'stopped') await activePeriod?.handOver(membership, storage);
     } catch (error) {
       if (toSyncerError(error).code !== 'SEAT_PROMOTED') throw error;
       throw await promotedLearnerError(config, source.client, membership.memberId);
@@ -242,9 +242,10 @@ export class LearnerSession implements SourceSession {
    */
   async #recordPromoted(memberId: bigint): Promise<void> {
     const { config, logger } = this.#context;
-    const { activeTerm } = this.#options;
+    const { activePeriod } = this.#options;
     try {
-      await (activeTerm?.recordPromoted(memberId) ?? config.dataDir.promotedLearners.add(memberId));
+      await (activePeriod?.recordPromoted(memberId) ??
+        config.dataDir.promotedLearners.add(memberId));
     } catch (error) {
       logger.error(
         { reason: errorText(error) },

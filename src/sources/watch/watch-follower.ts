@@ -21,12 +21,23 @@ const GAP_TEXTS = {
 } as const;
 
 /**
- * Keeps the local log of the source's events complete. WatchFeed receives the events. Two cases
- * need a "full read" of all keys instead, by DatabaseCopy or KeyComparison: the "first copy" into
- * an empty data directory, and a "gap", when events were lost and the watches must restart.
+ * Keeps the local log of the source's events complete. WatchFeed receives the events and appends
+ * them to the log. The pipeline (mirror/pipeline) reads the log, applies it to the "state", the
+ * local copy of the source's data, and writes the changes to the destination. With this source,
+ * every log, state and checkpoint `index` is an etcd revision.
  *
- * A full read produces a snapshot that replaces the state, the local copy of the source's data.
- * Until it is done, the pipeline may not read new entries from the log.
+ * Two cases need a "full read" of all keys, by DatabaseCopy or KeyComparison: the "first copy" into
+ * an empty data directory, and a "gap", when events were lost and the watches must restart. A full
+ * read produces a snapshot that replaces the state. Until it is done, the pipeline may not read new
+ * entries from the log.
+ *
+ * A snapshot can only replace an older state, so a gap can only be repaired at a revision newer
+ * than the log's last. Two rules follow:
+ * - If the source can lose events silently, progress notifications advance the log only up to a
+ *   revision that `poll` has checked (`#maxProgress`). That leaves a newer revision for the repair.
+ * - If the log has reached the revision of an idle source and keys differ, the repair must wait for
+ *   the source's next write. `poll` and `barrier` then return that future revision
+ *   (`#requiredRevision`), so replication does not count as caught up and a promotion waits.
  */
 export class WatchFollower {
   readonly #resources: WatchResources;
@@ -37,31 +48,31 @@ export class WatchFollower {
    * Notified when a full read starts, turns out to be unnecessary, or has to wait for a later
    * revision.
    */
-  readonly #gapAssessed = new Condition();
+  readonly #fullReadDecided = new Condition();
   #feed: WatchFeed | undefined;
   /** Aborted to stop the current set of watches. */
   #watchAbort = new AbortController();
-  #committed = 0;
+  #readableRevision = 0;
   /** The full read in progress. */
   #fullRead: KeyComparison | DatabaseCopy | undefined;
   /**
    * True if, during a key comparison, a watch delivered events of a revision that was already
    * logged.
    */
-  #hasLateParts = false;
-  /** The revision of the last full read or key comparison. */
-  #comparedRevision = 0;
+  #hasLateEvents = false;
+  /** The revision of the snapshot that the last full read produced. */
+  #fullReadRevision = 0;
   /** The source's revision at the last `poll` that found no missing events. */
   #polledRevision = 0;
   /**
-   * If the state is known to differ from the idle source, the source's next revision, which the
-   * repair needs. Replication is not caught up until that arrives.
+   * The revision that a pending repair waits for: the idle source's revision plus one. Set when
+   * keys are found to differ. Replication is not caught up until the log reaches it.
    */
   #requiredRevision = 0;
   /** The newest revision with events that this process has received. */
   #lastEventRevision = 0;
   #comparisons = 0;
-  #fullPauses = 0;
+  #logFullPauses = 0;
   #receivedBytes = 0;
   /**
    * An extra `poll` in flight, started because events are waiting for `#maxProgress` to advance.
@@ -75,14 +86,14 @@ export class WatchFollower {
     this.#queries = access.queries;
   }
 
-  /** The revision up to which the log may be read. */
+  /** The revision up to which the pipeline may read the log. It is not a raft commit index. */
   get committed(): number {
-    return this.#committed;
+    return this.#readableRevision;
   }
 
   /** The newest revision at which keys may have changed, as far as this process has seen. */
   get changedAt(): number {
-    return Math.max(this.#lastEventRevision, this.#comparedRevision);
+    return Math.max(this.#lastEventRevision, this.#fullReadRevision);
   }
 
   /** Number of key comparisons, excluding the first copy. */
@@ -91,8 +102,8 @@ export class WatchFollower {
   }
 
   /** Number of times the watches were paused because the log was full. */
-  get fullPauses(): number {
-    return this.#fullPauses;
+  get logFullPauses(): number {
+    return this.#logFullPauses;
   }
 
   /** Progress of the current full read, if there is one. */
@@ -121,7 +132,7 @@ export class WatchFollower {
   async run(): Promise<void> {
     const { signal } = this.#consumer;
     const { watchState, log } = this.#resources;
-    if (watchState.fullReadReason === undefined) this.#commit(log.last);
+    if (watchState.fullReadReason === undefined) this.#makeReadable(log.last);
     while (!signal.aborted) {
       this.#watchAbort = new AbortController();
       const watchSignal = AbortSignal.any([signal, this.#watchAbort.signal]);
@@ -168,11 +179,13 @@ export class WatchFollower {
   async barrier(revision: number, signal: AbortSignal): Promise<number> {
     const { watchState, log } = this.#resources;
     await this.#detectLostEvents();
-    const isGapUnassessed = (): boolean =>
+    // True while a gap is known, but not yet whether keys differ. The log already has the revision
+    // to be returned, so the caller would wrongly conclude that nothing is missing.
+    const isUndecided = (): boolean =>
       watchState.fullReadReason !== undefined &&
       this.#fullRead === undefined &&
       Math.max(revision, this.#requiredRevision) <= log.last;
-    await this.#gapAssessed.until(() => !isGapUnassessed(), { signal });
+    await this.#fullReadDecided.until(() => !isUndecided(), { signal });
     // The source's latest writes may be to unwatched keys, which produce no events.
     this.#feed?.requestProgressUrgently(revision);
     return Math.max(revision, this.#requiredRevision);
@@ -184,7 +197,7 @@ export class WatchFollower {
    * revision.
    */
   handleGapBefore(revision: number): Promise<void> | undefined {
-    if (revision <= this.#comparedRevision) return undefined;
+    if (revision <= this.#fullReadRevision) return undefined;
     this.#handleGap('events lost');
     return this.#resources.watchState.save();
   }
@@ -227,11 +240,11 @@ export class WatchFollower {
     const { errors } = this.#resources.context;
     const options = {
       signal,
-      gapAfter: Math.max(this.#committed, state.confirmed.index),
+      gapAfter: Math.max(this.#readableRevision, state.confirmed.index),
       destinationRevision: () => this.#consumer.checkpoint()?.index ?? 0,
       onIdleMismatch: (revision: number) => {
         this.#requiredRevision = revision + 1;
-        this.#gapAssessed.notify();
+        this.#fullReadDecided.notify();
         const text =
           'keys differ from those of the source, which is idle: write any key at the source to trigger the repair';
         errors.report(new SyncerError('SOURCE_EVENTS_LOST', text));
@@ -242,9 +255,9 @@ export class WatchFollower {
       this.#comparisons += 1;
       // `markResynced` takes effect immediately, even if its write to disk fails later.
       const saved = watchState.markResynced(log.last, undefined);
-      this.#gapAssessed.notify();
+      this.#fullReadDecided.notify();
       await saved;
-      this.#commit(log.last);
+      this.#makeReadable(log.last);
     }
     return comparison;
   }
@@ -260,11 +273,14 @@ export class WatchFollower {
       leases,
       logger,
       signal,
+      // `etcd grpc-proxy` does not answer watch progress requests.
       answersProgress: () => !this.#queries.isProxy,
       isUnchanged: (range: KeyRange, revisions: [number, number]) =>
         isRangeUnchanged(client.bulk, range, revisions),
+      // In old etcd releases, a progress notification can arrive before the events it covers.
       isProgressReliable: () => this.#queries.watchBugs?.progressOvertakes === false,
       maxProgress: () => this.#maxProgress,
+      // Events are waiting for `#maxProgress` to advance, so poll now.
       onHeldBack: () => {
         this.#earlyPoll ??= this.poll().then(() => {
           this.#earlyPoll = undefined;
@@ -275,10 +291,10 @@ export class WatchFollower {
       onAppended: (revision: number, parts: readonly RevisionPart[]) => {
         watchState.recordAppended(parts);
         this.#lastEventRevision = parts.at(-1)?.revision ?? this.#lastEventRevision;
-        if (watchState.fullReadReason === undefined) this.#commit(revision);
+        if (watchState.fullReadReason === undefined) this.#makeReadable(revision);
       },
       onFull: () => {
-        this.#fullPauses += 1;
+        this.#logFullPauses += 1;
         errors.report(
           new SyncerError(
             'LOG_FULL',
@@ -289,7 +305,7 @@ export class WatchFollower {
       onWaitingForSpace: () => {
         this.trim().catch((error: unknown) => this.#consumer.onFailed(toSyncerError(error)));
       },
-      onLate: () => this.#handleLateParts(),
+      onLate: () => this.#handleLateEvents(),
       onGap: (gap: Gap) => this.#handleGap(gap),
       onError: (error: SyncerError) => {
         errors.record(error);
@@ -301,9 +317,9 @@ export class WatchFollower {
 
   /** Fetches the missing keys, while the watches deliver new events. */
   async #compare(comparison: KeyComparison, feed: WatchFeed): Promise<void> {
-    this.#hasLateParts = false;
+    this.#hasLateEvents = false;
     await this.#readAll(comparison, () => comparison.run(revision => feed.waitForLog(revision)));
-    if (this.#hasLateParts) this.#handleGap('events lost');
+    if (this.#hasLateEvents) this.#handleGap('events lost');
   }
 
   /** Runs a full read, and notifies the pipeline if it produces a snapshot. */
@@ -315,33 +331,36 @@ export class WatchFollower {
     const { logger } = this.#resources.context;
     const reason = watchState.fullReadReason;
     this.#fullRead = fullRead;
-    this.#gapAssessed.notify();
+    this.#fullReadDecided.notify();
     try {
       const snapshot = await run();
       if (snapshot === undefined) return;
       const { fingerprint, ...summary } = snapshot;
       logger.info({ ...summary, reason }, 'read all keys of the source');
-      this.#comparedRevision = summary.revision;
+      this.#fullReadRevision = summary.revision;
       if (reason !== 'first copy') this.#comparisons += 1;
       await watchState.markResynced(summary.revision, fingerprint);
       this.#consumer.onSnapshotReady();
-      this.#commit(log.last);
+      this.#makeReadable(log.last);
     } finally {
       this.#fullRead = undefined;
     }
   }
 
-  #commit(revision: number): void {
-    if (revision <= this.#committed) return;
-    this.#committed = revision;
+  #makeReadable(revision: number): void {
+    if (revision <= this.#readableRevision) return;
+    this.#readableRevision = revision;
     this.#consumer.onCommitted(revision);
   }
 
-  /** Handles parts that arrived after their revision was appended to the log without them. */
-  #handleLateParts(): void {
+  /**
+   * Handles events that arrived after their revision was appended to the log without them. Each
+   * watched range delivers its own part of a revision (a RevisionPart).
+   */
+  #handleLateEvents(): void {
     // A comparison in progress may have read its keys before the late revision.
     if (this.#resources.watchState.fullReadReason === undefined) this.#handleGap('events lost');
-    else this.#hasLateParts = true;
+    else this.#hasLateEvents = true;
   }
 
   /** Handles missing events by restarting the watches and comparing all keys. */
@@ -379,8 +398,8 @@ export class WatchFollower {
 
   /**
    * The highest revision for which a progress notification is accepted. If the source can lose
-   * events, the log must not reach the source's revision unchecked, because a key comparison needs
-   * a revision newer than the log's last.
+   * events, the log must not reach the source's revision before `poll` has checked for a loss.
+   * Otherwise an idle source would have no newer revision at which to take the repair's snapshot.
    */
   get #maxProgress(): number {
     return this.#queries.watchBugs?.losesEvents === false

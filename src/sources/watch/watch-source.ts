@@ -132,7 +132,7 @@ export class WatchSource implements SourceStream {
   }
 
   stats(): SourceStats {
-    const { receivedBytes, comparisons, fullPauses } = this.#follower;
+    const { receivedBytes, comparisons, logFullPauses } = this.#follower;
     return {
       received: this.#resources.log.last,
       receivedBytes,
@@ -143,7 +143,7 @@ export class WatchSource implements SourceStream {
       totals: [
         ['etcd_syncer_source_comparisons_total', comparisons],
         ['etcd_syncer_peer_received_bytes_total', receivedBytes],
-        ['etcd_syncer_log_dropped_appends_total', fullPauses],
+        ['etcd_syncer_log_dropped_appends_total', logFullPauses],
       ],
     };
   }

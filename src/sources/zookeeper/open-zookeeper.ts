@@ -29,9 +29,12 @@ function hashToId(name: string): bigint {
 }
 
 /**
- * Prepares what a ZooKeeperSource needs: its files, and a `Port` that connects as an observer if
- * quorum ports are configured (`config.ensemble`), and otherwise as a client. Throws
- * SOURCE_CLUSTER_MISMATCH if the data directory belongs to a different source.
+ * Prepares what a ZooKeeperSource needs: the identity and scope files in the data directory, TLS,
+ * the login, and a transport (the `Port` interface, not a TCP port). The transport connects as an
+ * observer if the servers' quorum addresses are configured (`config.ensemble`), and otherwise as a
+ * client. Nothing is connected yet: the result's `open` creates the source that connects.
+ *
+ * Throws SOURCE_CLUSTER_MISMATCH if the data directory belongs to a different source.
  */
 export async function openZooKeeper(
   context: RunContext,
@@ -51,6 +54,8 @@ export async function openZooKeeper(
     peerUrls: [],
   });
   const isObserver = config.ensemble.length > 0;
+  // The scope is the set of subtrees that are read. StateScope records which of them the local copy
+  // of the data covers, because that changes with the options.
   const nodes = isObserver ? WHOLE_TREE : scopeOf(config);
   const scope = await StateScope.open(
     config.dataDir.ensembleScope,
@@ -62,6 +67,7 @@ export async function openZooKeeper(
     errors.record(error);
   });
   const addresses = addressesOf(isObserver ? config.ensemble : config.sourceClientEndpoints, tls);
+  // CheckedPort reports addresses that lead to the wrong kind of ZooKeeper port.
   const port = new CheckedPort(
     isObserver ? new QuorumPort(addresses, serverId) : new ClientPort({ addresses, login }, nodes),
     addresses,
@@ -74,9 +80,9 @@ export async function openZooKeeper(
 }
 
 /**
- * Returns the observer's server ID. It is far above 255, the highest ID of the ensemble's own
- * servers, which count toward the quorum. It is stable across restarts, because leaders keep
- * metrics for each ID.
+ * Returns the observer's server ID. The ensemble's own servers have IDs up to 255. This one is far
+ * higher, so it cannot be mistaken for a voting server's. It is stable across restarts, because
+ * leaders keep metrics for each ID.
  */
 function serverIdOf(id: bigint): bigint {
   return 0x4000_0000n | (id & 0x3fff_ffffn);

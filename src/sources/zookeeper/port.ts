@@ -28,7 +28,7 @@ export interface Subscription {
   close(): Promise<void>;
 }
 
-/** A way to follow an ensemble: QuorumPort or ClientPort. */
+/** A transport for following an ensemble: as an observer (QuorumPort) or client (ClientPort). */
 export interface Port {
   readonly role: 'observer' | 'client';
   /**

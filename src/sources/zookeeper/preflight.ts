@@ -23,7 +23,7 @@ const NEEDS_CLIENT_PORT =
 export async function* zookeeperPreflight(
   options: SourcePreflightOptions,
 ): AsyncGenerator<Finding, SourceIdentity> {
-  const { config, environment, logger, signal, withInbound } = options;
+  const { config, environment, logger, signal, isStandalone } = options;
   const tls = await TlsSource.open(tlsFilesOf('source', config), logger);
   try {
     const addresses = addressesOf(config.sourceClientEndpoints, tls);
@@ -35,9 +35,8 @@ export async function* zookeeperPreflight(
         : checkAsClient(access(), scopeOf(config)),
     );
     yield* findings;
-    // `withInbound` is false when `run` calls this. It checks the prefixes itself, against its own
-    // copy of the tree.
-    if (withInbound && (isObserver || findings.some(({ state }) => state === 'ok'))) {
+    // Skipped in `run`, which checks the prefixes against its own copy of the tree.
+    if (isStandalone && (isObserver || findings.some(({ state }) => state === 'ok'))) {
       yield* await checkNodes(options, access);
     }
   } finally {
@@ -52,7 +51,7 @@ export async function* zookeeperPreflight(
 export const isEnsembleAnswering: IsAnswering = async options => {
   for await (const { state, code, text } of zookeeperPreflight({
     ...options,
-    withInbound: false,
+    isStandalone: false,
   })) {
     if (state === 'ok') return true;
     options.logger.info({ code, reason: text }, 'the source does not answer');

@@ -56,8 +56,9 @@ export class AtomicFile<Value> {
 }
 
 /**
- * A set of learner IDs, stored as one marker file each. The ID is in the file name because a
- * command may run as a different user than the service, which then cannot read the file's content.
+ * A set of learner IDs, such as those that `leave` removed or those that were promoted to voter,
+ * stored as one marker file each. The ID is in the file name because a command may run as a
+ * different user than the service, which then cannot read the file's content.
  */
 export class LearnerMarkers {
   readonly #prefix: string;

@@ -18,6 +18,7 @@ export interface LogContents {
    * (`SegmentedLog.reset`), but that a crash left behind.
    */
   readonly replaced: readonly Segment[];
+  /** A sparse index from entry index to segment file and offset. */
   readonly marks: EntryMarks;
   readonly terms: LogTerms;
   readonly hardState: HardState;
@@ -121,6 +122,8 @@ class Recovery {
             return fault === undefined;
           });
     if (fault === undefined && goodBytes < sizeBytes) {
+      // A bad record is a torn write only if it is in the last segment, and no later record says
+      // that those bytes had been fsynced (`wasDurable`).
       const damaged = !isLast || (await wasDurable(file, goodBytes));
       if (damaged) fault = 'record checksum mismatch';
     }
@@ -154,6 +157,7 @@ class Recovery {
       this.#marks.clear();
     }
     this.#segments.push(segment);
+    // The next entry is in a new file, so the sparse index needs a mark (file and offset) for it.
     this.#marks.breakRun();
   }
 
@@ -161,9 +165,12 @@ class Recovery {
   #replayRecord(record: LogRecord, segment: Segment, offset: number): string | undefined {
     if (record.kind === 'hard-state') {
       this.#hardState = record.hardState;
+      // A segment's first write ends with the hard state, so that write is complete, and earlier
+      // segments are no longer needed for the term and vote. `readSegment` fsyncs the last segment.
       segment.isDurable = true;
     }
     if (record.kind !== 'entries') return undefined;
+    // A record holds a "run": consecutive entries of one term.
     const { first, count, term } = record.run;
     if (first > this.#terms.lastIndex + 1 || first <= this.#terms.base.index) {
       return `unexpected entry ${first} after ${this.#terms.lastIndex}`;

@@ -10,7 +10,10 @@ const { default: BTree } = createRequire(import.meta.url)(
   'sorted-btree',
 ) as typeof import('sorted-btree');
 
-/** A change that has not been written to the base table yet. */
+/**
+ * A "cell" is one change that has not been written to the base table yet: a put or delete of one
+ * key, or a bulk delete of many.
+ */
 interface Cell<Value> {
   /** An array is a bulk delete, with its keys in ascending order. */
   readonly key: ByteString | readonly ByteString[];
@@ -30,8 +33,8 @@ const MAX_CHANGES_PER_TURN = 20_000;
 export interface BaseTable<Value, Head = Value> {
   get(key: ByteString): Value | undefined;
   /**
-   * Returns the value's "head": only its fixed fields, where that is cheaper than reading all of
-   * it.
+   * Returns the metadata of a row, where that is cheaper than reading all of it. For an etcd key,
+   * this "head" is everything except its value.
    */
   head(key: ByteString): Head | undefined;
   scan(start: ByteString, end: ByteString | undefined): Iterable<readonly [ByteString, Value]>;
@@ -49,7 +52,7 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
   implements BaseTable<Value, Head>
 {
   readonly #base: BaseTable<Value, Head>;
-  readonly #keyOf: (row: ByteString) => ByteString;
+  readonly #keyOf: (rowKey: ByteString) => ByteString;
   /** The latest change to each key. It is newer than any delete of that key in `#deletes`. */
   readonly #cells = new Map<ByteString, Cell<Value>>();
   /** Bulk deletes, oldest first. They hide their keys in the base table. */
@@ -63,10 +66,10 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
   #bytes = 0;
 
   /**
-   * @param keyOf maps a row's key to the key that `deleteKeys` matches it by, for a table whose
-   *   rows are keyed by a lease ID plus an etcd key. Defaults to the row's own key.
+   * @param keyOf extracts the etcd key from a row key, because `deleteKeys` is given etcd keys.
+   *   Only the table of lease attachments needs it: its row keys are a lease ID plus an etcd key.
    */
-  constructor(base: BaseTable<Value, Head>, keyOf = (row: ByteString): ByteString => row) {
+  constructor(base: BaseTable<Value, Head>, keyOf = (rowKey: ByteString): ByteString => rowKey) {
     this.#base = base;
     this.#keyOf = keyOf;
   }
@@ -113,10 +116,10 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
    */
   deleteKeys(keys: readonly ByteString[], index: number, bytes: number): void {
     const cell: Cell<Value> = { key: keys, value: undefined, index, bytes, next: undefined };
-    for (const [row, before] of this.#cells) {
-      if (!includesSorted(keys, this.#keyOf(row))) continue;
+    for (const [rowKey, before] of this.#cells) {
+      if (!includesSorted(keys, this.#keyOf(rowKey))) continue;
       before.next = cell;
-      this.#removeCell(row);
+      this.#removeCell(rowKey);
     }
     this.#deletes.push(keys);
     this.#bytes += bytes;
@@ -146,7 +149,8 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
   /**
    * Yields the writes of `writeTo` one at a time, for when there are too many for one transaction.
    *
-   * @param deletes returns the writes for a bulk delete. Omit it if another table produces them.
+   * @param deletes returns the writes for a bulk delete. Only the key table passes it, and its
+   *   writes also remove the deleted keys' rows from the table of lease attachments.
    */
   *toWrites(
     table: TableName,
@@ -208,9 +212,9 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
   }
 
   /** Returns true if a row without a cell was removed by `deleteKeys`. */
-  #isDeleted(row: ByteString): boolean {
+  #isDeleted(key: ByteString): boolean {
     return (
-      this.#deletes.length > 0 && this.#deletes.some(keys => includesSorted(keys, this.#keyOf(row)))
+      this.#deletes.length > 0 && this.#deletes.some(keys => includesSorted(keys, this.#keyOf(key)))
     );
   }
 
@@ -248,7 +252,7 @@ function isSuperseded({ next }: Cell<unknown>, last: Cell<unknown> | undefined):
 }
 
 /**
- * Counts the items at the head of a queue that belong to entries up to `index`. The queue must be
+ * Counts the items at the front of a queue that belong to entries up to `index`. The queue must be
  * sorted by index.
  */
 export function countUpTo<T>(

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { SyncerError } from '../../../src/base/errors/errors.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
-import { checkOtherPairs } from '../../../src/mirror/preflight/destination.ts';
+import { checkOtherSyncers } from '../../../src/mirror/preflight/destination.ts';
 import { encodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
 import type { Checkpoint } from '../../../src/mirror/writer/types.ts';
 
@@ -81,7 +81,7 @@ test.each([
 ] as const)('checks for other pairs: %s', async (_, atSource, atDestination, finding) => {
   const source = clusterOf(SOURCE, atSource);
   const destination = clusterOf(DESTINATION, atDestination);
-  expect(await checkOtherPairs(config, source, destination, SOURCE)).toMatchObject([finding]);
+  expect(await checkOtherSyncers(config, source, destination, SOURCE)).toMatchObject([finding]);
 });
 
 test('ignores a checkpoint key that was written manually or by a later release', async () => {
@@ -91,13 +91,13 @@ test('ignores a checkpoint key that was written manually or by a later release',
     kvs: [{ key, value: Buffer.from('used by hand') }],
   });
   const both = { range } as unknown as Pick<EtcdClient, 'range'>;
-  expect(await checkOtherPairs(config, both, both, SOURCE)).toMatchObject([{ state: 'ok' }]);
+  expect(await checkOtherSyncers(config, both, both, SOURCE)).toMatchObject([{ state: 'ok' }]);
 });
 
 test('with --dest-is-clone, accepts a chain that ends at a clone of its first cluster', async () => {
   const source = clusterOf(SOURCE, [checkpointOf(DESTINATION)]);
   const destination = clusterOf(DESTINATION, []);
-  const found = await checkOtherPairs(
+  const found = await checkOtherSyncers(
     { ...config, destIsClone: true },
     source,
     destination,
@@ -113,7 +113,7 @@ test.each(['SOURCE_PERMISSION', 'SOURCE_UNAUTHORISED'] as const)(
       throw new SyncerError(code, 'refused');
     };
     const source = { range: refused } as unknown as Pick<EtcdClient, 'range'>;
-    const found = await checkOtherPairs(config, source, clusterOf(DESTINATION, []), SOURCE);
+    const found = await checkOtherSyncers(config, source, clusterOf(DESTINATION, []), SOURCE);
     expect(found).toMatchObject([{ state: 'ok' }, { state: 'unknown' }]);
   },
 );

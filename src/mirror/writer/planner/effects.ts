@@ -30,11 +30,13 @@ export function effectsOf(
     if (effect !== undefined) effects.push(effect);
   }
   const all = { position, revision, effects, entry };
+  // `range` lets one DeleteRange replace many single deletes. It covers the same keys at the
+  // destination only if keys are neither filtered nor renamed.
   return applied.range === undefined || !filter.isIdentity ? all : { ...all, range: applied.range };
 }
 
 /**
- * A record may refer to a lease that no longer exists. The destination would always refuse that
+ * A key-value may refer to a lease that no longer exists. The destination would always refuse that
  * lease, so the key is written without one.
  */
 function liveLease(
@@ -47,6 +49,13 @@ function liveLease(
     : 0n;
 }
 
+/**
+ * Translates one change. Returns undefined if it does not affect the destination.
+ *
+ * `filter.sharesKeys` means that the destination's own clients may write the same keys, as in a
+ * service registry. The effect then carries `expectedLease`, the lease that the key had at the
+ * source before the change, so that the writer can leave a key on another client's lease alone.
+ */
 function effectOf(
   change: Change,
   filter: KeyFilter,

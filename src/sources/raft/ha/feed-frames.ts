@@ -12,8 +12,8 @@ import type { SettledEntries } from '../../../storage/data-dir/settled-readings.
  *   frame   u32 payload length, u32 CRC-32 of the rest of the frame, u8 type, payload
  *
  *   1 entries     consecutive log entries: { u48 index, u48 term, u8 type, u32 length, data }*
- *   2 positions   JSON, see FeedPositions
- *   3 part        a chunk of a file
+ *   2 positions   JSON: progress, and what is needed to apply entries; see FeedPositions
+ *   3 part        a chunk of a copy of the active instance's state database; empty = keepalive
  *   4 end         no payload; the stream is complete
  */
 
@@ -50,8 +50,9 @@ export interface FeedPositions {
    */
   readonly held?: readonly HeldItem[];
   /**
-   * The interpretation chosen for each entry that members may have applied differently, at least up
-   * to `confirmed`. Omitted when unchanged.
+   * Source members can apply the same entry differently, for example during an upgrade. For each
+   * such entry, at least up to `confirmed`, this says which result the active instance chose to
+   * replicate. Omitted when unchanged.
    */
   readonly settled?: SettledEntries;
 }
@@ -114,6 +115,7 @@ export class FeedDecoder {
 
   /**
    * Returns the frames that this chunk completes. Throws STANDBY_STREAM if the stream is corrupt.
+   * In that error code, "standby" means a passive instance, not the destination cluster.
    */
   push(chunk: Buffer): FeedFrame[] {
     this.#chunks.push(chunk);

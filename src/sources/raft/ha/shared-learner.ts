@@ -18,7 +18,7 @@ import {
   peersOf,
   refuseOtherSource,
   untilMembersAreCurrent,
-  verifyPeerUrls,
+  verifySameCluster,
 } from '../learner-member.ts';
 import { addLearner, listMembers, removeMember } from '../source-members.ts';
 import { type LearnerFacts, planLearner } from './learner-plan.ts';
@@ -104,7 +104,7 @@ export async function acquireSharedLearner(options: SharedLearnerOptions): Promi
     if (plan.delayMs > 0 && !options.isUrgent) await backOff(options, plan.delayMs);
     // Checked for the first learner only, because a takeover must not wait for unreachable members.
     if (record === undefined)
-      await verifyPeerUrls(options, await discover(options.http, await peersOf(options)));
+      await verifySameCluster(options, await discover(options.http, await peersOf(options)));
     await options.beforeAdding?.(options.clusterId);
     // Record the URL first, so that the new learner is recognized even if this instance crashes
     // right after adding it.

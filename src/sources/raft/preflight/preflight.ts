@@ -46,7 +46,7 @@ export async function* raftPreflight(
 
 /** Returns the source's identity, or undefined if it does not answer. */
 async function* checkSourceCluster(
-  { config, logger, signal, withInbound }: SourcePreflightOptions,
+  { config, logger, signal, isStandalone }: SourcePreflightOptions,
   source: SourceAccess,
 ): AsyncGenerator<Finding, SourceIdentity | undefined> {
   let view: ClusterView | undefined;
@@ -81,7 +81,7 @@ async function* checkSourceCluster(
   });
   const ownUrls = advertiseUrls(config);
   const ownLearner = ownMember(cluster.members, ownUrls);
-  if (withInbound) {
+  if (isStandalone) {
     yield* await collectFindings('source reaches us', () =>
       checkInbound(config.listenPeerUrls, ownUrls.join(', '), ownLearner !== undefined, signal),
     );

@@ -11,7 +11,7 @@ import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { refuseIfLeft } from '../../../storage/data-dir/left-learner.ts';
 import type { ClusterView } from '../../../transport/discovery.ts';
 import { refuseEtcdServer } from '../ha/learner-plan.ts';
-import { findCluster, verifyPeerUrls } from '../learner-member.ts';
+import { findCluster, verifySameCluster } from '../learner-member.ts';
 import { detectManager } from '../learner-promoted.ts';
 import type { SourceAccess } from '../source-access.ts';
 import { addCommand, ownMember } from '../source-members.ts';
@@ -33,7 +33,7 @@ export async function describeSource(
   const { sourcePeers } = config;
   const view = await findCluster({ http, source: client, sourcePeers });
   const peerOptions = { source: client, sourcePeers, advertiseUrls: advertiseUrls(config) };
-  await verifyPeerUrls(peerOptions, [view]);
+  await verifySameCluster(peerOptions, [view]);
   return view;
 }
 

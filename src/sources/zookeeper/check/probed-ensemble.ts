@@ -6,9 +6,10 @@ import type { ZooKeeperClient } from '../client.ts';
 const CONCURRENCY = 64;
 
 /**
- * Writes the probe's keys as ephemeral nodes of one session, under a container. A killed probe
- * leaves nothing behind: the nodes expire with the session, and the server removes the empty
- * container.
+ * The ZooKeeper side of `etcd-syncer probe`, which writes test keys at the source and times their
+ * arrival at the destination. The keys are ephemeral nodes of one session, under a container node.
+ * If the command is killed, nothing is left behind: the nodes expire with the session, and the
+ * server removes the empty container.
  */
 export class ProbedEnsemble implements ProbedSource {
   readonly #connect: () => Promise<ZooKeeperClient>;
@@ -20,6 +21,7 @@ export class ProbedEnsemble implements ProbedSource {
   }
 
   async begin(prefix: ByteString): Promise<void> {
+    // The prefix ends in a slash, which a node's path must not.
     const container = prefix.slice(0, -1) as ByteString;
     const client = await this.#connect();
     try {

@@ -4,7 +4,7 @@ import type { Context } from '../../../config/context.ts';
 import { advertiseUrls } from '../../../config/own-urls.ts';
 import type { Leadership } from '../../../mirror/ha/leadership.ts';
 import type { HandOver } from '../../../mirror/ha/learner-record.ts';
-import type { Term } from '../../../mirror/source/driver.ts';
+import type { ActivePeriod } from '../../../mirror/source/driver.ts';
 import { identityOf } from '../../../storage/data-dir/identity.ts';
 import { closeStorage, type Storage } from '../../../storage/data-dir/storage.ts';
 import type { SegmentedLog } from '../../../storage/log/segmented-log.ts';
@@ -41,21 +41,21 @@ interface AcquireOptions {
 }
 
 /**
- * Manages the learner that all --ha instances share, for one term as the active instance (not a
- * raft term). The instances coordinate through the learner record, a key at the destination that
- * says which of them used the learner last, and at which log position it handed the learner over.
+ * Manages the learner that all --ha instances share, for one period as the active instance. The
+ * instances coordinate through the learner record, a key at the destination that says which of them
+ * used the learner last, and at which log position it handed the learner over.
  */
-export class SharedLearnerTerm {
+export class SharedLearnerPeriod {
   readonly leadership: Leadership;
   readonly signal: AbortSignal;
   readonly clusterId: bigint;
   readonly #context: Context;
-  readonly #options: Term<Storage>;
+  readonly #options: ActivePeriod<Storage>;
   /** Aborted once this instance may no longer write the learner record. */
   readonly #handedOver = new AbortController();
   #storage: Storage | undefined;
 
-  constructor(context: Context, options: Term<Storage>) {
+  constructor(context: Context, options: ActivePeriod<Storage>) {
     this.#context = context;
     this.#options = options;
     this.#storage = options.data;
@@ -87,7 +87,7 @@ export class SharedLearnerTerm {
     await this.#options.resign();
   }
 
-  /** Ends the term, closing the storage if `takeStorage` was never called. */
+  /** Ends the period, closing the storage if `takeStorage` was never called. */
   async close(): Promise<void> {
     const storage = this.takeStorage();
     if (storage !== undefined) await closeStorage(storage);
