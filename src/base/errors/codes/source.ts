@@ -190,7 +190,7 @@ export const SOURCE_ERRORS = {
     what: "The source's log has a transaction that crashes every etcd member.",
     why: 'The transaction deletes a range, and also puts a key in that range with ignore_value or ignore_lease. This triggers a bug in etcd. The transaction was not applied at the destination.',
     action:
-      'The source cannot get past this entry either. Fail over to the destination, which has not applied it (docs/failover.md), or restore the source from a backup. To see the transaction, stop the service and run `etcd-syncer log dump --data-dir=DIR --from=INDEX --to=INDEX` with the entry number in the message.',
+      'The source cannot get past this entry either. Fail over to the destination, which has not applied it (if `promote` stops at the same entry, see "Manual promotion" in docs/failover.md), or restore the source from a backup. To see the transaction, stop the service and run `etcd-syncer log dump --data-dir=DIR --from=INDEX --to=INDEX` with the entry number in the message.',
     effect: 'stops',
     appliesTo: ['raft'],
   },
