@@ -1,5 +1,3 @@
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { replyJson } from '../../src/base/http/reply.ts';
 import { createLogger } from '../../src/base/logger.ts';
@@ -13,19 +11,11 @@ import { Browser, findChromium } from '../kit/browser.ts';
 import { Pair } from '../kit/pair.ts';
 import { both } from '../replication/bad-input-helpers.ts';
 
-/** With SCREENSHOTS=1, screenshots are saved here. */
-const IMAGES = new URL('../../docs/images/', import.meta.url).pathname;
 const chromium = findChromium();
 const POLL_OPTIONS = { timeout: 60_000 };
 
 async function textOf(browser: Browser, id: string): Promise<string> {
   return String(await browser.evaluate(`document.getElementById('${id}').textContent`));
-}
-
-async function takeScreenshot(browser: Browser, name: string): Promise<Buffer> {
-  const png = await browser.screenshot();
-  if (process.env.SCREENSHOTS === '1') writeFileSync(join(IMAGES, name), png);
-  return png;
 }
 
 /** Returns the full height of the page and whether it fits the window's width. */
@@ -78,9 +68,9 @@ if (chromium === undefined) {
   test('the page renders at 1,000 and 100,000 entries per second, light and dark, wide and narrow', async () => {
     await using browser = await Browser.start(chromium);
     for (const [name, factor, scheme, width] of [
-      ['status-page-light.png', 1, 'light', 1240],
-      ['status-page-dark.png', 120, 'dark', 1240],
-      ['status-page-narrow.png', 1, 'light', 420],
+      ['light', 1, 'light', 1240],
+      ['dark', 120, 'dark', 1240],
+      ['narrow', 1, 'light', 420],
     ] as const) {
       const url = await serveExample(factor);
       await browser.size(width, 900, scheme);
@@ -92,7 +82,7 @@ if (chromium === undefined) {
       const { height, fitsWidth } = await measurePage(browser);
       expect(fitsWidth, `${name}: the page fits the window's width`).toBe(true);
       await browser.size(width, height, scheme);
-      expect((await takeScreenshot(browser, name)).length).toBeGreaterThan(10_000);
+      expect((await browser.screenshot()).length).toBeGreaterThan(10_000);
       const label = `document.querySelector('#chart-entries svg').getAttribute('aria-label')`;
       expect(await browser.evaluate(label)).toMatch(/^Entries confirmed: entries .*peak .*\/s/);
     }

@@ -145,7 +145,7 @@ describe('preflight', () => {
       'source v2 API': 'ok',
       'source space': 'ok',
       'snapshot space': 'ok',
-      'inbound from source': 'ok',
+      'source reaches us': 'ok',
       'without a seat': 'ok',
       'destination members': 'ok',
       'destination clocks': 'ok',
@@ -168,7 +168,7 @@ describe('preflight', () => {
     expect(second.code).toBe(0);
     expect(second.states).toMatchObject({
       'http port': 'unknown',
-      'inbound from source': 'unknown',
+      'source reaches us': 'unknown',
     });
     const contents = second.findings.find(({ check }) => check === 'destination contents');
     expect(contents?.text).toMatch(/checkpoint of this source at index \d/);
@@ -208,7 +208,7 @@ describe('preflight', () => {
     expect(taken.states).toMatchObject({
       'source managed by': 'SEAT_PROMOTED',
       seat: 'SEAT_SLOT_TAKEN',
-      'inbound from source': 'unknown',
+      'source reaches us': 'unknown',
       'destination contents': 'DEST_NOT_EMPTY',
       'limit of operations': 'DEST_LIMITS',
       'limit of bytes': 'DEST_LIMITS',
