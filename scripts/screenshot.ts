@@ -9,7 +9,7 @@ import { Pair } from '../test/kit/pair.ts';
 const IMAGE = new URL('../docs/images/status-page.png', import.meta.url);
 /** The load's pause between requests in each period, so that the charts have something to show. */
 const PAUSES_MS = [40, 10, 20];
-const PERIOD_MS = 30_000;
+const PERIOD_MS = 100_000;
 
 const chromium = findChromium();
 if (chromium === undefined) throw new Error('Chromium is not installed: set CHROMIUM_BIN');
@@ -20,7 +20,7 @@ async function takeScreenshot(program: string): Promise<Buffer> {
   await using browser = await Browser.start(program);
   pair.syncer.start();
   await pair.syncer.caughtUp();
-  await browser.size(1240, 800, 'light');
+  await browser.size(1240, 900, 'light');
   await browser.open(`http://${pair.syncer.httpAddress}/`);
   let image: Buffer = Buffer.alloc(0);
   for (const [seed, pauseMs] of PAUSES_MS.entries()) {
