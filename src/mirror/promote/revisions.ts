@@ -34,7 +34,7 @@ const SMALL_WORK_WRITES = 5_000;
 const MAX_UNCOMPACTED_WRITES = 50_000;
 
 /**
- * Returns the highest revision that the source may have assigned, judging by the entries known to
+ * Returns the highest revision that the source may have assigned, based on the entries known to
  * exist. Each entry that was received but not applied may have created one, and so may each
  * committed entry that never arrived.
  */

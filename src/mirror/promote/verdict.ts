@@ -145,7 +145,7 @@ function lossWarnings(facts: PromotionFacts, { acceptLoss }: PromotionRequest): 
     });
   }
   if (lateWrites > 0) {
-    found.push({ text: 'the source is still receiving writes: any from now on are lost' });
+    found.push({ text: 'the source is still receiving writes: later writes will be lost' });
   }
   // `received` is the last index received from the source, and `endedAt` the index at which
   // replication ended.

@@ -131,7 +131,7 @@ export class DataTree {
     return slot === NO_SLOT ? undefined : this.#read(slot);
   }
 
-  /** Returns true when a node has this value, judging by its CRC-32. */
+  /** Returns true when a node has this value, according to its CRC-32. */
   hasValue(path: Buffer, data: Uint8Array): boolean {
     const slot = this.#slotOf(path);
     return slot !== NO_SLOT && this.#node(slot).readUInt32LE(CRC) === crcOf(path, data);
