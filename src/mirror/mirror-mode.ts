@@ -25,8 +25,8 @@ import { SourceFailures } from './source-failures.ts';
 import { exportCounters, pipelineStatus, trafficOf } from './status.ts';
 
 /*
- * Mirror mode writes the source's changes into any etcd cluster, through its client API. Read this file, then replicate.ts
- * and source/source.ts. Nothing in this folder imports a particular source.
+ * Mirror mode writes the source's changes into any etcd cluster, through its client API. Read this
+ * file, then replicate.ts and source/source.ts. Nothing in this folder imports a particular source.
  */
 
 /** Minimum deadline for the requests that maintain the leadership. */
@@ -53,7 +53,7 @@ export class MirrorMode implements Mode {
   /** Undefined without --check-interval. */
   #checks: ScheduledCheck | undefined;
   /** Undefined without --ha. */
-  #instance: Contender<unknown> | undefined;
+  #contender: Contender<unknown> | undefined;
 
   constructor(context: ModeContext, source: Source, options: DriverOptions = {}) {
     this.#context = context;
@@ -62,14 +62,14 @@ export class MirrorMode implements Mode {
     this.#promoter = new Promoter(context, {
       source,
       pipeline: () => this.#pipeline,
-      ha: () => this.#instance?.status,
+      ha: () => this.#contender?.status,
     });
     const haRoutes = [...this.#driver.routes, stepDownRoute(() => this.#stepDown())];
     this.routes = [repairRoute(() => this.#pipeline), ...(context.config.ha ? haRoutes : [])];
   }
 
   get isReady(): boolean {
-    if (this.#instance?.isWarm === true) return true;
+    if (this.#contender?.isWarm === true) return true;
     const phase = this.#context.promotions.current?.phase ?? this.#currentPhase;
     return phase === 'replicating' && this.#pipeline?.isBlocked === false;
   }
@@ -80,8 +80,9 @@ export class MirrorMode implements Mode {
 
   status(): ModeStatus {
     const check = this.#checks?.last;
+    // `standbys` is the released name for the number of passive instances.
     const standbys = this.#pipeline && this.#driver.followers;
-    const ha = this.#instance?.status;
+    const ha = this.#contender?.status;
     return {
       phase: this.#currentPhase,
       ...(this.#pipeline && pipelineStatus(this.#pipeline)),
@@ -109,8 +110,8 @@ export class MirrorMode implements Mode {
   }
 
   /**
-   * Replicates until stopped. Starts over with an empty data directory whenever a resync declares a
-   * new history of the source.
+   * Replicates until stopped. Starts over with an empty data directory after `resync`, with which
+   * an operator accepts a source whose past has changed, as after a restore from a backup.
    */
   async run(): Promise<void> {
     const { config, errors, logger, signal } = this.#context;
@@ -123,7 +124,7 @@ export class MirrorMode implements Mode {
         this.#pipeline = undefined;
         // The process has left the election, so it must not refuse a promotion on the grounds that
         // it is passive.
-        this.#instance = undefined;
+        this.#contender = undefined;
       },
     });
     for (;;) {
@@ -179,7 +180,7 @@ export class MirrorMode implements Mode {
     await replication.run();
   }
 
-  /** Runs as one of several instances, and replicates during its terms as the active one. */
+  /** Runs as one of several instances, and replicates while it is the active one. */
   async #runAsInstance(): Promise<void> {
     const { config, errors, signal } = this.#context;
     const promoter = this.#promoter;
@@ -229,7 +230,7 @@ export class MirrorMode implements Mode {
         await new LeaseHold(options, state.confirmedReader).keepUntil(until);
       },
     });
-    this.#instance = instance;
+    this.#contender = instance;
     await instance.run(async period => {
       try {
         await this.#replicate({ ...period, clusterId, client, instance });
@@ -247,6 +248,6 @@ export class MirrorMode implements Mode {
   #stepDown(): boolean {
     if (this.#context.promotions.current?.phase !== undefined) return false;
     const contact = this.#pipeline?.source.contact;
-    return this.#instance?.stepDown(contact?.silentMs, contact?.heartbeatMs) === true;
+    return this.#contender?.stepDown(contact?.silentMs, contact?.heartbeatMs) === true;
   }
 }

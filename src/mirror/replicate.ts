@@ -202,13 +202,13 @@ export class Replication {
 
   readonly #refuseReversed = async (): Promise<void> => {
     const { config, logger } = this.#context;
-    const unknown = await refuseReversed(this.#context);
-    if (unknown === undefined || !isSourceAccessDenied(unknown.code)) return;
+    const inconclusive = await refuseReversed(this.#context);
+    if (inconclusive === undefined || !isSourceAccessDenied(inconclusive.code)) return;
     // A learner receives all keys, whatever its user may read, so it can still detect a loop later.
     // The warning does not apply to other sources.
     if (this.#hasWarnedOfPermission || this.#context.config.source !== 'raft') return;
     this.#hasWarnedOfPermission = true;
     const text = `the source user may not read ${JSON.stringify(config.checkpointPrefix)}: replication in the opposite direction can only be detected after catching up`;
-    logger.warn({ code: unknown.code }, text);
+    logger.warn({ code: inconclusive.code }, text);
   };
 }

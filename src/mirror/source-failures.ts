@@ -8,7 +8,7 @@ import { LeaseHold } from './guards/lease-hold.ts';
 import type { Checkpoint } from './writer/types.ts';
 
 /** Exponential back-off between attempts, similar to a supervisor's. */
-const RETRY_MS = { first: 10_000, last: 300_000 };
+const RETRY_MS = { first: 10_000, max: 300_000 };
 
 interface SourceFailuresOptions {
   /** Returns true if a promotion is waiting for replication to start again. */
@@ -71,6 +71,8 @@ export class SourceFailures {
   async #wait(hold: LeaseHold, isDiverged: boolean): Promise<boolean> {
     const { config, signal } = this.#context;
     const { isPromotionRequested } = this.#options;
+    // `resync`, which an operator runs after a restore of the source, gives the checkpoint a new
+    // `history`, or a `successor` if the cluster ID has changed.
     const history = (await config.dataDir.history.read()) ?? 0;
     const shouldStopWaiting = (checkpoint: Checkpoint): boolean => {
       const isResynced =
@@ -86,9 +88,9 @@ export class SourceFailures {
   }
 
   #nextDelayMs(): number {
-    if (performance.now() - this.#resumedMs > RETRY_MS.last) this.#retryMs = RETRY_MS.first;
+    if (performance.now() - this.#resumedMs > RETRY_MS.max) this.#retryMs = RETRY_MS.first;
     const delayMs = this.#retryMs;
-    this.#retryMs = Math.min(RETRY_MS.last, 2 * delayMs);
+    this.#retryMs = Math.min(RETRY_MS.max, 2 * delayMs);
     return delayMs;
   }
 

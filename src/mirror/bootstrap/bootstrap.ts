@@ -62,7 +62,7 @@ export interface BootstrapReport {
    * compare.
    */
   readonly preview: SeedingPreview | undefined;
-  /** Index of the destination's checkpoint afterwards. */
+  /** The source index that the destination's checkpoint records afterwards. */
   readonly checkpoint: number;
   /** Number of puts and deletes sent to the destination. */
   readonly operations: number;
@@ -192,6 +192,7 @@ export class Bootstrap {
     if (this.#isPastSnapshot(confirmed, pending)) {
       return outcomeAt(checkpoint, 0);
     }
+    // The data comes from a file, so the checkpoint must not name a learner that it came through.
     writer.setLearnerId(undefined);
     const install = this.#createInstall(storage, destination);
     const writing = writer.run();

@@ -204,7 +204,8 @@ export class NewStandby {
     contents: Pick<StandbyContents, 'filter' | 'auth' | 'checkpoint' | 'revision'>,
   ): Promise<Written> {
     const { leaseTtlFloor } = this.#options.config;
-    let read = 0;
+    let rowsRead = 0;
+    // 'known' skips the hash check, which `verifySnapshotFile` has already made.
     await using snapshot = await SnapshotFile.open(file, 'known');
     this.#progress.start('writing', position.index, rows);
     const bytes = await writeStandby(handle, {
@@ -212,13 +213,13 @@ export class NewStandby {
       snapshot,
       ttlOf: ttl => destinationTtl(ttl, leaseTtlFloor),
       onProgress: done => {
-        read = done;
+        rowsRead = done;
         this.#progress.report(done, 0);
       },
       signal: this.#abort.signal,
     });
     await appendTrailer(path, handle, bytes);
-    return { bytes, rows: read };
+    return { bytes, rows: rowsRead };
   }
 
   async #initialAuth({ meta }: VerifiedSnapshot, filter: KeyFilter): Promise<StandbyAuth> {

@@ -14,7 +14,7 @@ import { difference } from '../writer/planner/difference.ts';
 import { renamedAuth } from '../writer/planner/renamed-auth.ts';
 import { statePages } from '../writer/state-pages.ts';
 
-const NONE = '' as ByteString;
+const NO_KEY = '' as ByteString;
 
 /** Counts of the changes that seeding would make at the destination. */
 export interface SeedingPreview {
@@ -48,7 +48,7 @@ export async function previewSeeding(options: PreviewOptions): Promise<SeedingPr
   const destinationPages = targetPages({
     client,
     filter,
-    after: NONE,
+    after: NO_KEY,
     keysOnly: false,
     retry: (what, attempt) => {
       const isPermanent = ({ code }: SyncerError): boolean => code !== 'DEST_UNREACHABLE';
@@ -58,8 +58,12 @@ export async function previewSeeding(options: PreviewOptions): Promise<SeedingPr
   let keys = 0;
   let puts = 0;
   let deletes = 0;
-  const pieces = difference(destinationPages, statePages(state, filter, NONE), () => !keepsForeign);
-  for await (const { ops, compared } of pieces) {
+  const chunks = difference(
+    destinationPages,
+    statePages(state, filter, NO_KEY),
+    () => !keepsForeign,
+  );
+  for await (const { ops, compared } of chunks) {
     keys += compared;
     for (const [, op] of ops) {
       if (op.kind === 'put') puts += 1;

@@ -113,6 +113,7 @@ function convertRow(
   const keySize = leaf.keySize(index);
   // A key whose lease has expired is stored without a lease.
   const lease = leases.has(fields.lease) ? fields.lease : NO_LEASE;
+  // An unchanged row is copied from the page without being encoded again.
   if (mapped === key && lease === fields.lease) {
     return { bytes, start: leaf.keyStart(index), keySize, valueSize: leaf.valueSize(index) };
   }

@@ -22,18 +22,18 @@ export interface VerifiedSnapshot extends PendingSnapshot {
 /**
  * Verifies a snapshot file, so that a damaged one is rejected before any of its data is used.
  *
- * @param isReadNext true if the caller will itself decode every row before it uses any. If the file
+ * @param decodesRows true if the caller will itself decode every row before it uses any. If the file
  *   has a valid trailing hash, the row-by-row pass is then skipped here.
  */
 export async function verifySnapshotFile(
   path: string,
   logger: Logger,
-  isReadNext = false,
+  decodesRows = false,
 ): Promise<VerifiedSnapshot> {
   await using file = await SnapshotFile.open(path);
   const { meta } = file;
   const { index, term, revision, hasHash } = meta;
-  const counts = isReadNext && hasHash ? undefined : await file.verify();
+  const counts = decodesRows && hasHash ? undefined : await file.verify();
   const { rows, leases } = counts ?? {};
   logger.info({ index, term, revision, rows, leases, hash: hasHash }, 'verified the snapshot');
   const position = { index, term };

@@ -79,6 +79,7 @@ export interface CheckOptions extends CompareOptions {
   readonly from?: CheckResumePoint | undefined;
   /** Fraction of values and TTLs to compare, from 0 to 1. */
   readonly share: number;
+  /** Selects which keys and leases are in that sample. */
   readonly seed: number;
   /** How long to wait for an aligned pair, or for changes in flight to arrive. */
   readonly waitMs: number;
@@ -99,6 +100,7 @@ interface LoginOptions {
 export interface CheckResumePoint {
   readonly keys: KeyCheckResumePoint;
   readonly counts: Readonly<Partial<Record<DifferenceKind, number>>>;
+  /** The first few differences, which the report lists. */
   readonly first: readonly Difference[];
 }
 
@@ -115,6 +117,7 @@ export class Check {
   readonly #options: CheckOptions;
   readonly #retryBudget: RetryBudget;
   readonly #findings: Findings;
+  /** Differences that may only be changes in flight. The report calls them `unsettled`. */
   readonly #possiblyInFlight: Findings;
   readonly #startedMs = performance.now();
   #ownership: Ownership = { keys: true, leases: true };
@@ -123,14 +126,16 @@ export class Check {
    * raft indexes.
    */
   #isWatchSource = false;
-  #keys: KeyCheck | undefined;
+  #keyCheck: KeyCheck | undefined;
   /**
    * The resume point after the last key. A resumed check compares leases, users and roles again.
    */
-  #keysDone: CheckResumePoint | undefined;
+  #resumePointAfterKeys: CheckResumePoint | undefined;
   #nonKeyResults: Partial<NonKeyResults> = {};
   /** Undefined until the comparison of lease TTLs starts. */
-  #leases: { readonly done: number; readonly total: number; readonly sinceMs: number } | undefined;
+  #leaseProgress:
+    | { readonly done: number; readonly total: number; readonly sinceMs: number }
+    | undefined;
 
   constructor(options: CheckOptions) {
     this.#options = options;
@@ -142,8 +147,8 @@ export class Check {
 
   /** Undefined until the first aligned pair is known. */
   get progress(): CheckProgress | undefined {
-    if (this.#leases !== undefined) {
-      const { done, total, sinceMs } = this.#leases;
+    if (this.#leaseProgress !== undefined) {
+      const { done, total, sinceMs } = this.#leaseProgress;
       return {
         step: 'checking leases',
         done,
@@ -151,16 +156,16 @@ export class Check {
         seconds: (performance.now() - sinceMs) / 1_000,
       };
     }
-    if (this.#keys === undefined) return undefined;
-    const { compared, total } = this.#keys.progress;
-    const atLeast = total === 0 ? 0 : Math.max(compared, total);
-    return { step: 'checking', done: compared, total: atLeast, seconds: this.#seconds };
+    if (this.#keyCheck === undefined) return undefined;
+    const { compared, total } = this.#keyCheck.progress;
+    const adjustedTotal = total === 0 ? 0 : Math.max(compared, total);
+    return { step: 'checking', done: compared, total: adjustedTotal, seconds: this.#seconds };
   }
 
-  /** The point from which another check can resume, if there is one yet. */
+  /** The resume point for another check, if there is one yet. */
   get mark(): CheckResumePoint | undefined {
-    if (this.#keysDone !== undefined) return this.#keysDone;
-    const keys = this.#keys?.mark;
+    if (this.#resumePointAfterKeys !== undefined) return this.#resumePointAfterKeys;
+    const keys = this.#keyCheck?.mark;
     if (keys === undefined) return undefined;
     return { keys, counts: this.#findings.counts, first: this.#findings.first };
   }
@@ -183,10 +188,10 @@ export class Check {
     const { pairs } = alignment;
     this.#isWatchSource = alignment.isWatched;
     this.#ownership = alignment.ownership;
-    const keys = this.#keyCheck(pairs);
-    this.#keys = keys;
+    const keys = this.#createKeyCheck(pairs);
+    this.#keyCheck = keys;
     await keys.run();
-    this.#keysDone = structuredClone(this.mark);
+    this.#resumePointAfterKeys = structuredClone(this.mark);
     // Reading users appends entries to the source's raft log, so it comes last.
     if (withLeases) await this.#checkLeases(pairs);
     if (withAuth) await this.#checkAuth(pairs);
@@ -298,7 +303,7 @@ export class Check {
     return atDestination;
   }
 
-  #keyCheck(pairs: Alignment['pairs']): KeyCheck {
+  #createKeyCheck(pairs: Alignment['pairs']): KeyCheck {
     const { source, destination, filter, onlyPrefix } = this.#options;
     const { withValues, share, seed } = this.#options;
     const scope = scopeOf(filter, onlyPrefix);
@@ -342,8 +347,8 @@ export class Check {
       pace: paceOf(this.#options),
       retryBudget: this.#retryBudget,
       onProgress: (done: number, total: number) => {
-        const sinceMs = this.#leases?.sinceMs ?? performance.now();
-        this.#leases = { done, total, sinceMs };
+        const sinceMs = this.#leaseProgress?.sinceMs ?? performance.now();
+        this.#leaseProgress = { done, total, sinceMs };
       },
     };
     try {
@@ -353,8 +358,8 @@ export class Check {
         return differences;
       });
     } catch (error) {
-      const isRefused = error instanceof SyncerError && error.code === 'SOURCE_PERMISSION';
-      if (!isRefused || !this.#isWatchSource) throw error;
+      const isDenied = error instanceof SyncerError && error.code === 'SOURCE_PERMISSION';
+      if (!isDenied || !this.#isWatchSource) throw error;
       const text =
         'the source user may not list all leases: only the lease bindings of keys were compared';
       this.#options.logger.warn(text);

@@ -16,7 +16,7 @@ import type { RetryBudget } from './retry-budget.ts';
 import { isSampled } from './sampling.ts';
 import type { AlignedPair, Difference } from './types.ts';
 
-const NONE = '' as ByteString;
+const NO_KEY = '' as ByteString;
 const VALUES_IN_FLIGHT = 16;
 const DIGEST_CHARS = 12;
 
@@ -32,6 +32,7 @@ export interface KeyCheckOptions {
   readonly withValues: boolean;
   /** Fraction of the keys whose values are compared, from 0 to 1. */
   readonly share: number;
+  /** Selects which keys are in that sample. */
   readonly seed: number;
   /** If true, keys that exist only at the destination are not differences. */
   readonly keepsForeign: boolean;
@@ -49,15 +50,15 @@ export type KeyCheckResumePoint = Omit<KeyCheckProgress, 'total'> & {
 };
 
 /**
- * Compares keys, values and lease bindings, by paging through both clusters at an aligned pair: a
- * source revision and the destination revision that must hold the same data. Replication can
- * therefore continue meanwhile. If either cluster compacts its revision during the check, the
- * remaining keys are compared at a newer pair.
+ * Compares keys, values and bindings (the lease that each key is attached to), by paging through
+ * both clusters at an aligned pair: a source revision and the destination revision that must hold
+ * the same data. Replication can therefore continue meanwhile. If either cluster compacts its
+ * revision during the check, the remaining keys are compared at a newer pair.
  */
 export class KeyCheck {
   readonly #options: KeyCheckOptions;
   readonly #pairs: AlignedPair[] = [];
-  #reached = NONE;
+  #reached = NO_KEY;
   #compared = 0;
   #values = 0;
   #foreign = 0;
@@ -76,6 +77,7 @@ export class KeyCheck {
     this.#unknown = from.unknown;
   }
 
+  /** The point from which another check can resume. */
   get mark(): KeyCheckResumePoint {
     const { total: _, ...counted } = this.progress;
     return { ...counted, reached: this.#reached };
@@ -209,11 +211,12 @@ export class KeyCheck {
     const { source, destination, pace, retryBudget } = this.#options;
     const found: Difference[] = [];
     await inParallel(keys, VALUES_IN_FLIGHT, async key => {
-      const [left, right] = await Promise.all([
+      const [atSource, atDestination] = await Promise.all([
         source.value(key, pair),
         valueAt(destination, key, pair.destinationRevision, pace, retryBudget),
       ]);
-      if (!isEqual(left, right)) found.push(valueDifference(key, left, right));
+      if (!isEqual(atSource, atDestination))
+        found.push(valueDifference(key, atSource, atDestination));
     });
     return found;
   }

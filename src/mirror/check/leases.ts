@@ -29,6 +29,7 @@ interface LeaseComparisonOptions {
   readonly replicates?: ((sourceKey: ByteString) => boolean) | undefined;
   /** Fraction of the leases whose TTLs are compared, from 0 to 1. */
   readonly share: number;
+  /** Selects which leases are in that sample. */
   readonly seed: number;
   readonly pace: Pace;
   readonly retryBudget: RetryBudget;
@@ -39,6 +40,7 @@ interface LeaseComparisonOptions {
 interface LeaseComparison {
   readonly differences: readonly Difference[];
   readonly compared: number;
+  /** Number of leases that exist only at the destination, and are allowed to. */
   readonly foreign: number;
 }
 
@@ -119,11 +121,19 @@ async function ttlDifferences(
   onProgress?.(done, ids.length);
   await inParallel(ids, LOOKUPS_IN_FLIGHT, async id => {
     const startedMs = performance.now();
-    const [left, right] = await Promise.all([granted(source, id), granted(destination, id)]);
+    const [sourceTtl, destinationTtl] = await Promise.all([
+      granted(source, id),
+      granted(destination, id),
+    ]);
     await pace.take(1, performance.now() - startedMs);
     // Skip a lease that has expired in the meantime.
-    if (left > 0 && right > 0 && right < left && (await isNeeded(id, options))) {
-      found.push(difference('lease-ttl', id, `TTL ${left} s`, `TTL ${right} s`));
+    if (
+      sourceTtl > 0 &&
+      destinationTtl > 0 &&
+      destinationTtl < sourceTtl &&
+      (await isNeeded(id, options))
+    ) {
+      found.push(difference('lease-ttl', id, `TTL ${sourceTtl} s`, `TTL ${destinationTtl} s`));
     }
     done += 1;
     onProgress?.(done, ids.length);

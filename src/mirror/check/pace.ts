@@ -42,7 +42,7 @@ export function paceOf({ maxRate, maxLoad, isBehind, signal }: PaceLimits): Pace
 /** Limits the rate at which one cluster is read. */
 export class Pace {
   readonly #options: PaceOptions;
-  #freeAtMs = 0;
+  #nextReadAtMs = 0;
 
   constructor(options: PaceOptions) {
     this.#options = options;
@@ -65,8 +65,8 @@ export class Pace {
     while (await isBehind()) await sleep(BEHIND_POLL_MS);
     if (perSecond === 0) return;
     const nowMs = now();
-    const startMs = Math.max(nowMs, this.#freeAtMs);
-    this.#freeAtMs = startMs + (1_000 * keys) / perSecond;
+    const startMs = Math.max(nowMs, this.#nextReadAtMs);
+    this.#nextReadAtMs = startMs + (1_000 * keys) / perSecond;
     if (startMs > nowMs) await sleep(startMs - nowMs);
   }
 }

@@ -44,6 +44,7 @@ export interface AlignOptions {
 /** How a check matches revisions of the destination to revisions of the source. */
 export interface Alignment {
   readonly pairs: Pick<AlignedPairs, 'take' | 'reaches'>;
+  /** Whether keys and leases that exist only at the destination count as differences. */
   readonly ownership: Ownership;
   /**
    * True if the destination is fed by the watch source, whose positions are revisions rather than

@@ -48,6 +48,7 @@ interface ProbeOptions {
 
 export interface ProbeReport {
   readonly sent: number;
+  /** Number of keys that arrived at the destination. */
   readonly visible: number;
   /** Time from sending a key to its watch event at the destination. Undefined if no key arrived. */
   readonly lag: Percentiles | undefined;
@@ -78,11 +79,12 @@ export async function runProbe(options: ProbeOptions): Promise<ProbeReport> {
 
 class ProbeRun {
   readonly #options: ProbeOptions;
-  readonly #prefix: ByteString;
-  readonly #target: ByteString;
+  readonly #sourcePrefix: ByteString;
+  readonly #destinationPrefix: ByteString;
+  /** When each key that has not arrived yet was sent, by its name at the destination. */
   readonly #sentAt = new Map<ByteString, number>();
-  readonly #lags: number[] = [];
-  readonly #writes: number[] = [];
+  readonly #lagsMs: number[] = [];
+  readonly #writeTimesMs: number[] = [];
   /** Notified when a put completes, a key arrives, or the watch fails. */
   readonly #changed = new Condition();
   #sent = 0;
@@ -91,8 +93,8 @@ class ProbeRun {
 
   constructor(options: ProbeOptions, prefix: ByteString, target: ByteString) {
     this.#options = options;
-    this.#prefix = prefix;
-    this.#target = target;
+    this.#sourcePrefix = prefix;
+    this.#destinationPrefix = target;
   }
 
   async run(): Promise<ProbeReport> {
@@ -102,12 +104,12 @@ class ProbeRun {
     await tryEachEndpoint(destEndpoints, () => this.#isEmpty());
     const arrivals = await ArrivalWatch.open(
       destination,
-      this.#target,
+      this.#destinationPrefix,
       key => this.#onArrival(key),
       () => this.#changed.notify(),
     );
     try {
-      await source.begin(this.#prefix, this.#keyTtlSeconds);
+      await source.begin(this.#sourcePrefix, this.#keyTtlSeconds);
       try {
         await this.#send(arrivals);
         await this.#wait(arrivals);
@@ -121,9 +123,9 @@ class ProbeRun {
     if (this.#failure !== undefined) throw this.#failure;
     return {
       sent: this.#sent,
-      visible: this.#lags.length,
-      lag: percentilesOf(this.#lags),
-      write: percentilesOf(this.#writes),
+      visible: this.#lagsMs.length,
+      lag: percentilesOf(this.#lagsMs),
+      write: percentilesOf(this.#writeTimesMs),
       isClean: await this.#awaitCleanUp(),
     };
   }
@@ -152,12 +154,12 @@ class ProbeRun {
   async #put(number: number): Promise<void> {
     const name = String(number).padStart(9, '0') as ByteString;
     const sentAt = performance.now();
-    this.#sentAt.set(`${this.#target}${name}` as ByteString, sentAt);
+    this.#sentAt.set(`${this.#destinationPrefix}${name}` as ByteString, sentAt);
     this.#sent += 1;
     this.#inFlight += 1;
     try {
-      await this.#options.source.put(`${this.#prefix}${name}` as ByteString, VALUE);
-      this.#writes.push(performance.now() - sentAt);
+      await this.#options.source.put(`${this.#sourcePrefix}${name}` as ByteString, VALUE);
+      this.#writeTimesMs.push(performance.now() - sentAt);
     } catch (error) {
       this.#failure ??= toSyncerError(error);
     } finally {
@@ -171,7 +173,7 @@ class ProbeRun {
     // The key has already arrived once, and replication has written it again.
     if (sentAt === undefined) return;
     this.#sentAt.delete(key);
-    this.#lags.push(performance.now() - sentAt);
+    this.#lagsMs.push(performance.now() - sentAt);
     this.#changed.notify();
   }
 
@@ -207,7 +209,7 @@ class ProbeRun {
   /** Returns true if the destination has none of the probe's keys. */
   async #isEmpty(): Promise<boolean> {
     // Without the last slash, since a source may also have a key for the parent node.
-    const name = this.#target.slice(0, -1) as ByteString;
+    const name = this.#destinationPrefix.slice(0, -1) as ByteString;
     return (await countKeys(this.#options.destination, name)) === 0;
   }
 

@@ -2,7 +2,10 @@ import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 
-/** The writes that `probe` makes at a source, in order to time their arrival at the destination. */
+/**
+ * The test writes that the `probe` command makes at a source, in order to time their arrival at the
+ * destination.
+ */
 export interface ProbedSource {
   /**
    * Called before the first put. If it fails, there is nothing to clean up.

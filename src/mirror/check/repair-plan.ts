@@ -84,26 +84,26 @@ export function* chunksOf(
   steps: readonly RepairStep[],
   limits: ChunkLimits,
 ): Generator<RepairChunk> {
-  let part: RepairStep[] = [];
+  let chunk: RepairStep[] = [];
   let slow = 0;
   let bytes = 0;
   for (const step of steps) {
     const slowCost = Number(SLOW.test(step.action));
     const isFull =
-      part.length >= limits.steps ||
+      chunk.length >= limits.steps ||
       slow + slowCost > limits.slow ||
       bytes + step.subject.length > limits.bytes;
-    if (part.length > 0 && isFull) {
-      yield chunkOf(part);
-      part = [];
+    if (chunk.length > 0 && isFull) {
+      yield chunkOf(chunk);
+      chunk = [];
       slow = 0;
       bytes = 0;
     }
-    part.push(step);
+    chunk.push(step);
     slow += slowCost;
     bytes += step.subject.length;
   }
-  if (part.length > 0) yield chunkOf(part);
+  if (chunk.length > 0) yield chunkOf(chunk);
 }
 
 function chunkOf(steps: readonly RepairStep[]): RepairChunk {

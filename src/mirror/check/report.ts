@@ -49,8 +49,10 @@ export interface CheckReport extends NonKeyResults {
    * and the snapshot's, or during every attempt to read them.
    */
   readonly unknownKeys: number;
+  /** Number of differences. */
   readonly total: number;
   readonly counts: Readonly<Record<DifferenceKind, number>>;
+  /** The first few differences. */
   readonly first: readonly Difference[];
   /** Number of differences that may only be changes in flight. Not included in `total`. */
   readonly unsettled: number;

@@ -78,17 +78,18 @@ async function attemptResync(
 ): Promise<ResyncReport | undefined> {
   const prefix = utf8ToByteString(config.checkpointPrefix);
   const key = checkpointKey(prefix, clusterId);
-  const ask = <T>(request: () => Promise<T>) => tryEachEndpoint(config.destEndpoints, request);
+  const atAnyEndpoint = <T>(request: () => Promise<T>) =>
+    tryEachEndpoint(config.destEndpoints, request);
   // This throws on an unreadable checkpoint. An operator may have overwritten it on purpose to lock
   // out every etcd-syncer, and a resync must not undo that.
-  const atDestination = await ask(() => readCheckpoint(client, key));
+  const atDestination = await atAnyEndpoint(() => readCheckpoint(client, key));
   const sourceRevision = await readSourceRevision(
     source,
     key,
     atDestination.checkpoint,
     atDestination.answeredBy === clusterId,
   );
-  const found = await ask(() => readCheckpoints(client, prefix));
+  const found = await atAnyEndpoint(() => readCheckpoints(client, prefix));
   const plan = planResync({
     clusterId,
     sourceRevision,
@@ -107,6 +108,8 @@ async function attemptResync(
   const changes = [{ key, version: versionOf(found, clusterId), checkpoint: { ...next, writer } }];
   const { before } = plan;
   if (before !== undefined && before.clusterId !== clusterId) {
+    // The source has a new cluster ID. `successor` stops any process that still follows the old
+    // one.
     const superseded = { ...before, successor: clusterId, writer };
     const version = versionOf(found, before.clusterId);
     changes.push({ key: checkpointKey(prefix, before.clusterId), version, checkpoint: superseded });

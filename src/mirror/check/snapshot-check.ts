@@ -27,8 +27,8 @@ interface SnapshotCheckOptions extends CompareOptions {
 
 /**
  * Compares a snapshot with the destination as it was at the snapshot's revision, or shortly before.
- * Only keys, values and lease bindings are compared, since etcd keeps no history of leases, users
- * and roles. Throws CHECK_NO_CHECKPOINT or CHECK_NO_PAIR if there is no such past state.
+ * Only keys, their values and their lease IDs are compared, since etcd keeps no history of leases,
+ * users and roles. Throws CHECK_NO_CHECKPOINT or CHECK_NO_PAIR if there is no such past state.
  */
 export async function compareWithSnapshot(options: SnapshotCheckOptions): Promise<CheckReport> {
   const { destination, filter, contents, clusterId, signal, limit } = options;
@@ -76,7 +76,8 @@ interface SnapshotPairOptions {
 /** A past version of the checkpoint, and a revision of the destination at which that version was current. */
 interface PastCheckpoint {
   readonly checkpoint: Checkpoint;
-  readonly writtenAt: number;
+  /** The destination revision that wrote this version. */
+  readonly modRevision: number;
   readonly revision: number;
 }
 
@@ -103,7 +104,7 @@ export class SnapshotPairs {
     }
     const isBefore = ({ checkpoint }: PastCheckpoint): boolean =>
       checkpoint.revision <= sourceRevision;
-    const found = isBefore(newest) ? newest : await this.#search(newest.writtenAt - 1, isBefore);
+    const found = isBefore(newest) ? newest : await this.#search(newest.modRevision - 1, isBefore);
     if (found === undefined) {
       const text = `the destination has compacted its state as of the snapshot's revision ${sourceRevision}`;
       throw new SyncerError('CHECK_NO_PAIR', text);
@@ -125,7 +126,7 @@ export class SnapshotPairs {
     if (reason === undefined) return found;
     const { index } = found.checkpoint;
     const earlier = await this.#search(
-      found.writtenAt - 1,
+      found.modRevision - 1,
       ({ checkpoint }) => checkpoint.index < index || unalignedReason(checkpoint, 0) === undefined,
     );
     if (earlier === undefined) {
@@ -151,7 +152,7 @@ export class SnapshotPairs {
       else if (isBefore(stored)) {
         found = stored;
         low = middle + 1;
-      } else high = stored.writtenAt - 1;
+      } else high = stored.modRevision - 1;
     }
     return found;
   }
@@ -171,7 +172,7 @@ export class SnapshotPairs {
       if (kv === undefined) return undefined;
       return {
         checkpoint: decodeCheckpoint(kv.value ?? EMPTY_BYTES),
-        writtenAt: toNumber(kv.mod_revision),
+        modRevision: toNumber(kv.mod_revision),
         revision: revision === 0 ? toNumber(header?.revision) : revision,
       };
     } catch (error) {

@@ -35,6 +35,9 @@ export interface LeaseHoldOptions extends Context {
  */
 export class LeaseHold {
   readonly #options: LeaseHoldOptions;
+  /**
+   * `ttl` is the TTL at the source. `hasKeys` is true if replicated keys are bound to the lease.
+   */
   readonly #leases: readonly { id: bigint; ttl: number; hasKeys: boolean }[];
 
   /** @param state only read by the constructor, so the caller may close it afterwards */

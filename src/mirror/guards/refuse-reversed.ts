@@ -71,13 +71,13 @@ export async function refuseReversed(context: Context): Promise<SyncerError | un
   using source = await openSourceClient(context, limits);
   using destination = await openDestinationClient(context, limits);
   try {
-    const [from, to] = await Promise.all([
+    const [atSource, atDestination] = await Promise.all([
       tryEachEndpoint(sourceEndpoints, () => readClusterCheckpoints(source, checkpointPrefix)),
       tryEachEndpoint(destEndpoints, () => readClusterCheckpoints(destination, checkpointPrefix)),
     ]);
-    const loop = findLoop(from.checkpoints, to.clusterId);
-    if (loop === undefined || isFailback(from, to)) return undefined;
-    throw pairReversedError(loop, to.clusterId, checkpointPrefix);
+    const loop = findLoop(atSource.checkpoints, atDestination.clusterId);
+    if (loop === undefined || isFailback(atSource, atDestination)) return undefined;
+    throw pairReversedError(loop, atDestination.clusterId, checkpointPrefix);
   } catch (error) {
     const reason = toSyncerError(error);
     if (reason.code === 'PAIR_REVERSED') throw reason;

@@ -86,8 +86,8 @@ interface RevisionSources {
 }
 
 /**
- * Compares a pipeline's two revisions. Returns undefined until both are known, or if the source has
- * no revisions.
+ * Compares the source's and the destination's revision as running replication knows them. Returns
+ * undefined until both are known, or if the source has no revisions.
  */
 export function revisionVerdictOf(pipeline: RevisionSources): RevisionVerdict | undefined {
   const { destination, storage } = pipeline;

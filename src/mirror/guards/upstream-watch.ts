@@ -86,13 +86,13 @@ export class UpstreamWatch {
    */
   async run(isNew: boolean, signal: AbortSignal): Promise<SyncerError> {
     this.#hasCausedLoop = isNew;
-    let sinceMs = Number.POSITIVE_INFINITY;
+    let loopSinceMs = Number.POSITIVE_INFINITY;
     for (;;) {
       const loop = this.#options.isCurrent() ? this.check() : undefined;
       const nowMs = performance.now();
-      sinceMs = loop === undefined ? Number.POSITIVE_INFINITY : Math.min(sinceMs, nowMs);
+      loopSinceMs = loop === undefined ? Number.POSITIVE_INFINITY : Math.min(loopSinceMs, nowMs);
       const graceMs = this.#hasCausedLoop ? 0 : LOOP_GRACE_MS;
-      if (loop !== undefined && nowMs - sinceMs >= graceMs) return loop;
+      if (loop !== undefined && nowMs - loopSinceMs >= graceMs) return loop;
       await pause(CHECK_INTERVAL_MS, signal);
     }
   }

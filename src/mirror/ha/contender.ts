@@ -42,8 +42,8 @@ import { StepDownRequester } from './step-down-requester.ts';
  */
 const POLL_MS = 200;
 /**
- * How long an instance without the active instance's log waits before it campaigns for a vacant
- * leadership.
+ * How long an instance that is not warm waits before it campaigns for a vacant leadership, so that
+ * a warm one wins.
  */
 const COLD_DELAY_MS = 800;
 /**
@@ -88,7 +88,7 @@ export interface PassiveRole<Data> {
   readonly probeSource: () => Promise<unknown>;
 }
 
-export interface ContenderOptions<Has> extends PassiveRole<Has> {
+export interface ContenderOptions<Data> extends PassiveRole<Data> {
   readonly config: Config;
   readonly clusterId: bigint;
   readonly instanceId: string;
@@ -110,14 +110,14 @@ export interface ContenderOptions<Has> extends PassiveRole<Has> {
   /**
    * Runs in the background while the election is halted. Its signal is aborted when the halt ends.
    */
-  readonly whileHalted?: (follower: Follower<Has>, signal: AbortSignal) => Promise<void>;
+  readonly whileHalted?: (follower: Follower<Data>, signal: AbortSignal) => Promise<void>;
 }
 
 /** A period in which this instance is the active one. */
-export interface ContenderPeriod<Has> {
+export interface ContenderPeriod<Data> {
   readonly leadership: Leadership;
   /** The data that this instance kept while it was passive. The receiver must close it. */
-  readonly data: Has;
+  readonly data: Data;
   /**
    * Aborted with DEST_FENCED when another instance has taken over, or with SOURCE_UNHEARD when this
    * one steps down because it has lost contact with the source.
@@ -149,16 +149,19 @@ interface PeriodState {
  * One of several instances with the same source and destination. It is passive until it wins the
  * election, and then writes until another instance takes over.
  */
-export class Contender<Has> {
-  readonly #options: ContenderOptions<Has>;
-  readonly #key: ByteString;
+export class Contender<Data> {
+  readonly #options: ContenderOptions<Data>;
+  readonly #leaderKey: ByteString;
   readonly #checkpointKey: ByteString;
   readonly self: InstanceIdentity;
-  /** Key of the learner record that the instances share. */
+  /**
+   * Key of the record that tells the next active instance which member of the source is the
+   * learner.
+   */
   readonly recordKey: ByteString;
   #role: Role = 'candidate';
   #leader: Leader | undefined;
-  #follower: Follower<Has> | undefined;
+  #follower: Follower<Data> | undefined;
   readonly #stepDownRequester: StepDownRequester;
   #takeovers = 0;
   #period: PeriodState | undefined;
@@ -167,12 +170,12 @@ export class Contender<Has> {
   #haltReason: SyncerError | undefined;
   #haltEnded: AbortController | undefined;
 
-  constructor(options: ContenderOptions<Has>) {
+  constructor(options: ContenderOptions<Data>) {
     const { config, clusterId, instanceId } = options;
     const prefix = utf8ToByteString(config.checkpointPrefix);
     this.#options = options;
     this.#stepDownRequester = new StepDownRequester(options);
-    this.#key = leaderKey(prefix, clusterId);
+    this.#leaderKey = leaderKey(prefix, clusterId);
     this.#checkpointKey = checkpointKey(prefix, clusterId);
     this.recordKey = learnerRecordKey(prefix, clusterId);
     this.self = {
@@ -236,7 +239,7 @@ export class Contender<Has> {
    * the instance becomes passive again. Any other error from `write`, and any permanent destination
    * error, is thrown.
    */
-  async run(write: (period: ContenderPeriod<Has>) => Promise<void>): Promise<void> {
+  async run(write: (period: ContenderPeriod<Data>) => Promise<void>): Promise<void> {
     const { errors, logger } = this.#options;
     for (;;) {
       const follower = await this.#options.openFollower();
@@ -283,7 +286,7 @@ export class Contender<Has> {
   /**
    * Stays passive until this instance wins the election. Closes the follower's data if it rejects.
    */
-  async #awaitElection(follower: Follower<Has>): Promise<Leadership> {
+  async #awaitElection(follower: Follower<Data>): Promise<Leadership> {
     follower.start();
     try {
       return await this.#campaign(follower);
@@ -296,11 +299,11 @@ export class Contender<Has> {
     }
   }
 
-  async #campaign(follower: Follower<Has>): Promise<Leadership> {
+  async #campaign(follower: Follower<Data>): Promise<Leadership> {
     const { client, signal, errors, logger, config, isPromoting } = this.#options;
     const options = {
       client,
-      key: this.#key,
+      key: this.#leaderKey,
       instance: this.self,
       ttlSeconds: config.haLeaseTtl,
       logger,
@@ -311,12 +314,12 @@ export class Contender<Has> {
       if (follower.failure !== undefined && !isPromoting()) throw follower.failure;
       try {
         const leader = await this.#findLeader();
-        // Validate the checkpoint whenever the leader changes. After a resync, the new leader
-        // follows a different history of the source, whose log must not be appended to the local
-        // one.
-        const isNew =
+        // Validate the checkpoint whenever the leader changes. After a `resync` (which accepts a
+        // source restored from a backup), the new leader follows a different history of the source,
+        // whose log must not be appended to the local one.
+        const isNewLeader =
           leader !== undefined && leader.createRevision !== this.#leader?.createRevision;
-        if (isNew || polls % POLLS_PER_CHECKPOINT === 0) {
+        if (isNewLeader || polls % POLLS_PER_CHECKPOINT === 0) {
           const checkpoint = await this.#validateCheckpoint(follower);
           if (checkpoint?.promoted !== undefined) await follower.unfollow();
         }
@@ -326,7 +329,7 @@ export class Contender<Has> {
           if (performance.now() - vacantSinceMs >= this.#campaignDelayMs(follower)) {
             // The destination may have been promoted since the checkpoint was last read.
             await this.#validateCheckpoint(follower);
-            const mandate = await campaign(client, this.#key, this.self, config.haLeaseTtl);
+            const mandate = await campaign(client, this.#leaderKey, this.self, config.haLeaseTtl);
             if (mandate !== undefined) return new Leadership(options, mandate);
           }
         } else {
@@ -352,7 +355,7 @@ export class Contender<Has> {
    * Halts the election until an operator resolves the error. The process stays up to serve
    * requests.
    */
-  #halt(error: SyncerError, follower: Follower<Has>): void {
+  #halt(error: SyncerError, follower: Follower<Data>): void {
     const { errors, whileHalted } = this.#options;
     if (this.#haltReason === undefined) {
       errors.report(error);
@@ -368,13 +371,13 @@ export class Contender<Has> {
    * How long the leadership must be vacant before this instance campaigns. An instance with the
    * previous leader's log goes first, and one that stepped down goes last.
    */
-  #campaignDelayMs(follower: Follower<Has>): number {
+  #campaignDelayMs(follower: Follower<Data>): number {
     if (this.#hasSteppedDown) return STEP_DOWN_DELAY_MS;
     return this.#wasCaughtUp(follower) ? 0 : COLD_DELAY_MS;
   }
 
   /** Returns true if the follower was up to date when the previous leader was last alive. */
-  #wasCaughtUp(follower: Follower<Has>): boolean {
+  #wasCaughtUp(follower: Follower<Data>): boolean {
     return follower.wasWarm(STALE_LEADER_TTLS * this.#options.config.haLeaseTtl * 1_000);
   }
 
@@ -383,7 +386,7 @@ export class Contender<Has> {
    * finish it, and throws DEST_PROMOTED otherwise. Finishing needs the leadership, because two
    * instances would open the destination to clients at two different times.
    */
-  async #validateCheckpoint(follower: Follower<Has>): Promise<Checkpoint | undefined> {
+  async #validateCheckpoint(follower: Follower<Data>): Promise<Checkpoint | undefined> {
     const { client, finishesPromotion, isPromoting } = this.#options;
     const { checkpoint } = await readCheckpoint(client, this.#checkpointKey);
     if (checkpoint === undefined) return undefined;
@@ -398,7 +401,7 @@ export class Contender<Has> {
   /** Returns the current leader, if there is one. */
   async #findLeader(): Promise<Leader | undefined> {
     const { client } = this.#options;
-    const leader = await readLeader(client, this.#key);
+    const leader = await readLeader(client, this.#leaderKey);
     if (leader === undefined || !isSameInstance(leader, this.self)) return leader;
     // The key was left by an earlier process with this data directory. This process holds the
     // directory's lock, so that one is gone.
@@ -420,7 +423,7 @@ export class Contender<Has> {
     this.#role = leader === undefined ? 'candidate' : 'standby';
   }
 
-  #followLeader({ url }: Leader, follower: Follower<Has>): void {
+  #followLeader({ url }: Leader, follower: Follower<Data>): void {
     follower.follow(url);
     this.#hasSteppedDown = false;
     this.#stepDownRequester.consider(follower.suspectsActive ? url : undefined);

@@ -17,8 +17,8 @@ export interface Follower<Data> {
    */
   readonly history: number;
   /**
-   * True if the follower keeps up with the active instance, so that a takeover could continue from
-   * its data.
+   * True if the follower is "warm": it keeps up with the active instance, so that a takeover could
+   * continue from its data.
    */
   readonly isWarm: boolean;
   /**

@@ -17,7 +17,7 @@ import {
 } from './leader-key.ts';
 
 /** Keepalives per lease TTL. */
-const BEATS_PER_TTL = 5;
+const RENEWALS_PER_TTL = 5;
 /**
  * A stream that is silent for the TTL divided by this is abandoned, and the client moves to the
  * next endpoint.
@@ -53,6 +53,7 @@ export interface LeadershipOptions {
 export class Leadership implements WriteGate {
   readonly #options: LeadershipOptions;
   #lease: LeaderLease;
+  /** When the leadership lapses, by performance.now(). */
   #deadlineMs: number;
   #successor: InstanceIdentity | undefined;
   #stream: KeepAliveStream | undefined;
@@ -78,18 +79,18 @@ export class Leadership implements WriteGate {
    * @param onLost called once, when another instance leads or has led
    */
   start(onLost: (successor: InstanceIdentity) => void): void {
-    const beat = async (): Promise<void> => {
-      await this.#beat();
+    const renewAndReschedule = async (): Promise<void> => {
+      await this.#renew();
       if (this.#successor !== undefined) onLost(this.#successor);
       if (this.#isStopped) return;
       this.#timer = setTimeout(
         () => {
-          this.#running = beat();
+          this.#running = renewAndReschedule();
         },
-        (this.#lease.ttlSeconds * 1_000) / BEATS_PER_TTL,
+        (this.#lease.ttlSeconds * 1_000) / RENEWALS_PER_TTL,
       );
     };
-    this.#running = beat();
+    this.#running = renewAndReschedule();
   }
 
   get isHeld(): boolean {
@@ -100,6 +101,7 @@ export class Leadership implements WriteGate {
     return Math.max(0, this.#deadlineMs - performance.now());
   }
 
+  /** Throws unless this instance may write now. */
   check(): void {
     if (this.#successor !== undefined) throw fencedBy(this.#successor);
     if (!this.isHeld) {
@@ -110,6 +112,10 @@ export class Leadership implements WriteGate {
     }
   }
 
+  /**
+   * The leader key and its create revision. A transaction that compares them fails once this
+   * instance no longer leads.
+   */
   get fence(): Fence {
     return { key: this.#options.key, createRevision: this.#lease.createRevision };
   }
@@ -158,8 +164,8 @@ export class Leadership implements WriteGate {
     }
   }
 
-  /** Never rejects. The next beat retries whatever failed. */
-  async #beat(): Promise<void> {
+  /** Never rejects. The next call retries whatever failed. */
+  async #renew(): Promise<void> {
     const { logger } = this.#options;
     if (this.#wasHeld && !this.isHeld) {
       logger.warn({ code: 'DEST_UNREACHABLE' }, 'the leader lease has lapsed');
@@ -220,7 +226,7 @@ export class Leadership implements WriteGate {
   #onResponse(stream: KeepAliveStream, response: pb.LeaseKeepAliveResponse): void {
     if (stream !== this.#stream) return;
     this.#closeStream();
-    // The lease has expired. The next beat will find the key missing.
+    // The lease has expired. The next renewal will find the key missing.
     if (toNumber(response.TTL) <= 0) return;
     this.#deadlineMs = Math.max(this.#deadlineMs, this.#sentAtMs + toNumber(response.TTL) * 1_000);
     this.#wakeWaiters();
@@ -249,7 +255,7 @@ export class Leadership implements WriteGate {
       return;
     }
     const lease = await campaign(client, key, instance, ttlSeconds, last);
-    // Another instance won the race. The next beat will find it.
+    // Another instance won the race. The next renewal will find it.
     if (lease === undefined) return;
     this.#closeStream();
     this.#lease = lease;

@@ -47,9 +47,10 @@ export interface SourceFollowerOptions {
  * read independently (watch and ZooKeeper).
  *
  * It receives entries straight from the source, and applies them to the local copy of the source's
- * data. It stops at the destination's checkpoint, the last entry that the active instance has
- * written, because a takeover continues from there. On takeover, the instance keeps using the same
- * source connection.
+ * data. That copy is the "state": `resolved` is the last entry applied to it, and `confirmed` the
+ * last one stored. The follower stops at the destination's checkpoint, the last entry that the
+ * active instance has written, because a takeover continues from there. On takeover, the instance
+ * keeps using the same source connection.
  */
 export class SourceFollower implements Follower<BufferedSource> {
   readonly #options: SourceFollowerOptions;
@@ -173,11 +174,12 @@ export class SourceFollower implements Follower<BufferedSource> {
     // Wait for the first active instance to write a checkpoint. Until then, it may end up with a
     // different source from the one seen here.
     if (checkpoint === undefined || source.hasFailed) return;
-    const before = this.#checkpoint?.index;
+    const previousIndex = this.#checkpoint?.index;
     this.#checkpoint = convertCheckpoint(checkpoint, source.kind) as Checkpoint;
     const { index } = this.#checkpoint;
     this.#stream ??= await this.#follow(signal);
-    if (index !== before || this.#stream.committed <= index) this.#advancedMs = performance.now();
+    if (index !== previousIndex || this.#stream.committed <= index)
+      this.#advancedMs = performance.now();
     await this.#advanceState(this.#stream, this.#checkpoint);
   }
 
@@ -220,6 +222,7 @@ export class SourceFollower implements Follower<BufferedSource> {
       await this.#install.run();
     }
     await this.#applyUpTo(Math.min(index, stream.committed), stream, checkpoint);
+    // Changes that no entry carries, such as polled leases and users.
     const outOfBand = stream.entries.outOfBandChanges?.();
     if (outOfBand !== undefined) state.advance(state.resolved, outOfBand.changes);
     if (outOfBand !== undefined || state.confirmed.index < state.resolved.index) {

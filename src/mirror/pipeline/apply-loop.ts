@@ -68,8 +68,9 @@ const RECENT_WRITES = 3;
 export class ApplyLoop {
   readonly #options: ApplyLoopOptions;
   readonly #abort = new AbortController();
+  /** Leases that replayed entries revoked. A crash may have left them at the destination. */
   readonly #replayedRevokes = new Set<bigint>();
-  #commit = 0;
+  #commitIndex = 0;
   #resume: (() => void) | undefined;
   #writes = 0;
   /** Ring buffer with one key from each of the most recent writes. */
@@ -114,7 +115,7 @@ export class ApplyLoop {
 
   /** Allows entries up to `index` to be applied. */
   committed(index: number): void {
-    this.#commit = Math.max(this.#commit, index);
+    this.#commitIndex = Math.max(this.#commitIndex, index);
     this.#resume?.();
   }
 
@@ -145,7 +146,7 @@ export class ApplyLoop {
       await writer.waitForRoom();
       await this.#waitForOverlayRoom();
       await this.#applyOutOfBand();
-      const commit = this.#commit;
+      const commit = this.#commitIndex;
       const entries = await this.#nextEntries(commit);
       await this.#applyAll(entries);
       const waitMs = batchingDelayMs(entries.length);
@@ -196,7 +197,7 @@ export class ApplyLoop {
         await install.run();
         continue;
       }
-      for (const entry of await this.#nextEntries(Math.min(this.#commit, target()))) {
+      for (const entry of await this.#nextEntries(Math.min(this.#commitIndex, target()))) {
         await this.#replay(entry, checkpoint);
         if (state.overlayBytes > MAX_REPLAY_BYTES) await state.confirmResolved();
       }
@@ -259,6 +260,7 @@ export class ApplyLoop {
     }
   }
 
+  /** Applies the source's changes that no entry carries, such as polled leases and users. */
   async #applyOutOfBand(): Promise<void> {
     const { entries, writer } = this.#options;
     if (entries.outOfBandChanges === undefined) return;

@@ -82,6 +82,7 @@ export class Pipeline {
   readonly #options: PipelineOptions;
   readonly #stateCommitter: StateCommitter;
   readonly #apply: ApplyLoop;
+  /** Its `barrier` is the source's commit index that the destination must reach to be caught up. */
   readonly #catchUp: CatchUp;
   readonly #install: SnapshotInstall;
   readonly #stalls: StallMonitor;
@@ -160,7 +161,7 @@ export class Pipeline {
       former: storage.former,
       logger,
       signal: this.#abort.signal,
-      onInstalled: index => this.#onReached(index),
+      onInstalled: index => this.#onDestinationReached(index),
     });
     this.#apply = new ApplyLoop({
       install: this.#install,
@@ -171,10 +172,11 @@ export class Pipeline {
       filter: this.destination.filter,
       onApplied: ({ outcome, changes }) => {
         this.outcomes.count(outcome);
+        // 'left-out' is a write to etcd's v2 store, which is not replicated.
         if (outcome.kind === 'left-out') this.source.entries.skipped?.();
         this.#upstream?.onApplied(changes);
       },
-      onReady: () => this.#onReached(state.confirmed.index),
+      onReady: () => this.#onDestinationReached(state.confirmed.index),
     });
   }
 
@@ -378,7 +380,9 @@ export class Pipeline {
     if (checkpoint.seeding === undefined) await storage.former.drop();
     this.#isNew = checkpoint.index === 0;
     this.#watchUpstream(this.#isNew);
+    // Unknown leases may be revoked only if no other writer uses the destination.
     if (ownershipOf(this.destination.filter, checkpoint).leases) void this.#sweepLeases();
+    // The destination's own clients may write the same keys, and delete them when their leases end.
     if (this.destination.filter.sharesKeys) void this.#restoreDeletedKeys();
     await this.#retryHeldAuth(checkpoint);
     // Entries that the destination has are known to be committed, even if the source has no leader
@@ -472,7 +476,7 @@ export class Pipeline {
   async #onConfirmed(index: number, checkpointIndex: number): Promise<void> {
     this.confirmedEntries += countEntriesBetween(this.confirmed, index);
     this.#confirmedIndex = index;
-    this.#onReached(index);
+    this.#onDestinationReached(index);
     try {
       await this.#stateCommitter.confirm(index, checkpointIndex);
       await this.source.confirmed();
@@ -481,10 +485,12 @@ export class Pipeline {
     }
   }
 
-  #onReached(index: number): void {
+  #onDestinationReached(index: number): void {
     this.lag.confirmed(index);
     this.#context.metrics.set('etcd_syncer_last_confirmed_timestamp_seconds', Date.now() / 1000);
     this.#catchUp.confirmed(this.confirmed);
+    // Record the learner only once its addition is known to be in the source's log. A source that
+    // later knows nothing of that member then has a different history.
     const { memberId, isMemberProven } = this.source.identity;
     const { writer } = this.destination;
     if (

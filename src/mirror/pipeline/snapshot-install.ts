@@ -186,6 +186,10 @@ export class SnapshotInstall {
     return snapshot;
   }
 
+  /**
+   * Writes the difference to the destination. It is computed against the state (`before`) if the
+   * destination matches that. Otherwise the state only shows which keys were replicated (`owned`).
+   */
   async #seed({ position }: PendingSnapshot, store: Store): Promise<void> {
     const { state, writer, former, logger } = this.#options;
     // The destination has already reached the snapshot's position through the log.

@@ -49,10 +49,10 @@ export async function checkDestinationHealth(
   }
   const { errors, leader } = status;
   const alarms = errors ?? [];
-  const raised = (['NOSPACE', 'CORRUPT'] as const).find(alarm =>
+  const fatalAlarm = (['NOSPACE', 'CORRUPT'] as const).find(alarm =>
     alarms.some(text => text.includes(alarm)),
   );
-  if (raised !== undefined) return failed(check, `DEST_${raised}`, alarms.join(', '));
+  if (fatalAlarm !== undefined) return failed(check, `DEST_${fatalAlarm}`, alarms.join(', '));
   if (toId(leader) === 0n) return failed(check, 'DEST_UNREACHABLE', 'the cluster has no leader');
   if (alarms.length > 0) return warning(check, 'DEST_REFUSED', alarms.join(', '));
   return ok(check, `cluster ${id.toString(16)}, no alarms`);
@@ -242,7 +242,7 @@ async function renewsLeases(client: Pick<EtcdClient, 'keepAlive'>): Promise<bool
 
 type Reader = Pick<EtcdClient, 'range'>;
 
-const CHECK = 'other etcd-syncers';
+const OTHER_SYNCERS_CHECK = 'other etcd-syncers';
 
 /**
  * Checks for other etcd-syncers that write to the destination, or that replicate from the
@@ -262,9 +262,9 @@ export async function checkOtherSyncers(
   const ids = others.map(({ clusterId }) => clusterId.toString(16));
   const shared =
     others.length === 0
-      ? ok(CHECK, 'none with this --checkpoint-prefix')
+      ? ok(OTHER_SYNCERS_CHECK, 'none with this --checkpoint-prefix')
       : warning(
-          CHECK,
+          OTHER_SYNCERS_CHECK,
           'DEST_SHARED',
           `cluster ${ids.join(', ')} is also replicated to this destination`,
         );
@@ -272,12 +272,12 @@ export async function checkOtherSyncers(
   const atSource = await checkpointsIfAllowed(source, checkpointPrefix);
   if (atSource === undefined) {
     const text = `cannot check for replication in the opposite direction: the source user may not read ${JSON.stringify(checkpointPrefix)}`;
-    return [shared, unknown(CHECK, text)];
+    return [shared, unknown(OTHER_SYNCERS_CHECK, text)];
   }
   const found = findLoop(atSource.checkpoints, atDestination.clusterId);
   if (found === undefined || isFailback(atSource, atDestination)) return [shared];
   const { code, message } = pairReversedError(found, atDestination.clusterId, checkpointPrefix);
-  return [failed(CHECK, code, message)];
+  return [failed(OTHER_SYNCERS_CHECK, code, message)];
 }
 
 /**

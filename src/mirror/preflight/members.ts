@@ -88,24 +88,24 @@ function unreachableFinding(
   othersRespond: boolean,
 ): Finding {
   const check = `${side} members`;
-  const known =
+  const reportedCode =
     code === 'STATUS_UNREACHABLE' || code === 'HTTP_REQUEST' ? 'PEER_UNREACHABLE' : code;
   const text = message.includes(String(url)) ? message : `${url}: ${message}`;
-  return othersRespond ? warning(check, known, text) : failed(check, known, text);
+  return othersRespond ? warning(check, reportedCode, text) : failed(check, reportedCode, text);
 }
 
 function versionFinding(side: string, responses: readonly VersionResponse[]): Finding {
   const found = [...new Set(responses.map(({ version }) => version))].toSorted();
   const text = `${responses.length} reachable, version ${found.join(' and ')}`;
-  const refused = found.filter(version => !isSupported(version));
-  if (refused.length === 0) return ok(`${side} members`, text);
+  const unsupported = found.filter(version => !isSupported(version));
+  if (unsupported.length === 0) return ok(`${side} members`, text);
   return failed(`${side} members`, 'SOURCE_UNSUPPORTED_VERSION', text);
 }
 
 /** Warns if an upgrade of the source would fail while the learner is a member. */
 function checkUpgradePath(found: readonly string[]): readonly Finding[] {
-  const needed = checkPatchLevel(found);
-  return needed === undefined ? [] : [warning('source upgrade', needed.code, needed.message)];
+  const problem = checkPatchLevel(found);
+  return problem === undefined ? [] : [warning('source upgrade', problem.code, problem.message)];
 }
 
 function clockFinding(side: string, responses: readonly VersionResponse[]): Finding {

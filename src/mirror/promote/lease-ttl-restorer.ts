@@ -138,11 +138,11 @@ export class LeaseTtlRestorer {
     onProgress: (done: number, total: number) => void = () => undefined,
   ): Promise<void> {
     const queue = raised.toSorted(([, a], [, b]) => a - b);
-    let keepalives = 0;
+    let keepalivesPerSecond = 0;
     for (let from = 0; from < queue.length; from += LEASES_PER_ROUND) {
       const slice = queue.slice(from, from + LEASES_PER_ROUND);
-      for (const [, ttl] of slice) keepalives += KEEPALIVES_PER_TTL / Math.max(1, ttl);
-      if (performance.now() > untilMs || keepalives > KEEPALIVES_PER_SECOND) return;
+      for (const [, ttl] of slice) keepalivesPerSecond += KEEPALIVES_PER_TTL / Math.max(1, ttl);
+      if (performance.now() > untilMs || keepalivesPerSecond > KEEPALIVES_PER_SECOND) return;
       const leases: Lease[] = [];
       await inParallel(slice, IN_FLIGHT, async ([id, ttl]) => {
         const keys = await this.#keysOf(id);
@@ -176,6 +176,7 @@ export class LeaseTtlRestorer {
     // that was applied.
     const name = randomBytes(16).toString('hex');
     const intentKey = (this.#intentPrefix + utf8ToByteString(name)) as ByteString;
+    // Version 0 (`DETACHED - 1`) means that the intent key does not exist yet.
     const isDetached = await this.#write(intentKey, DETACHED - 1, [
       writer => writePutOp(writer, intentKey, encodeIntent(group), 0n),
       ...group.flatMap(({ keys }) => keys.map(key => bindOperation(key, 0n))),

@@ -13,6 +13,7 @@ import type { PromotionPipeline } from './promotion-pipeline.ts';
 
 interface OfflineOptions extends OfflineSourceOptions {
   readonly errors: ErrorLog;
+  /** With --ha: returns the proof that this instance is the active one. */
   readonly fence?: (() => Fence) | undefined;
   /**
    * Returns true if the source responds. A dry run needs this, because it adds no learner through

@@ -12,6 +12,7 @@ import type { PromotedCheckpoint } from './promotion-record-store.ts';
 export interface OfflinePromotionTarget {
   readonly clusterId: bigint;
   readonly client: EtcdClient;
+  /** With --ha: returns the proof that this instance is the active one. */
   readonly fence: (() => Fence) | undefined;
   readonly signal: AbortSignal;
 }
@@ -44,10 +45,10 @@ export async function promoteOffline(
   );
   const until = AbortSignal.any([signal, replication.failed, promotion.cancelled]);
   try {
-    const found = await promotion.findRecord(client, until);
-    if (found !== undefined) {
-      reportAlreadyPromoted(found, options);
-      await promotion.resume(replication, found, until);
+    const recorded = await promotion.findRecord(client, until);
+    if (recorded !== undefined) {
+      reportAlreadyPromoted(recorded, options);
+      await promotion.resume(replication, recorded, until);
     } else {
       if (!dryRun) await orAborted(replication.start(), until);
       await promotion.run(replication, until);

@@ -15,7 +15,7 @@ import { countDifferences } from './promotion-check.ts';
 
 /**
  * How long a promotion waits for a connection to the source. After that, it continues without one
- * or is refused.
+ * if --accept-loss was given (`withLoss`), or is refused.
  */
 const CONNECT_TIMEOUT_MS = { withLoss: 5_000, withoutLoss: 10_000 };
 
@@ -69,7 +69,7 @@ export class Promoter {
   readonly #context: PromoterContext;
   readonly #options: PromoterOptions;
   /** Aborted when the waiting promotion stops waiting for the source. */
-  #connecting = new AbortController();
+  #connectAbort = new AbortController();
   /**
    * True if this process is `etcd-syncer promote`. `run`, in contrast, keeps replicating after a
    * refused promotion.
@@ -121,7 +121,7 @@ export class Promoter {
           )
         : new SyncerError('PROMOTE_SOURCE_SILENT', SOURCE_NOT_REACHED);
     }
-    this.#wait(request);
+    this.#enqueue(request);
     this.#abortConnect('promoting without the source');
   }
 
@@ -130,7 +130,7 @@ export class Promoter {
    * the source after a timeout.
    */
   beginAtStart(request: PromotionRequest): void {
-    this.#wait(request);
+    this.#enqueue(request);
     this.#isPromoteCommand = true;
     if (request.dryRun) this.#abortConnect('a dry run does not start replication');
   }
@@ -143,7 +143,7 @@ export class Promoter {
     until: AbortSignal,
     work: (signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
-    const { signal } = this.#connecting;
+    const { signal } = this.#connectAbort;
     const timer = this.isAwaitingSource ? this.#startConnectTimer() : undefined;
     try {
       return await work(AbortSignal.any([until, signal]));
@@ -233,7 +233,7 @@ export class Promoter {
    * data directory has nothing to promote from. Returns other errors unchanged.
    */
   explainEmptyDataDir(error: unknown): unknown {
-    if (!this.isAwaitingSource || !this.#connecting.signal.aborted) return error;
+    if (!this.isAwaitingSource || !this.#connectAbort.signal.aborted) return error;
     return this.#emptyDataDir(toSyncerError(error).message, error);
   }
 
@@ -289,7 +289,7 @@ export class Promoter {
     return current instanceof WaitingPromotion ? current : undefined;
   }
 
-  #wait(request: PromotionRequest, interrupted?: PromotionStatus): void {
+  #enqueue(request: PromotionRequest, interrupted?: PromotionStatus): void {
     const cancel = (): boolean => this.#create(request, NO_CLUSTER).cancel();
     this.#context.promotions.add(new WaitingPromotion(request, cancel, interrupted));
   }
@@ -314,7 +314,7 @@ export class Promoter {
         : undefined;
     }
     const shouldRunOffline =
-      this.#connecting.signal.aborted || isFatalSourceError(code) || code === 'DEST_PROMOTED';
+      this.#connectAbort.signal.aborted || isFatalSourceError(code) || code === 'DEST_PROMOTED';
     return shouldRunOffline ? waiting.request : undefined;
   }
 
@@ -331,7 +331,7 @@ export class Promoter {
   }
 
   #abortConnect(reason: string): void {
-    this.#connecting.abort(new SyncerError('PROMOTE_SOURCE_SILENT', reason));
+    this.#connectAbort.abort(new SyncerError('PROMOTE_SOURCE_SILENT', reason));
   }
 
   /** Creates a promotion and makes it the current one, replacing the waiting request. */
@@ -352,7 +352,7 @@ export class Promoter {
     });
     promotions.add(promotion);
     // Replication may continue after this promotion, and have to connect to the source again.
-    this.#connecting = new AbortController();
+    this.#connectAbort = new AbortController();
     return promotion;
   }
 
@@ -371,7 +371,7 @@ export class Promoter {
       if (isInterruptedBySource(promotion, pipeline)) {
         // Requeue the request. Once replication has stopped with that error, the promotion restarts
         // offline.
-        this.#wait(promotion.request, promotion.status);
+        this.#enqueue(promotion.request, promotion.status);
         return;
       }
       const error = toSyncerError(thrown);

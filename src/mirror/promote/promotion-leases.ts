@@ -23,9 +23,9 @@ import { QUIET_MS } from './settle-leases.ts';
 
 /*
  * During replication, etcd-syncer renews the destination's leases itself, and "raises" their TTLs
- * to at least --lease-ttl-floor. A promotion hands them over to clients. It "restores" as many as
- * it can to their source TTL. The rest stay raised, and settle-leases.ts later revokes those that
- * no client renews.
+ * to at least --lease-ttl-floor. A promotion hands them over to clients, which it tells to switch
+ * when it "opens" the destination. It "restores" as many as it can to their source TTL. The rest
+ * stay raised, and settle-leases.ts later revokes those that no client renews.
  */
 
 /** Fraction of its TTL that a lease is assumed to have left, at least, since its last keepalive. */
@@ -66,6 +66,9 @@ interface PromotionLeasesOptions {
  * are known to come from clients.
  */
 export class PromotionLeases {
+  /**
+   * `scope` decides which leases are this etcd-syncer's to handle, if the destination is shared.
+   */
   readonly #options: PromotionLeasesOptions & { readonly scope: LeaseScope };
   readonly #restorer: LeaseTtlRestorer;
   #pausedAtMs = 0;
@@ -143,7 +146,8 @@ export class PromotionLeases {
     const { replication, scope, graceSeconds } = this.#options;
     const { leases } = replication.destination;
     await this.#stopKeepalives((id, ttl) => {
-      // Restored leases get their last keepalive later, after the QUIET_MS pause.
+      // Restored leases get their last keepalive later, after keepalives for the others have been
+      // paused for QUIET_MS.
       if (this.restored.has(id)) return false;
       // A lease without replicated keys is renewed too. That tells other etcd-syncers which share
       // the destination that clients may be using it here: see SharedLeases.mayRevoke.

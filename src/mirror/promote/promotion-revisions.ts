@@ -12,7 +12,7 @@ import { rewriteStaleKeys, type StaleKeysOptions, staleKeys } from './stale-keys
 /**
  * Number of keys that can be rewritten in the time of one single write, because they are batched.
  */
-const KEYS_PER_REVISION = 10;
+const KEYS_PER_WRITE = 10;
 
 /** Called with the amount done so far, and the total. */
 export type OnProgress = (done: number, total: number) => void;
@@ -49,7 +49,7 @@ export class PromotionRevisions {
   /** Measures the destination's write rates with at most this many requests. Changes nothing. */
   async measure(requests: number): Promise<WriteRates> {
     const revisions = await this.#bump.measure(requests);
-    return { revisions, keys: KEYS_PER_REVISION * revisions };
+    return { revisions, keys: KEYS_PER_WRITE * revisions };
   }
 
   /**
@@ -59,13 +59,13 @@ export class PromotionRevisions {
    *   not examined individually
    */
   async estimate(target: number, limitSeconds: number): Promise<RevisionWork> {
-    const { created, revision } = await this.#readCheckpoint();
+    const { createRevision, revision } = await this.#readCheckpoint();
     const revisions = Math.max(0, target + 1 - revision);
     const hasOldRevisions = revisions === 0 && (await this.#hasRevision(target + 1));
     // No key is stale if etcd-syncer created its checkpoint key above the target. Every key that it
     // wrote has a later revision, and those that it did not write were already equal to the
     // source's.
-    if (created > target) return { revisions, keys: 0, hasOldRevisions, rates: undefined };
+    if (createRevision > target) return { revisions, keys: 0, hasOldRevisions, rates: undefined };
     const keys = await this.#countKeys();
     const rates = isSmallWork({ revisions, keys })
       ? undefined
@@ -91,8 +91,8 @@ export class PromotionRevisions {
   /** Rewrites the stale keys with revisions up to `target`, and compacts the earlier history. */
   async rewriteKeys(target: number): Promise<void> {
     const { onProgress } = this.#options;
-    const { created } = await this.#readCheckpoint();
-    if (created > target) return;
+    const { createRevision } = await this.#readCheckpoint();
+    if (createRevision > target) return;
     const total = await this.#countKeys();
     await rewriteStaleKeys(
       target,
@@ -123,12 +123,15 @@ export class PromotionRevisions {
   }
 
   /** Returns the create revision of the checkpoint key, and the destination's current revision. */
-  async #readCheckpoint(): Promise<{ readonly created: number; readonly revision: number }> {
+  async #readCheckpoint(): Promise<{ readonly createRevision: number; readonly revision: number }> {
     const { replication, checkpointKey, retry } = this.#options;
     const { client } = replication.destination;
     const request = { key: fromByteString(checkpointKey) };
     const { kvs, header } = await retry('read the checkpoint', () => client.range(request));
-    return { created: toNumber(kvs?.[0]?.create_revision), revision: toNumber(header?.revision) };
+    return {
+      createRevision: toNumber(kvs?.[0]?.create_revision),
+      revision: toNumber(header?.revision),
+    };
   }
 
   /** Returns true if a client can still read at this revision, or watch from it. */

@@ -85,10 +85,10 @@ export class MirrorPromotion {
   readonly #startedMs = performance.now();
   readonly #cancelled = new AbortController();
   #step: PromotionStep = 'asking the source';
-  /** Start time of the current step. */
-  #stepMs = 0;
+  #stepStartedMs = 0;
   #progress: StepProgress | undefined;
-  #record: Checkpoint | undefined;
+  /** The checkpoint, once it contains the promotion record (`promoted`). */
+  #promotedCheckpoint: Checkpoint | undefined;
   /** Set once the promotion record is being written. Once committed, it cannot be undone. */
   #isRecording = false;
   /**
@@ -96,9 +96,11 @@ export class MirrorPromotion {
    * process did.
    */
   #openedMs: number | undefined;
+  /** What became of the learner, for the operator. The released field is `seat`. */
   #retireText: string | undefined;
+  /** Time from the start of the promotion until the destination opened to clients. */
   #seconds: number | undefined;
-  #leases: PromotionStatus['leases'];
+  #leaseCounts: PromotionStatus['leases'];
   #restoredLeases: ReadonlyMap<bigint, number> = new Map();
   #error: SyncerError | undefined;
 
@@ -122,17 +124,17 @@ export class MirrorPromotion {
   /** The phase to report for the process. If undefined, the phase of replication applies. */
   get phase(): Phase | undefined {
     if (this.#step === 'refused' || this.request.dryRun) return undefined;
-    return this.#record?.promoted?.openMs === undefined ? 'promoting' : 'promoted';
+    return this.#promotedCheckpoint?.promoted?.openMs === undefined ? 'promoting' : 'promoted';
   }
 
   /** True once the promotion record exists, and replication has ended for good. */
   get isRecorded(): boolean {
-    return this.#record !== undefined;
+    return this.#promotedCheckpoint !== undefined;
   }
 
   /** True once clients may use the destination. */
   get isOpen(): boolean {
-    return this.#record?.promoted?.openMs !== undefined;
+    return this.#promotedCheckpoint?.promoted?.openMs !== undefined;
   }
 
   /** True if the promotion is done, or was refused. */
@@ -144,7 +146,7 @@ export class MirrorPromotion {
     const { config } = this.#context;
     const { clusterId } = this.#options;
     const facts = this.#readiness.facts;
-    const promoted = this.#record?.promoted;
+    const promoted = this.#promotedCheckpoint?.promoted;
     const evaluated = this.#readiness.evaluate();
     // Blockers (the released field is `hindrances`) no longer matter once the promotion record
     // exists.
@@ -173,7 +175,7 @@ export class MirrorPromotion {
       promoted_before: this.isOpen ? this.#openedMs === undefined : undefined,
       seat: this.#retireText,
       seconds: this.#seconds,
-      leases: this.#leases,
+      leases: this.#leaseCounts,
       error: error && { code: error.code, message: error.message },
     };
   }
@@ -249,7 +251,7 @@ export class MirrorPromotion {
     found: Checkpoint,
     signal: AbortSignal,
   ): Promise<void> {
-    this.#record = found;
+    this.#promotedCheckpoint = found;
     this.#readiness.record({
       recordedHighestRevision: found.promoted?.highestRevision,
       diverged: found.diverged,
@@ -288,13 +290,13 @@ export class MirrorPromotion {
   async settle(state: State, client: EtcdClient, signal: AbortSignal): Promise<void> {
     const { config } = this.#context;
     const { clusterId } = this.#options;
-    const promoted = this.#record?.promoted;
+    const promoted = this.#promotedCheckpoint?.promoted;
     if (promoted?.openMs === undefined)
       throw new SyncerError('INTERNAL', 'the destination is not open to clients yet');
     if (!promoted.areLeasesSettled) {
       this.#enter('settling leases');
-      const scope = this.#leaseScope(this.#record);
-      this.#record = await settlePromoted({
+      const scope = this.#leaseScope(this.#promotedCheckpoint);
+      this.#promotedCheckpoint = await settlePromoted({
         client,
         promoted,
         store: new PromotionRecordStore(client, config.checkpointPrefix, clusterId),
@@ -305,7 +307,7 @@ export class MirrorPromotion {
         floorSeconds: config.leaseTtlFloor,
         retry: (what, attempt) => this.#retry(what, attempt, signal),
         onProgress: counts => {
-          this.#leases = counts;
+          this.#leaseCounts = counts;
         },
         logger: this.#context.logger,
         signal,
@@ -344,6 +346,7 @@ export class MirrorPromotion {
     const { leasesRaised } = this.#readiness.facts;
     // Skip the estimate if the revision will not be raised anyway, because clients are waiting.
     const mayRaise = request.bumpLimit > 0 && hasRevisions(this.#context.config.source);
+    // `bumpMargin` is the value of --bump-revision, and undefined without that flag.
     if (request.bumpMargin !== undefined || mayRaise) {
       this.#readiness.record({ work: await this.#estimateRevisionWork(revisions) });
     }
@@ -413,7 +416,7 @@ export class MirrorPromotion {
     this.#isRecording = true;
     await writer.promote(position, revision, promoted);
     replication.promoted();
-    this.#record = writer.checkpoint;
+    this.#promotedCheckpoint = writer.checkpoint;
     this.#readiness.record({ isRaised, recordedHighestRevision: highest });
     this.#context.logger.warn(
       {
@@ -457,6 +460,8 @@ export class MirrorPromotion {
     const { clusterId } = this.#options;
     const { client } = replication.destination;
     const { confirmed: index, revision } = this.#readiness.facts;
+    // Remove the learner from the source. That also counts the writes that the source has accepted
+    // since replication ended (`missed`).
     const retiring = replication.retire({ index, revision }, signal);
     // If the source's history has diverged, its writes after the last replicated entry cannot be
     // counted.
@@ -469,8 +474,8 @@ export class MirrorPromotion {
       replication,
       config,
       checkpointKey: store.key,
-      checkpoint: this.#record,
-      graceSeconds: this.#record?.promoted?.leaseGrace ?? 0,
+      checkpoint: this.#promotedCheckpoint,
+      graceSeconds: this.#promotedCheckpoint?.promoted?.leaseGrace ?? 0,
       logger,
       retry: (what, attempt) => this.#retry(what, attempt, signal),
       signal,
@@ -481,7 +486,7 @@ export class MirrorPromotion {
     this.#readiness.record({ missed });
     await this.#readiness.readRevision(client, signal);
     this.#restoredLeases = leases.restored;
-    const raised = raisedLeases(replication, this.#leaseScope(this.#record));
+    const raised = raisedLeases(replication, this.#leaseScope(this.#promotedCheckpoint));
     this.#readiness.record({ leasesRaised: raised.length });
     const ttl = config.leaseTtlFloor + WITNESS_RESERVE_SECONDS;
     const isComplete = missed === 0;
@@ -495,7 +500,7 @@ export class MirrorPromotion {
       this.#openedMs = openedMs;
       return updated;
     };
-    this.#record = await this.#retry('open the destination to clients', open, signal);
+    this.#promotedCheckpoint = await this.#retry('open the destination to clients', open, signal);
     this.#seconds = Math.round(performance.now() - this.#startedMs) / 1_000;
     logger.warn(
       { seconds: this.#seconds, complete: isComplete },
@@ -511,7 +516,7 @@ export class MirrorPromotion {
     retired: Promise<RetireResult>,
     signal: AbortSignal,
   ): Promise<void> {
-    const bumpTo = this.#record?.promoted?.bumpTo;
+    const bumpTo = this.#promotedCheckpoint?.promoted?.bumpTo;
     await leases.renewUnseen();
     if (bumpTo !== undefined) {
       this.#enter('raising the revision');
@@ -535,7 +540,7 @@ export class MirrorPromotion {
     // take long, and short leases would expire in the meantime.
     await retired;
     this.#enter('giving leases their own lifetimes');
-    const leaseLimit = this.#record?.promoted?.leaseLimit ?? this.request.leaseLimit;
+    const leaseLimit = this.#promotedCheckpoint?.promoted?.leaseLimit ?? this.request.leaseLimit;
     await leases.restoreTtls(leaseLimit, this.#onProgress);
     this.#enter('ending our keepalives');
     await leases.stopKeepalives();
@@ -561,13 +566,13 @@ export class MirrorPromotion {
   }
 
   readonly #onProgress = (done: number, total: number): void => {
-    this.#progress = stepProgress(done, total, (performance.now() - this.#stepMs) / 1_000);
+    this.#progress = stepProgress(done, total, (performance.now() - this.#stepStartedMs) / 1_000);
   };
 
   #enter(step: PromotionStep): void {
     if (step === this.#step && step !== 'asking the source') return;
     this.#step = step;
-    this.#stepMs = performance.now();
+    this.#stepStartedMs = performance.now();
     this.#progress = undefined;
     this.#context.logger.info({ step, dry_run: this.request.dryRun }, 'promotion');
   }

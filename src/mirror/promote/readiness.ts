@@ -76,6 +76,7 @@ interface PromotionReadinessOptions {
  *
  * A "barrier" is the source's commit index at the time of a query. "Late writes" are client writes
  * that the source committed after it, which show that its clients have not been stopped.
+ * PromotionFacts describes the other facts.
  */
 export class PromotionReadiness {
   readonly #context: PromotionReadinessContext;
@@ -187,18 +188,18 @@ export class PromotionReadiness {
   ): Promise<void> {
     await this.#drainTo(replication, barrier ?? replication.committed, limitMs, signal);
     if (barrier === undefined) return;
-    const before = replication.writes;
+    const writesBefore = replication.writes;
     await pause(OBSERVE_MS, signal);
     const target = await this.query(replication, signal);
-    const isSent = await this.#drainTo(
+    const hasSentAll = await this.#drainTo(
       replication,
       target ?? replication.committed,
       limitMs,
       signal,
     );
     // A source that died after responding may not have sent all entries up to that index.
-    const isSourceAnswering = target !== undefined && isSent;
-    const lateWrites = replication.writes - before;
+    const isSourceAnswering = target !== undefined && hasSentAll;
+    const lateWrites = replication.writes - writesBefore;
     const lateKeys = lateWrites === 0 ? [] : replication.writtenKeys(lateWrites);
     this.sample(replication, { isSourceAnswering, lateWrites, lateKeys });
   }

@@ -43,7 +43,7 @@ export class RevisionBump {
   /**
    * The revision at which the last call of `raise` started, and the revision that it had to exceed.
    */
-  #from = 0;
+  #startRevision = 0;
   #target = 0;
 
   constructor(options: BumpOptions) {
@@ -88,7 +88,7 @@ export class RevisionBump {
   async raise(target: number): Promise<void> {
     const request = await this.#prepareRequest();
     const writesPerCompaction = Math.ceil(BYTES_PER_COMPACTION / request.length);
-    this.#from = this.#revision;
+    this.#startRevision = this.#revision;
     this.#target = target;
     while (this.#revision <= target) {
       await this.#write(request, Math.min(target, this.#revision + writesPerCompaction));
@@ -157,8 +157,8 @@ export class RevisionBump {
           throw new SyncerError('DEST_CHECKPOINT_LOST', 'the checkpoint was deleted or recreated');
         }
         this.#revision = Math.max(this.#revision, toNumber(header?.revision));
-        const total = this.#target + 1 - this.#from;
-        onProgress(Math.min(total, this.#revision - this.#from), total);
+        const total = this.#target + 1 - this.#startRevision;
+        onProgress(Math.min(total, this.#revision - this.#startRevision), total);
       },
     );
   }

@@ -12,7 +12,8 @@ import { compareRevisions } from '../guards/revisions.ts';
  * Clients that switch to a promoted destination still hold revisions of the source, which the
  * destination must not reuse for other data. These functions decide how far to raise its revision,
  * whether that work (one write per revision, plus rewriting keys) fits into --bump-limit, and what
- * to warn about.
+ * to warn about. `bumpMargin` is the value of --bump-revision, and `endedAt` the source index at
+ * which replication ended. Each is undefined if there is none.
  */
 
 /**
@@ -156,8 +157,8 @@ function lowRevisionWarnings(facts: PromotionFacts, action: string): PromotionIs
 }
 
 /**
- * Returns advice for the case that raising the revision will be skipped. Raising it in advance
- * (`lift`) is suggested first, because that can run while the source is still in use.
+ * Returns advice for the case that raising the revision will be skipped. Raising it in advance is
+ * suggested first, because that can run while the source is still in use.
  */
 function remedy(
   { mayCompact }: PromotionFacts,
@@ -169,11 +170,11 @@ function remedy(
     seconds <= bumpLimit && mayCompact === false
       ? 'grant the destination user the root role, which is needed to compact'
       : `keep clients waiting for about ${formatCount(seconds)} s longer, with --bump-limit=${2 * seconds}`;
-  const lift =
+  const raiseInAdvance =
     work.revisions === 0
       ? ''
       : 'raise the revision in advance, as described under "Raise the revision of a standby" in docs/maintenance.md; or ';
-  return `${lift}${wait}; or, after the promotion, ${RESTART_ADVICE}`;
+  return `${raiseInAdvance}${wait}; or, after the promotion, ${RESTART_ADVICE}`;
 }
 
 /**

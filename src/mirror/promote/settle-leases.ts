@@ -42,7 +42,10 @@ export interface SettleOptions {
   /** --lease-ttl-floor: the minimum to which TTLs are raised. It may have been higher when a lease was granted. */
   readonly floorSeconds: number;
   readonly graceSeconds: number;
-  /** When the destination opened to clients, on the clock of `now`. */
+  /**
+   * When the destination opened to clients, that is, when they were told to switch, on the clock of
+   * `now`.
+   */
   readonly openMs: number;
   readonly now: () => number;
   /** Retries a request while the destination is down. */
@@ -53,7 +56,9 @@ export interface SettleOptions {
 
 interface TrackedLease {
   readonly id: bigint;
+  /** TTL at the source, in seconds. */
   readonly ttl: number;
+  /** When the lease is revoked unless a client has renewed it. */
   readonly dueMs: number;
 }
 
@@ -66,22 +71,25 @@ interface TrackedLease {
 export async function settleLeases(options: SettleOptions): Promise<LeaseCounts> {
   const { leases, floorSeconds, graceSeconds, openMs } = options;
   const raised: TrackedLease[] = [];
-  const long: TrackedLease[] = [];
+  const atOrAboveFloor: TrackedLease[] = [];
   for (const [id, { ttl }] of leases) {
     const dueMs = openMs + (ttl + graceSeconds) * 1_000 + SLACK_MS;
-    (ttl < floorSeconds ? raised : long).push({ id, ttl, dueMs });
+    (ttl < floorSeconds ? raised : atOrAboveFloor).push({ id, ttl, dueMs });
   }
   const counts = { watched: 0, alive: 0, revoked: 0, gone: 0, unknown: 0 };
   const settler = new LeaseSettler(options, counts);
   // Record the destination's raft term now. A later election resets all TTLs, which looks like a
   // keepalive.
-  const first = raised[0] ?? long[0];
+  const first = raised[0] ?? atOrAboveFloor[0];
   if (first !== undefined) await settler.classify(first);
   const settleAll = (watched: readonly TrackedLease[]) =>
     settleWhenDue(watched, settler, counts, options);
-  // Run both concurrently, so that a lock whose owner has died need not wait until all long leases
-  // are checked.
-  await Promise.all([settleAll(raised), findRaised(long, settler, options).then(settleAll)]);
+  // Run both concurrently, so that a lock whose owner has died need not wait until all leases at or
+  // above the floor are checked.
+  await Promise.all([
+    settleAll(raised),
+    findRaised(atOrAboveFloor, settler, options).then(settleAll),
+  ]);
   return counts;
 }
 
@@ -115,13 +123,13 @@ async function settleWhenDue(
  * their source TTL, which may be days, and are not waited for.
  */
 async function findRaised(
-  long: readonly TrackedLease[],
+  atOrAboveFloor: readonly TrackedLease[],
   settler: LeaseSettler,
   options: SettleOptions,
 ): Promise<TrackedLease[]> {
   const raised: TrackedLease[] = [];
-  for (let from = 0; from < long.length; from += LEASES_PER_ROUND) {
-    await paced(long.slice(from, from + LEASES_PER_ROUND), options, async lease => {
+  for (let from = 0; from < atOrAboveFloor.length; from += LEASES_PER_ROUND) {
+    await paced(atOrAboveFloor.slice(from, from + LEASES_PER_ROUND), options, async lease => {
       if ((await settler.classify(lease)) !== 'gone') raised.push(lease);
     });
   }

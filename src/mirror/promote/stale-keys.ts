@@ -37,15 +37,15 @@ export interface StaleKeysOptions {
  * have used its destination mod revision for an older version of the same key. A client's
  * compare-and-swap with that revision would then succeed, and overwrite a newer value.
  *
- * @param limit the highest revision that the source may have assigned
+ * @param highestRevision the highest revision that the source may have assigned
  */
 export async function* staleKeys(
-  limit: number,
+  highestRevision: number,
   options: StaleKeysOptions,
 ): AsyncGenerator<readonly ByteString[]> {
   const { client, filter, sourceRevision, sourceRevisionOf, retry } = options;
   const isStale = (key: ByteString, revision: number): boolean => {
-    if (revision > limit) return false;
+    if (revision > highestRevision) return false;
     // Any revision that the source assigned after the replicated position may have belonged to this
     // key.
     if (revision > sourceRevision) return true;
@@ -71,14 +71,14 @@ export async function* staleKeys(
  * @param compact compacts the destination's history
  */
 export async function rewriteStaleKeys(
-  limit: number,
+  highestRevision: number,
   options: StaleKeysOptions,
   onWritten: (keys: number) => void,
   compact: () => Promise<void>,
 ): Promise<void> {
   const { bytesOf, signal } = options;
   let [done, uncompactedKeys, uncompactedBytes] = [0, 0, 0];
-  for await (const page of staleKeys(limit, options)) {
+  for await (const page of staleKeys(highestRevision, options)) {
     let from = 0;
     for (const [at, key] of page.entries()) {
       uncompactedKeys += 1;

@@ -8,7 +8,7 @@ import {
 } from '../../storage/data-dir/storage.ts';
 import type { SourceConsumer, SourceStream } from './stream.ts';
 
-const RECORD_MS = 1_100;
+const RECORD_INTERVAL_MS = 1_100;
 
 /** A source's open files and clients. `open` creates the stream that reads from the source. */
 export interface Connection {
@@ -32,7 +32,7 @@ export class BufferedSource {
   readonly kind: SourceKind;
   readonly local: LocalState;
   readonly #connection: Connection;
-  readonly #recording: NodeJS.Timeout;
+  readonly #recordTimer: NodeJS.Timeout;
   #relay: SourceRelay | undefined;
   #stream: SourceStream | undefined;
   #isFollowed = false;
@@ -49,7 +49,7 @@ export class BufferedSource {
     // A promotion without the source reads these timestamps to estimate how much data may be
     // missing.
     const { lastContact, lastCaughtUp } = dataDir;
-    this.#recording = setInterval(() => {
+    this.#recordTimer = setInterval(() => {
       if (this.#stream === undefined) return;
       const {
         contact: { silentMs },
@@ -58,7 +58,7 @@ export class BufferedSource {
       if (silentMs !== undefined) lastContact.record(silentMs);
       if (sourceProgress.msSinceCaughtUp !== undefined)
         lastCaughtUp.record(sourceProgress.msSinceCaughtUp, sourceProgress.rate);
-    }, RECORD_MS).unref();
+    }, RECORD_INTERVAL_MS).unref();
   }
 
   /** Leaves nothing open if it throws. */
@@ -91,9 +91,9 @@ export class BufferedSource {
   }
 
   /** Returns the stream, and sends its events to the given consumer from now on. */
-  readonly open = (context: SourceConsumer): SourceStream => {
-    if (this.#relay === undefined) this.#relay = new SourceRelay(context);
-    else this.#relay.switchTo(context);
+  readonly open = (consumer: SourceConsumer): SourceStream => {
+    if (this.#relay === undefined) this.#relay = new SourceRelay(consumer);
+    else this.#relay.switchTo(consumer);
     this.#stream ??= this.#connection.open(this.#relay);
     return this.#stream;
   };
@@ -119,7 +119,7 @@ export class BufferedSource {
   }
 
   async close(): Promise<void> {
-    clearInterval(this.#recording);
+    clearInterval(this.#recordTimer);
     try {
       await this.unfollow();
     } finally {

@@ -116,9 +116,11 @@ export class DatabaseSizes {
     const known = this.#quotas.get(url);
     if (reported !== undefined && known !== undefined) return { ...reported, quotaBytes: known };
     const metrics = await this.#metrics(url);
-    const measured = metrics && databaseSizeFromMetrics(metrics);
-    if (measured?.quotaBytes !== undefined) this.#quotas.set(url, measured.quotaBytes);
-    return reported === undefined ? measured : { ...reported, quotaBytes: measured?.quotaBytes };
+    const fromMetrics = metrics && databaseSizeFromMetrics(metrics);
+    if (fromMetrics?.quotaBytes !== undefined) this.#quotas.set(url, fromMetrics.quotaBytes);
+    return reported === undefined
+      ? fromMetrics
+      : { ...reported, quotaBytes: fromMetrics?.quotaBytes };
   }
 
   async #status(url: string): Promise<DatabaseSize> {

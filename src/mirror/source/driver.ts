@@ -74,6 +74,7 @@ export interface SourceStart {
 }
 
 export interface OpenedSource {
+  /** The local copy of the source's data, and the snapshots that wait to be loaded into it. */
   readonly storage: LocalState;
   readonly openStream: (consumer: SourceConsumer) => SourceStream;
   /** True if the stream was already started while this instance was passive. */

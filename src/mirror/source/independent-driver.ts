@@ -66,15 +66,15 @@ export class IndependentDriver implements SourceDriver<BufferedSource> {
 
   activate(signal: AbortSignal, period?: ActivePeriod<BufferedSource>): SourceSession {
     let inherited = period?.data;
-    const take = (): BufferedSource | undefined => {
+    const takeInherited = (): BufferedSource | undefined => {
       const source = inherited;
       inherited = undefined;
       return source;
     };
     return {
-      release: async () => await take()?.close(),
+      release: async () => await takeInherited()?.close(),
       follow: async start => {
-        const source = await this.#open(start.clusterId, take());
+        const source = await this.#open(start.clusterId, takeInherited());
         const opened = { storage: source.local, openStream: source.open };
         const close = async (): Promise<void> => {
           // Give up the --ha leadership first, so that the next instance need not wait for this one

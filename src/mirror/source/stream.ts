@@ -29,7 +29,7 @@ export interface SourceEntries<S extends SourceEntry = SourceEntry> {
    * count as part of the last entry. Called between entries, and after `onSourceProgress`.
    */
   outOfBandChanges?(): Applied | undefined;
-  /** Called for an entry that changes only data that is never replicated. */
+  /** Called for an entry that changes only data that is never replicated: etcd's v2 store. */
   skipped?(): void;
 }
 
@@ -79,6 +79,7 @@ export interface SourceConsumer extends SourceEvents {
 
 /** The entries that are stored locally, waiting for the destination. */
 export interface Backlog {
+  /** Last index that is stored on the local disk. */
   readonly durableIndex: number;
   readonly sizeBytes: number;
   /** Returns the size of the entries after an index. */
@@ -152,6 +153,7 @@ export interface SourceStats {
   /** True while the source is not read because the backlog has reached its size limit. */
   readonly isBacklogFull: boolean;
   readonly status: SourceStatus;
+  /** The sections of /status that only this kind of source has. */
   readonly sections: SourceSections;
   /** Counters of this kind of source, as totals since the start. */
   readonly totals: readonly (readonly [CounterName, number])[];

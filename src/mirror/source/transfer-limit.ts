@@ -14,7 +14,11 @@ const DEFAULT_QUOTA_BYTES = 2 * 1024 * MIB;
  * Fraction of the quota reserved for the writes that arrive before the sender notices the closed
  * connection.
  */
-const RESERVE = 0.05;
+const RESERVE_FRACTION = 0.05;
+/**
+ * How far ahead the database's growth is projected, to allow for the time until an abort takes
+ * effect. The recent growth rate is measured over the same span.
+ */
 const REACTION_MS = 4_000;
 /** Rates measured over a shorter time than this are not trusted. */
 const MIN_MEASURED_MS = 5_000;
@@ -50,7 +54,7 @@ export function estimatedSample(
   writes: number,
 ): TransferSample {
   const grownBytes = writes * BYTES_PER_WRITE;
-  const quotaBytes = ESTIMATED_ROOM_BYTES / (1 - RESERVE);
+  const quotaBytes = ESTIMATED_ROOM_BYTES / (1 - RESERVE_FRACTION);
   return { atMs, receivedBytes, size: { bytes: 0, usedBytes: grownBytes, quotaBytes } };
 }
 
@@ -62,12 +66,12 @@ export function assumedQuota({
   bytes,
   quotaBytes,
 }: Pick<DatabaseSize, 'bytes' | 'quotaBytes'>): number {
-  return quotaBytes ?? Math.max(DEFAULT_QUOTA_BYTES, bytes / (1 - 2 * RESERVE));
+  return quotaBytes ?? Math.max(DEFAULT_QUOTA_BYTES, bytes / (1 - 2 * RESERVE_FRACTION));
 }
 
 /** Returns the database size at which a transfer must be aborted. */
 export function transferSizeLimit(size: Pick<DatabaseSize, 'bytes' | 'quotaBytes'>): number {
-  return assumedQuota(size) * (1 - RESERVE);
+  return assumedQuota(size) * (1 - RESERVE_FRACTION);
 }
 
 /**
@@ -85,12 +89,12 @@ export function transferAbortReason(
   const first = samples[0];
   const last = samples.at(-1);
   if (first === undefined || last === undefined) return undefined;
-  const before = samples.findLast(({ atMs }) => last.atMs - atMs >= REACTION_MS) ?? first;
+  const recent = samples.findLast(({ atMs }) => last.atMs - atMs >= REACTION_MS) ?? first;
   const aheadMs = nowMs - last.atMs + REACTION_MS;
   // Check both sizes. A file that grew earlier has free pages, but may still grow because they are
   // scattered.
   const isFull = (['usedBytes', 'bytes'] as const).some(what => {
-    const rate = Math.max(growthRate(first, last, what), growthRate(before, last, what));
+    const rate = Math.max(growthRate(first, last, what), growthRate(recent, last, what));
     return rate > 0 && last.size[what] + rate * aheadMs >= transferSizeLimit(last.size);
   });
   const rate = growthRate(first, last, 'usedBytes');

@@ -25,13 +25,13 @@ export interface AuthRecheckOptions {
  * for at most about as long as it took to arrive.
  */
 export class AuthRecheck {
-  readonly #parts: DestinationParts;
+  readonly #destination: DestinationParts;
   readonly #options: AuthRecheckOptions;
   readonly #timers = new Map<string, NodeJS.Timeout>();
   readonly #due = new Set<string>();
 
   constructor(parts: DestinationParts, options: AuthRecheckOptions) {
-    this.#parts = parts;
+    this.#destination = parts;
     this.#options = options;
     options.signal.addEventListener('abort', () => {
       for (const timer of this.#timers.values()) clearTimeout(timer);
@@ -61,7 +61,7 @@ export class AuthRecheck {
    * flight.
    */
   async run(wanted: AuthState): Promise<void> {
-    const { client, auth, logger } = this.#parts;
+    const { client, auth, logger } = this.#destination;
     const { commits } = this.#options;
     const subjects = new Set(this.#due);
     this.#due.clear();

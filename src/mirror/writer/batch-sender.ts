@@ -27,7 +27,7 @@ interface BatchSenderOptions {
  * No other write may be in flight.
  */
 export class BatchSender {
-  readonly #parts: DestinationParts;
+  readonly #destination: DestinationParts;
   readonly #options: BatchSenderOptions;
   /** The last batch that was not written because it changed nothing at the destination. */
   #unwritten: Batch | undefined;
@@ -35,7 +35,7 @@ export class BatchSender {
   #splitEntries = 0;
 
   constructor(parts: DestinationParts, options: BatchSenderOptions) {
-    this.#parts = parts;
+    this.#destination = parts;
     this.#options = options;
   }
 
@@ -44,16 +44,18 @@ export class BatchSender {
     return this.#isSplitting;
   }
 
-  /** How many entries were sent in parts. */
+  /** How many entries were too large for one transaction, and were sent in several ("parts"). */
   get splitEntries(): number {
     return this.#splitEntries;
   }
 
   /** Returns the checkpoint to write with a batch. */
   checkpointOf(batch: Batch): Checkpoint {
-    const { clusterId, writerName } = this.#parts;
+    const { clusterId, writerName } = this.#destination;
     const { index, term } = batch.position;
     const id = batch.last === undefined ? 0n : entryId(batch.last);
+    // `known` is the last entry with a request ID, by which a source that was restored from a
+    // backup is recognized.
     const known = id === 0n ? this.#checkpoint.known : { index, id };
     const advanced = {
       clusterId,
@@ -70,7 +72,7 @@ export class BatchSender {
   }
 
   async send(batch: Batch): Promise<void> {
-    const { leases } = this.#parts;
+    const { leases } = this.#destination;
     const { commits } = this.#options;
     if (hasEffects(batch) || this.#isRefreshDue(batch)) {
       await this.#write(batch, async () => {
@@ -78,6 +80,8 @@ export class BatchSender {
         await commits.commit(this.checkpointOf(batch), batch.ops);
       });
     } else this.#unwritten = batch;
+    // Leases that begin and end within this batch are never granted here, but a crashed process may
+    // have granted them.
     await commits.retry('revoke leases left by an earlier process', () =>
       leases.revokeUnclaimed(batch.transient),
     );
@@ -107,7 +111,7 @@ export class BatchSender {
    * equivalent, otherwise in parts.
    */
   async sendOversize(oversize: OversizeEntry): Promise<void> {
-    const { logger } = this.#parts;
+    const { logger } = this.#destination;
     const { commits } = this.#options;
     const { entry, batch } = oversize;
     // The entry may have 100,000 keys, so yield to the event loop between planning and examining
@@ -115,7 +119,7 @@ export class BatchSender {
     await yieldTurn();
     const keepsForeign = this.#checkpoint.keepsForeign === true;
     const parts = await commits.retry('compare keys', () =>
-      splitOversize(oversize, this.#parts, keepsForeign),
+      splitOversize(oversize, this.#destination, keepsForeign),
     );
     const [whole = new Map()] = parts;
     await this.#write(batch, async () => {
@@ -148,7 +152,7 @@ export class BatchSender {
 
   /** Leases are granted before the batch that uses them, and revoked after the one that deletes their keys. */
   async #write(batch: Batch, write: () => Promise<void>): Promise<void> {
-    const { leases } = this.#parts;
+    const { leases } = this.#destination;
     const { commits, onBatch } = this.#options;
     const startedMs = performance.now();
     await commits.retry('grant leases', () => leases.grant(batch.grants));
@@ -159,7 +163,7 @@ export class BatchSender {
   }
 
   async #changeAuth(batch: Batch): Promise<void> {
-    const { auth } = this.#parts;
+    const { auth } = this.#destination;
     const { commits } = this.#options;
     if (auth === undefined || batch.auth.length === 0) return;
     // Auth requests are not atomic with the checkpoint, so flag the change there first. After a

@@ -127,6 +127,7 @@ function encodePromoted(promoted: Promoted): object {
   };
 }
 
+/** `lenient` treats an invalid value as absent, instead of rejecting the checkpoint. */
 const FLAG = lenient(z.literal(true));
 const WITH_ID = z.object({ id: HEX_ID });
 

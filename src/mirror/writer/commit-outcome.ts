@@ -25,6 +25,7 @@ interface UnansweredCommits {
   readonly index: number;
   /** Checkpoints of the transactions sent since then, in order. */
   readonly sent: readonly Checkpoint[];
+  /** The source history that this writer follows. `resync` starts a new one after a restore. */
   readonly lineage: Parameters<typeof validateHistory>[1];
 }
 

@@ -123,10 +123,12 @@ export class GuardedCommits {
     guardFailures: 0,
     retries: 0,
   };
-  readonly #parts: CommitParts;
+  readonly #destination: CommitParts;
   readonly #options: CommitOptions;
-  #version = 0;
-  #scope: CheckpointScope & Lineage = {};
+  /** The checkpoint key's etcd version after the last transaction that is known to be committed. */
+  #checkpointVersion = 0;
+  /** The fields that every checkpoint of this process carries, whatever its position. */
+  #repeatedFields: CheckpointScope & Lineage = {};
   #checkpoint: Checkpoint | undefined;
   #checkpointAtMs = 0;
   /**
@@ -142,7 +144,7 @@ export class GuardedCommits {
   #deadlineFactor = 1;
 
   constructor(parts: CommitParts, options: CommitOptions) {
-    this.#parts = parts;
+    this.#destination = parts;
     this.#options = options;
   }
 
@@ -187,7 +189,7 @@ export class GuardedCommits {
   ): Promise<Checkpoint> {
     const { refuseReversed = async () => undefined } = local;
     return await this.retry('claim the checkpoint at the destination', async () => {
-      const { client, checkpointKey, clusterId, writerName } = this.#parts;
+      const { client, checkpointKey, clusterId, writerName } = this.#destination;
       const found = await readCheckpoint(client, checkpointKey);
       // `local.source` is unset when the data comes from a backup file. Do not convert a checkpoint
       // of another --source then: that discards its position, and an old backup could roll the
@@ -203,16 +205,16 @@ export class GuardedCommits {
       const source = local.source === 'raft' ? undefined : local.source;
       const scope = { ...prepared, source };
       const { history, diverged, learnerId, upstream = [] } = existing ?? {};
-      this.#scope = { ...scope, upstream, history, diverged, learnerId };
+      this.#repeatedFields = { ...scope, upstream, history, diverged, learnerId };
       const claimed: Checkpoint = {
         ...(existing ?? { clusterId, index: 0, term: 0, revision: 1, partsDone: 0 }),
         ...scope,
         seeding: seeding ?? existing?.seeding,
         writer: writerName,
       };
-      this.#version = found.version;
+      this.#checkpointVersion = found.version;
       const { succeeded, header } = await client.txn(
-        this.#encode(encodeCheckpoint(claimed), new Map(), this.#version),
+        this.#encode(encodeCheckpoint(claimed), new Map(), this.#checkpointVersion),
       );
       if (!succeeded) {
         // Another process claimed it first, or an earlier attempt of this one was applied late. The
@@ -241,7 +243,7 @@ export class GuardedCommits {
    */
   async commit(checkpoint: Checkpoint, ops: ReadonlyMap<ByteString, TxnOp>): Promise<void> {
     try {
-      await this.#write({ ...checkpoint, ...this.#scope }, ops, false);
+      await this.#write({ ...checkpoint, ...this.#repeatedFields }, ops, false);
     } catch (error) {
       const { onTooLarge } = this.#options;
       const isTooLarge = error instanceof SyncerError && error.code === 'DEST_TOO_LARGE';
@@ -272,12 +274,12 @@ export class GuardedCommits {
     next: Checkpoint,
     ops: ReadonlyMap<ByteString, TxnOp>,
   ): Promise<'there' | 'refused'> {
-    const before = this.#inFlight.at(-1)?.value;
-    const checkpoint = { ...next, ...this.#scope };
+    const predecessorValue = this.#inFlight.at(-1)?.value;
+    const checkpoint = { ...next, ...this.#repeatedFields };
     const value = encodeCheckpoint(checkpoint);
-    const version = this.#version + this.#inFlight.length;
-    const result = this.#trySend(() => this.#encode(value, ops, version, before));
-    const txn = { checkpoint, value, ops, result, hasPredecessor: before !== undefined };
+    const version = this.#checkpointVersion + this.#inFlight.length;
+    const result = this.#trySend(() => this.#encode(value, ops, version, predecessorValue));
+    const txn = { checkpoint, value, ops, result, hasPredecessor: predecessorValue !== undefined };
     this.#inFlight.push(txn);
     const finished = this.#lastPipelined.then(() => this.#finishOldest(txn));
     this.#lastPipelined = finished;
@@ -303,9 +305,9 @@ export class GuardedCommits {
    * and none may follow.
    */
   async withdraw(): Promise<void> {
-    const { client, checkpointKey, logger } = this.#parts;
+    const { client, checkpointKey, logger } = this.#destination;
     const writer = new Writer(256);
-    writeVersionCompare(writer, checkpointKey, this.#version);
+    writeVersionCompare(writer, checkpointKey, this.#checkpointVersion);
     writeDeleteOp(writer, checkpointKey, '' as ByteString);
     try {
       const { succeeded } = await client.txn(writer.finish());
@@ -321,8 +323,8 @@ export class GuardedCommits {
    * immediately.
    */
   setUpstream(upstream: readonly bigint[]): void {
-    if (upstream.join() === this.#scope.upstream?.join()) return;
-    this.#scope = { ...this.#scope, upstream };
+    if (upstream.join() === this.#repeatedFields.upstream?.join()) return;
+    this.#repeatedFields = { ...this.#repeatedFields, upstream };
     this.#checkpointAtMs = Number.NEGATIVE_INFINITY;
   }
 
@@ -331,8 +333,8 @@ export class GuardedCommits {
    * for `setUpstream`.
    */
   setLearnerId(learnerId: bigint | undefined): void {
-    if (learnerId === this.#scope.learnerId) return;
-    this.#scope = { ...this.#scope, learnerId };
+    if (learnerId === this.#repeatedFields.learnerId) return;
+    this.#repeatedFields = { ...this.#repeatedFields, learnerId };
     this.#checkpointAtMs = Number.NEGATIVE_INFINITY;
   }
 
@@ -341,7 +343,7 @@ export class GuardedCommits {
    * abort.
    */
   retry<T>(what: string, attempt: () => Promise<T>): Promise<T> {
-    const { logger } = this.#parts;
+    const { logger } = this.#destination;
     const { signal, sleep, onRetry, onRecovered } = this.#options;
     let hasFailed = false;
     const attemptAndNotify = async (): Promise<T> => {
@@ -397,8 +399,10 @@ export class GuardedCommits {
     this.#isRetrying = true;
     // Nothing may be in flight while the checkpoint is read and the transaction is resent.
     const results = await Promise.all(this.#inFlight.map(txn => txn.result));
-    const areRefused = results.every(({ kind }) => kind === 'guard-failed');
-    const isRefused = hasPredecessor && areRefused && this.#hasOvertaken(outcome);
+    // A refusal lets the caller regroup entries, which is safe only if every guard in flight has
+    // failed. A transaction without a response may still arrive.
+    const haveAllGuardsFailed = results.every(({ kind }) => kind === 'guard-failed');
+    const isRefused = hasPredecessor && haveAllGuardsFailed && this.#hasOvertaken(outcome);
     if (isRefused) {
       this.stats.guardFailures += 1;
       this.#predecessorRevision = 'refused';
@@ -431,7 +435,7 @@ export class GuardedCommits {
   }
 
   async #send(request: Uint8Array): Promise<pb.TxnResponse> {
-    const { client } = this.#parts;
+    const { client } = this.#destination;
     const { signal } = this.#options;
     const sentMs = performance.now();
     const response = await client.txn(request, this.#deadlineFactor, signal);
@@ -455,7 +459,7 @@ export class GuardedCommits {
         this.#deadlineFactor = Math.min(MAX_DEADLINE_FACTOR, 2 * this.#deadlineFactor);
       }
       // Encode on every attempt, because a lease recovery may have advanced the guard's version.
-      const request = this.#encode(encodeCheckpoint(checkpoint), ops, this.#version);
+      const request = this.#encode(encodeCheckpoint(checkpoint), ops, this.#checkpointVersion);
       bytes = request.length;
       try {
         const { succeeded, header } = await this.#send(request);
@@ -498,13 +502,13 @@ export class GuardedCommits {
    * lost. Later transactions may have been committed too.
    */
   async #wasCommitted(checkpoint: Checkpoint): Promise<boolean> {
-    const { client, checkpointKey, writerName } = this.#parts;
+    const { client, checkpointKey, writerName } = this.#destination;
     const found = await readCheckpoint(client, checkpointKey);
     const isFirst = this.#inFlight[0]?.checkpoint === checkpoint;
-    const { history = 0, diverged } = this.#scope;
+    const { history = 0, diverged } = this.#repeatedFields;
     const committedCount = countCommitted(found, {
       writerName,
-      version: this.#version,
+      version: this.#checkpointVersion,
       index: this.#checkpoint?.index ?? 0,
       sent: isFirst ? this.#inFlight.map(txn => txn.checkpoint) : [checkpoint],
       lineage: { history, isGone: diverged !== undefined },
@@ -517,7 +521,7 @@ export class GuardedCommits {
   }
 
   #recordCommit(checkpoint: Checkpoint, destinationRevision: number): void {
-    this.#version += 1;
+    this.#checkpointVersion += 1;
     this.#checkpoint = checkpoint;
     this.#predecessorRevision = destinationRevision;
     this.#checkpointAtMs = performance.now();
@@ -531,7 +535,7 @@ export class GuardedCommits {
     guardValue?: Uint8Array | undefined,
   ): Uint8Array {
     if (this.#checkpoint !== undefined) refusePromoted(this.#checkpoint);
-    const { checkpointKey, limits } = this.#parts;
+    const { checkpointKey, limits } = this.#destination;
     const { fence } = this.#options;
     const guard = { checkpointKey, guardVersion, guardValue, fence: fence?.() };
     return encodeTxn({ ...guard, checkpoint, ops }, limits);

@@ -37,6 +37,7 @@ interface KeyRestorerOptions {
  */
 export class KeyRestorer {
   readonly #options: KeyRestorerOptions;
+  /** Destination keys that wait to be restored. */
   readonly #deleted = new Set<ByteString>();
   /** For each prefix, the revision up to which its watch has reported all deletes. */
   readonly #watchedRevisions: Map<ByteString, number>;

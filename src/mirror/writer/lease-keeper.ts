@@ -69,11 +69,13 @@ export class LeaseKeeper {
   readonly #onError: (error: SyncerError) => void;
   /** The TTL of each lease at the destination in seconds, as far as it is known. */
   readonly #ttls = new Map<bigint, number>();
+  /** When each lease's next keepalive is due. */
   readonly #wheel: KeepaliveWheel;
   readonly #streams: KeepaliveStreams;
   readonly #verifier: LeaseVerifier;
   /** When DEST_LEASES_END (the destination does not renew leases) was last reported. */
   #reportedAtMs = Number.NEGATIVE_INFINITY;
+  /** Leases that the destination had at startup, but the local copy of the source does not. */
   readonly #unclaimed = new Set<bigint>();
   /** Adopted leases for which no response has confirmed a renewal yet. */
   readonly #unverified = new Set<bigint>();
@@ -85,7 +87,7 @@ export class LeaseKeeper {
   /** Leases that `renew` is waiting for. */
   #awaited = new Set<bigint>();
   #timer: NodeJS.Timeout | undefined;
-  /** undefined unless the destination is shared. */
+  /** undefined unless the destination is shared. `scope` tells which keys are this pair's. */
   #shared: { readonly scope: LeaseScope; readonly leases: SharedLeases } | undefined;
   /** The shortest TTL in seconds since the set of leases was last empty. */
   #shortestTtl = Number.POSITIVE_INFINITY;
@@ -187,11 +189,11 @@ export class LeaseKeeper {
       // A proxy responds much later on a stream that has already carried the lease.
       this.#streams.restart();
       for (const id of pending) this.#wheel.schedule(id, nowMs());
-      let left = pending.size;
+      let pendingBefore = pending.size;
       for (let sinceMs = nowMs(); pending.size > 0 && nowMs() - sinceMs < timeoutMs; ) {
         await pause(TICK_MS, signal);
-        if (pending.size < left) sinceMs = nowMs();
-        left = pending.size;
+        if (pending.size < pendingBefore) sinceMs = nowMs();
+        pendingBefore = pending.size;
       }
     }
   }
@@ -446,12 +448,12 @@ export class LeaseKeeper {
   }
 
   #onKeepaliveResponse(id: bigint, ttl: number): void {
-    const known = this.#ttls.get(id);
-    if (known === undefined) return;
+    const knownTtl = this.#ttls.get(id);
+    if (knownTtl === undefined) return;
     if (ttl <= 0) this.#handleLost(id);
     // A member responds with the granted TTL, which may be lower than assumed. A proxy that cannot
     // renew responds with the remaining time. A lookup tells the two apart.
-    else if (ttl < known) this.#verifier.add(id, ttl);
+    else if (ttl < knownTtl) this.#verifier.add(id, ttl);
     else this.#onRenewed(id, ttl);
   }
 

@@ -34,13 +34,13 @@ interface LeaseRecoveryOptions {
  * has, so replication's position does not change.
  */
 export class LeaseRecovery {
-  readonly #parts: DestinationParts;
+  readonly #destination: DestinationParts;
   readonly #options: LeaseRecoveryOptions;
   #state: ConfirmedState | undefined;
   #count = 0;
 
   constructor(parts: DestinationParts, options: LeaseRecoveryOptions) {
-    this.#parts = parts;
+    this.#destination = parts;
     this.#options = options;
   }
 
@@ -66,7 +66,7 @@ export class LeaseRecovery {
    * renewal.
    */
   async adopt(state: ConfirmedState): Promise<void> {
-    const scope = this.#scope;
+    const scope = this.#leaseScope;
     for (const id of await this.#listDestinationLeases(() => leaseIdsOf(state))) {
       const lease = state.getLease(id);
       if (lease !== undefined) this.#adoptOne(id, lease.ttl, state, scope);
@@ -80,8 +80,8 @@ export class LeaseRecovery {
    * @param state the state that the destination holds; later recoveries read it again
    */
   async reconcile(state: ConfirmedState): Promise<void> {
-    const { leases } = this.#parts;
-    const scope = this.#scope;
+    const { leases } = this.#destination;
+    const scope = this.#leaseScope;
     this.setState(state);
     const existing = await this.#listDestinationLeases(() => leaseIdsOf(state));
     const missing: bigint[] = [];
@@ -101,17 +101,17 @@ export class LeaseRecovery {
    */
   async revokeOrphaned(ids: readonly bigint[]): Promise<void> {
     if (ids.length === 0) return;
-    const { leases } = this.#parts;
+    const { leases } = this.#destination;
     const { commits } = this.#options;
     await commits.retry('revoke orphaned leases', async () => {
-      const existing = await visibleLeaseIds(this.#parts.client, () => ids);
+      const existing = await visibleLeaseIds(this.#destination.client, () => ids);
       await leases.revoke(new Set(ids.filter(id => existing.has(id))));
     });
   }
 
   /** Recovers any lease that the operations use and the destination has lost. */
   async recoverForOps(ops: ReadonlyMap<ByteString, TxnOp>): Promise<void> {
-    const { client } = this.#parts;
+    const { client } = this.#destination;
     const ids = new Set<bigint>();
     for (const op of ops.values()) if (op.kind !== 'delete' && op.lease !== 0n) ids.add(op.lease);
     const lost: bigint[] = [];
@@ -128,22 +128,22 @@ export class LeaseRecovery {
    * them.
    */
   async recover(ids: readonly bigint[]): Promise<void> {
-    const scope = this.#scope;
+    const scope = this.#leaseScope;
     await this.#restore(ids, id => this.#state === undefined || scope.needs(id, this.#state));
   }
 
-  get #scope(): LeaseScope {
-    return new LeaseScope(this.#parts.filter, this.#options.commits.checkpoint);
+  get #leaseScope(): LeaseScope {
+    return new LeaseScope(this.#destination.filter, this.#options.commits.checkpoint);
   }
 
   #listDestinationLeases(candidates: () => Iterable<bigint>): Promise<Set<bigint>> {
-    const { client } = this.#parts;
+    const { client } = this.#destination;
     const { commits } = this.#options;
     return commits.retry('list leases', () => visibleLeaseIds(client, candidates));
   }
 
   #adoptOne(id: bigint, ttl: number, state: ConfirmedState, scope: LeaseScope): void {
-    const { leases } = this.#parts;
+    const { leases } = this.#destination;
     leases.adopt(id, ttl);
     if (scope.needs(id, state)) leases.markInUse(id);
   }
@@ -153,7 +153,7 @@ export class LeaseRecovery {
    * never restore their keys.
    */
   async #restore(ids: readonly bigint[], isNeeded: (id: bigint) => boolean): Promise<void> {
-    const { leases, logger } = this.#parts;
+    const { leases, logger } = this.#destination;
     const { queuedTtl, stateUpdated } = this.#options;
     await stateUpdated();
     const grants = new Map<bigint, number>();
@@ -181,7 +181,7 @@ export class LeaseRecovery {
   }
 
   async #putKeys(ids: Iterable<bigint>): Promise<number> {
-    const { filter, limits } = this.#parts;
+    const { filter, limits } = this.#destination;
     const { commits } = this.#options;
     if (this.#state === undefined) return 0;
     let keys = 0;
@@ -215,6 +215,8 @@ export function* leasedKeys(
       const record: KeyRecord | undefined = state.getKey(key);
       if (mapped === undefined || record === undefined) continue;
       const put = { kind: 'put', value: record.value, lease: id } as const;
+      // If the destination's own clients may write the same keys (`sharesKeys`), `expectedLease`
+      // makes the put skip a key that is bound to one of their leases.
       buffer.add(mapped, filter.sharesKeys ? { ...put, expectedLease: id } : put);
       if (buffer.isFull) yield* splitOps(buffer.take().ops, limits);
     }

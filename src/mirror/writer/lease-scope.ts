@@ -25,7 +25,8 @@ export class LeaseScope {
    */
   readonly isFiltered: boolean;
   readonly #filter: KeyFilter;
-  readonly #ownsAllTargets: boolean;
+  /** False after --on-nonempty=merge, when the replicated ranges may hold other writers' keys. */
+  readonly #ownsReplicatedRanges: boolean;
   /**
    * False if the configured prefixes differ from those that the destination was written with, which
    * can happen when a promotion is resumed. No key can be attributed then.
@@ -34,11 +35,11 @@ export class LeaseScope {
 
   constructor(filter: KeyFilter, checkpoint: ScopeCheckpoint | undefined) {
     this.#filter = filter;
-    this.#ownsAllTargets = ownershipOf(filter, checkpoint).keys;
+    this.#ownsReplicatedRanges = ownershipOf(filter, checkpoint).keys;
     this.#filterMatchesCheckpoint =
       checkpoint?.filter === undefined || checkpoint.filter === filterHash(filter);
     this.isFiltered = !filter.isIdentity || !this.#filterMatchesCheckpoint;
-    this.isShared = this.isFiltered || !this.#ownsAllTargets;
+    this.isShared = this.isFiltered || !this.#ownsReplicatedRanges;
   }
 
   /**
@@ -76,7 +77,7 @@ export class LeaseScope {
     return keys.every(
       key =>
         this.covers(key) &&
-        (this.#ownsAllTargets || state.getKeyHead(this.#filter.unmap(key)) !== undefined),
+        (this.#ownsReplicatedRanges || state.getKeyHead(this.#filter.unmap(key)) !== undefined),
     );
   }
 }

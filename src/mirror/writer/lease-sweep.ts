@@ -13,8 +13,9 @@ interface LeaseSweepOptions {
   readonly logger: Logger;
   readonly signal: AbortSignal;
   /**
-   * Returns true if a sweep is safe: LeaseKeeper tracks all of the source's leases, and no
-   * promotion has begun. After a promotion, clients grant leases of their own.
+   * Returns true if a sweep is safe: LeaseKeeper, which renews the replicated leases, tracks all of
+   * the source's leases, and no promotion has begun. After a promotion, clients grant leases of
+   * their own.
    */
   readonly isDue: () => boolean;
   readonly intervalMs?: number;

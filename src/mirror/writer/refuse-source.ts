@@ -3,8 +3,11 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { leaseTimes } from '../../etcd/client/leases.ts';
 
-/** TTL of the probe lease, which expires by itself if the check is interrupted. */
-const PROBE_TTL_SECONDS = 10;
+/**
+ * TTL of the test lease that `refuseSharedLeases` grants. It expires by itself if the check is
+ * interrupted.
+ */
+const TEST_LEASE_TTL_SECONDS = 10;
 
 /** The facts about the source that distinguish it from the destination. */
 export interface SourceIdentity {
@@ -54,7 +57,7 @@ export async function refuseSharedLeases(
   source: Pick<EtcdClient, 'leaseTimeToLive'>,
   clusterId: bigint,
 ): Promise<void> {
-  const { id } = await client.leaseGrant(0n, PROBE_TTL_SECONDS);
+  const { id } = await client.leaseGrant(0n, TEST_LEASE_TTL_SECONDS);
   try {
     if ((await leaseTimes(source, id)).granted > 0) throw sameClusterError(clusterId);
   } finally {

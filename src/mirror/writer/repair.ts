@@ -66,7 +66,7 @@ export interface RepairOptions {
  * stale request has no effect. No other write may be in flight.
  */
 export class Repair {
-  readonly #parts: DestinationParts;
+  readonly #destination: DestinationParts;
   readonly #options: RepairOptions;
   readonly #report: RepairReport = {
     puts: 0,
@@ -81,7 +81,7 @@ export class Repair {
   readonly #buffer: OpBuffer;
 
   constructor(parts: DestinationParts, options: RepairOptions) {
-    this.#parts = parts;
+    this.#destination = parts;
     this.#options = options;
     this.#buffer = new OpBuffer(parts.limits);
   }
@@ -97,12 +97,12 @@ export class Repair {
     await this.#repairKeys(keys);
     for (const id of leases) await this.#revokeUnwanted(id);
     await this.#repairAuth(users, roles);
-    this.#parts.logger.warn({ ...this.#report }, 'repaired the destination');
+    this.#destination.logger.warn({ ...this.#report }, 'repaired the destination');
     return this.#report;
   }
 
   async #repairLease(id: bigint): Promise<void> {
-    const { leases } = this.#parts;
+    const { leases } = this.#destination;
     const { state, recovery } = this.#options;
     const ttl = state.getLease(id)?.ttl;
     if (ttl === undefined) return;
@@ -120,7 +120,7 @@ export class Repair {
    * first, or the revoke would delete them.
    */
   async #recreateLease(id: bigint, ttl: number): Promise<void> {
-    const { leases, filter, limits } = this.#parts;
+    const { leases, filter, limits } = this.#destination;
     const { commits, state } = this.#options;
     const keys = await this.#ownedKeysOf(id);
     if (keys === undefined) {
@@ -139,7 +139,7 @@ export class Repair {
   }
 
   async #revokeUnwanted(id: bigint): Promise<void> {
-    const { leases } = this.#parts;
+    const { leases } = this.#destination;
     const { state, commits } = this.#options;
     if (state.getLease(id) !== undefined) return;
     if ((await this.#fetchTtl(id)) === undefined) {
@@ -161,7 +161,7 @@ export class Repair {
    * another writer or they cannot be listed, in which case the lease must stay.
    */
   async #ownedKeysOf(id: bigint): Promise<readonly ByteString[] | undefined> {
-    const { client, logger } = this.#parts;
+    const { client, logger } = this.#destination;
     const { commits, state } = this.#options;
     const keys = await commits.retry('list the keys of a lease', () => leaseKeys(client, id));
     if (keys === undefined) {
@@ -194,8 +194,11 @@ export class Repair {
   }
 
   async #repairKey(key: ByteString, existing: KeyContent | undefined): Promise<void> {
-    const { filter } = this.#parts;
+    const { filter } = this.#destination;
     const { state } = this.#options;
+    // In a service registry, the destination's own clients may write the same keys. A key that is
+    // bound to one of the source's leases was replicated, and the operation is made conditional on
+    // that lease.
     const expectedLease = existing?.lease ?? 0n;
     const isOwned = isSessionLease(expectedLease, filter, state);
     const op = isOwned ? { ...this.#opOf(key), expectedLease } : this.#opOf(key);
@@ -211,7 +214,7 @@ export class Repair {
   async #readKeys(
     keys: readonly ByteString[],
   ): Promise<readonly (readonly [ByteString, KeyContent | undefined])[]> {
-    const { client } = this.#parts;
+    const { client } = this.#destination;
     const { commits } = this.#options;
     const contents = new Map<ByteString, KeyContent | undefined>();
     await inParallel(keys, READS_IN_FLIGHT, async key => {
@@ -224,7 +227,7 @@ export class Repair {
   }
 
   async #repairAuth(users: readonly ByteString[], roles: readonly ByteString[]): Promise<void> {
-    const { auth, client, filter } = this.#parts;
+    const { auth, client, filter } = this.#destination;
     const { commits, state } = this.#options;
     if (users.length + roles.length === 0) return;
     if (auth === undefined) {
@@ -259,22 +262,24 @@ export class Repair {
    * exist.
    */
   async #fetchTtl(id: bigint): Promise<number | undefined> {
-    const { client } = this.#parts;
+    const { client } = this.#destination;
     const { commits } = this.#options;
     const { granted, left } = await commits.retry('look up a lease', () => leaseTimes(client, id));
     return left <= 0 ? undefined : granted;
   }
 
   #mayWrite(key: ByteString): boolean {
-    return this.#parts.filter.isTarget(key);
+    return this.#destination.filter.isTarget(key);
   }
 
+  /** Decides which leases are this etcd-syncer's to change, if the destination is shared. */
   get #leaseScope(): LeaseScope {
-    return new LeaseScope(this.#parts.filter, this.#options.commits.checkpoint);
+    return new LeaseScope(this.#destination.filter, this.#options.commits.checkpoint);
   }
 
+  /** Whether keys and leases that exist only at the destination may be deleted. */
   get #ownership(): Ownership {
-    const { filter } = this.#parts;
+    const { filter } = this.#destination;
     const { commits } = this.#options;
     return ownershipOf(filter, commits.checkpoint);
   }
@@ -284,7 +289,7 @@ export class Repair {
    * state.
    */
   #opOf(key: ByteString): KeyOp {
-    const { filter } = this.#parts;
+    const { filter } = this.#destination;
     const { state } = this.#options;
     const op = opOf(state.getKey(filter.unmap(key)), liveLeases(state));
     return filter.sharesKeys ? { ...op, expectedLease: op.kind === 'put' ? op.lease : 0n } : op;
@@ -297,7 +302,7 @@ export class Repair {
 
   async #flush(): Promise<void> {
     const { ops } = this.#buffer.take();
-    for (const part of splitOps(ops, this.#parts.limits)) await this.#commit(part);
+    for (const part of splitOps(ops, this.#destination.limits)) await this.#commit(part);
   }
 
   async #commit(ops: ReadonlyMap<ByteString, KeyOp>): Promise<void> {

@@ -64,6 +64,8 @@ export class RowFill {
     const mapped = this.#filter.map(key);
     if (mapped === undefined) return undefined;
     const op = opOf(record, this.#liveLease);
+    // If the destination's own clients may write the same keys (`sharesKeys`), `expectedLease`
+    // makes the operation skip a key that is bound to one of their leases.
     return [mapped, this.#filter.sharesKeys ? { ...op, expectedLease: 0n } : op];
   }
 }

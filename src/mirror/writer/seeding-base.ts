@@ -33,13 +33,13 @@ interface SeedingBase {
  * interrupted seeding is resumed under the same condition.
  *
  * @param interrupted the mark of an earlier attempt
- * @param known the state as of the last entry that the destination has
+ * @param checkpointState the state as of the last entry that the destination has
  * @param existingLeases the destination's leases
  */
 export function chooseBase(
   interrupted: SeedingMark | undefined,
   { position, state }: { readonly position: Position; readonly state: ConfirmedState },
-  known: ConfirmedState | undefined,
+  checkpointState: ConfirmedState | undefined,
   existingLeases: ReadonlySet<bigint>,
 ): SeedingBase {
   const start = (base: SeedingMark['base']): SeedingMark => ({
@@ -48,12 +48,15 @@ export function chooseBase(
     base,
   });
   if (interrupted === undefined) {
-    const before = known !== undefined && !hasLostLease(known, existingLeases) ? known : undefined;
+    const before =
+      checkpointState !== undefined && !hasLostLease(checkpointState, existingLeases)
+        ? checkpointState
+        : undefined;
     const mark = start(before === undefined ? 'destination' : 'state');
-    return { mark, before, authBefore: known?.auth };
+    return { mark, before, authBefore: checkpointState?.auth };
   }
   const isSameSnapshot = interrupted.index === position.index && interrupted.term === position.term;
-  const before = isSameSnapshot && interrupted.base === 'state' ? known : undefined;
+  const before = isSameSnapshot && interrupted.base === 'state' ? checkpointState : undefined;
   // A resumed run that started from the state also takes users and roles from it, since the
   // destination's passwords cannot be read.
   const authBefore = before?.auth;

@@ -94,9 +94,10 @@ export interface SeedingReport {
  * ownership.ts.
  */
 export class Seeding {
-  readonly #parts: DestinationParts;
+  readonly #destination: DestinationParts;
   readonly #options: SeedingOptions;
   readonly #target: SeedingTarget;
+  /** Leases whose TTL differs in the snapshot. etcd cannot change a TTL, so they are recreated. */
   readonly #changedLeases = new Set<bigint>();
   #mark: SeedingMark;
   /** The state that the destination is known to hold; undefined if its keys must be read. */
@@ -115,12 +116,13 @@ export class Seeding {
   #compared = 0;
   #puts = 0;
   #deletes = 0;
+  /** True if sending the snapshot's rows was enough, so no keys had to be compared. */
   #isFilled = false;
   #chunks = 0;
   readonly #batches: PipelinedBatches;
 
   constructor(parts: DestinationParts, options: SeedingOptions, target: SeedingTarget) {
-    this.#parts = parts;
+    this.#destination = parts;
     this.#options = options;
     this.#target = target;
     this.#buffer = new OpBuffer(parts.limits);
@@ -129,14 +131,20 @@ export class Seeding {
   }
 
   async run(): Promise<void> {
-    const { leases, filter, logger } = this.#parts;
+    const { leases, filter, logger } = this.#destination;
     const { commits } = this.#options;
-    const known = this.#target.before();
+    const checkpointState = this.#target.before();
     const { former, owned } = this.#target;
-    this.#replicatedState = known ?? former ?? (this.#hasNoPosition ? undefined : owned?.());
+    this.#replicatedState =
+      checkpointState ?? former ?? (this.#hasNoPosition ? undefined : owned?.());
     const existingLeases = await this.#listDestinationLeases();
-    const begun = commits.checkpoint?.seeding;
-    const { mark, before, authBefore } = chooseBase(begun, this.#target, known, existingLeases);
+    const interrupted = commits.checkpoint?.seeding;
+    const { mark, before, authBefore } = chooseBase(
+      interrupted,
+      this.#target,
+      checkpointState,
+      existingLeases,
+    );
     this.#mark = mark;
     this.#destinationState = before;
     this.#authBefore = authBefore && renamedAuth(authBefore, filter);
@@ -169,10 +177,13 @@ export class Seeding {
   }
 
   async #listDestinationLeases(): Promise<Set<bigint>> {
-    const { client } = this.#parts;
+    const { client } = this.#destination;
     const { commits } = this.#options;
-    const known = () => [...leaseIdsOf(this.#target.state), ...leaseIdsOf(this.#replicatedState)];
-    return await commits.retry('list leases', () => visibleLeaseIds(client, known));
+    const candidates = () => [
+      ...leaseIdsOf(this.#target.state),
+      ...leaseIdsOf(this.#replicatedState),
+    ];
+    return await commits.retry('list leases', () => visibleLeaseIds(client, candidates));
   }
 
   /** True until the destination has received its first entry or complete snapshot. */
@@ -189,7 +200,7 @@ export class Seeding {
   }
 
   async #grantLeases(existingLeases: ReadonlySet<bigint>): Promise<void> {
-    const { leases } = this.#parts;
+    const { leases } = this.#destination;
     const { commits, signal } = this.#options;
     let missing = new Map<bigint, number>();
     const grant = async (): Promise<void> => {
@@ -209,7 +220,7 @@ export class Seeding {
   }
 
   #adoptLease(id: bigint, ttl: number, isNeeded: boolean): void {
-    const { leases } = this.#parts;
+    const { leases } = this.#destination;
     if (!leases.has(id)) leases.adopt(id, ttl);
     if (!isNeeded) return;
     leases.markInUse(id);
@@ -226,12 +237,13 @@ export class Seeding {
     return this.#replicatedState !== undefined && this.#replicatedState.getLease(id) === undefined;
   }
 
+  /** Decides which leases this pair needs. With a key filter, only those with replicated keys. */
   get #leaseScope(): LeaseScope {
-    return new LeaseScope(this.#parts.filter, this.#options.commits.checkpoint);
+    return new LeaseScope(this.#destination.filter, this.#options.commits.checkpoint);
   }
 
   get #ownership(): Ownership {
-    const { filter } = this.#parts;
+    const { filter } = this.#destination;
     const { commits } = this.#options;
     return ownershipOf(filter, commits.checkpoint);
   }
@@ -243,7 +255,7 @@ export class Seeding {
    */
   #warnOfMerge(): void {
     if (this.#ownership.keys) return;
-    const { logger } = this.#parts;
+    const { logger } = this.#destination;
     const { index } = this.#target.position;
     const begun = this.#interruptedSnapshotIndex;
     if (begun !== undefined) {
@@ -273,8 +285,8 @@ export class Seeding {
 
   #mayDelete(key: ByteString, lease: bigint): boolean {
     if (this.#destinationState !== undefined || this.#ownership.keys) return true;
-    if (isSessionLease(lease, this.#parts.filter, this.#target.state)) return true;
-    return this.#replicatedState?.getKey(this.#parts.filter.unmap(key)) !== undefined;
+    if (isSessionLease(lease, this.#destination.filter, this.#target.state)) return true;
+    return this.#replicatedState?.getKey(this.#destination.filter.unmap(key)) !== undefined;
   }
 
   /** Returns true if the operation's key is bound to a lease that no local state has. */
@@ -292,11 +304,11 @@ export class Seeding {
    * mark that requests a full comparison.
    */
   async #fill(): Promise<boolean> {
-    const { filter } = this.#parts;
+    const { filter } = this.#destination;
     const { signal, recoveries } = this.#options;
     const { state, rows, onProgress } = this.#target;
     if (rows === undefined) return false;
-    const before = recoveries();
+    const recoveriesBefore = recoveries();
     const fill = new RowFill(filter, state, rows.compactRevision);
     // The caller found the destination empty, but a batch that was in flight then may have been
     // committed since. The rows must be read even in that case, because reading them loads the
@@ -317,7 +329,7 @@ export class Seeding {
     }
     await this.#flush(NO_KEY);
     await this.#batches.drain();
-    if (!isEmpty || !fill.isWorthwhile || recoveries() !== before) {
+    if (!isEmpty || !fill.isWorthwhile || recoveries() !== recoveriesBefore) {
       this.#target.onComparing?.();
       return false;
     }
@@ -326,7 +338,7 @@ export class Seeding {
   }
 
   async #writeKeys(): Promise<void> {
-    const { client, filter } = this.#parts;
+    const { client, filter } = this.#destination;
     const { commits, signal } = this.#options;
     const { state, onProgress } = this.#target;
     const { reached } = this.#mark;
@@ -387,14 +399,14 @@ export class Seeding {
     const { ops, bytes } = this.#buffer.take();
     this.#mark = { ...this.#mark, reached };
     const checkpoint = this.#checkpoint(this.#mark);
-    if (fitsRequest(ops.size, bytes, this.#parts.limits)) {
+    if (fitsRequest(ops.size, bytes, this.#destination.limits)) {
       await this.#batches.send({ checkpoint, ops });
     } else await this.#commitInParts(checkpoint, ops);
   }
 
   /** Only the last part advances the mark. */
   async #commitInParts(done: Checkpoint, ops: ReadonlyMap<ByteString, KeyOp>): Promise<void> {
-    const { limits } = this.#parts;
+    const { limits } = this.#destination;
     const { commits } = this.#options;
     await this.#batches.drain();
     const before = {
@@ -424,7 +436,7 @@ export class Seeding {
   }
 
   async #recreateChangedLeases(): Promise<void> {
-    const { leases, filter, limits } = this.#parts;
+    const { leases, filter, limits } = this.#destination;
     const { commits } = this.#options;
     const { state } = this.#target;
     for (const id of this.#changedLeases) {
@@ -443,7 +455,7 @@ export class Seeding {
   }
 
   async #writeAuth(): Promise<void> {
-    const { auth, client, filter, logger } = this.#parts;
+    const { auth, client, filter, logger } = this.#destination;
     const { commits } = this.#options;
     if (auth === undefined) return;
     const wanted = renamedAuth(this.#target.state.auth, filter);
@@ -477,7 +489,7 @@ export class Seeding {
    * etcd-syncer granted, unless the destination is shared.
    */
   async #revokeLeases(existingLeases: ReadonlySet<bigint>): Promise<void> {
-    const { leases } = this.#parts;
+    const { leases } = this.#destination;
     const { commits } = this.#options;
     const owned = new Set<bigint>();
     const unknown = new Set<bigint>();
@@ -497,7 +509,7 @@ export class Seeding {
    * With a mark, the checkpoint keeps its old position. Without one, it moves to the snapshot's.
    */
   #checkpoint(mark: SeedingMark | undefined): Checkpoint {
-    const { writerName } = this.#parts;
+    const { writerName } = this.#destination;
     const { commits } = this.#options;
     const { position, state } = this.#target;
     const current = commits.checkpoint;

@@ -44,8 +44,8 @@ export class SharedLeases {
    */
   readonly #soleRenewalMs = new Map<bigint, number>();
   readonly #queued = new Set<bigint>();
-  /** Leases that a lookup has cleared for one keepalive. */
-  readonly #cleared = new Set<bigint>();
+  /** Leases that a lookup found without keys. Each may get one keepalive before the next lookup. */
+  readonly #mayRenewOnce = new Set<bigint>();
   #isLookingUp = false;
   #retryAtMs = 0;
 
@@ -84,12 +84,12 @@ export class SharedLeases {
     this.#foreign.delete(id);
     this.#soleRenewalMs.delete(id);
     this.#queued.delete(id);
-    this.#cleared.delete(id);
+    this.#mayRenewOnce.delete(id);
   }
 
   /** Returns true when a keepalive may be sent now. Otherwise `onDecided` reports what to do. */
   requestRenewal(id: bigint): boolean {
-    if (this.isInUse(id) || this.#cleared.delete(id)) return true;
+    if (this.isInUse(id) || this.#mayRenewOnce.delete(id)) return true;
     if (this.#foreign.has(id)) this.#options.onDecided(id, 'leave');
     else this.#queued.add(id);
     return false;
@@ -143,7 +143,7 @@ export class SharedLeases {
     if (details?.granted === 0) return 'gone';
     // The destination may be ahead of the local state, which then does not know of these keys yet.
     if (details?.keys.some(key => this.#options.scope.covers(key))) this.markInUse(id);
-    else if (details?.keys.length === 0) this.#cleared.add(id);
+    else if (details?.keys.length === 0) this.#mayRenewOnce.add(id);
     else this.#foreign.add(id);
     return this.#foreign.has(id) ? 'leave' : 'renew';
   }

@@ -113,6 +113,7 @@ export class StandalonePut {
       const { kvs } = await client.range({ key: fromByteString(this.#fenceKey) });
       const lease = toBigInt(kvs?.[0]?.lease);
       if (lease === 0n) return;
+      // UNFENCED is the only non-empty value.
       if (kvs?.[0]?.value?.length) await sleep(LATE_REQUEST_MS);
       await revokeLease(client, lease);
     });

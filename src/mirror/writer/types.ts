@@ -9,7 +9,10 @@ export type Effect =
       readonly key: ByteString;
       readonly value: Uint8Array;
       readonly lease: bigint;
-      /** See KeyOp. */
+      /**
+       * Set if the destination's own clients may write the same keys: the lease that the replicated
+       * key should have before the change. A key on another lease is theirs, and is left alone.
+       */
       readonly expectedLease?: bigint;
     }
   | { readonly kind: 'delete'; readonly key: ByteString; readonly expectedLease?: bigint }

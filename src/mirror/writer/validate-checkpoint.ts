@@ -18,6 +18,7 @@ import type { Checkpoint, SeedingMark } from './types.ts';
 export interface LocalPosition extends SourceIdentity {
   /** The kind of source that the positions refer to. Defaults to raft. */
   readonly source?: SourceKind;
+  /** The last entry stored in the state. */
   readonly confirmed: Position;
   /** Index of the last checkpoint that the destination confirmed; 0 if none. */
   readonly checkpointIndex: number;

@@ -78,7 +78,7 @@ export class DestinationWriter {
   readonly #paced: PacedCommits;
   readonly #sender: BatchSender;
   /** Notified when the writer may have become idle, or has ended. */
-  readonly #progress = new Condition();
+  readonly #idleOrEnded = new Condition();
   #wake: (() => void) | undefined;
   /** False while the loop is waiting for a response, or for the pacing to allow another batch. */
   #wakesOnSubmit = true;
@@ -262,10 +262,10 @@ export class DestinationWriter {
     const { leases } = this.#options;
     if (ttls.length === 0 && !leases.hasTooShort) return;
     const isIdle = await this.drain(Number.POSITIVE_INFINITY);
-    const found = leases.takeTooShort();
+    const leftTooShort = leases.takeTooShort();
     if (!isIdle || !this.consistent || this.checkpoint?.promoted !== undefined) return;
     const short = ttls.filter(({ id, ttl }) => !leases.isLongEnough(leases.ttlOf(id, ttl), ttl));
-    const ids = [...new Set([...found, ...short.map(({ id }) => id)])];
+    const ids = [...new Set([...leftTooShort, ...short.map(({ id }) => id)])];
     const request = { keys: [], leases: ids, users: [], roles: [] };
     await this.#exclusively('next', () => this.#repairNow(request));
   }
@@ -331,7 +331,7 @@ export class DestinationWriter {
       await this.#sendAll();
     } catch (error) {
       this.#failure ??= toSyncerError(error);
-      this.#progress.notify();
+      this.#idleOrEnded.notify();
       throw error;
     }
   }
@@ -341,7 +341,7 @@ export class DestinationWriter {
    * if the timeout expires, or the writer fails or stops, before then.
    */
   async drain(timeoutMs: number): Promise<boolean> {
-    await this.#progress.until(() => this.isIdle || this.#isStoppedOrFailed, { timeoutMs });
+    await this.#idleOrEnded.until(() => this.isIdle || this.#isStoppedOrFailed, { timeoutMs });
     await this.#stateUpdated;
     return this.isIdle;
   }
@@ -354,13 +354,13 @@ export class DestinationWriter {
     this.#options.leases.stop();
     this.#wake?.();
     this.#queue.onStopped();
-    this.#progress.notify();
+    this.#idleOrEnded.notify();
     for (const job of this.#jobs) job.reject(this.#abort.signal.reason);
   }
 
   async #sendAll(): Promise<void> {
     while (!this.#abort.signal.aborted) {
-      this.#progress.notify();
+      this.#idleOrEnded.notify();
       if (this.#failure !== undefined) throw this.#failure;
       await this.#nextStep();
     }
@@ -512,7 +512,7 @@ export class DestinationWriter {
       this.#failure ??= toSyncerError(error);
       this.#wake?.();
     });
-    this.#progress.notify();
+    this.#idleOrEnded.notify();
   }
 
   async #recoverLostLeases(): Promise<void> {

@@ -101,7 +101,8 @@ export class AuthRequests {
   }
 
   /**
-   * Runs `work`, and returns true if any of its changes was held. Unknown passwords do not count.
+   * Runs `work`, and returns true if any of its changes was held. A password whose hash could not
+   * be copied (AUTH_PASSWORD_UNKNOWN) does not count.
    */
   async wasRefusedDuring(work: () => Promise<void>): Promise<boolean> {
     const before = this.#refusals;

@@ -253,20 +253,23 @@ export class AuthWriter {
     const subject = userSubject(name);
     if (user.noPassword === true) return;
     const { password: hash } = user;
-    const isKnown = hash !== 'unknown' && !(hash.length > 0 && (await this.#ignoresHashes()));
+    // 'unknown' means that etcd-syncer does not have the source's hash.
+    const isReplicable = hash !== 'unknown' && !(hash.length > 0 && (await this.#ignoresHashes()));
     // Record this durably before changing the password. Afterwards, nothing at the destination
     // shows that it is wrong.
-    if (!isKnown) this.#requests.hold('AUTH_PASSWORD_UNKNOWN', describePassword(name), subject);
+    if (!isReplicable)
+      this.#requests.hold('AUTH_PASSWORD_UNKNOWN', describePassword(name), subject);
     // A user without a hash cannot log in at the source, and a random password has the same effect
     // here. Never send an empty hash, which some servers treat as an empty password. The old
     // password must not stay valid either.
     const change =
-      isKnown && hash.length > 0
+      isReplicable && hash.length > 0
         ? { name, hashedPassword: Buffer.from(hash).toString('base64') }
         : { name, password: randomPassword() };
     const codec = pb.AuthUserChangePasswordRequest;
     const outcome = await this.#requests.send('UserChangePassword', codec, change, subject);
-    if (outcome !== 'refused' && isKnown) this.#requests.settle(subject, 'AUTH_PASSWORD_UNKNOWN');
+    if (outcome !== 'refused' && isReplicable)
+      this.#requests.settle(subject, 'AUTH_PASSWORD_UNKNOWN');
   }
 
   /** A 3.4 server ignores the hash and would set an empty password. */

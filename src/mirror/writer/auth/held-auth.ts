@@ -25,6 +25,7 @@ const MTIME_RESOLUTION_NS = 1_000_000_000n;
  */
 export interface HeldAuth {
   readonly code: 'AUTH_HELD' | 'AUTH_PASSWORD_UNKNOWN';
+  /** Describes the change and why it was not replicated. */
   readonly what: string;
   /** The user or role that the change concerns, as `auth settle` names it; see subjectOf. */
   readonly subject: string;
@@ -58,7 +59,8 @@ export interface HeldAuthStore {
 export class HeldAuthFiles implements HeldAuthStore {
   readonly #dir: string;
   #items: readonly HeldAuthRecord[] = [];
-  #changedAt = -1n;
+  /** The directory's mtime when `#items` was read. -1n forces another read. */
+  #cachedMtimeNs = -1n;
 
   /** @param dir created when the first item is stored */
   constructor(dir: string) {
@@ -66,12 +68,12 @@ export class HeldAuthFiles implements HeldAuthStore {
   }
 
   get items(): readonly HeldAuthRecord[] {
-    const changedAt = this.#modifiedAt();
-    if (changedAt === undefined) return [];
-    if (changedAt !== this.#changedAt) {
+    const mtimeNs = this.#modifiedAt();
+    if (mtimeNs === undefined) return [];
+    if (mtimeNs !== this.#cachedMtimeNs) {
       this.#items = this.#read();
-      const isStable = BigInt(Date.now()) * 1_000_000n - changedAt > MTIME_RESOLUTION_NS;
-      this.#changedAt = isStable ? changedAt : -1n;
+      const isStable = BigInt(Date.now()) * 1_000_000n - mtimeNs > MTIME_RESOLUTION_NS;
+      this.#cachedMtimeNs = isStable ? mtimeNs : -1n;
     }
     return this.#items;
   }
@@ -89,7 +91,7 @@ export class HeldAuthFiles implements HeldAuthStore {
   hold(item: HeldAuth, since = new Date().toISOString()): boolean {
     if (this.items.some(held => isSame(held, item))) return false;
     const record: HeldAuthRecord = { ...item, since };
-    this.#changedAt = -1n;
+    this.#cachedMtimeNs = -1n;
     try {
       mkdirSync(this.#dir, { recursive: true, mode: 0o700 });
       const path = this.#path(item);
@@ -142,7 +144,7 @@ export class HeldAuthFiles implements HeldAuthStore {
     } catch (error) {
       throw this.#dataDirError(error);
     }
-    this.#changedAt = -1n;
+    this.#cachedMtimeNs = -1n;
   }
 
   #read(): HeldAuthRecord[] {

@@ -104,7 +104,10 @@ class BatchBuilder {
     return this.#auth.length > 0;
   }
 
-  /** True if the batch so far must be committed before `entry` is applied. */
+  /**
+   * True if the batch so far must be committed before `entry` is applied. Auth changes and grants
+   * are sent before a batch's transaction, and revokes after it, so joining would reorder them.
+   */
   mustPrecede({ effects }: EntryEffects): boolean {
     return effects.some(
       effect =>
@@ -122,6 +125,7 @@ class BatchBuilder {
       if (effect.kind === 'put') bytes += opBytes(effect.key, effect);
       else if (effect.kind === 'delete')
         bytes += opBytes(effect.key, deleteOf(effect.expectedLease));
+      // A bulk delete is not measured, and starts a new batch.
       else if (effect.kind === 'delete-keys') return true;
       else continue;
       ops += 1;

@@ -70,7 +70,8 @@ interface OpList {
 }
 
 /**
- * Distributes the operations over nested transactions. A single list is written without nesting.
+ * Distributes the operations over nested transactions of `childOps` each, or none if that is 0. A
+ * single list is written without nesting.
  */
 function groupOps(ops: GuardedTxn['ops'], childOps: number): OpList[] {
   const maxOps = childOps === 0 ? Number.POSITIVE_INFINITY : childOps;
@@ -102,6 +103,9 @@ function maxRequestSize(txn: GuardedTxn, lists: readonly OpList[]): number {
 const FIELDS_BYTES = 128;
 
 function writeOp(writer: Writer, key: ByteString, op: TxnOp): void {
+  // An operation that applies only while its key has one of `leases` goes into a nested
+  // transaction. Compares can only be combined with AND, so it tests that the lease is none of
+  // them, and the operation is in its failure branch.
   const leases = ownedLeases(op);
   if (leases !== undefined) writeGuardHead(writer, key, leases, unguardedBytes(key, op));
   const list = leases === undefined ? SUCCESS : FAILURE;
