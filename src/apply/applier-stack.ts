@@ -107,6 +107,7 @@ function refuseWhenCorrupt(request: Request): void {
   if (REFUSED_WHEN_CORRUPT.has(request.kind)) throw new Refusal('corrupt cluster');
 }
 
+/** "Capped" is etcd's name for the applier that is used under a NOSPACE alarm. */
 function refuseWhenCapped(request: Request, semantics: Semantics): void {
   const refused =
     request.kind === 'put' ||
@@ -127,6 +128,7 @@ function applyToBackend(
     case 'delete-range': {
       const range = requestRange(request.key, request.rangeEnd);
       const result = toApplied(applyDeleteRange(request, state));
+      // The destination is sent the range if there are too many keys to delete individually.
       return range === undefined || result.changes.length === 0 ? result : { ...result, range };
     }
     case 'txn':

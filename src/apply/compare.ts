@@ -30,14 +30,14 @@ function compareHolds(compare: Compare, state: StateReader): boolean {
 
 function recordHolds(compare: Compare, record: KeyRecord | undefined): boolean {
   if (compare.target === 'value' && record === undefined) return false;
-  return resultHolds(compare, order(compare, record));
+  return resultHolds(compare, compareRecord(compare, record));
 }
 
 /**
  * Compares the record with the operand and returns the sign (compareKV). An unknown target counts
  * as equal.
  */
-function order(compare: Compare, record: KeyRecord | undefined): number {
+function compareRecord(compare: Compare, record: KeyRecord | undefined): number {
   switch (compare.target) {
     case 'version':
       return sign(BigInt(record?.version ?? 0), compare.number);

@@ -22,7 +22,7 @@ export function applyPut(request: PutRequest, state: StateReader): Change[] {
   checkPut(request, before, state);
   const revision = state.revision + 1;
   const lease = request.ignoreLease ? (before?.lease ?? 0n) : request.lease;
-  if (lease !== request.lease) checkCopiedLease(lease, state);
+  if (lease !== request.lease) checkKeptLease(lease, state);
   const value = request.ignoreValue ? (state.getKey(key)?.value ?? EMPTY_BYTES) : request.value;
   const record = putRecord(before, revision, lease, value);
   const previousLease = attachedLease(state, key, before);
@@ -108,7 +108,7 @@ function putInTxn(request: PutRequest, txn: WriteTxn): void {
   }
   const value = request.ignoreValue ? (before?.value ?? EMPTY_BYTES) : request.value;
   const lease = request.ignoreLease ? (before?.lease ?? 0n) : request.lease;
-  if (lease !== request.lease) checkCopiedLease(lease, txn.state);
+  if (lease !== request.lease) checkKeptLease(lease, txn.state);
   txn.put(request.key, value, lease);
 }
 
@@ -117,7 +117,7 @@ function putInTxn(request: PutRequest, txn: WriteTxn): void {
  * ignore_lease, and the member then panics when the lessor fails to attach the key
  * (storeTxnWrite.put: "unexpected error from lease Attach").
  */
-function checkCopiedLease(lease: bigint, state: StateReader): void {
+function checkKeptLease(lease: bigint, state: StateReader): void {
   if (lease === 0n || state.getLease(lease) !== undefined) return;
   throw new SyncerError(
     'POISON_TXN',

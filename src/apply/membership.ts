@@ -21,7 +21,7 @@ export function applyConfChange(
   state: MembershipState,
   semantics: Semantics,
 ): Change[] {
-  return membership(changeMembers(data, state, semantics));
+  return toChanges(changeMembers(data, state, semantics));
 }
 
 /**
@@ -101,11 +101,11 @@ export function applyMemberAttributes(
   state: MembershipState,
 ): Change[] {
   const before = state.members.get(id);
-  return before === undefined ? [] : membership(withMember(state, { ...before, name, clientUrls }));
+  return before === undefined ? [] : toChanges(withMember(state, { ...before, name, clientUrls }));
 }
 
 export function applyClusterVersion(version: string, state: MembershipState): Change[] {
-  return membership({ ...state, clusterVersion: version });
+  return toChanges({ ...state, clusterVersion: version });
 }
 
 /** Deliberately not anchored: etcd matches it anywhere in the path (storeMemberAttributeRegexp). */
@@ -168,6 +168,6 @@ function withMember(state: MembershipState, member: Member): MembershipState {
   return { ...state, members: new Map(state.members).set(member.id, member) };
 }
 
-function membership(state: MembershipState): Change[] {
+function toChanges(state: MembershipState): Change[] {
   return [{ kind: 'membership', membership: state }];
 }

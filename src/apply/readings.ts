@@ -15,6 +15,8 @@ import type { Reading, Semantics } from './types.ts';
 type Switch = keyof Semantics;
 
 const NONE: readonly Switch[] = [];
+// The switches that affect a transaction's ranges, and the auth checks of a key, of a lease and of
+// a whole transaction.
 const RANGES: readonly Switch[] = ['stripTopLevelRanges'];
 const ACCESS: readonly Switch[] = ['permissionsSortedByEnd'];
 const LEASE_RULE: readonly Switch[] = ['adminLeaseShortcut', 'permissionsSortedByEnd'];
@@ -65,9 +67,9 @@ function switchesOf(request: Request, authOn: boolean): readonly Switch[] {
       const isRange = ({ kind }: { readonly kind: string }): boolean => kind === 'range';
       const ranges = request.success.some(isRange) || request.failure.some(isRange) ? RANGES : NONE;
       if (!authOn) return ranges;
-      const isPlain =
+      const isUniform =
         request.success.every(hasUniformAuth) && request.failure.every(hasUniformAuth);
-      return [...ranges, ...(isPlain ? ACCESS : TXN_AUTH)];
+      return [...ranges, ...(isUniform ? ACCESS : TXN_AUTH)];
     }
     case 'role-grant-permission':
       return ['invalidPermissionRefused', 'sortsAsGo119'];
@@ -111,8 +113,8 @@ export function evaluateReadings(
 ): Applied {
   const first = defaultReading(readings);
   if (switches.length === 0) return evaluate(first.semantics);
-  const taken = unlessMemberCrashes(() => evaluate(first.semantics));
-  if (taken === undefined) {
+  const byDefault = unlessMemberCrashes(() => evaluate(first.semantics));
+  if (byDefault === undefined) {
     // Members with the default reading crashed on this entry. The outcome is that of the members
     // that survived it, possibly after an upgrade.
     const others = distinctReadings(readings, switches).filter(reading => reading !== first);
@@ -125,19 +127,19 @@ export function evaluateReadings(
   for (const reading of distinctReadings(readings, switches)) {
     if (reading === first) continue;
     const other = unlessMemberCrashes(() => evaluate(reading.semantics));
-    if (other !== undefined && sameChanges(taken.changes, other.changes)) continue;
+    if (other !== undefined && sameChanges(byDefault.changes, other.changes)) continue;
     differing.push(reading.name);
     if (other === undefined) continue;
     // Readings with equal changes count as one, because querying a member cannot distinguish them.
     if (alternatives.some(({ applied }) => sameChanges(applied.changes, other.changes))) continue;
     alternatives.push({ reading: reading.name, applied: other });
   }
-  if (differing.length === 0) return taken;
+  if (differing.length === 0) return byDefault;
   const outcome = { kind: 'ambiguous', readings: differing, taken: first.name } as const;
   return {
-    ...taken,
+    ...byDefault,
     outcome,
-    alternatives: [{ reading: first.name, applied: taken }, ...alternatives],
+    alternatives: [{ reading: first.name, applied: byDefault }, ...alternatives],
   };
 }
 

@@ -78,9 +78,9 @@ export function representativeReleases(versions: readonly string[]): string[] {
   const minorVersions = MINOR_VERSIONS.filter(minorVersion =>
     versions.some(version => version.startsWith(`${minorVersion}.`)),
   );
-  const changes: readonly Patches[] = [...Object.values(SINCE), ...Object.values(UNTIL)];
+  const thresholds: readonly Patches[] = [...Object.values(SINCE), ...Object.values(UNTIL)];
   return minorVersions.flatMap(minorVersion => {
-    const patches = new Set([0, ...changes.map(first => first[minorVersion] ?? 0)]);
+    const patches = new Set([0, ...thresholds.map(first => first[minorVersion] ?? 0)]);
     return [...patches].map(patch => `${minorVersion}.${patch}`);
   });
 }

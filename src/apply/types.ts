@@ -18,15 +18,20 @@ export interface Semantics {
    * keys of its lease.
    */
   readonly putInTxnAuth: boolean;
+  /** The root role skips the check of a lease's keys, and so also that of the auth revision. */
   readonly adminLeaseShortcut: boolean;
   /**
    * Permissions with the same key are merged in order of their ends. This matters for ranges that
    * end before they begin.
    */
   readonly permissionsSortedByEnd: boolean;
+  /** Granting a permission with an empty key or an empty range is rejected. */
   readonly invalidPermissionRefused: boolean;
+  /** Under a NOSPACE alarm, a transaction is rejected even if its only puts are nested. */
   readonly nospaceCountsNestedPuts: boolean;
+  /** Activating an alarm of type NONE stores it, instead of being ignored. */
   readonly storesNoneAlarm: boolean;
+  /** Updating a learner's peer URLs leaves it a learner, instead of recording it as a voter. */
   readonly updateNodeKeepsLearner: boolean;
   /** Maximum number of learners: one up to 3.5, then --max-learners (default one). */
   readonly maxLearners: number;

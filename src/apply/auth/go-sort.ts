@@ -9,7 +9,9 @@
  */
 
 const MAX_INSERTION = 12;
+/** From this length on, the pivot is the median of three medians (Tukey's "ninther"). */
 const SHORTEST_NINTHER = 50;
+/** The partial insertion sort moves elements only in ranges this long, at most MAX_SHIFTS times. */
 const SHORTEST_SHIFTING = 50;
 const MAX_SHIFTS = 5;
 /**

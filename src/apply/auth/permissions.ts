@@ -76,10 +76,10 @@ interface MergedPermissions {
  */
 type MergedByUser = WeakMap<AuthState, Map<ByteString, MergedPermissions>>;
 const MERGED: MergedByUser = new WeakMap();
-const MERGED_BY_END: MergedByUser = new WeakMap();
+const MERGED_SORTED_BY_END: MergedByUser = new WeakMap();
 
 function mergedPermissions(auth: AuthState, user: User, sortsByEnd: boolean): MergedPermissions {
-  const cache = sortsByEnd ? MERGED_BY_END : MERGED;
+  const cache = sortsByEnd ? MERGED_SORTED_BY_END : MERGED;
   let byUser = cache.get(auth);
   if (byUser === undefined) {
     byUser = new Map();

@@ -249,6 +249,7 @@ function withRole(auth: AuthState, role: Role): AuthState {
   return { ...auth, roles: new Map(auth.roles).set(role.name, role) };
 }
 
+/** Returns the change to a new auth state, and increments its revision. */
 function toChanges(auth: AuthState, mutation: AuthMutation): Change[] {
   return [{ kind: 'auth', auth: { ...auth, revision: auth.revision + 1 }, mutation }];
 }

@@ -21,6 +21,7 @@ import { readWatchState } from './state-file.ts';
  * With --source=watch, this value of --prefix selects all prefixes that the source user may read.
  */
 const AUTO = 'auto';
+/** authpb.Permission.WRITE. */
 const WRITE_ONLY = 1;
 
 /**

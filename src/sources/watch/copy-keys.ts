@@ -12,8 +12,10 @@ import { fieldsOf, type KeyWalkOptions, keyOf, walkKeys } from './key-walk.ts';
 const MAX_CONCURRENT_FETCHES = 32;
 /** When more than one key in this many has changed, whole pages are cheaper than single values. */
 const FULL_PAGE_RATIO = 8;
+/** FULL_PAGE_RATIO applies only after this many keys were scanned. */
 const MIN_SAMPLE_KEYS = 2_000;
 
+/** Receives "rows": keys with their values, each an encoded KeyValue. */
 type RowSink = Pick<KeySnapshotWriter, 'add'>;
 
 export interface CopyOptions extends Pick<KeyWalkOptions, 'reader' | 'retry' | 'pageBytes'> {
@@ -70,13 +72,13 @@ class KeyCopy implements CopyResult {
   async run(range: KeyRange): Promise<void> {
     const { reader, retry, pageBytes, onKey, onProgress, signal } = this.#options;
     const keysOnly = (): boolean => this.#wantsKeysOnly;
-    const before = this.#scanned;
+    const scannedBefore = this.#scanned;
     const pages = walkKeys(range, { reader, retry, pageBytes, keysOnly });
     for await (const { rows, count, isKeysOnly } of pages) {
       if (onKey !== undefined) for (const row of rows) onKey(keyOf(row));
       // The first page is requested up to the end of the range, so its count covers the whole
       // range.
-      if (this.#scanned === before) this.#total += count;
+      if (this.#scanned === scannedBefore) this.#total += count;
       if (isKeysOnly) await this.#addChanged(rows);
       else await this.#addAll(rows);
       this.#scanned += rows.length;

@@ -15,6 +15,7 @@ import type { SourceAccess } from './source-access.ts';
 interface DownloadedDatabase {
   readonly file: string;
   readonly revision: number;
+  /** Number of rows in the `key` bucket, including old revisions and tombstones. */
   readonly rows: number;
   readonly leases: readonly LeaseTtl[];
   readonly fingerprint: HistoryFingerprint | undefined;
@@ -38,8 +39,8 @@ export class DatabaseCopy {
   readonly #resources: WatchResources;
   readonly #access: SourceAccess;
   readonly #startedMs = performance.now();
-  #done = 0;
-  #total = 0;
+  #receivedBytes = 0;
+  #totalBytes = 0;
 
   constructor(resources: WatchResources, access: SourceAccess) {
     this.#resources = resources;
@@ -49,7 +50,13 @@ export class DatabaseCopy {
   /** Bytes received so far, and the size of the database. */
   get progress(): SnapshotReadProgress {
     const seconds = (performance.now() - this.#startedMs) / 1_000;
-    return { step: 'saving', index: 0, done: this.#done, total: this.#total, seconds };
+    return {
+      step: 'saving',
+      index: 0,
+      done: this.#receivedBytes,
+      total: this.#totalBytes,
+      seconds,
+    };
   }
 
   /**
@@ -94,8 +101,8 @@ export class DatabaseCopy {
    */
   async #download(minRevision: number, signal: AbortSignal): Promise<DownloadedDatabase> {
     const onProgress = (bytes: number, totalBytes: number): void => {
-      this.#done = bytes;
-      this.#total = totalBytes;
+      this.#receivedBytes = bytes;
+      this.#totalBytes = totalBytes;
     };
     const file = await this.#resources.saveDatabase({ onProgress, signal });
     try {

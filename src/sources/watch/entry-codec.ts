@@ -82,7 +82,7 @@ export interface RevisionEffect {
   readonly leasesToRecheck: readonly bigint[];
 }
 
-/** Reused for every event, to avoid allocations. */
+/** The KeyValue of the event that `readEvent` read last. Reused to avoid allocations. */
 const fields = new KeyValueFields();
 
 /**
@@ -103,9 +103,9 @@ export function evaluateRevision(
   const reader = new Reader(data);
   while (!reader.done) {
     const tag = reader.tag();
-    const part = reader.nested();
+    const message = reader.nested();
     if (tag === LEASE_TAG) {
-      const { id, ttl } = decodeLease(part);
+      const { id, ttl } = decodeLease(message);
       const localLease = before.getLease(id);
       if (localLease === undefined) leases.push({ kind: 'lease-grant', id, ttl });
       else if (localLease.ttl !== ttl) toRecheck.add(id);
@@ -114,7 +114,7 @@ export function evaluateRevision(
     }
     if (tag !== EVENT_TAG)
       throw new WireError(`unexpected field ${tag >>> 3} in a revision`, reader.pos);
-    const isPut = readEvent(part);
+    const isPut = readEvent(message);
     const key = sliceToByteString(data, fields.keyStart, fields.keyEnd);
     const versionBefore = written.get(key)?.version ?? before.getKeyHead(key)?.version ?? 0;
     const version = isPut ? fields.version : 0;
@@ -171,6 +171,7 @@ function changesOf(
       changes.push({ kind: 'delete', key, previousLease });
     }
   }
+  // A bulk delete becomes one change, which the state can write without blocking the event loop.
   if (deleted.length < MANY_KEYS) return changes;
   const puts = changes.filter(({ kind }) => kind === 'put');
   return [{ kind: 'delete-keys', keys: deleted.sort() }, ...puts];

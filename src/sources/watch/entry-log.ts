@@ -13,13 +13,14 @@ import type { RevisionPart } from './messages.ts';
  * it. SegmentedLog was made for raft entries: here a record's index is only a sequence number, and
  * its term is the last revision in it, so that the log's lookup by term finds a revision.
  */
-const PART_HEADER_BYTES = 12;
+const REVISION_HEADER_BYTES = 12;
 /** Target size of a record; a single revision may be larger. */
 const RECORD_BYTES = 64 * 1024;
 const SEGMENT_BYTES = 64 * 1024 * 1024;
 /** Disk space is freed by whole segments, so a small log gets small segments. */
 const MIN_SEGMENTS = 8;
-const TYPE = 0;
+/** Entries must have a raft entry type, which means nothing here. */
+const ENTRY_TYPE = 0;
 /**
  * Number of trailing records that `newest` reads. Its caller needs a recent put, and that many
  * records very rarely hold only deletes.
@@ -95,15 +96,15 @@ export class EntryLog {
    * Appends revisions, which must be ascending and newer than `last`, and records that there are no
    * others up to `upTo`. The bytes are copied. Throws LOG_WRITE.
    */
-  append(parts: readonly RevisionPart[], upTo: number): void {
-    const last = parts.at(-1)?.revision ?? this.last;
-    const all = upTo > last ? [...parts, { revision: upTo, bytes: NO_BYTES }] : parts;
+  append(revisions: readonly RevisionPart[], upTo: number): void {
+    const last = revisions.at(-1)?.revision ?? this.last;
+    const all = upTo > last ? [...revisions, { revision: upTo, bytes: NO_BYTES }] : revisions;
     const records: Entry[] = [];
     for (let from = 0; from < all.length; ) {
       let bytes = 0;
       let to = from;
       while (to < all.length && (to === from || bytes < RECORD_BYTES)) {
-        bytes += PART_HEADER_BYTES + (all[to] as RevisionPart).bytes.length;
+        bytes += REVISION_HEADER_BYTES + (all[to] as RevisionPart).bytes.length;
         to += 1;
       }
       const index = this.#log.lastIndex + 1 + records.length;
@@ -128,7 +129,7 @@ export class EntryLog {
     for (const { data } of await this.#log.read(first, this.#log.lastIndex, maxBytes)) {
       for (let at = 0; at < data.length; ) {
         const index = uint48At(data, at);
-        const start = at + PART_HEADER_BYTES;
+        const start = at + REVISION_HEADER_BYTES;
         at = start + uint48At(data, at + 6);
         if (index > to) {
           // No watched key changed between the last revision and `to`.
@@ -168,17 +169,17 @@ export class EntryLog {
 const NO_BYTES = new Uint8Array(0);
 
 function revisionEntryOf(index: number, events: Uint8Array): RevisionEntry {
-  return { index, term: 0, type: TYPE, data: NO_BYTES, events };
+  return { index, term: 0, type: ENTRY_TYPE, data: NO_BYTES, events };
 }
 
-function encodeRecord(parts: readonly RevisionPart[], bytes: number, index: number): Entry {
+function encodeRecord(revisions: readonly RevisionPart[], bytes: number, index: number): Entry {
   const data = Buffer.allocUnsafe(bytes);
   let at = 0;
-  for (const part of parts) {
-    data.writeUIntBE(part.revision, at, 6);
-    data.writeUIntBE(part.bytes.length, at + 6, 6);
-    data.set(part.bytes, at + PART_HEADER_BYTES);
-    at += PART_HEADER_BYTES + part.bytes.length;
+  for (const each of revisions) {
+    data.writeUIntBE(each.revision, at, 6);
+    data.writeUIntBE(each.bytes.length, at + 6, 6);
+    data.set(each.bytes, at + REVISION_HEADER_BYTES);
+    at += REVISION_HEADER_BYTES + each.bytes.length;
   }
-  return { type: TYPE, term: parts.at(-1)?.revision ?? 0, index, data };
+  return { type: ENTRY_TYPE, term: revisions.at(-1)?.revision ?? 0, index, data };
 }

@@ -23,6 +23,7 @@ export interface RaftPosition {
   readonly memberId?: string;
 }
 
+/** What one check read from the source. */
 export interface Observation extends SourceHeader {
   /** undefined = the source user cannot read the raft index. */
   readonly raft: RaftPosition | undefined;
@@ -42,6 +43,7 @@ export interface HistoryRecord extends SourceHeader {
   readonly logStart: number;
 }
 
+/** What was learned about the source before the observation. */
 export interface KnownHistory {
   readonly record: HistoryRecord | undefined;
   /**
@@ -113,9 +115,9 @@ function revisionOutrunsIndex(
   before: RaftPosition,
   upToDateMember: string,
 ): boolean {
-  const revisions = now.revision - before.revision;
+  const newRevisions = now.revision - before.revision;
   // A lagging member proves nothing. It may even have the same revision: logins and lease grants
   // only advance the index.
-  const isCurrent = revisions > 0 || (revisions === 0 && now.memberId === upToDateMember);
-  return isCurrent && revisions > now.index - before.index;
+  const isCurrent = newRevisions > 0 || (newRevisions === 0 && now.memberId === upToDateMember);
+  return isCurrent && newRevisions > now.index - before.index;
 }

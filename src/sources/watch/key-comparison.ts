@@ -12,7 +12,7 @@ import { unverifiedGapError } from './source-history.ts';
 
 /** Interval at which an idle source is polled for its revision. */
 const POLL_MS = 500;
-const VERIFY = "verify the source's history";
+const VERIFY_ACTION = "verify the source's history";
 
 interface ComparisonOptions {
   /** The last revision before the gap. */
@@ -43,8 +43,8 @@ export class KeyComparison {
   readonly #reader: RangeReader;
   readonly #signal: AbortSignal;
   readonly #startedMs = performance.now();
-  #done = 0;
-  #total = 0;
+  #keysRead = 0;
+  #totalKeys = 0;
   /**
    * False if the source may have been restored from a backup during the gap. No key may be deleted
    * in that case.
@@ -73,7 +73,7 @@ export class KeyComparison {
     const comparison = new KeyComparison(resources, access, options);
     await comparison.#waitForFirstCopyLoaded();
     if (!(comparison.#isFirstCopy || (await comparison.#waitForNewerRevision()))) return undefined;
-    await comparison.#begin();
+    await comparison.#pinAndVerify();
     return comparison;
   }
 
@@ -124,6 +124,7 @@ export class KeyComparison {
     return fetched === 0 && keys === state.keyCount && reader.last === reader.first;
   }
 
+  /** Makes a reader use the source's current revision, and returns that revision. */
   async #pinRevision(reader: RangeReader): Promise<number> {
     const { readableKey } = this.#resources;
     const revision = await this.#retry("read the source's revision", () =>
@@ -133,7 +134,7 @@ export class KeyComparison {
     return revision;
   }
 
-  async #begin(): Promise<void> {
+  async #pinAndVerify(): Promise<void> {
     const { log } = this.#resources;
     const { history } = this.#access;
     const { gapAfter } = this.#options;
@@ -141,7 +142,7 @@ export class KeyComparison {
     await this.#pinRevision(this.#reader);
     // Verify after choosing the revision and before advancing the log: the source may have been
     // restored during the wait.
-    await this.#retry(VERIFY, async () => {
+    await this.#retry(VERIFY_ACTION, async () => {
       if (isFirstCopy) await history.verifyFirstCopy(this.#signal);
       else this.#isContinuous = await history.verifyGap(gapAfter, this.#signal);
     });
@@ -155,7 +156,7 @@ export class KeyComparison {
   get progress(): SnapshotReadProgress {
     const seconds = (performance.now() - this.#startedMs) / 1_000;
     const index = this.#reader.last;
-    return { step: 'reading', index, done: this.#done, total: this.#total, seconds };
+    return { step: 'reading', index, done: this.#keysRead, total: this.#totalKeys, seconds };
   }
 
   /**
@@ -168,6 +169,7 @@ export class KeyComparison {
     const { state } = this.#resources.local;
     const { history, queries, leases } = this.#access;
     const { gapAfter } = this.#options;
+    // Counts the local keys that the source still has. The snapshot would delete the others.
     let survivors = 0;
     const countSurvivor = (key: ByteString): void => {
       if (state.confirmedReader.getKeyHead(key) !== undefined) survivors += 1;
@@ -183,7 +185,7 @@ export class KeyComparison {
       pageBytes: queries.isProxy ? PROXY_PAGE_BYTES : undefined,
       onKey: this.#isContinuous ? undefined : countSurvivor,
       verify: async () => {
-        await this.#retry(VERIFY, () => history.verify());
+        await this.#retry(VERIFY_ACTION, () => history.verify());
         const deleted = state.keyCount - survivors;
         if (this.#isContinuous || deleted <= 0) return;
         throw unverifiedGapError(gapAfter, `continuing would delete ${deleted} of the keys`);
@@ -193,8 +195,8 @@ export class KeyComparison {
       waitForLog,
       auth: () => this.#auth(),
       onProgress: (done, total) => {
-        this.#done = done;
-        this.#total = total;
+        this.#keysRead = done;
+        this.#totalKeys = total;
       },
       retry: this.#retry,
       signal: this.#signal,

@@ -17,6 +17,7 @@ const MAX_PAGE_KEYS = 1_000;
  * fewer keys.
  */
 const MAX_PAGE_BYTES = 8 * PAGE_BYTES;
+/** The key limit is divided by this after a page was too large. */
 const SHRINK_FACTOR = 16;
 const NO_KEY = '' as ByteString;
 
@@ -84,7 +85,7 @@ async function readPage(
 /** Reused for every row, to avoid allocations. */
 const fields = new KeyValueFields();
 
-/** Decodes a row. The result is valid only until the next call. */
+/** Decodes a row, an encoded KeyValue. The result is valid only until the next call. */
 export function fieldsOf(row: Uint8Array): KeyValueFields {
   fields.read(new Reader(row));
   return fields;

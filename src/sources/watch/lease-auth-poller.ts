@@ -65,8 +65,9 @@ export class LeaseAuthPoller {
   /** Leases that may have expired, or been granted again under the same ID. */
   readonly #toRecheck = new Set<bigint>();
   #rechecking: Promise<void> | undefined;
-  #reading: Promise<void> = Promise.resolve();
-  #auth: AuthState | undefined;
+  #readingAuth: Promise<void> = Promise.resolve();
+  /** The source's users and roles as last read, until `take` has compared them with the state. */
+  #pendingAuth: AuthState | undefined;
   /** True when the destination is known to have the same users and roles as the local state. */
   #isAuthInSync: boolean;
   /**
@@ -97,7 +98,7 @@ export class LeaseAuthPoller {
   /** Polls until the signal is aborted. */
   async run(): Promise<void> {
     await Promise.all([this.#pollLeases(), this.#pollAuth()]);
-    await Promise.all([this.#rechecking, this.#reading]);
+    await Promise.all([this.#rechecking, this.#readingAuth]);
   }
 
   /** Polls immediately, for a promotion, which cannot wait for the next regular poll. */
@@ -127,7 +128,7 @@ export class LeaseAuthPoller {
     // Wait for the initial snapshot. Writing it assumes an empty destination, so a lease that was
     // granted there earlier, and is not in the snapshot, would never be revoked.
     if (this.#options.state.resolved.index === 0) return undefined;
-    if (this.#pendingTtls.size + this.#goneAtRevision.size === 0 && this.#auth === undefined)
+    if (this.#pendingTtls.size + this.#goneAtRevision.size === 0 && this.#pendingAuth === undefined)
       return undefined;
     const changes = [...this.#leaseChanges(), ...this.#authChanges()];
     return changes.length === 0 ? undefined : { outcome: { kind: 'applied' }, changes };
@@ -152,9 +153,9 @@ export class LeaseAuthPoller {
   }
 
   *#authChanges(): Generator<Change> {
-    const auth = this.#auth;
+    const auth = this.#pendingAuth;
     if (auth === undefined) return;
-    this.#auth = undefined;
+    this.#pendingAuth = undefined;
     const { state, isPassive } = this.#options;
     if (!this.#isAuthInSync) this.#everSeenAuth = mergeAuth(this.#everSeenAuth, state.auth);
     const isRewrite = !this.#isAuthInSync && !isPassive();
@@ -263,15 +264,15 @@ export class LeaseAuthPoller {
   /** Reads are serialized, so that an older response never replaces a newer one. */
   async #readAuth(isUrgent: boolean): Promise<void> {
     const { auth, onChanges, signal } = this.#options;
-    this.#reading = this.#reading.then(async () => {
+    this.#readingAuth = this.#readingAuth.then(async () => {
       try {
-        this.#auth = (await auth.read(isUrgent)) ?? this.#auth;
-        if (this.#auth !== undefined) onChanges();
+        this.#pendingAuth = (await auth.read(isUrgent)) ?? this.#pendingAuth;
+        if (this.#pendingAuth !== undefined) onChanges();
       } catch (error) {
         if (!signal.aborted) this.#reportError(error);
       }
     });
-    await this.#reading;
+    await this.#readingAuth;
   }
 
   #reportError(error: unknown): void {

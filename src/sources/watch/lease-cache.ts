@@ -40,8 +40,8 @@ export class LeaseCache {
   }
 
   /**
-   * Returns the leases that must be written to the log before keys refer to them, and marks them as
-   * recorded. Expired leases are skipped: the deletion of their keys follows.
+   * Returns the leases that must be written to the local event log before keys refer to them, and
+   * marks them as recorded. Expired leases are skipped: the deletion of their keys follows.
    */
   async unrecorded(ids: ReadonlySet<bigint>): Promise<readonly LeaseTtl[]> {
     const unrecordedIds = [...ids].filter(id => !this.#recorded.has(id));

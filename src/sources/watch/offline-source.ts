@@ -38,11 +38,11 @@ export const openOfflineWatch: OpenOfflineSource = async options => {
   const { state } = local;
   const log = await EntryLog.open(dataDir.watch, clusterId, logMaxSize);
   const record = await readWatchState(dataDir.watch);
-  const reached = localStateIndex(local);
-  // A log with a gap (lost events) is unusable: applying it could leave keys that the source had
-  // already deleted.
-  const isUsable = record?.hasGap !== true && log.base <= reached;
-  const committed = isUsable ? Math.max(log.last, reached) : reached;
+  const stateRevision = localStateIndex(local);
+  // A log that has lost events, or starts after the state's revision, is unusable: applying it
+  // could leave keys that the source had already deleted.
+  const isUsable = record?.hasGap !== true && log.base <= stateRevision;
+  const committed = isUsable ? Math.max(log.last, stateRevision) : stateRevision;
   return {
     local,
     entries: {

@@ -33,7 +33,8 @@ export interface WatchedRange {
   readonly reached: () => number;
   /**
    * Called with complete revisions, in order. `progress` is a revision up to which there are no
-   * further events.
+   * further events, or 0 if the message is not a progress notification. A "part" is the events of
+   * one revision in this range.
    */
   readonly onRevisions: (parts: readonly RevisionPart[], progress: number, header: Header) => void;
 }

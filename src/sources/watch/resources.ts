@@ -11,6 +11,7 @@ import type { WatchState } from './watch-state.ts';
 /** The client and the files of an open watch source. Its components share this one object. */
 export interface WatchResources {
   readonly context: RunContext;
+  /** The local copy of the source's data, and the snapshots waiting to be loaded into it. */
   readonly local: LocalState;
   readonly client: EtcdClient;
   readonly clusterId: bigint;
@@ -18,7 +19,9 @@ export interface WatchResources {
   readonly ranges: readonly KeyRange[];
   /** A key that the source user may read; it need not exist. */
   readonly readableKey: ByteString;
+  /** The events that were received, on disk until the destination has them. */
   readonly log: EntryLog;
+  /** Whether events are missing, and the evidence for detecting a restore of the source. */
   readonly watchState: WatchState;
   /** Reads the raft position from a member's /metrics, for users who may not call Status. */
   readonly raftFromMetrics: () => Promise<RaftPosition | undefined>;

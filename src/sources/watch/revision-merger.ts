@@ -14,8 +14,8 @@ interface Lane {
   readonly waiting: RevisionPart[];
   waitingBytes: number;
   /**
-   * A progress notification that is not trusted yet, because it may have overtaken events, and its
-   * arrival time.
+   * A "claim" is a progress notification that is not trusted yet, because it may have overtaken
+   * events. `atMs` is its arrival time.
    */
   claim: { readonly revision: number; readonly atMs: number } | undefined;
 }
@@ -82,14 +82,14 @@ export class RevisionMerger {
    * @param progress a revision up to which the watch has no further events
    */
   add(lane: number, parts: readonly RevisionPart[], progress = 0): void {
-    const state = this.#laneAt(lane);
+    const watch = this.#laneAt(lane);
     for (const part of parts) {
-      if (part.revision <= state.lastEventRevision) continue;
-      state.waiting.push(part);
-      state.waitingBytes += part.bytes.length;
-      state.lastEventRevision = part.revision;
+      if (part.revision <= watch.lastEventRevision) continue;
+      watch.waiting.push(part);
+      watch.waitingBytes += part.bytes.length;
+      watch.lastEventRevision = part.revision;
     }
-    state.reached = Math.max(state.reached, state.lastEventRevision, progress);
+    watch.reached = Math.max(watch.reached, watch.lastEventRevision, progress);
   }
 
   /**
@@ -98,10 +98,10 @@ export class RevisionMerger {
    * was then alive all that time and had nothing to send.
    */
   claim(lane: number, revision: number, nowMs: number): void {
-    const state = this.#laneAt(lane);
-    if (state.claim !== undefined && nowMs - state.claim.atMs < OVERTAKEN_MS) return;
-    state.reached = Math.max(state.reached, state.claim?.revision ?? 0);
-    state.claim = revision > state.reached ? { revision, atMs: nowMs } : undefined;
+    const watch = this.#laneAt(lane);
+    if (watch.claim !== undefined && nowMs - watch.claim.atMs < OVERTAKEN_MS) return;
+    watch.reached = Math.max(watch.reached, watch.claim?.revision ?? 0);
+    watch.claim = revision > watch.reached ? { revision, atMs: nowMs } : undefined;
   }
 
   /**
@@ -109,9 +109,9 @@ export class RevisionMerger {
    * arrive have no net effect, like a put and a delete of the same key, and are dropped.
    */
   skipTo(lane: number, revision: number): void {
-    const state = this.#laneAt(lane);
-    state.lastEventRevision = Math.max(state.lastEventRevision, revision);
-    state.reached = Math.max(state.reached, revision);
+    const watch = this.#laneAt(lane);
+    watch.lastEventRevision = Math.max(watch.lastEventRevision, revision);
+    watch.reached = Math.max(watch.reached, revision);
   }
 
   /**

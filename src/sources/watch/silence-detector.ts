@@ -15,8 +15,8 @@ export type SilenceAction = 'wait' | 'read' | 'reopen';
  * tell a quiet range from a broken stream. Pure.
  */
 export class SilenceDetector {
-  #bytes: number | undefined;
-  #sinceMs = 0;
+  #lastBytes: number | undefined;
+  #silentSinceMs = 0;
   #timeoutMs = FIRST_TIMEOUT_MS;
   #readStartedMs: number | undefined;
   #nextReadMs = 0;
@@ -30,14 +30,14 @@ export class SilenceDetector {
    * @param answersProgress false when progress requests are known to go unanswered
    */
   next(bytes: number | undefined, answersProgress: boolean, nowMs: number): SilenceAction {
-    if (bytes === undefined || bytes !== this.#bytes) {
-      this.#bytes = bytes;
-      this.#sinceMs = nowMs;
+    if (bytes === undefined || bytes !== this.#lastBytes) {
+      this.#lastBytes = bytes;
+      this.#silentSinceMs = nowMs;
       this.#isChanged = false;
       return 'wait';
     }
     if (this.#readStartedMs !== undefined) return 'wait';
-    const silentMs = nowMs - this.#sinceMs;
+    const silentMs = nowMs - this.#silentSinceMs;
     // When reopening has not helped, the stream may go through a proxy that was not recognized.
     const needsRead = !answersProgress || this.#timeoutMs > FIRST_TIMEOUT_MS;
     if (needsRead && !this.#isChanged) {
@@ -47,7 +47,7 @@ export class SilenceDetector {
     }
     if (silentMs < this.#timeoutMs) return 'wait';
     this.#timeoutMs = Math.min(2 * this.#timeoutMs, MAX_TIMEOUT_MS);
-    this.#bytes = undefined;
+    this.#lastBytes = undefined;
     return 'reopen';
   }
 
@@ -56,7 +56,7 @@ export class SilenceDetector {
     this.#nextReadMs = nowMs + (READ_SHARE - 1) * (nowMs - (this.#readStartedMs ?? nowMs));
     this.#readStartedMs = undefined;
     this.#isChanged = isChanged;
-    if (!isChanged) this.#sinceMs = nowMs;
+    if (!isChanged) this.#silentSinceMs = nowMs;
   }
 
   /** Records that the stream has delivered events or progress, so it works. */

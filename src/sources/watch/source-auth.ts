@@ -21,10 +21,10 @@ const FULL_READ_INTERVAL_MS = 60_000;
  */
 const PASSWORDS_INTERVAL_MS = 3_600_000;
 /**
- * Password hashes are only in the database. Downloading it may take at most 1/FETCH_SHARE of the
+ * Password hashes are only in the database. Downloading it may take at most 1/DOWNLOAD_SHARE of the
  * time.
  */
-const FETCH_SHARE = 50;
+const DOWNLOAD_SHARE = 50;
 
 export interface SourceAuthOptions {
   readonly client: Pick<
@@ -53,15 +53,15 @@ export interface SourceAuthOptions {
 export class SourceAuth {
   readonly #options: SourceAuthOptions;
   /**
-   * Identifies the last version that was read: the auth status or, without AuthStatus, the encoded
-   * users and roles.
+   * Identifies the users and roles that were last read: the auth status or, without AuthStatus,
+   * their encoding.
    */
-  #lastVersion = '';
-  #last: AuthState | undefined;
+  #lastSignature = '';
+  #lastAuth: AuthState | undefined;
   #isReadable = true;
   #hasAuthStatus = true;
-  #fetchedMs = Number.NEGATIVE_INFINITY;
-  #fetchTookMs = 0;
+  #downloadedMs = Number.NEGATIVE_INFINITY;
+  #downloadTookMs = 0;
 
   constructor(options: SourceAuthOptions) {
     this.#options = options;
@@ -88,24 +88,25 @@ export class SourceAuth {
     try {
       const status = await client.authStatus();
       this.#hasAuthStatus = status !== undefined;
-      if (status !== undefined && this.#lastVersion === JSON.stringify(status)) return this.#last;
+      if (status !== undefined && this.#lastSignature === JSON.stringify(status))
+        return this.#lastAuth;
       const withoutHashes = { ...(await readAuth(client)), ...status };
       this.#isReadable = true;
-      const version = status === undefined ? encodeAuth(withoutHashes) : JSON.stringify(status);
+      const signature = status === undefined ? encodeAuth(withoutHashes) : JSON.stringify(status);
       if (
-        version === this.#lastVersion &&
-        performance.now() < this.#fetchedMs + PASSWORDS_INTERVAL_MS
+        signature === this.#lastSignature &&
+        performance.now() < this.#downloadedMs + PASSWORDS_INTERVAL_MS
       ) {
-        return this.#last;
+        return this.#lastAuth;
       }
       const withoutDownload =
         withoutHashes.users.size === 0 ? withoutHashes : status && this.#localIfCurrent(status);
-      if (withoutDownload === undefined && !(isUrgent || this.#mayFetch)) return undefined;
-      const auth = withoutDownload ?? (await this.#fetch());
+      if (withoutDownload === undefined && !(isUrgent || this.#mayDownload)) return undefined;
+      const auth = withoutDownload ?? (await this.#download());
       await this.#options.verify();
-      this.#last = auth;
-      this.#lastVersion = version;
-      return this.#last;
+      this.#lastAuth = auth;
+      this.#lastSignature = signature;
+      return this.#lastAuth;
     } catch (error) {
       if (toSyncerError(error).code !== 'SOURCE_PERMISSION') throw error;
       this.#isReadable = false;
@@ -125,11 +126,11 @@ export class SourceAuth {
     return local.revision === revision && local.enabled === enabled ? local : undefined;
   }
 
-  get #mayFetch(): boolean {
-    return performance.now() >= this.#fetchedMs + FETCH_SHARE * this.#fetchTookMs;
+  get #mayDownload(): boolean {
+    return performance.now() >= this.#downloadedMs + DOWNLOAD_SHARE * this.#downloadTookMs;
   }
 
-  async #fetch(): Promise<AuthState> {
+  async #download(): Promise<AuthState> {
     const startedMs = performance.now();
     const file = await this.#options.saveDatabase();
     try {
@@ -137,8 +138,8 @@ export class SourceAuth {
       return database.meta.auth;
     } finally {
       await rm(file, { force: true });
-      this.#fetchedMs = performance.now();
-      this.#fetchTookMs = this.#fetchedMs - startedMs;
+      this.#downloadedMs = performance.now();
+      this.#downloadTookMs = this.#downloadedMs - startedMs;
     }
   }
 }
@@ -160,13 +161,14 @@ export function authChanges(current: AuthState, wanted: AuthState): readonly Cha
 export function authRewriteChanges(current: AuthState, wanted: AuthState): readonly Change[] {
   const without = <T>(from: ReadonlyMap<ByteString, T>, others: ReadonlyMap<ByteString, unknown>) =>
     new Map([...from].filter(([name]) => !others.has(name)));
-  const removed = {
+  // Compare with only the users and roles that the source lacks, so that all of its own are added.
+  const obsolete = {
     ...current,
     enabled: current.enabled && !wanted.enabled,
     users: without(current.users, wanted.users),
     roles: without(current.roles, wanted.roles),
   };
-  return authChanges(removed, wanted);
+  return authChanges(obsolete, wanted);
 }
 
 /** Returns the union of two sets of users and roles. Auth is enabled if it is in either. */

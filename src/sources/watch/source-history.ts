@@ -43,8 +43,8 @@ export class SourceHistory {
   #destinationRevision = 0;
   readonly #destinationRevisionKnown: Promise<void>;
   #onDestinationKnown: () => void = () => undefined;
-  #verifying: Promise<unknown> = Promise.resolve();
-  #queued: Promise<boolean> | undefined;
+  #previousVerify: Promise<unknown> = Promise.resolve();
+  #nextVerify: Promise<boolean> | undefined;
 
   constructor(resources: WatchResources, queries: SourceQueries, consumer: SourceConsumer) {
     this.#resources = resources;
@@ -89,15 +89,15 @@ export class SourceHistory {
   verify(): Promise<boolean> {
     // All streams reopen together and share one check, which must not have started before they
     // requested it.
-    this.#queued ??= this.#verifying.then(async () => {
-      this.#queued = undefined;
+    this.#nextVerify ??= this.#previousVerify.then(async () => {
+      this.#nextVerify = undefined;
       const observed = await this.#observe(true);
       await this.#record(observed);
       return observed.raft !== undefined;
     });
     // Callers of this check see its failure; the next check only waits for it to finish.
-    this.#verifying = this.#queued.catch(() => undefined);
-    return this.#queued;
+    this.#previousVerify = this.#nextVerify.catch(() => undefined);
+    return this.#nextVerify;
   }
 
   /**
@@ -141,6 +141,7 @@ export class SourceHistory {
     return await this.verify();
   }
 
+  /** Reads the evidence. Throws if it contradicts the known history twice, RECHECK_MS apart. */
   async #observe(isFull: boolean): Promise<Observation> {
     const { onFailed, signal } = this.#consumer;
     try {

@@ -28,5 +28,7 @@ export async function isRangeUnchanged(
     if (rows.some(row => fieldsOf(row).modRevision > from)) return false;
     keys += rows.length;
   }
+  // No key was written, so a different count means a delete. After a compaction, the readers have
+  // used other revisions and prove nothing.
   return keys === count && before.compactions + reader.compactions === 0;
 }

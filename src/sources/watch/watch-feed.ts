@@ -72,8 +72,9 @@ export interface WatchFeedOptions extends RangeWatchOptions {
  * Watches all ranges and appends their events to the local log, as complete revisions in order.
  *
  * Each range has its own watch, identified by an index (its "lane"). A transaction may span ranges,
- * so a revision is "released" to the log only when every watch has reached it. A quiet watch shows
- * that with a progress notification, which this class requests.
+ * and a "part" is its events in one of them. So a revision is "released" to the log only when every
+ * watch has reached it. A quiet watch shows that with a progress notification, which this class
+ * requests.
  */
 export class WatchFeed {
   readonly #options: WatchFeedOptions;
@@ -84,14 +85,16 @@ export class WatchFeed {
   readonly #progressPending = new Set<number>();
   /** The highest revision for which progress was requested. */
   #targetRevision = 0;
-  #waiting: RevisionPart[] = [];
-  #waitingBytes = 0;
+  /** Revisions that were released, and are not in the log yet. */
+  #toAppend: RevisionPart[] = [];
+  #toAppendBytes = 0;
   #header: Header | undefined;
-  #wake: (() => void) | undefined;
+  #wakeAppendLoop: (() => void) | undefined;
   #mergeTimer: NodeJS.Timeout | undefined;
   /** Pending calls of `waitForLog`. They are woken whenever the log grows, and on abort. */
   #logWaiters: (() => void)[] = [];
   #syncing: Promise<void> | undefined;
+  /** True while all watches are paused because the log or the memory buffer is full. */
   #isPaused = false;
   #receivedBytes = 0;
 
@@ -232,15 +235,21 @@ export class WatchFeed {
     this.#release();
   }
 
-  #receive(lane: number, parts: readonly RevisionPart[], notified: number, header: Header): void {
+  /** @param notifiedRevision the revision of a progress notification; 0 for any other message */
+  #receive(
+    lane: number,
+    parts: readonly RevisionPart[],
+    notifiedRevision: number,
+    header: Header,
+  ): void {
     const { maxProgress, isProgressReliable, onContact } = this.#options;
     const merger = this.#merger;
-    const progress = Math.min(notified, maxProgress());
+    const progress = Math.min(notifiedRevision, maxProgress());
     const [isReliable, before] = [isProgressReliable(), merger.reachedBy(lane)];
     this.#header = header;
     onContact();
     merger.add(lane, parts, isReliable ? progress : 0);
-    if (notified === 0) merger.dropClaim(lane);
+    if (notifiedRevision === 0) merger.dropClaim(lane);
     else if (!isReliable) merger.claim(lane, progress, performance.now());
     // If the response brought no progress, the request is not repeated until the next interval.
     if (merger.reachedBy(lane) > before) {
@@ -269,11 +278,11 @@ export class WatchFeed {
     const { complete, late } = this.#merger.release(forceUpTo);
     if (late.length > 0) this.#options.onLate(late);
     for (const part of complete) {
-      this.#waiting.push(part);
-      this.#waitingBytes += part.bytes.length;
+      this.#toAppend.push(part);
+      this.#toAppendBytes += part.bytes.length;
       this.#receivedBytes += part.bytes.length;
     }
-    this.#wake?.();
+    this.#wakeAppendLoop?.();
     if (!this.#isPaused && this.#isFull) {
       this.#isPaused = true;
       if (this.#options.log.isFull) this.#options.onFull();
@@ -296,26 +305,26 @@ export class WatchFeed {
 
   get #isFull(): boolean {
     const { log } = this.#options;
-    return log.isFull || this.#waitingBytes + log.unwrittenBytes >= MAX_WAITING_BYTES;
+    return log.isFull || this.#toAppendBytes + log.unwrittenBytes >= MAX_WAITING_BYTES;
   }
 
   /** Appends released revisions to the log until the signal is aborted. */
   async #appendLoop(): Promise<void> {
     const { log, signal, onAppended } = this.#options;
     signal.addEventListener('abort', () => {
-      this.#wake?.();
+      this.#wakeAppendLoop?.();
       this.#wakeLogWaiters();
     });
     while (!signal.aborted) {
-      if (this.#waiting.length === 0 && this.released <= log.last) {
+      if (this.#toAppend.length === 0 && this.released <= log.last) {
         await new Promise<void>(resolve => {
-          this.#wake = resolve;
+          this.#wakeAppendLoop = resolve;
         });
-        this.#wake = undefined;
+        this.#wakeAppendLoop = undefined;
         continue;
       }
       const upTo = this.released;
-      const parts = await this.#takeWaiting();
+      const parts = await this.#takeToAppend();
       log.append(parts, upTo);
       onAppended(upTo, parts);
       this.#wakeLogWaiters();
@@ -348,13 +357,13 @@ export class WatchFeed {
   }
 
   /**
-   * Takes all waiting revisions, and prepends to each the TTLs of the leases that it is the first
+   * Takes all released revisions, and prepends to each the TTLs of the leases that it is the first
    * to use.
    */
-  async #takeWaiting(): Promise<readonly RevisionPart[]> {
-    const parts = this.#waiting;
-    this.#waiting = [];
-    this.#waitingBytes = 0;
+  async #takeToAppend(): Promise<readonly RevisionPart[]> {
+    const parts = this.#toAppend;
+    this.#toAppend = [];
+    this.#toAppendBytes = 0;
     const leaseIdsByPart = parts.map(({ bytes }) => leasesIn(bytes));
     const newTtls = new Map(
       await this.#options.leases.unrecorded(new Set(leaseIdsByPart.flatMap(ids => [...ids]))),

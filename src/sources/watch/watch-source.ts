@@ -73,7 +73,7 @@ export class WatchSource implements SourceStream {
       client,
       retry: (what, attempt) => queries.retry(what, attempt),
     });
-    const access = { queries: queries, history, leases: this.#leases };
+    const access = { queries, history, leases: this.#leases };
     this.#follower = new WatchFollower(resources, access, consumer);
     this.#progress = new PolledProgress({
       ask: () => this.#follower.poll(),
@@ -178,6 +178,7 @@ export class WatchSource implements SourceStream {
     const { state, snapshots } = this.#resources.local;
     signal.throwIfAborted();
     const position = Math.max(state.confirmed.index, snapshots.find()?.position.index ?? 0);
+    // The log is only usable if it continues from the state or the pending snapshot.
     if (log.last < position || log.base > position) await log.reset(position);
     this.#leases.register([...state.leases()].map(([id, { ttl }]) => [id, ttl]));
     const following = this.#follower.run().catch((error: unknown) => {
@@ -217,6 +218,7 @@ export class WatchSource implements SourceStream {
       await this.#poller.pollNow();
       const revision = await this.#history.check();
       const needed = await this.#follower.barrier(revision, deadline);
+      // A repair is waiting for the source's next revision. Report that revision as lag.
       if (needed > revision) this.#progress.recordResponse(needed, askedMs);
       return needed;
     });

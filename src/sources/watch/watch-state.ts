@@ -39,7 +39,7 @@ export class WatchState {
   history: HistoryRecord | undefined;
   #fingerprint: HistoryFingerprint | undefined;
   /** The revision from which the next fingerprint is computed, on demand. */
-  #newest: RevisionPart | undefined;
+  #newestAppended: RevisionPart | undefined;
   #writing: Promise<void> = Promise.resolve();
 
   private constructor(
@@ -78,7 +78,7 @@ export class WatchState {
 
   /** Records revisions that were appended to the log. The newest provides the next fingerprint. */
   recordAppended(parts: readonly RevisionPart[]): void {
-    this.#newest = parts.at(-1) ?? this.#newest;
+    this.#newestAppended = parts.at(-1) ?? this.#newestAppended;
   }
 
   /** Records that all keys were read at a revision, so that nothing is missing up to it. */
@@ -92,8 +92,8 @@ export class WatchState {
 
   /** The fingerprint of a recent put at the source; undefined = no key was put yet. */
   get fingerprint(): HistoryFingerprint | undefined {
-    const newest = this.#newest;
-    this.#newest = undefined;
+    const newest = this.#newestAppended;
+    this.#newestAppended = undefined;
     if (newest !== undefined) {
       this.#fingerprint = fingerprintOfEvents(newest.revision, newest.bytes) ?? this.#fingerprint;
     }

@@ -21,11 +21,13 @@ import { isTtl, type Operation, type Transaction } from './transaction.ts';
  * @param before the state before the transaction
  */
 export function changesOf(transaction: Transaction, before: StateReader): Applied {
-  const { zxid, session, opens, closes } = transaction;
+  const { zxid, session, opens: newSessionTimeoutMs, closes } = transaction;
   const id = leaseOf(session);
-  if (opens !== undefined) {
+  if (newSessionTimeoutMs !== undefined) {
     const isNew = before.getLease(id) === undefined;
-    return applied(isNew ? [{ kind: 'lease-grant', id, ttl: leaseTtlOf(opens) }] : []);
+    return applied(
+      isNew ? [{ kind: 'lease-grant', id, ttl: leaseTtlOf(newSessionTimeoutMs) }] : [],
+    );
   }
   const keys = new WriteTxn(before, zxid);
   if (closes === undefined) {
@@ -48,26 +50,26 @@ export function changesOf(transaction: Transaction, before: StateReader): Applie
  */
 export function changesOfBatch({ zxid, nodes }: NodeBatch, before: StateReader): Applied {
   const keys = new WriteTxn(before, zxid);
-  const [bound, unbound] = [new Set<bigint>(), new Set<bigint>()];
+  const [newOwners, previousOwners] = [new Set<bigint>(), new Set<bigint>()];
   for (const [key, node] of nodes) {
     const previous = before.getKeyHead(key);
-    unbound.add(previous?.lease ?? 0n);
+    previousOwners.add(previous?.lease ?? 0n);
     if (node === undefined || isEmptyRoot(key, node.data)) {
       keys.deleteRange(key, successor(key));
       continue;
     }
     const lease = leaseOf(node.owner);
-    bound.add(lease);
+    newOwners.add(lease);
     if (previous?.modRevision !== node.modified) keys.put(key, node.data, lease, node.modified);
   }
   const isKnown = (id: bigint): boolean => before.getLease(id) !== undefined;
   const keepsKeys = (id: bigint): boolean => {
     for (const key of before.scanAttachments(id)) if (!nodes.has(key)) return true;
-    return bound.has(id);
+    return newOwners.has(id);
   };
   const ttl = leaseTtlOf(ASSUMED_TIMEOUT_MS);
-  const granted = [...bound].filter(id => id !== 0n && !isKnown(id));
-  const revoked = [...unbound].filter(id => isKnown(id) && !keepsKeys(id));
+  const granted = [...newOwners].filter(id => id !== 0n && !isKnown(id));
+  const revoked = [...previousOwners].filter(id => isKnown(id) && !keepsKeys(id));
   return applied([
     ...granted.map(id => ({ kind: 'lease-grant', id, ttl }) as const),
     ...finishTxn(keys),

@@ -20,17 +20,18 @@ const MAX_ROUNDS = 8;
 const MAX_BYTES = 32 * 1024 * 1024;
 
 /**
- * Follows an ensemble as a client, with recursive watches (ZooKeeper 3.6 and later). Unlike
- * QuorumPort it sees no transactions, digests or sessions. It rereads the nodes that changed and
- * reports them in batches, so it may skip intermediate values.
+ * A transport that follows an ensemble as a client, with recursive watches (ZooKeeper 3.6 and
+ * later). Unlike QuorumPort it sees no transactions, digests or sessions. It rereads the nodes that
+ * changed and reports them in batches, so it may skip intermediate values.
  */
 export class ClientPort implements Port {
   readonly role = 'client';
   readonly heartbeatMs = undefined;
   readonly #access: Omit<ZooKeeperClientOptions, 'signal'>;
+  /** The subtrees to replicate. */
   readonly #scope: Scope;
-  /** The server of the previous session, which has failed. */
-  #failedServer: string | undefined;
+  /** The server of the last session. A new session is only opened after that one has failed. */
+  #lastServer: string | undefined;
 
   constructor(access: Omit<ZooKeeperClientOptions, 'signal'>, scope: Scope) {
     this.#access = access;
@@ -45,10 +46,10 @@ export class ClientPort implements Port {
     const { signal } = listener;
     const client = await ZooKeeperClient.open({
       ...this.#access,
-      after: this.#failedServer,
+      after: this.#lastServer,
       signal,
     });
-    this.#failedServer = client.server;
+    this.#lastServer = client.server;
     const watcher = new Watcher(client, this.#scope, listener);
     try {
       await watcher.begin();

@@ -67,6 +67,7 @@ interface Request {
 
 /** A node as returned by getData. */
 export interface ClientNode extends NodeData {
+  /** Number of children. */
   readonly children: number;
 }
 
@@ -254,6 +255,8 @@ export class ZooKeeperClient {
 
   async #handshake(): Promise<void> {
     const connection = this.#connection;
+    // Protocol version, last zxid seen, timeout, session ID (0 = new), password, and read-only
+    // flag.
     const connectRequest = new JuteWriter()
       .int(0)
       .long(0n)
@@ -367,12 +370,12 @@ export class ZooKeeperClient {
 
   #handleFrame(frame: Buffer): void {
     const reader = new JuteReader(frame);
-    const head = (): readonly [number, number, number] => [
+    const readHeader = (): readonly [number, number, number] => [
       reader.int(),
       reader.safeLong(-1),
       reader.int(),
     ];
-    const [xid, zxid, code] = readSafely(this.#connection, reader, head);
+    const [xid, zxid, code] = readSafely(this.#connection, reader, readHeader);
     if (xid === PING_XID) return;
     if (xid === EVENT_XID && this.#onChange !== undefined) {
       this.#onChange(readSafely(this.#connection, reader, readEvent));

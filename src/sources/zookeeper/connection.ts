@@ -32,7 +32,8 @@ export class Connection {
   #readTimer: NodeJS.Timeout;
   #readTimeoutMs = READ_TIMEOUT_MS;
   #hasTimedOut = false;
-  #unread = 0;
+  /** Bytes received since `waitForData` last returned. */
+  #unreadBytes = 0;
   #receivedBytes = 0;
   #lastReceivedMs = performance.now();
   #failure: SyncerError | undefined;
@@ -127,14 +128,14 @@ export class Connection {
 
   /** Waits for more data. Throws SOURCE_UNREACHABLE if the connection has ended. */
   async waitForData(): Promise<void> {
-    if (this.#unread === 0) {
+    if (this.#unreadBytes === 0) {
       if (this.#failure !== undefined) throw this.#failure;
       await new Promise<void>(resolve => {
         this.#wake = resolve;
       });
     }
-    if (this.#unread === 0 && this.#failure !== undefined) throw this.#failure;
-    this.#unread = 0;
+    if (this.#unreadBytes === 0 && this.#failure !== undefined) throw this.#failure;
+    this.#unreadBytes = 0;
     this.#socket.resume();
   }
 
@@ -151,9 +152,9 @@ export class Connection {
     this.#lastReceivedMs = performance.now();
     this.#readTimer.refresh();
     this.#receivedBytes += chunk.length;
-    this.#unread += chunk.length;
+    this.#unreadBytes += chunk.length;
     this.#feed.push(chunk);
-    if (this.#unread > MAX_UNREAD_BYTES) this.#socket.pause();
+    if (this.#unreadBytes > MAX_UNREAD_BYTES) this.#socket.pause();
     this.#wake();
   }
 

@@ -30,7 +30,9 @@ export async function findDestinationDivergence(
   const { config, logger } = context;
   const client = await openDestinationClient(context);
   const filter = keyFilterOf(config);
+  // The tree's nodes that the destination has, by slot (a node's ID in the tree).
   const presentSlots = new Set<number>();
+  // Requires that at least one replicated node still exists in the ensemble.
   const survivors = new Survivors();
   try {
     const pages = targetPages({
@@ -65,6 +67,7 @@ export async function findDestinationDivergence(
   );
 }
 
+/** Describes a persistent node, last written at or before `index`, that the destination lacks. */
 async function findMissing(
   snapshot: KeySnapshot,
   tree: DataTree,

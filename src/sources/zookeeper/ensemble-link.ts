@@ -67,8 +67,9 @@ export class EnsembleLink {
   readonly history = new History();
   readonly #context: LinkContext;
   readonly #options: EnsembleLinkOptions;
+  /** Writes an incoming snapshot to a file, and verifies that it comes from the same ensemble. */
   readonly #intake: EnsembleSnapshotIntake;
-  readonly #digests = new DigestPolicy();
+  readonly #digestPolicy = new DigestPolicy();
   #subscription: Subscription | undefined;
   /**
    * True once the current connection has received a ping, which shows that the server did not
@@ -77,9 +78,9 @@ export class EnsembleLink {
   #wasPinged = false;
   #epoch = 0;
   #lastReceivedMs: number | undefined;
-  #receivedBefore = 0;
-  #snapshotMs = Number.NEGATIVE_INFINITY;
-  #snapshots = 0;
+  #bytesOfClosedConnections = 0;
+  #snapshotStartedMs = Number.NEGATIVE_INFINITY;
+  #snapshotCount = 0;
 
   constructor(context: LinkContext, options: EnsembleLinkOptions) {
     this.#context = context;
@@ -105,7 +106,7 @@ export class EnsembleLink {
   get progress(): SnapshotReadProgress | undefined {
     const { tree, zxid, isSynced } = this.history;
     if (!this.#intake.isCollecting || isSynced) return undefined;
-    const seconds = (performance.now() - this.#snapshotMs) / 1_000;
+    const seconds = (performance.now() - this.#snapshotStartedMs) / 1_000;
     return { step: 'reading', index: zxid, done: tree.size, total: 0, seconds };
   }
 
@@ -126,12 +127,12 @@ export class EnsembleLink {
   }
 
   get receivedBytes(): number {
-    return this.#receivedBefore + (this.#subscription?.connection.receivedBytes ?? 0);
+    return this.#bytesOfClosedConnections + (this.#subscription?.connection.receivedBytes ?? 0);
   }
 
   /** Number of snapshots that the ensemble has started to send. */
   get snapshots(): number {
-    return this.#snapshots;
+    return this.#snapshotCount;
   }
 
   /**
@@ -179,7 +180,7 @@ export class EnsembleLink {
       await pause(POLL_MS, signal);
       trimQueue();
     }
-    await pause(this.#snapshotMs + MIN_SNAPSHOT_INTERVAL_MS - performance.now(), signal);
+    await pause(this.#snapshotStartedMs + MIN_SNAPSHOT_INTERVAL_MS - performance.now(), signal);
   }
 
   async #join(): Promise<Subscription> {
@@ -192,8 +193,8 @@ export class EnsembleLink {
         signal,
         waitForCheckpoint: () => intake.waitForCheckpoint(),
         onSnapshot: async () => {
-          this.#snapshotMs = performance.now();
-          this.#snapshots += 1;
+          this.#snapshotStartedMs = performance.now();
+          this.#snapshotCount += 1;
           this.#options.onSnapshot();
           await intake.begin();
           onAhead(this.history.zxid);
@@ -267,8 +268,8 @@ export class EnsembleLink {
     const { digestDiffers, zxid } = this.history;
     const nowMs = performance.now();
     const canSnapshot =
-      !this.#intake.isPending && nowMs - this.#snapshotMs >= MIN_SNAPSHOT_INTERVAL_MS;
-    const action = this.#digests.decide(digestDiffers, canSnapshot, nowMs);
+      !this.#intake.isPending && nowMs - this.#snapshotStartedMs >= MIN_SNAPSHOT_INTERVAL_MS;
+    const action = this.#digestPolicy.decide(digestDiffers, canSnapshot, nowMs);
     if (action === 'none') return;
     const text = `after transaction ${hex(zxid)} the leader's digest differs from the local copy's`;
     if (action === 'snapshot') throw new BrokenHistoryError(`${text}: requesting a snapshot`);
@@ -295,7 +296,7 @@ export class EnsembleLink {
   async #disconnect(): Promise<void> {
     const subscription = this.#subscription;
     this.#subscription = undefined;
-    this.#receivedBefore += subscription?.connection.receivedBytes ?? 0;
+    this.#bytesOfClosedConnections += subscription?.connection.receivedBytes ?? 0;
     this.#lastReceivedMs = subscription?.connection.lastReceivedMs ?? this.#lastReceivedMs;
     await subscription?.close();
     // An unfinished snapshot is discarded with the connection, so the next connection must request

@@ -9,12 +9,12 @@ export class ZooKeeperEntryQueue {
   /** Cumulative bytes up to and including each entry. */
   #cumulativeBytes: number[] = [];
   /** Array offset of the first entry that was not dropped. */
-  #first = 0;
+  #firstOffset = 0;
   /** Index of the newest write that was dropped. */
-  #droppedWrite = 0;
+  #lastDroppedWriteIndex = 0;
 
   get bytes(): number {
-    return this.#bytesBefore(this.#entries.length) - this.#bytesBefore(this.#first);
+    return this.#bytesBefore(this.#entries.length) - this.#bytesBefore(this.#firstOffset);
   }
 
   push(entry: ZooKeeperEntry): void {
@@ -35,16 +35,18 @@ export class ZooKeeperEntryQueue {
   /** Drops the entries up to and including an index. */
   drop(index: number): void {
     const first = this.#offsetOf(index + 1);
-    const write = this.#entries.slice(this.#first, first).findLast(({ isWrite }) => isWrite);
-    this.#droppedWrite = write?.index ?? this.#droppedWrite;
-    this.#first = first;
+    const write = this.#entries.slice(this.#firstOffset, first).findLast(({ isWrite }) => isWrite);
+    this.#lastDroppedWriteIndex = write?.index ?? this.#lastDroppedWriteIndex;
+    this.#firstOffset = first;
     // Compact only once half is dropped: doing it for every entry would move all the others each
     // time.
-    if (this.#first < this.#entries.length / 2) return;
-    const droppedBytes = this.#bytesBefore(this.#first);
-    this.#entries = this.#entries.slice(this.#first);
-    this.#cumulativeBytes = this.#cumulativeBytes.slice(this.#first).map(end => end - droppedBytes);
-    this.#first = 0;
+    if (this.#firstOffset < this.#entries.length / 2) return;
+    const droppedBytes = this.#bytesBefore(this.#firstOffset);
+    this.#entries = this.#entries.slice(this.#firstOffset);
+    this.#cumulativeBytes = this.#cumulativeBytes
+      .slice(this.#firstOffset)
+      .map(end => end - droppedBytes);
+    this.#firstOffset = 0;
   }
 
   /** Drops the entries after an index, which are no longer part of the ensemble's history. */
@@ -64,7 +66,7 @@ export class ZooKeeperEntryQueue {
 
   /** Counts the writes after an index; undefined = some of them were dropped. */
   writesAfter(index: number): number | undefined {
-    if (this.#droppedWrite > index) return undefined;
+    if (this.#lastDroppedWriteIndex > index) return undefined;
     return this.#entries.slice(this.#offsetOf(index + 1)).filter(({ isWrite }) => isWrite).length;
   }
 
@@ -75,7 +77,7 @@ export class ZooKeeperEntryQueue {
 
   /** Finds the array offset of the first entry with this index or a higher one. */
   #offsetOf(index: number): number {
-    let [low, high] = [this.#first, this.#entries.length];
+    let [low, high] = [this.#firstOffset, this.#entries.length];
     while (low < high) {
       const middle = (low + high) >>> 1;
       if ((this.#entries[middle] as ZooKeeperEntry).index < index) low = middle + 1;

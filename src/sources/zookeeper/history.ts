@@ -24,8 +24,9 @@ export class BrokenHistoryError extends SyncerError {
 
 /**
  * The local copy of an ensemble since its last snapshot: the tree after the last transaction, and
- * the checks that no transaction is missing. It outlives connections, so a server that still has
- * the later transactions can resume after `zxid`.
+ * the checks that no transaction is missing. One check is the digest, ZooKeeper's checksum of the
+ * whole tree. The copy outlives connections, so a server that still has the later transactions can
+ * resume after `zxid`.
  */
 export class History {
   /** Notified when a transaction or a batch was applied, but not when a snapshot starts. */
@@ -33,7 +34,7 @@ export class History {
   #tree = new DataTree();
   #zxid = 0;
   #isSynced = false;
-  #isLeaderEstablished = false;
+  #leaderHasQuorum = false;
   #committed = 0;
   #digestMatches = 0;
   #withoutDigest = 0;
@@ -60,8 +61,8 @@ export class History {
   }
 
   /**
-   * The last transaction from an established leader; 0 = none yet. Transactions that a leader sends
-   * before it has a quorum are lost if it fails early, so they must not be replicated.
+   * The last transaction from a leader that has a quorum; 0 = none yet. Transactions that a leader
+   * sends before that are lost if it fails early, so they must not be replicated.
    */
   get committed(): number {
     return this.#committed;
@@ -132,7 +133,7 @@ export class History {
 
   /** Records a connection to a new leader, which may not have a quorum yet. */
   markNewConnection(): void {
-    this.#isLeaderEstablished = false;
+    this.#leaderHasQuorum = false;
     this.#isResumed = true;
   }
 
@@ -142,7 +143,7 @@ export class History {
    */
   markSynced(): void {
     this.#isSynced = true;
-    this.#isLeaderEstablished = true;
+    this.#leaderHasQuorum = true;
     this.#committed = Math.max(this.#committed, this.#zxid);
   }
 
@@ -182,7 +183,7 @@ export class History {
     this.#tree.apply(transaction);
     if (isNew) this.#zxid = zxid;
     if (this.#isSynced) this.#compareDigest(transaction);
-    if (this.#isLeaderEstablished) this.#committed = Math.max(this.#committed, zxid);
+    if (this.#leaderHasQuorum) this.#committed = Math.max(this.#committed, zxid);
     this.advanced.notify();
     return isNew;
   }

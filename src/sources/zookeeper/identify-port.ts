@@ -31,7 +31,10 @@ export type PortIdentity =
       readonly error: SyncerError;
     };
 
-/** Returns undefined when the answer does not identify the port. */
+/**
+ * A "probe" sends a request in one port's protocol. It returns undefined when the answer does not
+ * identify the port.
+ */
 type Probe = (connection: Connection) => Promise<PortKind | undefined>;
 
 /** A leader that is still gathering its quorum does not answer until it has one. */
@@ -75,6 +78,7 @@ const probeObserverInfo: Probe = async connection => {
     if (typeOrLength === Packet.LeaderInfo) return 'quorum';
     const serverState = reader.int();
     const isNotification = typeOrLength >= NOTIFICATION_BYTES && typeOrLength < 2 ** 20;
+    // QuorumPeer.ServerState: LOOKING (0) to OBSERVING (3).
     if (isNotification && serverState >= 0 && serverState <= 3) return 'election';
     throw new JuteError(`unexpected reply of type ${typeOrLength}`);
   });

@@ -37,7 +37,7 @@ export function parseVoters(configuration: string): readonly Voter[] {
 export class Membership {
   readonly #endpoints: readonly Endpoint[];
   /** The IDs in the first configuration that was seen. */
-  #initial: ReadonlySet<string> | undefined;
+  #initialIds: ReadonlySet<string> | undefined;
 
   constructor(endpoints: readonly Endpoint[]) {
     this.#endpoints = endpoints;
@@ -45,8 +45,8 @@ export class Membership {
 
   /** Returns the missing servers as `server.3=zk3:2888`. */
   async findMissing(voters: readonly Voter[], signal: AbortSignal): Promise<readonly string[]> {
-    this.#initial ??= new Set(voters.map(({ id }) => id));
-    const initial = this.#initial;
+    this.#initialIds ??= new Set(voters.map(({ id }) => id));
+    const initialIds = this.#initialIds;
     const endpoints = await resolveAll(this.#endpoints, signal);
     const listed = new Set(endpoints.flatMap(spellingsOf));
     const isListed = await Promise.all(
@@ -58,10 +58,10 @@ export class Membership {
     // Behind NAT or a proxy, or with observerMasterPort, no address matches. If there are at least
     // as many endpoints as voters, they are assumed to cover the initial ones, and only servers
     // added later are reported.
-    const isTranslated = unlisted.length === voters.length;
-    const isEnough = endpoints.length >= voters.length;
+    const noAddressMatches = unlisted.length === voters.length;
+    const hasEnoughEndpoints = endpoints.length >= voters.length;
     return unlisted
-      .filter(({ id }) => !isTranslated || !isEnough || !initial.has(id))
+      .filter(({ id }) => !noAddressMatches || !hasEnoughEndpoints || !initialIds.has(id))
       .flatMap(({ id, addresses: [first] }) =>
         first === undefined || WILDCARD.test(first.host) ? [] : `server.${id}=${textOf(first)}`,
       );

@@ -45,7 +45,7 @@ export interface ObserverOptions extends ObserverEvents {
 
 const EMPTY = Buffer.alloc(0);
 /** The first eight bytes of an INFORMANDACTIVATE are a server ID. */
-const LEADER_BYTES = 8;
+const LEADER_ID_BYTES = 8;
 const CONFIG_NODE = Buffer.from('/zookeeper/config');
 
 /**
@@ -65,7 +65,7 @@ export class Observer {
   /** The zxid after which the server was asked to continue. */
   #resumeAfter = 0;
   /** True once the server has started to send data. */
-  #isAdmitted = false;
+  #hasReceivedData = false;
 
   constructor(options: ObserverOptions) {
     this.#options = options;
@@ -111,7 +111,7 @@ export class Observer {
         const { name } = this.#options.connection;
         throw new SyncerError('ZOOKEEPER_UNKNOWN', `${name}: ${error.message}`);
       }
-      if (this.#isAdmitted) throw error;
+      if (this.#hasReceivedData) throw error;
       const text = `${errorText(error)} before sending any data: it may be limiting concurrent syncs (maxConcurrentSnapSyncs, maxConcurrentDiffSyncs), or losing its leadership`;
       throw new SyncerError('SOURCE_UNREACHABLE', text, {}, { cause: error });
     }
@@ -124,7 +124,7 @@ export class Observer {
       await connection.waitForData();
       return;
     }
-    this.#isAdmitted = true;
+    this.#hasReceivedData = true;
     const handling = this.#handle(packet);
     if (handling !== undefined) await handling;
   }
@@ -139,7 +139,7 @@ export class Observer {
         this.#applyTransaction(data);
         return undefined;
       case Packet.InformAndActivate:
-        this.#applyTransaction(data.subarray(LEADER_BYTES));
+        this.#applyTransaction(data.subarray(LEADER_ID_BYTES));
         return undefined;
       case Packet.Proposal:
         this.#proposed.push(data);
@@ -154,6 +154,7 @@ export class Observer {
         this.#options.onPing(zxid);
         return undefined;
       case Packet.Diff:
+        // A diff from zxid 0 comes instead of a snapshot, so it starts from the initial tree.
         if (this.#resumeAfter > 0) return undefined;
         history.beginEmpty();
         return this.#options.onSnapshot();
@@ -168,6 +169,7 @@ export class Observer {
         connection.send(encodePacket(Packet.Ack, zxid));
         return undefined;
       case Packet.UpToDate:
+        // This ACK carries the first zxid of the epoch, not that of a transaction.
         connection.send(encodePacket(Packet.Ack, this.#epoch * 2 ** 32));
         history.markSynced();
         this.#options.onSynced();

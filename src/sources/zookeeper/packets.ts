@@ -33,6 +33,7 @@ export interface QuorumPacket {
 export function readPacket(reader: JuteReader): QuorumPacket {
   // The zxid is -1 in packets that have none, such as UPTODATE in 3.5.
   const packet = { type: reader.int(), zxid: reader.safeLong(-1), data: reader.buffer() };
+  // Skip the authinfo list of (scheme, id) pairs.
   for (let left = reader.count(); left > 0; left -= 1) {
     reader.buffer();
     reader.buffer();

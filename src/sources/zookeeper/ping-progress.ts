@@ -4,11 +4,14 @@ import { ProgressTracker } from '../../mirror/source/progress-tracker.ts';
  * Decay factor of the peak rate per ping. At one ping per second, the rate halves in about an hour.
  */
 const RATE_DECAY = 0.9998;
-/** The first ping after a request may already have been in flight. The second cannot have been. */
+/**
+ * The first ping after a `barrier` request may already have been in flight. The second cannot have
+ * been.
+ */
 const PINGS_TO_WAIT = 2;
 /**
- * With a long tick, one ping is enough if it arrives this long after the request: no ping is in
- * flight for that long.
+ * One ping is enough if it arrives this long after the request: no ping is in flight for that long.
+ * This saves time when ZooKeeper's `tickTime` is long.
  */
 const IN_FLIGHT_MS = 2_000;
 const POLL_MS = 100;

@@ -3,8 +3,9 @@ import type { Connection } from './connection.ts';
 import type { History, NodeBatch } from './history.ts';
 import type { ObserverEvents } from './observer.ts';
 
-/** Receives everything that an ensemble sends, through either kind of port. */
+/** Receives everything that an ensemble sends, through either transport. */
 export interface EnsembleListener extends ObserverEvents {
+  /** The local copy of the tree, which the transport updates before it calls the listener. */
   readonly history: History;
   readonly signal: AbortSignal;
   /** A batch of changed nodes, already in the tree. */

@@ -15,7 +15,7 @@ import { resolveAll } from './resolve.ts';
 import { type Scope, scopeOf } from './scope.ts';
 import { endpointOf, wrongPortError } from './wrong-port.ts';
 
-const SOURCE = 'source';
+const CHECK_NAME = 'source';
 const NEEDS_CLIENT_PORT =
   'reading nodes needs --source-client-endpoints; `run` warns after its first snapshot';
 
@@ -28,8 +28,9 @@ export async function* zookeeperPreflight(
   try {
     const addresses = addressesOf(config.sourceClientEndpoints, tls);
     const access = () => ({ addresses, login: loadLogin('source', config, environment), signal });
+    // `config.ensemble` holds the quorum addresses from --source-endpoints.
     const isObserver = config.ensemble.length > 0;
-    const findings = await collectFindings(SOURCE, () =>
+    const findings = await collectFindings(CHECK_NAME, () =>
       isObserver
         ? checkQuorumPorts(addressesOf(config.ensemble, tls), signal)
         : checkAsClient(access(), scopeOf(config)),
@@ -72,7 +73,10 @@ async function checkQuorumPorts(
   if (leaders.length === 0 && wrong.length === 0) throw await noLeaderError(found);
   if (leaders.length === 0) return wrong;
   const names = leaders.map(({ address }) => endpointOf(address)).join(' and ');
-  return [ok(SOURCE, `${names} accepts observers (addresses tried: ${found.length})`), ...wrong];
+  return [
+    ok(CHECK_NAME, `${names} accepts observers (addresses tried: ${found.length})`),
+    ...wrong,
+  ];
 }
 
 async function noLeaderError(found: readonly PortIdentity[]): Promise<SyncerError> {
@@ -94,7 +98,7 @@ async function notALeaderError(address: Address, cause: SyncerError): Promise<Sy
   return (await diagnoseTlsFailure(address, cause)) ?? new SyncerError('ZOOKEEPER_PORT', text);
 }
 
-/** Checks that a client may watch and read the roots. */
+/** Checks that a client may watch and read the roots of the replicated subtrees. */
 async function checkAsClient(
   access: ZooKeeperClientOptions,
   { roots }: Scope,
@@ -110,7 +114,7 @@ async function checkAsClient(
     for (const root of roots) await client.read(root);
     const limitations = 'digests and session timeouts are only available through the quorum ports';
     return [
-      ok(SOURCE, `${client.connection.name} can be watched as a client: ${limitations}`),
+      ok(CHECK_NAME, `${client.connection.name} can be watched as a client: ${limitations}`),
       ...wrong,
     ];
   } finally {
@@ -126,7 +130,10 @@ async function identifyPorts(
   const all = await resolveAll(addresses, signal);
   const found = await Promise.all(all.map(each => identifyPort(each, expected, signal)));
   const error = wrongPortError(found, expected);
-  return { found, wrong: error === undefined ? [] : [failed(SOURCE, error.code, error.message)] };
+  return {
+    found,
+    wrong: error === undefined ? [] : [failed(CHECK_NAME, error.code, error.message)],
+  };
 }
 
 /** Checks the prefixes through the client port. An observer could see the nodes only by asking for a snapshot. */

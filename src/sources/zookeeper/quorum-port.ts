@@ -9,8 +9,8 @@ import type { EnsembleListener, Port, Subscription } from './port.ts';
 import { resolveAll } from './resolve.ts';
 
 /**
- * Follows an ensemble as an observer, through its leader's quorum port. This delivers every
- * transaction exactly.
+ * A transport that follows an ensemble as an observer, through its leader's quorum port. Unlike
+ * ClientPort, it delivers every transaction.
  */
 export class QuorumPort implements Port {
   readonly role = 'observer';
@@ -25,7 +25,7 @@ export class QuorumPort implements Port {
   readonly #membership: Membership;
   #configuration: string | undefined;
   /** The voting servers that --source-endpoints lacks. */
-  #missing: readonly string[] = [];
+  #unlistedVoters: readonly string[] = [];
 
   constructor(addresses: readonly Address[], serverId: bigint) {
     this.#addresses = addresses;
@@ -99,7 +99,7 @@ export class QuorumPort implements Port {
     }
     const missing = await this.#membership.findMissing(parseVoters(configuration), signal);
     if (configuration !== this.#configuration) return;
-    this.#missing = missing;
+    this.#unlistedVoters = missing;
     if (missing.length === 0) return;
     const text = `--source-endpoints does not list ${missing.join(', ')}: replication stops while an unlisted server is the leader. Add the missing addresses and restart`;
     onWarning(new SyncerError('ZOOKEEPER_SERVER_UNLISTED', text));
@@ -115,9 +115,9 @@ export class QuorumPort implements Port {
       this.#nonLeaders.has(describeAddress(address));
     if (all.every(isNonLeader)) this.#nonLeaders.clear();
     const addresses = all.filter(address => !isNonLeader(address));
-    const others = new AbortController();
+    const otherDials = new AbortController();
     const dialing = addresses.map(address =>
-      Connection.open(address, AbortSignal.any([signal, others.signal])),
+      Connection.open(address, AbortSignal.any([signal, otherDials.signal])),
     );
     let first: Connection | undefined;
     try {
@@ -130,11 +130,13 @@ export class QuorumPort implements Port {
       const tlsError = errors.find(({ code }) => ERROR_CODES[code].about === 'connection');
       if (tlsError !== undefined) throw tlsError;
       const texts = errors.map(({ message }) => message).join('; ');
-      const unlisted = this.#missing.map(server => `; ${server} is not in --source-endpoints`);
+      const unlisted = this.#unlistedVoters.map(
+        server => `; ${server} is not in --source-endpoints`,
+      );
       const text = `could not connect to the ensemble's leader: ${texts}${unlisted.join('')}`;
       throw new SyncerError('SOURCE_UNREACHABLE', text, {}, { cause });
     } finally {
-      others.abort();
+      otherDials.abort();
       // Close connections that succeeded a moment after the first.
       for (const dialed of dialing) {
         dialed.then(

@@ -12,8 +12,8 @@ export const READS_IN_FLIGHT = 200;
 const LISTS_IN_FLIGHT = 8;
 
 /**
- * Reads the nodes of a scope as a client, parents first. Writes continue meanwhile, so the result
- * is not a point-in-time view. Throws unless all nodes were read.
+ * Reads the subtrees in `scope` as a client, parents first. Writes continue meanwhile, so the
+ * result is not a point-in-time view. Throws unless all nodes were read.
  *
  * @param onNode called with one node at a time
  */
@@ -23,6 +23,7 @@ export async function readNodes(
   onNode: (path: ByteString, node: ClientNode) => Promise<void> | void,
 ): Promise<void> {
   const unread = [...scope.roots];
+  // Nodes that were read, but whose children have not been listed yet.
   const unlisted: ByteString[] = [];
   const list = async (parent: ByteString): Promise<void> => {
     const prefix = parent === ROOT ? ROOT : `${parent}/`;

@@ -16,10 +16,10 @@ export async function resolveAll<A extends Pick<Address, 'host' | 'port'>>(
   signal: AbortSignal,
 ): Promise<readonly (A & Pick<Address, 'ip'>)[]> {
   const done = new AbortController();
-  const limit = withTimeout(AbortSignal.any([signal, done.signal]), LOOKUP_MS);
+  const deadline = withTimeout(AbortSignal.any([signal, done.signal]), LOOKUP_MS);
   const resolve = async (address: A): Promise<readonly A[]> => {
     if (isIP(address.host) !== 0) return [address];
-    const found = await orAborted(lookup(address.host, { all: true }), limit).catch(() => []);
+    const found = await orAborted(lookup(address.host, { all: true }), deadline).catch(() => []);
     const ips = [...new Set(found.map(record => record.address))];
     return ips.length === 0 ? [address] : ips.map(ip => ({ ...address, ip }));
   };

@@ -75,24 +75,25 @@ export class StateScope {
 
   /** True when the state may have been read with a different scope than the current one. */
   get hasChanged(): boolean {
-    return this.#stateIndex() > 0 && this.#others.length > 0;
+    return this.#stateIndex() > 0 && this.#otherScopes.length > 0;
   }
 
   /** Returns a predicate for the paths that are in both the current scope and the state's. */
   common(): (path: ByteString) => boolean {
-    const scopes = [...this.#others, this.#current];
+    const scopes = [...this.#otherScopes, this.#current];
     return path => scopes.every(scope => covers(scope, path));
   }
 
   /** Records that the snapshot at this zxid is about to become the state. Throws DATA_DIR. */
   async recordSnapshot(since: number): Promise<void> {
     if (this.#record.scopes.every(scope => this.#isCurrent(scope))) return;
-    const record = { scopes: [...this.#others, this.#current], since };
+    const record = { scopes: [...this.#otherScopes, this.#current], since };
     await this.#file.write(record);
     this.#record = record;
   }
 
-  get #others(): readonly Scope[] {
+  /** The scopes, other than the current one, that the state may have been read with. */
+  get #otherScopes(): readonly Scope[] {
     const { scopes, since } = this.#record;
     const possible = this.#stateIndex() >= since ? scopes.slice(-1) : scopes;
     return possible.filter(scope => !this.#isCurrent(scope));

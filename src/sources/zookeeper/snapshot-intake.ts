@@ -19,7 +19,7 @@ import { TreeSnapshotWriter } from './tree-snapshot.ts';
  * The connected server may be a lagging follower.
  */
 const LAG_TIMEOUT_MS = 10_000;
-const FILE = 'zookeeper.db';
+const SNAPSHOT_FILE = 'zookeeper.db';
 
 export interface EnsembleSnapshotIntakeOptions {
   /**
@@ -27,6 +27,7 @@ export interface EnsembleSnapshotIntakeOptions {
    * the last zxid applied to it.
    */
   readonly known: KnownState;
+  /** Records which subtrees the local copy covers, which changes with the prefixes. */
   readonly scope: Pick<StateScope, 'hasChanged' | 'common' | 'recordSnapshot'>;
   readonly snapshots: PendingSnapshots;
   /**
@@ -103,6 +104,7 @@ export class EnsembleSnapshotIntake {
   async waitForCheckpoint(): Promise<void> {
     const { checkpoint, signal } = this.#options;
     const { index, seeding } = await orAborted(checkpoint(), signal);
+    // `seeding` has the zxid of a snapshot that is partly written to the destination.
     this.#destinationIndex = Math.max(index, seeding?.index ?? 0);
   }
 
@@ -112,7 +114,10 @@ export class EnsembleSnapshotIntake {
     this.#superseded.abort();
     await this.#finishing;
     this.#superseded = new AbortController();
-    this.#collecting = await TreeSnapshotWriter.open(join(snapshots.dir, FILE), this.#history.tree);
+    this.#collecting = await TreeSnapshotWriter.open(
+      join(snapshots.dir, SNAPSHOT_FILE),
+      this.#history.tree,
+    );
   }
 
   async addNodes(nodes: readonly SnapshotNode[]): Promise<void> {

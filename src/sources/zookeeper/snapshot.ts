@@ -4,10 +4,11 @@ import { readAcl } from './transaction.ts';
 import { type DataTree, type LoadedNode, type SnapshotNode, STAT_BYTES } from './tree.ts';
 
 /** The path that marks the end of the nodes. */
-const END = Buffer.from('/');
+const END_PATH = Buffer.from('/');
+/** The string that a leader sends after a snapshot (LearnerHandler.java). */
 const SIGNATURE = 'BenWasHere';
 /** The ACL ID of nodes with an open ACL (ReferenceCountedACLCache.OPEN_UNSAFE_ACL_ID). */
-const OPEN = -1n;
+const OPEN_ACL_ID = -1n;
 
 /**
  * Reads a snapshot into an empty tree: sessions, the ACL cache, and all nodes. The snapshot is
@@ -25,7 +26,7 @@ export async function readSnapshot(
   await readEach(connection, reader => {
     tree.sessions.set(BigInt.asUintN(64, reader.long()), Math.max(0, reader.int()));
   });
-  const openAclIds = new Set([OPEN]);
+  const openAclIds = new Set([OPEN_ACL_ID]);
   await readEach(connection, reader => {
     const id = reader.long();
     if (readAcl(reader)) openAclIds.add(id);
@@ -35,7 +36,7 @@ export async function readSnapshot(
     const nodes: SnapshotNode[] = [];
     for (;;) {
       const stored = connection.tryRead(readNode);
-      isComplete = stored?.path.equals(END) === true;
+      isComplete = stored?.path.equals(END_PATH) === true;
       if (stored === undefined || isComplete) break;
       const { path, data, stat, acl } = stored;
       tree.load({ path, data, stat, isOpen: openAclIds.has(acl) });
@@ -49,6 +50,7 @@ export async function readSnapshot(
     throw new JuteError('the snapshot does not end with the expected signature');
 }
 
+/** Reads a count, and then that many records. */
 async function readEach(connection: Connection, read: (reader: JuteReader) => void): Promise<void> {
   const count = await connection.read(reader => reader.count());
   for (let i = 0; i < count; i += 1) {
@@ -73,7 +75,7 @@ const STAT = Buffer.alloc(STAT_BYTES);
 function readNode(reader: JuteReader): StoredNode {
   const path = reader.buffer();
   // The end marker has no other fields.
-  if (path.equals(END)) return { path, data: path, acl: 0n, stat: path };
+  if (path.equals(END_PATH)) return { path, data: path, acl: 0n, stat: path };
   const data = reader.buffer();
   const acl = reader.long();
   const at = reader.pos;

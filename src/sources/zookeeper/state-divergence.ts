@@ -46,16 +46,17 @@ export async function findStateDivergence(
       // A node that was written or deleted since proves nothing.
       if (record.modRevision > index || !isCurrent(tree, key, record)) continue;
       const before = known.getKeyHead(key);
+      // The local state has the same write, or an ephemeral node, which proves nothing.
       if (before?.modRevision === record.modRevision || (before?.lease ?? 0n) !== 0n) continue;
       const replicatedZxid = before === undefined ? 'none' : hex(before.modRevision);
       return `${JSON.stringify(key)} was written by transaction ${hex(record.modRevision)}, but its last replicated write at ${hex(index)} was ${replicatedZxid}`;
     }
   }
-  return await findLost(tree, known, isCommon);
+  return await findLostNodes(tree, known, isCommon);
 }
 
 /** Checks that the persistent keys of the state are unchanged or accounted for, and that they were not all replaced. */
-async function findLost(
+async function findLostNodes(
   tree: DataTree,
   known: KnownState,
   isCommon: (path: ByteString) => boolean,
@@ -109,6 +110,7 @@ export class Survivors {
     if (node !== undefined && node.created <= zxid) this.#found += 1;
   }
 
+  /** Returns the reason if nodes were counted and none of them remains. */
   divergence(index: number): string | undefined {
     if (this.#expected === 0 || this.#found > 0) return undefined;
     return `none of the ${this.#expected} persistent nodes that it had at ${hex(index)} remains: it is a different ensemble, or they were all deleted while etcd-syncer was disconnected`;

@@ -8,14 +8,14 @@ export const CONTAINER = 1n << 63n;
 /**
  * The highest byte of a TTL node's ephemeralOwner. The low five bytes are the TTL in milliseconds.
  */
-const TTL_MARK = 0xffn << 56n;
+const TTL_OWNER_PREFIX = 0xffn << 56n;
 
 /**
  * Returns true when an ephemeralOwner encodes a TTL. A session of server 255 looks the same, but an
  * ensemble with that server ID cannot have TTL nodes.
  */
 export function isTtl(owner: bigint): boolean {
-  return owner >= TTL_MARK;
+  return owner >= TTL_OWNER_PREFIX;
 }
 
 /**
@@ -104,14 +104,14 @@ export function decodeTransaction(bytes: Buffer): Transaction {
 function decode(reader: JuteReader): Transaction {
   const session = BigInt.asUintN(64, reader.long());
   reader.int(); // cxid
-  const head = { session, zxid: reader.safeLong(), time: reader.safeLong() };
+  const header = { session, zxid: reader.safeLong(), time: reader.safeLong() };
   const type = reader.int();
   const body = readBody(type, reader, session);
   const digest = readDigest(reader);
   if (reader.remaining > 0) {
     throw new JuteError(`a transaction of type ${type} has ${reader.remaining} trailing bytes`);
   }
-  return { ...head, ...body, digest };
+  return { ...header, ...body, digest };
 }
 
 type Body = Pick<Transaction, 'operations' | 'opens' | 'closes'>;
@@ -149,6 +149,7 @@ function isEffective(operation: Operation | undefined): operation is Operation {
   return operation !== undefined;
 }
 
+/** Decodes one operation. Returns undefined for a version check, which changes nothing. */
 function operation(type: number, reader: JuteReader, session: bigint): Operation | undefined {
   switch (type) {
     case Op.Create:
@@ -162,7 +163,7 @@ function operation(type: number, reader: JuteReader, session: bigint): Operation
     case Op.CreateTtl: {
       const node = readCreate(reader);
       const parentVersion = reader.int();
-      return { ...node, owner: TTL_MARK | BigInt(reader.safeLong()), parentVersion };
+      return { ...node, owner: TTL_OWNER_PREFIX | BigInt(reader.safeLong()), parentVersion };
     }
     case Op.Delete:
     case Op.DeleteContainer:

@@ -85,8 +85,8 @@ export class TreeSnapshotWriter {
       ([session, timeoutMs]) => [leaseOf(session), leaseTtlOf(timeoutMs)] as const,
     );
     await finish(this.#writer, this.#file, leases);
-    const isFinal = this.#changed.size + this.#closedLeases.size === 0;
-    return isFinal ? this.#writer.rows : await this.#rewriteWithChanges(leases);
+    const isUnchanged = this.#changed.size + this.#closedLeases.size === 0;
+    return isUnchanged ? this.#writer.rows : await this.#rewriteWithChanges(leases);
   }
 
   /** Closes and deletes the unfinished file. */

@@ -31,6 +31,7 @@ const IS_RESTRICTED = 2;
 
 /** Nodes per page. Memory grows in pages of 320 KB, which are never copied. */
 const PAGE_NODES = 4_096;
+/** A "slot" is the number of a node's NODE_BYTES record in the pages. */
 const NO_SLOT = -1;
 const SLASH = 0x2f;
 const ROOT = Buffer.alloc(0);
@@ -80,16 +81,16 @@ export interface TreeNode {
 }
 
 /**
- * A compact copy of the leader's tree. It keeps only what the digest needs: 80 bytes per node,
- * without path or data. After each transaction, `digest` must equal the one that the leader sent
- * with it. That shows that nothing was lost, duplicated or misread since the snapshot, and that
- * this is still the same ensemble with the same history.
+ * A compact copy of the leader's tree. It keeps only what the digest (ZooKeeper's checksum of the
+ * whole tree) needs: 80 bytes per node, without path or data. After each transaction, `digest` must
+ * equal the one that the leader sent with it. That shows that nothing was lost, duplicated or
+ * misread since the snapshot, and that this is still the same ensemble with the same history.
  */
 export class DataTree {
   readonly #pages: Buffer[] = [];
   /** Slots of deleted nodes, for reuse. */
   readonly #free: number[] = [];
-  #used = 0;
+  #nextSlot = 0;
   /**
    * Slots by 53-bit path hash. With a million paths, two collide once in 16,000 runs, which shows
    * as a digest mismatch.
@@ -175,6 +176,7 @@ export class DataTree {
       this.load({ path, data: current.data, stat, isOpen: true });
       if (current.owner !== 0n) this.sessions.set(current.owner, ASSUMED_TIMEOUT_MS);
     }
+    // An inferred session ends with its last node.
     if (before === undefined || this.#slotsByOwner.get(before.owner)?.size !== 0) return;
     this.#slotsByOwner.delete(before.owner);
     this.sessions.delete(before.owner);
@@ -246,6 +248,7 @@ export class DataTree {
   #recordChildCreated(parent: Buffer, version: number, zxid: number): void {
     const before = parent.readInt32BE(CVERSION);
     const after = version === -1 ? before + 1 : version;
+    // A fuzzy snapshot may already include this change or a later one.
     if (after <= before) return;
     this.#subtractFromDigest(parent);
     parent.writeInt32BE(after, CVERSION);
@@ -270,7 +273,7 @@ export class DataTree {
   }
 
   #add(path: Buffer, parent: number): number {
-    const slot = this.#free.pop() ?? this.#used++;
+    const slot = this.#free.pop() ?? this.#nextSlot++;
     if (slot >= this.#pages.length * PAGE_NODES) {
       this.#pages.push(Buffer.alloc(PAGE_NODES * NODE_BYTES));
     }

@@ -65,14 +65,14 @@ export async function refuseWrongPorts(
   signal: AbortSignal,
 ): Promise<void> {
   const all = await resolveAll(addresses, signal);
-  const usable = new AbortController();
-  const until = AbortSignal.any([signal, usable.signal]);
+  const foundUsable = new AbortController();
+  const until = AbortSignal.any([signal, foundUsable.signal]);
   try {
     const found = await Promise.all(
       all.map(async address => {
         const identity = await identifyPort(address, expected, until);
         // One usable address is enough: do not wait for servers that are down.
-        if (identity.kind === expected) usable.abort();
+        if (identity.kind === expected) foundUsable.abort();
         return identity;
       }),
     );
@@ -80,15 +80,15 @@ export async function refuseWrongPorts(
     if (error !== undefined) throw error;
   } catch (error) {
     signal.throwIfAborted();
-    if (!usable.signal.aborted) throw error;
+    if (!foundUsable.signal.aborted) throw error;
   }
 }
 
 /**
- * Wraps a Port, and fails with ZOOKEEPER_WRONG_PORT if its addresses are the wrong kind of
- * ZooKeeper port. It checks only until the first successful connection. Later failures are always
- * retried: the options have worked once, and exiting would let the leases that stand for sessions
- * expire at the destination.
+ * Wraps a transport (`Port`), and fails with ZOOKEEPER_WRONG_PORT if its addresses are the wrong
+ * kind of ZooKeeper port. It checks only until the first successful connection. Later failures are
+ * always retried: the options have worked once, and exiting would let the leases that stand for
+ * sessions expire at the destination.
  */
 export class CheckedPort implements Port {
   readonly #port: Port;

@@ -44,7 +44,9 @@ interface ZooKeeperSourceOptions {
   readonly id: bigint;
   /** The observer's server ID. */
   readonly serverId: bigint;
+  /** The transport: an observer or a client. */
   readonly port: Port;
+  /** Records which subtrees the local state covers, which changes with the prefixes. */
   readonly scope: EnsembleSnapshotIntakeOptions['scope'];
   readonly state: State;
   readonly snapshots: PendingSnapshots;
@@ -68,10 +70,11 @@ export class ZooKeeperSource implements SourceStream {
   readonly #link: EnsembleLink;
   readonly #progress: PingProgress;
   #resolveCheckpoint: (checkpoint: Checkpoint) => void = () => undefined;
+  /** The destination's record of the last zxid written. Resolves when `verify` is called. */
   readonly #checkpoint = new Promise<Checkpoint>(resolve => {
     this.#resolveCheckpoint = resolve;
   });
-  readonly #advanced = new Condition();
+  readonly #committedAdvanced = new Condition();
   #committed = 0;
   #following: Promise<void> = Promise.resolve();
 
@@ -232,7 +235,9 @@ export class ZooKeeperSource implements SourceStream {
     // The destination is about to be compared in full (`seeding`), but the state was read with
     // other prefixes. Wait for the first snapshot, or the comparison would delete the keys of nodes
     // that were never read.
-    await this.#advanced.until(() => this.#committed > 0, { signal: this.#consumer.signal });
+    await this.#committedAdvanced.until(() => this.#committed > 0, {
+      signal: this.#consumer.signal,
+    });
   }
 
   async confirmed(): Promise<void> {
@@ -253,6 +258,7 @@ export class ZooKeeperSource implements SourceStream {
     return this.#queue.writesAfter(index);
   }
 
+  /** Counts a transaction as lag, although it cannot be applied until a snapshot has arrived. */
   #recordAhead(zxid: number): void {
     const localIndex = Math.max(this.#committed, this.#options.state.resolved.index);
     // The start of an epoch is not a transaction.
@@ -265,7 +271,7 @@ export class ZooKeeperSource implements SourceStream {
     if (this.#link.isSnapshotPending || committed <= this.#committed) return;
     this.#committed = committed;
     this.#consumer.onCommitted(committed);
-    this.#advanced.notify();
+    this.#committedAdvanced.notify();
   }
 
   #onSnapshotReady(index: number): void {
@@ -273,7 +279,7 @@ export class ZooKeeperSource implements SourceStream {
     this.#consumer.onSnapshotReady();
     this.#committed = Math.max(index, this.#link.history.committed);
     this.#consumer.onCommitted(this.#committed);
-    this.#advanced.notify();
+    this.#committedAdvanced.notify();
   }
 }
 

@@ -10,7 +10,7 @@ import type { DataDir } from './data-dir.ts';
 /**
  * Disk space needed for a snapshot and the state loaded from it, as a multiple of the state's size.
  */
-const NEEDED_STATES = 2;
+const SPACE_FACTOR = 2;
 
 /**
  * The local copy of the source's data from a former history, that is, from before the source was
@@ -20,7 +20,7 @@ const NEEDED_STATES = 2;
  */
 export class FormerState {
   readonly #dataDir: DataDir;
-  #open: State | undefined;
+  #state: State | undefined;
 
   constructor(dataDir: DataDir) {
     this.#dataDir = dataDir;
@@ -47,7 +47,7 @@ export class FormerState {
     const files = await readdir(dir, { recursive: true });
     const sizes = await Promise.all(files.map(async file => (await stat(join(dir, file))).size));
     const bytes = sizes.reduce((sum, size) => sum + size, 0);
-    if ((await diskSpaceShortage(dir, NEEDED_STATES * bytes)) !== undefined) await this.drop();
+    if ((await diskSpaceShortage(dir, SPACE_FACTOR * bytes)) !== undefined) await this.drop();
   }
 
   /** Returns undefined if there is no readable former state. */
@@ -55,8 +55,8 @@ export class FormerState {
     const found = await this.#dataDir.findFormerState();
     if (found === undefined) return undefined;
     try {
-      this.#open ??= await State.open(found.dir, BigInt(`0x${found.clusterId}`));
-      return this.#open.confirmedReader;
+      this.#state ??= await State.open(found.dir, BigInt(`0x${found.clusterId}`));
+      return this.#state.confirmedReader;
     } catch (error) {
       logger.warn({ reason: errorText(error) }, 'could not read the state of the former history');
       return undefined;
@@ -71,8 +71,8 @@ export class FormerState {
   }
 
   async close(): Promise<void> {
-    const state = this.#open;
-    this.#open = undefined;
+    const state = this.#state;
+    this.#state = undefined;
     await state?.close();
   }
 }
@@ -93,21 +93,21 @@ export async function emptyDataDir(dataDir: DataDir): Promise<void> {
 }
 
 async function empty(dataDir: DataDir, clusterId: bigint | undefined): Promise<void> {
-  const { path, former, log, watch, identity } = dataDir;
-  const state = new FormerState(dataDir);
-  if (clusterId !== undefined) await state.moveAside(clusterId);
-  await mkdir(former, { recursive: true, mode: 0o700 });
+  const { path, former: trash, log, watch, identity } = dataDir;
+  const formerState = new FormerState(dataDir);
+  if (clusterId !== undefined) await formerState.moveAside(clusterId);
+  await mkdir(trash, { recursive: true, mode: 0o700 });
   const names = await readdir(path);
-  const owned = names.filter(name => dataDir.ownsFile(name) && name !== basename(former));
+  const owned = names.filter(name => dataDir.ownsFile(name) && name !== basename(trash));
   // Move the files that identify the source last, so that a crash never leaves a state without
   // them.
   const last = [log, watch, identity.path]
     .map(file => basename(file))
     .filter(name => owned.includes(name));
   for (const name of [...owned.filter(other => !last.includes(other)), ...last]) {
-    await rm(join(former, name), { recursive: true, force: true });
-    await rename(join(path, name), join(former, name));
+    await rm(join(trash, name), { recursive: true, force: true });
+    await rename(join(path, name), join(trash, name));
   }
-  await rm(former, { recursive: true });
-  await state.dropIfFull();
+  await rm(trash, { recursive: true });
+  await formerState.dropIfFull();
 }

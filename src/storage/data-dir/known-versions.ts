@@ -3,8 +3,9 @@ import type { FileFormat } from './atomic-file.ts';
 
 /** The current and previous etcd versions of the source's members, one per member. */
 export interface KnownVersions {
+  /** The versions that the members run now. */
   readonly now: readonly string[];
-  /** Oldest first. */
+  /** The versions that they ran during earlier ranges of the log, oldest first. */
   readonly eras: readonly VersionEra[];
 }
 

@@ -29,7 +29,7 @@ export class LogSpace {
   /** Call after the destination has confirmed more entries. */
   async trim(): Promise<void> {
     const { log, maxBytes } = this.#options;
-    await log.trim(this.#trimmable);
+    await log.trim(this.#trimmableIndex);
     if (log.sizeBytes < maxBytes) this.#isFull = false;
   }
 
@@ -45,6 +45,7 @@ export class LogSpace {
       );
     }
     this.#isFull = true;
+    // A full log is trimmed regardless of what passive instances need.
     log.trim(state.durable.index).catch((error: unknown) => onFailed(toSyncerError(error)));
   }
 
@@ -52,7 +53,7 @@ export class LogSpace {
    * The index up to which the log may be trimmed. Entries that passive instances need are kept
    * while the log is at most half full.
    */
-  get #trimmable(): number {
+  get #trimmableIndex(): number {
     const { log, state, maxBytes, unneededUpTo } = this.#options;
     const { index } = state.durable;
     return log.sizeBytes > maxBytes / 2 ? index : Math.min(index, unneededUpTo());

@@ -28,12 +28,14 @@ export interface LocalState {
    * after that.
    */
   readonly history: number;
+  /** The state from before the last `resync`, if any. */
   readonly former: FormerState;
 }
 
 /** The local state together with a learner's raft log. */
 export interface Storage extends LocalState {
   readonly log: SegmentedLog;
+  /** How each entry that members may have applied differently was interpreted. */
   readonly settled: SettledReadings;
 }
 

@@ -1,7 +1,7 @@
 import { readFile, stat, utimes, writeFile } from 'node:fs/promises';
 
 const WRITE_INTERVAL_MS = 1_000;
-/** The stored rate is rewritten only if it changes by more than one part in this many. */
+/** The stored commit rate is rewritten only if it changes by more than one part in this many. */
 const RATE_TOLERANCE_DIVISOR = 4;
 /** The largest backward step expected of a synchronized clock. */
 const CLOCK_STEP_MS = 2_000;
@@ -54,7 +54,7 @@ export class TimestampFile {
     return sinceMs < -CLOCK_STEP_MS ? undefined : Math.max(0, sinceMs);
   }
 
-  /** Returns the last recorded rate, or undefined if unknown. */
+  /** Returns the last recorded commit rate in entries per second, or undefined if unknown. */
   async rate(): Promise<number | undefined> {
     const text = await readFile(this.#path, 'utf8').catch(() => '');
     return /^\d{1,9}$/.test(text) ? Number(text) : undefined;

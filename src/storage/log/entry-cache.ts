@@ -8,7 +8,8 @@ import type { EntryRun } from './entry-run.ts';
 export class EntryCache {
   readonly #maxBytes: number;
   #runs: EntryRun[] = [];
-  #head = 0;
+  /** Array offset of the oldest run that was not evicted. */
+  #firstOffset = 0;
   #bytes = 0;
 
   constructor(maxBytes: number) {
@@ -16,7 +17,7 @@ export class EntryCache {
   }
 
   get firstIndex(): number | undefined {
-    return this.#runs[this.#head]?.first;
+    return this.#runs[this.#firstOffset]?.first;
   }
 
   push(run: EntryRun): void {
@@ -26,7 +27,7 @@ export class EntryCache {
 
   /** Drops `index` and all later entries. */
   truncateFrom(index: number): void {
-    while (this.#runs.length > this.#head) {
+    while (this.#runs.length > this.#firstOffset) {
       const last = this.#runs.at(-1) as EntryRun;
       if (last.last < index) return;
       this.#runs.pop();
@@ -38,14 +39,14 @@ export class EntryCache {
   /** Evicts the oldest runs while the cache is over its limit, but none above `writtenIndex`. */
   evict(writtenIndex: number): void {
     while (this.#bytes > this.#maxBytes) {
-      const first = this.#runs[this.#head];
+      const first = this.#runs[this.#firstOffset];
       if (first === undefined || first.last > writtenIndex) break;
       this.#bytes -= cost(first);
-      this.#head += 1;
+      this.#firstOffset += 1;
     }
-    if (this.#head * 2 > this.#runs.length) {
-      this.#runs = this.#runs.slice(this.#head);
-      this.#head = 0;
+    if (this.#firstOffset * 2 > this.#runs.length) {
+      this.#runs = this.#runs.slice(this.#firstOffset);
+      this.#firstOffset = 0;
     }
   }
 
@@ -55,7 +56,7 @@ export class EntryCache {
     if (first === undefined || from < first) return undefined;
     const entries: Entry[] = [];
     let bytes = 0;
-    for (let at = this.#runOf(from); at < this.#runs.length && bytes < maxBytes; at += 1) {
+    for (let at = this.#offsetOf(from); at < this.#runs.length && bytes < maxBytes; at += 1) {
       const run = this.#runs[at] as EntryRun;
       if (run.first > to) break;
       bytes += run.read(from, to, maxBytes - bytes, entries);
@@ -65,13 +66,13 @@ export class EntryCache {
 
   clear(): void {
     this.#runs = [];
-    this.#head = 0;
+    this.#firstOffset = 0;
     this.#bytes = 0;
   }
 
-  /** Returns the position of the first run that contains `index` or starts after it. */
-  #runOf(index: number): number {
-    let low = this.#head;
+  /** Returns the array offset of the first run that contains `index` or starts after it. */
+  #offsetOf(index: number): number {
+    let low = this.#firstOffset;
     let high = this.#runs.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
@@ -82,6 +83,7 @@ export class EntryCache {
   }
 }
 
+/** The approximate memory use of a run, including its object. */
 function cost(run: EntryRun): number {
   return run.bytes + 96;
 }

@@ -19,7 +19,7 @@ export interface Mark {
  */
 export class EntryMarks {
   #list: Mark[] = [];
-  #sinceLast = MARK_EVERY;
+  #entriesSinceMark = MARK_EVERY;
 
   /**
    * Sorted by index. An in-flight read may keep this list, because `dropSegments` and `clear`
@@ -31,11 +31,11 @@ export class EntryMarks {
 
   /** Registers `count` entries starting at `first`, stored consecutively at `offset`. */
   add(first: number, count: number, segment: Segment, offset: number): void {
-    if (this.#sinceLast >= MARK_EVERY) {
+    if (this.#entriesSinceMark >= MARK_EVERY) {
       this.#list.push({ index: first, segment, offset });
-      this.#sinceLast = 0;
+      this.#entriesSinceMark = 0;
     }
-    this.#sinceLast += count;
+    this.#entriesSinceMark += count;
   }
 
   /**
@@ -43,7 +43,7 @@ export class EntryMarks {
    * disk.
    */
   breakRun(): void {
-    this.#sinceLast = MARK_EVERY;
+    this.#entriesSinceMark = MARK_EVERY;
   }
 
   /**

@@ -64,6 +64,7 @@ export function putRunEntries(
  */
 export class EntryRun {
   readonly term: number;
+  /** The index of the first entry. */
   readonly first: number;
   readonly count: number;
   readonly #buffer: Buffer;
@@ -129,13 +130,13 @@ export class EntryRun {
     let at = this.#start + RUN_FIELDS_BYTES;
     for (let index = this.first; index <= last && added < maxBytes; index += 1) {
       const length = buffer.readUInt32BE(at + 1);
-      const data = at + ENTRY_FIELDS_BYTES;
+      const dataStart = at + ENTRY_FIELDS_BYTES;
       if (index >= from) {
         const type = buffer[at] as number;
-        entries.push({ type, term, index, data: buffer.subarray(data, data + length) });
+        entries.push({ type, term, index, data: buffer.subarray(dataStart, dataStart + length) });
         added += length;
       }
-      at = data + length;
+      at = dataStart + length;
     }
     return added;
   }

@@ -15,6 +15,9 @@ import { EntryRun, putRunEntries, RUN_FIELDS_BYTES } from './entry-run.ts';
  *   3 base        u48 index, u48 term of the entry before the segment's first
  *   4 batch       8 bytes magic, u48 offset up to which the segment was already durable
  *
+ * A batch record begins each write except a segment's first. It lets recovery tell corruption from
+ * a torn write.
+ *
  * As in etcd's WAL, an entry whose index is not above the last one replaces the entry at that index
  * and all later ones. Entries that arrive together share a record, because a checksum per entry
  * would cost more than everything else the log does.

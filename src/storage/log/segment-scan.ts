@@ -74,9 +74,9 @@ export async function scanSegment(
 }
 
 /**
- * Distinguishes corruption from a torn write. Each write to a segment begins with a batch record,
- * which says how much of the file was already fsynced. Returns true if a later one covers
- * `damagedAt`, which means that those bytes were corrupted afterwards.
+ * Distinguishes corruption from a torn write. Each write after a segment's first begins with a
+ * batch record, which says how much of the file was already fsynced. Returns true if a later one
+ * covers `damagedAt`, which means that those bytes were corrupted afterwards.
  */
 export async function wasDurable(file: FileHandle, damagedAt: number): Promise<boolean> {
   const { size } = await file.stat();

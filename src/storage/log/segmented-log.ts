@@ -70,6 +70,7 @@ export class SegmentedLog {
     this.#cache = new EntryCache(options.cacheBytes ?? CACHE_BYTES);
     this.#segments = contents.segments;
     this.#marks = contents.marks;
+    // Give the next appended entry a mark of its own.
     this.#marks.breakRun();
     this.#terms = contents.terms;
     this.#hardState = contents.hardState;
@@ -153,13 +154,14 @@ export class SegmentedLog {
     const mark = marks[at];
     if (mark === undefined) return 0;
     const next = marks[at + 1];
-    const begin = this.#bytesFrom(mark);
-    const end = next === undefined ? 0 : this.#bytesFrom(next);
+    const bytesFromMark = this.#bytesFrom(mark);
+    const bytesFromNext = next === undefined ? 0 : this.#bytesFrom(next);
     const entries = (next?.index ?? this.lastIndex + 1) - mark.index;
     const fraction = Math.max(0, index + 1 - mark.index) / entries;
-    return Math.round(begin - fraction * (begin - end));
+    return Math.round(bytesFromMark - fraction * (bytesFromMark - bytesFromNext));
   }
 
+  /** Returns the size of the log from a mark to its end. */
   #bytesFrom({ segment, offset }: Mark): number {
     let bytes = this.#buffer.bytes - offset;
     for (const each of this.#segments) if (each.number >= segment.number) bytes += each.sizeBytes;

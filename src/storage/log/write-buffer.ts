@@ -6,9 +6,10 @@ const CHUNK_BYTES = 256 * 1024;
  */
 export class WriteBuffer {
   #chunk = Buffer.allocUnsafeSlow(CHUNK_BYTES);
+  /** The bytes of `#chunk` from `#start` to `#pos` are waiting for the next write. */
   #start = 0;
   #pos = 0;
-  #full: Buffer[] = [];
+  #earlierChunks: Buffer[] = [];
   #bytes = 0;
   #inFlightBytes = 0;
 
@@ -25,7 +26,8 @@ export class WriteBuffer {
   /** Reserves `count` bytes, which the caller must fill immediately. */
   reserve(count: number): { readonly buffer: Buffer; readonly at: number } {
     if (this.#pos + count > this.#chunk.length) {
-      if (this.#pos > this.#start) this.#full.push(this.#chunk.subarray(this.#start, this.#pos));
+      if (this.#pos > this.#start)
+        this.#earlierChunks.push(this.#chunk.subarray(this.#start, this.#pos));
       this.#chunk = Buffer.allocUnsafeSlow(Math.max(CHUNK_BYTES, count));
       this.#start = 0;
       this.#pos = 0;
@@ -38,9 +40,9 @@ export class WriteBuffer {
 
   /** Removes and returns the waiting buffers, in order. */
   take(): Buffer[] {
-    const buffers = this.#full;
+    const buffers = this.#earlierChunks;
     if (this.#pos > this.#start) buffers.push(this.#chunk.subarray(this.#start, this.#pos));
-    this.#full = [];
+    this.#earlierChunks = [];
     this.#start = this.#pos;
     this.#inFlightBytes = this.#bytes;
     this.#bytes = 0;

@@ -18,8 +18,8 @@ import type { KeySnapshot, SnapshotFile, SnapshotRow } from './snapshot-file.ts'
 const TXN_ROWS = 8_000;
 const TXN_BYTES = 3 * 1024 * 1024;
 /**
- * The extra cost of attaching a key to a lease. Attachments are ordered by lease, so each may dirty
- * a different page.
+ * The extra cost of an "attachment", the row that binds a key to a lease. Attachments are ordered
+ * by lease, so each may dirty a different page.
  */
 const ATTACHMENT_BYTES = 4_096;
 /**
@@ -228,6 +228,7 @@ function alarmState({ meta }: KeySnapshot): AlarmState {
   return isRaised(raised, AlarmType.NoSpace) ? { ...raised, runtimeApplier: 'capped' } : raised;
 }
 
+/** The value of every attachment row: only its key matters. */
 const PRESENT = Buffer.from(EMPTY_BYTES);
 
 /**

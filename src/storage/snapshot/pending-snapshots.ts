@@ -29,8 +29,9 @@ export interface PendingSnapshot {
 
 /**
  * The snapshots of the source that wait in the data directory to be loaded. Each consists of a
- * database and a JSON record. The record is written last, by an atomic rename. From then on the
- * snapshot survives a crash, so the local log need not contain the entries before it.
+ * database and a "record", a JSON file with its position. The record is written last, by an atomic
+ * rename. From then on the snapshot survives a crash, so the local log need not contain the entries
+ * before it.
  */
 export class PendingSnapshots {
   readonly #dir: string;

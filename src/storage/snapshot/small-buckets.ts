@@ -29,10 +29,11 @@ interface Element {
 
 /** The contents of the buckets that are small enough to keep in memory. */
 export interface SmallBuckets {
+  /** consistent_index: the last entry that the member had applied. */
   readonly index: number;
   /** 0 if unknown. */
   readonly term: number;
-  /** -1 if there is none. */
+  /** The revisions of the last scheduled and the last finished compaction; -1 if there is none. */
   readonly scheduledCompact: number;
   readonly finishedCompact: number;
   readonly storageVersion: string;
@@ -41,7 +42,11 @@ export interface SmallBuckets {
   readonly membership: MembershipState;
 }
 
-/** Reads all buckets except `key` and `lease`. Throws SNAPSHOT_DAMAGED or SNAPSHOT_READ. */
+/**
+ * Reads all buckets except `key` and `lease`. Throws SNAPSHOT_DAMAGED or SNAPSHOT_READ.
+ *
+ * @param seen the pages visited so far, for detecting one that is referenced twice
+ */
 export async function readSmallBuckets(
   database: Database,
   buckets: ReadonlyMap<ByteString, Bucket>,

@@ -14,8 +14,8 @@ import { readSmallBuckets, type SmallBuckets } from './small-buckets.ts';
 import { checkTrailer, chunksOf, hasTrailer, TRAILER_BYTES } from './trailer.ts';
 
 /*
- * Reads, verifies and writes etcd database files. Read this file, then load-state.ts. Every file is
- * treated as untrusted input, whatever its origin.
+ * Reads and verifies etcd database files. Read this file, then load-state.ts. Every file is treated
+ * as untrusted input, whatever its origin. The "small" buckets are all except `key` and `lease`.
  */
 
 export type { SnapshotRow } from './rows.ts';

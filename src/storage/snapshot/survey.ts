@@ -75,8 +75,8 @@ class Counter {
     }
   }
 
-  async keys(file: SnapshotFile, part: number, parts: number): Promise<void> {
-    const seen = new KeySet(part, parts);
+  async keys(file: SnapshotFile, partition: number, partitions: number): Promise<void> {
+    const seen = new KeySet(partition, partitions);
     for await (const batch of file.rows('descending')) {
       for (const { key, record } of batch) {
         if (seen.add(key) !== 'added' || record === undefined) continue;

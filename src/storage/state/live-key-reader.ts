@@ -6,6 +6,7 @@ import type { TableReader } from './state-tables.ts';
 
 /** A query for the live keys that an entry deletes, in key order. */
 interface KeyQuery {
+  /** Identifies the query in the cache. */
   readonly name: string;
   /** @param after the last key read so far; undefined to start at the first key */
   readonly from: (after: ByteString | undefined) => Iterable<ByteString>;

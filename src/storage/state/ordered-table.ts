@@ -53,7 +53,7 @@ export class OrderedTable {
   get(key: ByteString): Buffer | undefined {
     if (key.length <= PLAIN_KEY_BYTES) return this.#db.get(toKey(key));
     const suffix = key.slice(PLAIN_KEY_BYTES) as ByteString;
-    return this.#group(key).find(([other]) => other === suffix)?.[1];
+    return this.#readGroup(key).find(([other]) => other === suffix)?.[1];
   }
 
   /**
@@ -77,7 +77,7 @@ export class OrderedTable {
       return;
     }
     const suffix = key.slice(PLAIN_KEY_BYTES) as ByteString;
-    const others = this.#group(key).filter(([other]) => other !== suffix);
+    const others = this.#readGroup(key).filter(([other]) => other !== suffix);
     const entries: GroupEntry[] = [...others, [suffix, value]];
     entries.sort(([a], [b]) => (a < b ? -1 : 1));
     this.#db.putSync(groupKey(key), encodeGroup(entries));
@@ -90,7 +90,7 @@ export class OrderedTable {
       return;
     }
     const suffix = key.slice(PLAIN_KEY_BYTES) as ByteString;
-    const entries = this.#group(key).filter(([other]) => other !== suffix);
+    const entries = this.#readGroup(key).filter(([other]) => other !== suffix);
     if (entries.length === 0) this.#db.removeSync(groupKey(key));
     else this.#db.putSync(groupKey(key), encodeGroup(entries));
   }
@@ -119,7 +119,7 @@ export class OrderedTable {
     }
   }
 
-  #group(key: ByteString): GroupEntry[] {
+  #readGroup(key: ByteString): GroupEntry[] {
     const record = this.#db.get(groupKey(key));
     return record === undefined ? [] : decodeGroup(record);
   }

@@ -132,6 +132,7 @@ export class TableReader implements StateReader {
   /** @param from the key to start at. Defaults to the first. */
   *scanAttachments(id: bigint, from: ByteString = NO_KEY): Generator<ByteString> {
     const start = attachmentKey(id, from);
+    // IDs sort as unsigned bytes, so -1 is the last one.
     const end = id === -1n ? undefined : leaseKey(BigInt.asIntN(64, id + 1n));
     for (const [row] of this.#tables.attachment.scan(start, end)) yield attachedKey(row);
   }

@@ -68,6 +68,7 @@ export class State extends TableReader {
   readonly #generations: Generations;
   readonly #clusterId: bigint;
   readonly #kind: SourceKind | undefined;
+  /** This and `#current` are boxes, so that closures made before `super()` see later changes. */
   readonly #storeRef: { store: Store };
   readonly #overlay: OverlayTables;
   /** The metadata after each entry that is not in the store yet. */
@@ -404,37 +405,45 @@ export class State extends TableReader {
       checkpointIndex: Math.max(checkpointIndex, before.checkpointIndex),
     };
     const { key, lease, attachment } = this.#overlay;
-    const keys = key.countUpTo(index);
-    const leases = lease.countUpTo(index);
-    const attachments = attachment.countUpTo(index);
-    if (keys + leases + attachments > MAX_CHANGES_PER_TURN || key.hasDeletes) {
-      await this.#store.commitInTurns(next, this.#writes(keys, leases, attachments));
+    const keyChanges = key.countUpTo(index);
+    const leaseChanges = lease.countUpTo(index);
+    const attachmentChanges = attachment.countUpTo(index);
+    if (keyChanges + leaseChanges + attachmentChanges > MAX_CHANGES_PER_TURN || key.hasDeletes) {
+      await this.#store.commitInTurns(
+        next,
+        this.#writes(keyChanges, leaseChanges, attachmentChanges),
+      );
     } else {
       await this.#store.commit(next, () => {
-        key.writeTo(this.#store.key, keys, record => encodeKeyRecord(record, this.#scratch));
-        lease.writeTo(this.#store.lease, leases, encodeLeaseRecord);
-        attachment.writeTo(this.#store.attachment, attachments, () => PRESENT);
+        key.writeTo(this.#store.key, keyChanges, record => encodeKeyRecord(record, this.#scratch));
+        lease.writeTo(this.#store.lease, leaseChanges, encodeLeaseRecord);
+        attachment.writeTo(this.#store.attachment, attachmentChanges, () => PRESENT);
       });
     }
     this.#metas.splice(0, count);
     if (this.#metas.length === 0) this.#authBytes = 0;
-    await key.drop(keys);
-    await lease.drop(leases);
-    await attachment.drop(attachments);
+    await key.drop(keyChanges);
+    await lease.drop(leaseChanges);
+    await attachment.drop(attachmentChanges);
     this.#trackFlush();
     this.confirmedAdvanced.notify();
   }
 
-  *#writes(keys: number, leases: number, attachments: number): Generator<TableWrite> {
+  /** Yields the writes for this many of the oldest changes in each overlay table. */
+  *#writes(
+    keyChanges: number,
+    leaseChanges: number,
+    attachmentChanges: number,
+  ): Generator<TableWrite> {
     const { key, lease, attachment } = this.#overlay;
     yield* key.toWrites(
       'key',
-      keys,
+      keyChanges,
       record => encodeKeyRecord(record),
       deleted => this.#deletes(deleted),
     );
-    yield* lease.toWrites('lease', leases, encodeLeaseRecord);
-    yield* attachment.toWrites('attachment', attachments, () => PRESENT);
+    yield* lease.toWrites('lease', leaseChanges, encodeLeaseRecord);
+    yield* attachment.toWrites('attachment', attachmentChanges, () => PRESENT);
   }
 
   /**
@@ -471,6 +480,7 @@ export class State extends TableReader {
   }
 }
 
+/** The value of every attachment row (a lease ID plus a key): only its key matters. */
 const PRESENT = Buffer.from(EMPTY_BYTES);
 
 /**

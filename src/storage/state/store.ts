@@ -76,9 +76,9 @@ export class Store {
   readonly lease: OrderedTable;
   readonly attachment: OrderedTable;
   #env: RootDatabase<Buffer, Buffer>;
-  #meta: Database<string, string>;
+  #metaTable: Database<string, string>;
   readonly #dir: string;
-  #last: Meta;
+  #committedMeta: Meta;
   #failure: SyncerError | undefined;
   #copying: Promise<void> | undefined;
   /** The transaction in flight, or the last one. */
@@ -92,8 +92,8 @@ export class Store {
   ) {
     this.#dir = dir;
     this.#env = env;
-    this.#meta = meta;
-    this.#last = last;
+    this.#metaTable = meta;
+    this.#committedMeta = last;
     this.key = new OrderedTable(openTable(env, 'key'));
     this.lease = new OrderedTable(openTable(env, 'lease'));
     this.attachment = new OrderedTable(openTable(env, 'attachment'));
@@ -124,7 +124,7 @@ export class Store {
     }
     const store = new Store(dir, env, meta, last);
     try {
-      if (await store.#redo()) store.#last = await readMeta(meta, clusterId, kind, dir);
+      if (await store.#redo()) store.#committedMeta = await readMeta(meta, clusterId, kind, dir);
       // After SIGKILL, lmdb shows transactions that were committed but not flushed, which a reboot
       // would lose (`mdb_pick_meta`). They must be on disk before a caller relies on the position.
       // lmdb flushes only after a transaction, so write one.
@@ -144,24 +144,24 @@ export class Store {
    */
   async #convertToRevisions(clusterId: bigint): Promise<void> {
     const { source = 'raft' } = JSON.parse(
-      this.#meta.get('format') ?? '{}',
+      this.#metaTable.get('format') ?? '{}',
     ) as Partial<StateFormat>;
     if (source !== 'raft') return;
-    const before = this.#last;
+    const before = this.#committedMeta;
     const index = before.position.index === 0 ? 0 : before.revision;
     // The revision that matches the checkpoint's raft index is unknown. Record only whether there
     // was a checkpoint, as 1 or 0.
     const checkpointIndex = Math.min(before.checkpointIndex, 1);
     const meta = { ...before, position: { index, term: 0 }, checkpointIndex };
     await this.#transaction(() => {
-      this.#meta.putSync('format', encodeFormat(clusterId.toString(16), 'watch'));
+      this.#metaTable.putSync('format', encodeFormat(clusterId.toString(16), 'watch'));
       this.#putMeta(metaRows(meta, before));
     });
-    this.#last = meta;
+    this.#committedMeta = meta;
   }
 
   get meta(): Meta {
-    return this.#last;
+    return this.#committedMeta;
   }
 
   /** True if all three tables are empty. */
@@ -175,12 +175,12 @@ export class Store {
    * after which the store rejects all writes.
    */
   async commit(meta: Meta, write: () => void): Promise<void> {
-    const rows = metaRows(meta, this.#last);
+    const rows = metaRows(meta, this.#committedMeta);
     await this.#transaction(() => {
       write();
       this.#putMeta(rows);
     });
-    this.#last = meta;
+    this.#committedMeta = meta;
     this.#env.resetReadTxn();
   }
 
@@ -198,9 +198,9 @@ export class Store {
     }
     // This is the commit point: from here on the writes will be applied, if necessary by the next
     // `open`.
-    await this.#storeRedo(REDO_COMMIT, { rows: metaRows(meta, this.#last), writes: [] });
+    await this.#storeRedo(REDO_COMMIT, { rows: metaRows(meta, this.#committedMeta), writes: [] });
     await this.#redo();
-    this.#last = meta;
+    this.#committedMeta = meta;
     this.#env.resetReadTxn();
   }
 
@@ -215,12 +215,12 @@ export class Store {
    */
   async #redo(): Promise<boolean> {
     this.#env.resetReadTxn();
-    const text = this.#meta.get(REDO_COMMIT);
+    const text = this.#metaTable.get(REDO_COMMIT);
     const commit = text === undefined ? undefined : decodeRedo(text);
     const names = commit === undefined ? [] : [REDO_COMMIT];
     for (let chunk = 1; ; chunk += 1) {
       const name = redoName(chunk);
-      const stored = this.#meta.get(name);
+      const stored = this.#metaTable.get(name);
       if (stored === undefined) break;
       names.push(name);
       // Without the commit record the chunks are incomplete, so they are only deleted.
@@ -232,13 +232,13 @@ export class Store {
     if (names.length === 0) return false;
     await this.#transaction(() => {
       this.#putMeta(commit?.rows ?? []);
-      for (const name of names) this.#meta.removeSync(name);
+      for (const name of names) this.#metaTable.removeSync(name);
     });
     return commit !== undefined;
   }
 
   #putMeta(rows: readonly MetaRow[]): void {
-    for (const [name, text] of rows) this.#meta.putSync(name, text);
+    for (const [name, text] of rows) this.#metaTable.putSync(name, text);
   }
 
   #writeAll(writes: readonly TableWrite[]): void {
@@ -331,7 +331,7 @@ export class Store {
       await this.#env.close();
       const { env, meta } = openFile(this.#dir);
       this.#env = env;
-      this.#meta = meta;
+      this.#metaTable = meta;
       this.key.setDatabase(openTable(env, 'key'));
       this.lease.setDatabase(openTable(env, 'lease'));
       this.attachment.setDatabase(openTable(env, 'attachment'));

@@ -21,12 +21,12 @@ export async function openEnsembleAccess(
   const tls = await TlsSource.open(tlsFilesOf('source', config), logger);
   const addresses = addressesOf(config.sourceClientEndpoints, tls);
   // A second session is only opened after a failure, so it starts at the next server.
-  let after: string | undefined;
+  let lastServer: string | undefined;
   return {
     connect: async () => {
-      if (after === undefined) await refuseWrongPorts(addresses, 'client', signal);
-      const client = await ZooKeeperClient.open({ addresses, login, after, signal });
-      after = client.server;
+      if (lastServer === undefined) await refuseWrongPorts(addresses, 'client', signal);
+      const client = await ZooKeeperClient.open({ addresses, login, after: lastServer, signal });
+      lastServer = client.server;
       return client;
     },
     [Symbol.dispose]: () => tls.close(),

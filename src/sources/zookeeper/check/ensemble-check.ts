@@ -47,7 +47,7 @@ const MAX_RECHECKS = 5;
 const RECHECK_MS = 200;
 const LOG_EVERY_MS = 10_000;
 const CONCURRENCY = 16;
-const NO_VALUE = '' as ByteString;
+const NOT_COMPARED = '' as ByteString;
 
 export interface EnsembleCheckOptions
   extends CompareOptions,
@@ -84,18 +84,20 @@ export class EnsembleCheck {
   readonly #retryBudget: RetryBudget;
   readonly #findings: Findings;
   readonly #unsettled: Findings;
-  readonly #pairs: AlignedPairs;
+  readonly #checkpoints: AlignedPairs;
   readonly #checkpointKey: ByteString;
   readonly #startedMs = performance.now();
   /** Leases of sessions that have nodes. */
-  readonly #sessions = new Set<bigint>();
+  readonly #sessionLeases = new Set<bigint>();
   #client: ZooKeeperClient | undefined;
+  /** True if keys that exist only at the destination may belong to other writers. */
   #keepsForeign = false;
   #nodesRead = 0;
-  #compared = 0;
-  #values = 0;
-  #foreign = 0;
-  #unknown = 0;
+  #keysCompared = 0;
+  #valuesCompared = 0;
+  #foreignKeys = 0;
+  /** Keys that kept changing, or whose writer cannot be determined after a compaction. */
+  #undecidedKeys = 0;
 
   constructor(options: EnsembleCheckOptions) {
     const { destination, checkpointPrefix, clusterId, waitMs, logger, signal, limit } = options;
@@ -104,7 +106,7 @@ export class EnsembleCheck {
     this.#findings = new Findings(limit);
     this.#unsettled = new Findings(limit);
     this.#checkpointKey = checkpointKey(checkpointPrefix, clusterId);
-    this.#pairs = new AlignedPairs({
+    this.#checkpoints = new AlignedPairs({
       destination,
       checkpointKey: this.#checkpointKey,
       waitMs,
@@ -136,17 +138,19 @@ export class EnsembleCheck {
     this.#keepsForeign = keepsForeign(found, onNonempty);
     try {
       const { nodes, zxid } = await this.#readAll();
+      // ZooKeeper has no revisions, so only the checkpoint's zxid can show that replication is
+      // running.
       const position = { index: zxid, revision: Number.POSITIVE_INFINITY };
-      const isAdvancing = await this.#pairs.isAdvancing(found?.index ?? 0, position);
-      const { destinationRevision } = await this.#pairs.take();
+      const isAdvancing = await this.#checkpoints.isAdvancing(found?.index ?? 0, position);
+      const { destinationRevision } = await this.#checkpoints.take();
       const suspects = await this.#compareAll(nodes);
       const sourceRevision = await this.#recheck(suspects, isAdvancing);
       return buildCheckReport(
         {
-          compared: this.#compared,
-          values: this.#values,
-          foreign: this.#foreign,
-          unknown: this.#unknown,
+          compared: this.#keysCompared,
+          values: this.#valuesCompared,
+          foreign: this.#foreignKeys,
+          unknown: this.#undecidedKeys,
           total: 0,
           pairs: [{ index: zxid, sourceRevision: zxid, destinationRevision }],
         },
@@ -156,7 +160,7 @@ export class EnsembleCheck {
           clusterId,
           sourceRevision: Math.max(zxid, sourceRevision),
           isStale: !isAdvancing,
-          leases: this.#sessions.size,
+          leases: this.#sessionLeases.size,
           unsettled: this.#unsettled.total,
           firstUnsettled: this.#unsettled.first,
           seconds: this.#seconds,
@@ -184,9 +188,9 @@ export class EnsembleCheck {
     return await this.#withClient('read all nodes', async client => {
       const nodes = new Map<ByteString, ExpectedKey>();
       this.#nodesRead = 0;
-      this.#sessions.clear();
+      this.#sessionLeases.clear();
       await client.sync();
-      await readNodes(client, this.#scope, async (path, node) => {
+      await readNodes(client, this.#checkedScope, async (path, node) => {
         this.#nodesRead += 1;
         const key = filter.map(path);
         const expected = this.#expectedOf(path, node);
@@ -200,7 +204,7 @@ export class EnsembleCheck {
   }
 
   /** The nodes that are both replicated and selected for this check. */
-  get #scope(): Scope {
+  get #checkedScope(): Scope {
     const { scope, onlyPrefix } = this.#options;
     const only = pathOf(onlyPrefix);
     const narrowed = scope.roots.flatMap(root =>
@@ -216,11 +220,11 @@ export class EnsembleCheck {
   #expectedOf(path: ByteString, { data, owner }: ClientNode): ExpectedKey | undefined {
     if (isEmptyRoot(path, data)) return undefined;
     const lease = isTtl(owner) ? 0n : leaseOf(owner);
-    if (lease !== 0n) this.#sessions.add(lease);
-    return { lease, content: this.#isCompared(path) ? describeValue(data) : NO_VALUE };
+    if (lease !== 0n) this.#sessionLeases.add(lease);
+    return { lease, content: this.#isValueCompared(path) ? describeValue(data) : NOT_COMPARED };
   }
 
-  #isCompared(path: ByteString): boolean {
+  #isValueCompared(path: ByteString): boolean {
     const { withValues, share, seed } = this.#options;
     return withValues && isSampled(path, seed, share);
   }
@@ -244,20 +248,20 @@ export class EnsembleCheck {
       for (const [key, { value, lease }] of page) {
         const expected = nodes.get(key);
         nodes.delete(key);
-        this.#compared += 1;
+        this.#keysCompared += 1;
         if (expected === undefined) {
-          if (lease === 0n && this.#keepsForeign) this.#foreign += 1;
+          if (lease === 0n && this.#keepsForeign) this.#foreignKeys += 1;
           else suspects.push(key);
           continue;
         }
         const { content } = expected;
-        if (content !== NO_VALUE) this.#values += 1;
-        const isEqual = content === NO_VALUE || content === describeValue(value);
+        if (content !== NOT_COMPARED) this.#valuesCompared += 1;
+        const isEqual = content === NOT_COMPARED || content === describeValue(value);
         if (!isEqual || expected.lease !== lease) suspects.push(key);
       }
       this.#retryBudget.signal.throwIfAborted();
     }
-    this.#compared += nodes.size;
+    this.#keysCompared += nodes.size;
     return [...suspects, ...nodes.keys()];
   }
 
@@ -272,7 +276,7 @@ export class EnsembleCheck {
     for (let round = 0; remaining.length > 0 && round < MAX_RECHECKS; round += 1) {
       const before = await this.#readSourceNodes(remaining);
       zxid = before.zxid;
-      const isDestinationCaughtUp = isAdvancing && (await this.#pairs.reaches(zxid));
+      const isDestinationCaughtUp = isAdvancing && (await this.#checkpoints.reaches(zxid));
       const actualKeys = await this.#readDestinationKeys(remaining);
       const after = isDestinationCaughtUp ? await this.#readSourceNodes(remaining) : before;
       const changing = new Map<ByteString, number>();
@@ -299,7 +303,7 @@ export class EnsembleCheck {
       remaining = [...changing.keys()];
       if (remaining.length > 0) await pause(RECHECK_MS, this.#retryBudget.signal);
     }
-    this.#unknown += remaining.length;
+    this.#undecidedKeys += remaining.length;
     return zxid;
   }
 
@@ -359,7 +363,7 @@ export class EnsembleCheck {
     // of a TTL node, for which no lease is expected.
     const hasExpectedLease = [expected.lease, leaseOf(node.owner)].includes(destination.lease);
     const isEqual =
-      expected.content === NO_VALUE || Buffer.compare(node.data, destination.value) === 0;
+      expected.content === NOT_COMPARED || Buffer.compare(node.data, destination.value) === 0;
     return [
       ...(hasExpectedLease ? [] : [bindingDifference(row)]),
       ...(isEqual ? [] : [valueDifference(key, node.data, destination.value)]),
@@ -376,11 +380,11 @@ export class EnsembleCheck {
     actual: ActualKey | undefined,
   ): Promise<void> {
     const hasUnknownLease =
-      actual !== undefined && actual.lease !== 0n && !this.#sessions.has(actual.lease);
-    const isReplicated = hasUnknownLease ? await this.#isReplicated(actual) : true;
-    if (isReplicated === undefined) this.#unknown += 1;
+      actual !== undefined && actual.lease !== 0n && !this.#sessionLeases.has(actual.lease);
+    const isReplicated = hasUnknownLease ? await this.#wasWrittenByReplication(actual) : true;
+    if (isReplicated === undefined) this.#undecidedKeys += 1;
     else if (!isReplicated || (node === undefined && actual?.lease === 0n && this.#keepsForeign)) {
-      this.#foreign += 1;
+      this.#foreignKeys += 1;
     } else this.#findings.add(differences);
   }
 
@@ -388,7 +392,7 @@ export class EnsembleCheck {
    * Returns true when etcd-syncer wrote the key, that is, in the same revision as its checkpoint.
    * Returns undefined if that revision is compacted.
    */
-  async #isReplicated({ revision }: ActualKey): Promise<boolean | undefined> {
+  async #wasWrittenByReplication({ revision }: ActualKey): Promise<boolean | undefined> {
     const { destination } = this.#options;
     const request = {
       key: fromByteString(this.#checkpointKey),
