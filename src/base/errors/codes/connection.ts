@@ -4,41 +4,42 @@ import type { ErrorSection } from './description.ts';
 /** TLS errors on connections to the source, the destination or another etcd-syncer instance. */
 export const CONNECTION_ERRORS = {
   TLS_UNTRUSTED: {
-    what: "The server's certificate is not signed by a trusted CA.",
-    why: 'The CA file that etcd-syncer uses for this connection is out of date, or the URL points to the wrong server. The message names the subject, the issuer and the CA file. etcd-syncer reloads that file when it changes.',
+    what: "A server's certificate is not signed by a CA that etcd-syncer trusts.",
+    why: "The URL points to the wrong server, or etcd-syncer's CA file for this connection lacks the server's CA. The message names the certificate's subject and issuer, and the CA file.",
     action:
-      "If the URL points to the wrong server, correct it. Otherwise add the server's CA to the CA file that the message names.",
+      "Check that the subject in the message is the server you expect. If it is, add the issuer's certificate to the CA file in the message; etcd-syncer reloads that file without a restart. If it is another server, correct the URL and restart etcd-syncer.",
     effect: 'retried',
     appliesTo: APPLIES.always,
   },
   TLS_EXPIRED: {
     what: 'A certificate has expired or is not valid yet.',
-    why: "It was not renewed in time, or a clock is wrong. The message names its subject, and whether it is one of etcd-syncer's files or a server's certificate. etcd-syncer reloads its files when they change.",
+    why: "The certificate was not renewed in time, or a clock is wrong. The message names its subject, and says whether it is etcd-syncer's or a server's.",
     action:
-      "Check the clock of etcd-syncer's host with `date -u`. If it is wrong, correct it. Otherwise renew the certificate that the message names.",
+      "Run `date -u` on etcd-syncer's host. If the clock is wrong, correct it. If the clock is right, renew the certificate that the message names. A running etcd-syncer picks up the new certificate without a restart.",
     effect: 'retried',
     appliesTo: APPLIES.always,
   },
   TLS_NAME: {
-    what: "The server's certificate does not match the host in the URL.",
+    what: "A server's certificate does not match the host in the URL that etcd-syncer connects to.",
     why: "The host is not among the certificate's subject alternative names. As in etcd, the common name is ignored.",
     action:
-      'Use a URL with one of the names in the message, or reissue the certificate with this host.',
+      "Reissue the server's certificate with this host as an alternative name; etcd-syncer then reconnects by itself. If the server is also reachable under a name that the message lists, you can instead put that name in the URL and restart etcd-syncer.",
     effect: 'retried',
     appliesTo: APPLIES.always,
   },
   TLS_REFUSED: {
     what: "A server, or a member that connects to etcd-syncer's peer port, rejected etcd-syncer's certificate or requires one.",
-    why: "The other side trusts a different CA, or the certificate is missing, has expired or lacks the extended key usage for this direction. etcd members also close the connection if the certificate's alternative names do not include the address it comes from. Behind NAT, that is the gateway's address.",
+    why: "The certificate is missing, has expired, lacks a key usage, or is signed by a CA that the other side does not trust. etcd members, and ZooKeeper with `sslQuorum`, also require it to name the address that etcd-syncer connects from. Behind NAT, that is the gateway's address.",
     action:
-      "Inspect etcd-syncer's certificate with `openssl x509 -noout -text -in FILE`. If it is missing, has expired or lacks the key usage, issue a new one. If the other side does not trust its CA, add the CA there. For etcd members, and for ZooKeeper with `sslQuorum`, the certificate must also name the address that etcd-syncer connects from.",
+      "Inspect etcd-syncer's certificate with `openssl x509 -noout -text -in FILE`; `etcd-syncer config` lists the files. If none is set, set one and restart etcd-syncer. Reissue it if it has expired, lacks clientAuth (a peer certificate also needs serverAuth), or is for peer or quorum ports and does not name the address that etcd-syncer connects from. If it is valid, make the other side trust its CA. A replaced file is reloaded without a restart.",
     effect: 'retried',
     appliesTo: APPLIES.always,
   },
   TLS_MISMATCH: {
     what: 'One side of a connection uses TLS and the other does not.',
     why: 'The URL starts with http:// but the server expects https://, or the reverse.',
-    action: 'Change the URL in the message from http:// to https://, or the reverse.',
+    action:
+      'Change the URL in the message from http:// to https://, or the reverse, and restart etcd-syncer. `etcd-syncer config` shows where each URL is set.',
     effect: 'retried',
     appliesTo: APPLIES.always,
   },

@@ -13,7 +13,12 @@ export type ErrorSubject =
 export interface ErrorDescription {
   readonly about: ErrorSubject;
   readonly what: string;
+  /** The possible causes, and any consequence that `what` leaves out. No internals. */
   readonly why: string;
+  /**
+   * `status` prints this without `what` and `why`. Start with the first step, give each alternative
+   * its condition, say where to find each value, and say whether etcd-syncer needs a restart.
+   */
   readonly action: string;
   /** Replaces `action` in configurations that need different advice. */
   readonly actionIn?: Readonly<Partial<Record<Configuration, string>>>;
@@ -24,6 +29,11 @@ export interface ErrorDescription {
    * - reported: the error is reported, and work continues.
    */
   readonly effect: 'retried' | 'stops' | 'reported';
+  /**
+   * Replaces the standard wording of `effect` in the reference page, for a code whose effect depends
+   * on the command or the options. It does not change how the error is handled.
+   */
+  readonly effectText?: string;
   /** The configurations in which the error can occur. */
   readonly appliesTo: readonly Configuration[];
   /**

@@ -8,21 +8,21 @@ import type { ErrorSection } from './description.ts';
  */
 export const DESTINATION_ERRORS = {
   CHECK_DIFFERENT: {
-    what: 'The destination differs from the source.',
-    why: 'Another client writes to the destination, a lease expired there and its keys are not restored yet, or changes to users and roles were not applied there (AUTH_HELD). Lag is not the cause: the two sides were read at matching revisions.',
+    what: "A comparison found that the destination's data differs from the source's.",
+    why: 'Another client writes to the destination, a lease expired there and its keys are not restored yet, or a change to users or roles was not applied there. Lag is not the cause: the two sides were read at matching revisions.',
     action:
-      'List the differences with `etcd-syncer check`. If users or roles differ, see `etcd-syncer auth held`. If another client writes to the destination, stop it. A repair can delete keys that only the destination has, so read the plan from `etcd-syncer check --repair`, then add --yes to apply it. If none of the causes applies, report a bug with the list and the versions of all members.',
+      'Leave etcd-syncer running, and list the differences with `etcd-syncer check`. If users or roles differ, run `etcd-syncer auth held` to see the changes that were not applied. If keys differ, stop any other client that writes to the destination, read the plan from `etcd-syncer check --repair`, and add --yes to apply it. The plan can delete keys that only the destination has. If you find no cause, report a bug with the list and the versions of all members.',
     effect: 'reported',
     appliesTo: APPLIES.etcdMirror,
   },
   DEST_UNREACHABLE: {
     what: 'The destination does not respond.',
-    why: "It is down or has no leader, or there is a network or TLS problem. Replication resumes automatically once it responds. With an etcd source, entries wait in etcd-syncer's log until then, and the source is not slowed down.",
+    why: 'The destination is down or has no leader, or there is a network or TLS problem. The source is not slowed down meanwhile.',
     action:
-      "Check that the destination is running. From etcd-syncer's host, run `etcdctl endpoint health` against the URLs in --dest-endpoints.",
+      "From etcd-syncer's host, run `etcdctl endpoint health` against the URLs in --dest-endpoints, and repair the members or connections that fail. Leave etcd-syncer running: it resumes by itself when the destination responds.",
     actionIn: {
       replica:
-        "Check that the members of the standby are running, and that etcd-syncer's host can reach their client URLs.",
+        "From etcd-syncer's host, run `etcdctl endpoint status` against the standby's client URLs, and repair the members or connections that fail. Leave etcd-syncer running.",
     },
     effect: 'retried',
     appliesTo: APPLIES.always,
@@ -31,10 +31,10 @@ export const DESTINATION_ERRORS = {
     what: "The destination rejected etcd-syncer's credentials.",
     why: 'The user name or password is wrong, or the client certificate is not accepted.',
     action:
-      'Correct --dest-user and its password. If etcd-syncer uses a client certificate, check that the destination trusts its CA.',
+      'Test --dest-user and its password at the destination with `etcdctl --user=USER get KEY`, and correct whichever is wrong. If etcd-syncer logs in with a client certificate (--dest-cert), make the destination trust its CA. Then restart etcd-syncer.',
     actionIn: {
       replica:
-        'Correct --source-user and its password: the standby has the same users as the source. If --dest-endpoints is set, correct --dest-user instead.',
+        'If --dest-endpoints is set, correct --dest-user and its password. If it is not set, correct --source-user and its password: the standby has the same users as the source. Then repeat the command.',
     },
     effect: 'stops',
     appliesTo: APPLIES.always,
@@ -43,35 +43,35 @@ export const DESTINATION_ERRORS = {
     what: "etcd-syncer's user at the destination lacks a permission that replication needs.",
     why: 'The user must be able to write every replicated key, and the checkpoint key in which etcd-syncer records its progress. Replicating users, roles and compactions requires the root role.',
     action:
-      'Grant --dest-user the root role at the destination: `etcdctl user grant-role USER root`.',
+      'At the destination, run `etcdctl user grant-role USER root` for the user in --dest-user. Then restart etcd-syncer, or repeat the command that failed.',
     actionIn: {
       replica:
-        'Grant the user the root role at the source, from where it is replicated to the standby: `etcdctl user grant-role USER root`.',
+        'At the source, run `etcdctl user grant-role USER root` for the user that etcd-syncer logs in with; the grant is replicated to the standby. Then repeat the command that failed.',
     },
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   DEST_NOT_COMPACTED: {
-    what: 'A compaction of the source could not be repeated at the destination.',
-    why: "The destination was unreachable, or denied the request: since etcd 3.4.42, 3.5.28, 3.6.9 and 3.7, only the root role may compact. The next compaction makes up for this one. If none succeeds, the destination's database grows until it reaches its quota.",
+    what: 'etcd-syncer could not compact the destination after the source was compacted.',
+    why: "The destination was unreachable, or denied the request: since etcd 3.4.42, 3.5.28, 3.6.9 and 3.7, only the root role may compact. If no compaction succeeds, the destination's database grows until it reaches its quota.",
     action:
-      'If permission was denied, grant --dest-user the root role at the destination: `etcdctl user grant-role USER root`. Otherwise no action is needed.',
+      'If the message says that permission was denied, run `etcdctl user grant-role USER root` at the destination for the user in --dest-user. If the destination was unreachable, no action is needed: the next compaction makes up for this one. Neither case needs a restart.',
     effect: 'reported',
     appliesTo: ['raft'],
   },
   DEST_NOSPACE: {
-    what: 'The destination is out of space.',
-    why: 'Its NOSPACE alarm is raised: the database reached --quota-backend-bytes. Replication resumes automatically once the alarm is cleared. Compacting and defragmenting helps only if it frees enough space for all pending writes, including keys that the source has deleted since. Otherwise the alarm returns immediately.',
+    what: 'The destination is out of space, and rejects replicated writes.',
+    why: "Its database reached --quota-backend-bytes, which raised etcd's NOSPACE alarm.",
     action:
-      "Raise --quota-backend-bytes on the destination's members, then run `etcdctl alarm disarm` there.",
+      "Restart the destination's members one at a time with a higher --quota-backend-bytes, then run `etcdctl alarm disarm` there. Leave etcd-syncer running: it resumes by itself. Compacting and defragmenting alone may not be enough, because etcd-syncer replays its whole backlog in order, even keys that the source later deleted. If the alarm returns, the quota is still too low.",
     effect: 'retried',
     appliesTo: APPLIES.mirror,
   },
   DEST_CORRUPT: {
     what: 'The destination rejects writes because its members hold different data.',
-    why: "Its CORRUPT alarm is raised: one member's database differs from another's. Replication resumes automatically once the alarm is cleared.",
+    why: "One member's database differs from another's, which raised etcd's CORRUPT alarm.",
     action:
-      'At the destination, find the member that differs with `etcdctl endpoint hashkv --cluster`. Remove it, and add it again with an empty data directory. Run `etcdctl alarm disarm` there, then `etcd-syncer check`.',
+      'At the destination, find the member that differs with `etcdctl endpoint hashkv --cluster`. Remove that member, add it again with an empty etcd data directory, and run `etcdctl alarm disarm`. Leave etcd-syncer running: it resumes by itself. Then verify the data with `etcd-syncer check`.',
     effect: 'retried',
     appliesTo: APPLIES.always,
   },
@@ -79,103 +79,107 @@ export const DESTINATION_ERRORS = {
     what: "The destination's request limits are lower than those configured for etcd-syncer.",
     why: "The destination's --max-request-bytes or --max-txn-ops is lower than etcd-syncer's option of the same name, or a proxy or load balancer in front of it has a lower limit. The message says which.",
     action:
-      "If the message names an etcd-syncer option, lower it to the destination's value, or raise the limit at the destination. If it names a proxy or load balancer, raise the limit there.",
+      "If the message names --max-request-bytes or --max-txn-ops, set etcd-syncer's option to the value that the destination's members run with, or raise theirs. If it names a proxy or load balancer, raise the request size limit there. Then restart etcd-syncer.",
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
   DEST_TOO_LARGE: {
-    what: 'A single value is larger than the destination accepts.',
+    what: 'A single value is larger than the destination accepts, so replication cannot get past it.',
     why: "The destination's --max-request-bytes is lower than the source's, or a proxy or load balancer in front of it has a lower limit. Equal limits can also fall a few bytes short, because --dest-user and --dest-prefix add to each request.",
     action:
-      "Set --max-request-bytes to 4 KiB above the source's, both at the destination and for etcd-syncer. If the message names a proxy or load balancer, raise its limit, or list the members directly in --dest-endpoints.",
+      "If the message names a proxy or load balancer, raise its request size limit, or list the members directly in --dest-endpoints. If it names none, look up the source's --max-request-bytes (etcd's default is 1.5 MiB), and set that option 4 KiB higher on the destination's members and for etcd-syncer. Then restart etcd-syncer.",
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
   DEST_NOT_EMPTY: {
-    what: 'The destination already has keys under the replicated prefixes.',
-    why: 'It is the wrong cluster, or it was used before, possibly by etcd-syncer with different prefixes. If you change the prefixes, keys that the new ones do not cover stay at the destination until you delete them.',
+    what: 'The destination already has keys under the replicated prefixes, so etcd-syncer refuses to write there.',
+    why: '--dest-endpoints names the wrong cluster, the cluster was used before, or etcd-syncer filled it with a different --prefix, --exclude-prefix or --dest-prefix.',
     action:
-      'Never empty a destination that you intend to promote. Check --dest-endpoints. If the source was restored or recreated, run `etcd-syncer resync`, which overwrites what differs at the destination. If etcd-syncer filled the destination using different prefixes, pass those: `promote` needs the same options as `run`. Otherwise empty it, or start with --on-nonempty=merge to keep the keys that the source does not have, or --on-nonempty=prune to delete them.',
+      "Check that --dest-endpoints names the right cluster. If you are failing over, delete nothing, and give `promote` the same options as `run`. If the source was restored or recreated, `etcd-syncer resync` overwrites the destination with the source's data. If the prefixes changed by mistake, change them back. To replicate into this cluster as it is, restart with --on-nonempty=merge (keeps keys that the source lacks) or --on-nonempty=prune (deletes them). Keys outside the new prefixes stay until you delete them.",
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
   DEST_PATHS_MISJOINED: {
     what: 'The destination holds ZooKeeper nodes under wrong names, written by an earlier release of etcd-syncer.',
-    why: 'Only one of --prefix and --dest-prefix ends in a slash, and that release concatenated them as text: `/dubbo/Foo` became `/newFoo` or `/new//Foo` instead of `/new/Foo`. Continuing would leave both forms side by side. Until replication runs again, leases at the destination are not renewed, so the keys of ephemeral nodes expire after about --lease-ttl-floor (10 minutes by default).',
+    why: 'Only one of --prefix and --dest-prefix ends in a slash, and the release that ran before your upgrade joined them as text: `/dubbo/Foo` became `/newFoo` or `/new//Foo` instead of `/new/Foo`. While replication is stopped, the keys of ephemeral nodes expire at the destination after about --lease-ttl-floor (10 minutes by default).',
     action:
-      "To promote the destination as it is, use the etcd-syncer release that wrote it. Otherwise list its keys with `etcdctl get --prefix --keys-only DEST_PREFIX`. Other applications' keys may be among them, so delete only those that match a ZooKeeper path with a missing or doubled slash. Delete the checkpoint key (etcd-syncer's progress record) that the message names. Then start etcd-syncer with an empty --data-dir.",
+      "If you must fail over now, promote with the etcd-syncer release that ran before the upgrade. To resume replication: (1) List the destination's keys with `etcdctl get --prefix --keys-only DEST_PREFIX`, using the value of --dest-prefix. (2) Delete those that match a ZooKeeper path with a missing or doubled slash; the others may belong to other applications. (3) Delete the checkpoint key (etcd-syncer's progress record) that the message names. (4) Start etcd-syncer with an empty --data-dir.",
     effect: 'stops',
     appliesTo: ['zookeeper'],
   },
   DEST_CHECKPOINT_FOREIGN: {
-    what: "The checkpoint (etcd-syncer's progress record at the destination) belongs to a different history of the source.",
-    why: "The source was restored from a backup or recreated: the checkpoint's entry has a different term in the source's log, or the checkpoint was written for another cluster.",
+    what: "The checkpoint (etcd-syncer's progress record at the destination) does not match the source's log or cluster ID.",
+    why: 'The source was restored from a backup or recreated, so the destination may hold writes that the source no longer has.',
     action:
-      'If the source is down, change nothing, because the destination may be the only copy: see "Manual promotion" in docs/failover.md. If the source is up and its data should overwrite the destination\'s, run `etcd-syncer resync --force` with the same options as `run`.',
+      'Check whether the source is up. If it is down, delete nothing, because the destination may be the only copy; to fail over, follow "Manual promotion" in docs/failover.md. If the source is up and its data should overwrite the destination\'s, run `etcd-syncer resync --force` with the same options as `run`, then start etcd-syncer.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
   DEST_CHECKPOINT_OLDER: {
     what: "The checkpoint (etcd-syncer's progress record at the destination) is older than the last write that the destination confirmed.",
-    why: 'The destination was restored from a backup.',
+    why: 'The destination was restored from a backup, and has lost writes that were already replicated.',
     action:
-      'If the source is down, change nothing, because the destination may be the only copy: see "Manual promotion" in docs/failover.md. If the source is up and its data should overwrite the destination\'s, run `etcd-syncer resync --force` with the same options as `run`. You do not need to empty the destination.',
+      'Check whether the source is up. If it is down, delete nothing, because the destination may be the only copy; to fail over, follow "Manual promotion" in docs/failover.md. If the source is up and its data should overwrite the destination\'s, run `etcd-syncer resync --force` with the same options as `run`, then start etcd-syncer. You do not need to empty the destination.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
   DEST_CHECKPOINT_LOST: {
-    what: 'The destination has no checkpoint (the key in which etcd-syncer records its progress), although it confirmed entries earlier.',
-    why: 'The destination was emptied or replaced, or the checkpoint key was deleted.',
+    what: "The checkpoint (etcd-syncer's progress record at the destination) is gone, although data was replicated there earlier.",
+    why: '--dest-endpoints names another cluster, the destination was emptied or replaced, or the checkpoint key was deleted.',
     action:
-      "If --dest-endpoints names the wrong cluster, correct it. Otherwise, to overwrite the destination with the source's data, run `etcd-syncer resync --force` with the same options as `run`. If the destination still has keys, add --on-nonempty=prune to delete those that the source does not have, or --on-nonempty=merge to keep them.",
+      'Check that --dest-endpoints names the right cluster. If it does, and the source is up, refill the destination: run `etcd-syncer resync --force` with the same options as `run`, then start etcd-syncer. If the destination still has keys, add --on-nonempty=prune (deletes keys that the source lacks) or --on-nonempty=merge (keeps them). If the source is down, delete nothing.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
   DEST_CHECKPOINT_FORMAT: {
     what: "The checkpoint (etcd-syncer's progress record at the destination) cannot be read.",
-    why: 'It was written by a newer version of etcd-syncer, or edited manually. A manual promotion overwrites it on purpose, to block replication.',
+    why: 'An operator overwrote it to block replication, as a manual failover requires, a newer version of etcd-syncer wrote it, or it was edited by accident.',
     action:
-      'If the destination was promoted manually ("Manual promotion" in docs/failover.md), stop this etcd-syncer and leave the key in place. Otherwise use the version of etcd-syncer that wrote it.',
+      'Read it at the destination: `etcdctl get --prefix __etcd_syncer__/` (or your --checkpoint-prefix). If it says `promoted manually`, or clients use the destination, disable the etcd-syncer service and leave the key in place. If the message says "unsupported", etcd-syncer was downgraded: go back to the version that ran before. If the key was edited by accident, delete it and follow `etcd-syncer explain DEST_CHECKPOINT_LOST`.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
   DEST_FENCED: {
-    what: 'Another etcd-syncer has claimed the checkpoint, the key at the destination that records replication progress.',
-    why: 'A second process replicates the same source to this destination. The process that reports this error has written nothing since. With --ha, it does not exit: another instance has become active, and this one waits as a passive instance.',
+    what: 'This etcd-syncer stopped writing, because another one has taken over replication to the destination.',
+    why: 'Two processes replicate the same source to this destination. With --ha, that is a normal takeover, and this process stays up as a spare. Less often, the destination was restored from a backup; the message says so if that is possible.',
     action:
-      'If all processes run with --ha, no action is needed. Otherwise run only one process, or start all of them with --ha. If they are meant to replicate different keys, give each its own --checkpoint-prefix.',
+      'If every etcd-syncer for this destination runs with --ha, no action is needed. If the message mentions a restore, restart etcd-syncer to find out. In other cases, find the second process (`pgrep -af etcd-syncer` on each host where it is installed), disable one of the two services, and make sure that the other runs. If both must run, give both --ha, or, if they replicate different keys, each its own --checkpoint-prefix.',
     effect: 'stops',
+    effectText:
+      'without --ha, `run` exits with code 3. With --ha, it keeps running as a passive instance',
     appliesTo: APPLIES.mirror,
   },
   DEST_PROMOTED: {
-    what: 'The destination has been promoted, so replication to it has ended.',
-    why: 'After `etcd-syncer promote`, clients write to the destination, and replication would overwrite their data. The promotion record, a key at the destination, may also be left over from an earlier promotion, if clients have since moved back to the source. With --after-promote the process stays up instead of exiting, but replicates nothing.',
+    what: 'The destination has been promoted (made the primary by `etcd-syncer promote`), so replication to it has ended.',
+    why: 'A failover or switchover took place; the message says when. The promotion record, a key at the destination, blocks replication from then on, even if clients have since moved back to the source.',
     action:
-      'Stop this etcd-syncer. To finish an interrupted promotion, run `promote` again, or `run --after-promote`. Replicating to this cluster again overwrites what clients wrote there. If you want that, delete the promotion record: see "Failback" in docs/failover.md.',
+      'If the promotion is complete, stop and disable the etcd-syncer service. If `promote` was interrupted, first run it again to finish. If clients are back on the source and you want to replicate again, follow "Failback" in docs/failover.md; that overwrites what clients wrote to the destination.',
     effect: 'stops',
+    effectText:
+      'the command exits with code 3. `run --after-promote` stays up, but replicates nothing',
     appliesTo: APPLIES.mirror,
   },
   DEST_ENTRY_SPLIT: {
-    what: 'One source transaction was too large for one destination transaction.',
-    why: 'The destination has lower limits than the source. The transaction was written in parts, so readers may have seen it partly applied.',
+    what: 'One source transaction was too large for the destination, and was written in parts.',
+    why: "The transaction exceeds etcd-syncer's --max-txn-ops or --max-request-bytes. No data is lost, but readers at the destination may have seen it partly applied.",
     action:
-      'Raise --max-request-bytes and --max-txn-ops, both at the destination and for etcd-syncer.',
+      "No action is needed if nothing reads the destination before a failover. To prevent a repeat, raise --max-txn-ops and --max-request-bytes on the destination's members, then restart etcd-syncer with the same values. The log line gives the transaction's size in `operations`.",
     effect: 'reported',
     appliesTo: APPLIES.mirror,
   },
   DEST_LEASE_LOST: {
-    what: 'A lease disappeared from the destination, and was restored with its keys.',
-    why: "etcd-syncer was down or disconnected for longer than the lease's TTL at the destination, or another client revoked the lease. A higher --lease-ttl-floor applies only to leases granted afterwards.",
+    what: 'A lease disappeared from the destination, and etcd-syncer restored it with its keys.',
+    why: "etcd-syncer was down or disconnected for longer than the lease's TTL at the destination, or another client revoked the lease.",
     action:
-      'After an outage, raise --lease-ttl-floor above the longest outage that you expect. If there was none, find and stop the client that revokes leases at the destination.',
+      'Nothing needs repair. If this followed an outage, restart etcd-syncer with --lease-ttl-floor (the minimum TTL at the destination, 10 minutes by default) above the longest outage that you expect; the new value applies only to new leases. If there was no outage, find and stop the client that revokes leases at the destination.',
     effect: 'reported',
     appliesTo: APPLIES.mirror,
   },
   DEST_LEASES_END: {
     what: 'The destination does not renew leases. They expire there with their keys, although they are still alive at the source.',
-    why: '`etcd grpc-proxy` forwards keepalives without credentials. With auth enabled, members reject those since etcd 3.4.42, 3.5.28, 3.6.9 and 3.7.0, so no client can keep a lease alive through the proxy. etcd-syncer restores each lease with its keys shortly after it expires (DEST_LEASE_LOST).',
+    why: "--dest-endpoints names an `etcd grpc-proxy`, which forwards keepalives without credentials. With auth enabled, members reject those since etcd 3.4.42, 3.5.28, 3.6.9 and 3.7.0. Each lease's keys are missing from its expiry until etcd-syncer restores them, shortly afterwards.",
     action:
-      "List the destination's members directly in --dest-endpoints, instead of the proxy or in addition to it. If you cannot, raise --lease-ttl-floor so that leases expire less often.",
+      "Add the client URLs of the destination's members to --dest-endpoints, and restart etcd-syncer. If only the proxy is reachable, raise --lease-ttl-floor (the minimum TTL at the destination) so that leases expire less often.",
     effect: 'reported',
     appliesTo: APPLIES.mirror,
   },
@@ -183,39 +187,39 @@ export const DESTINATION_ERRORS = {
     what: 'The destination rejected a request.',
     why: 'It returned an error for which etcd-syncer has no more specific code. The message quotes that error.',
     action:
-      "Fix the cause that the message names, then try again. If it is unclear, search the logs of the destination's members for the quoted error.",
+      "Read the etcd error that the message quotes, and fix its cause at the destination. If the cause is unclear, search the logs of the destination's members for that error. Then restart etcd-syncer, or repeat the command that failed.",
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   AUTH_HELD: {
-    what: 'A change to users, roles or the auth setting was not applied at the destination.',
-    why: 'The change could lock etcd-syncer out of the destination, or cannot be copied; the message says which. For --dest-user and --dest-keep-users this is expected, and is logged as a warning: the destination keeps its own version of those users. etcd-syncer records the change as held, and retries it at every start.',
+    what: 'A change to users, roles or the auth setting was not applied at the destination. Keys are still replicated.',
+    why: 'The change could lock etcd-syncer out of the destination, or cannot be copied; the message says which. This is expected for the users in --dest-user and --dest-keep-users, which keep their own passwords and roles at the destination.',
     action:
-      'List the changes with `etcd-syncer auth held`. For a user that the destination keeps, acknowledge the change with `etcd-syncer auth settle USER`. If `auth enable` is held, give etcd-syncer a --dest-user with the root role and a password, and restart it. Otherwise make the change at the destination manually, and run `etcd-syncer auth settle` with the listed subject. To stop replicating users and roles, run with --auth=skip.',
+      'Run `etcd-syncer auth held` to list such changes, each with its subject (a user, `role:NAME` or `auth`). For a user in --dest-user or --dest-keep-users, dismiss the change with `etcd-syncer auth settle USER`. For `auth enable`, restart etcd-syncer with a --dest-user that has the root role and a password. For any other change, make it at the destination with etcdctl, then run `etcd-syncer auth settle SUBJECT`. To stop replicating users and roles, restart with --auth=skip.',
     effect: 'reported',
     appliesTo: APPLIES.etcdMirror,
   },
   AUTH_PASSWORD_UNKNOWN: {
     what: "A user's password could not be replicated, so the user cannot log in at the destination.",
-    why: 'The destination runs etcd 3.4, which cannot accept a password hash. Less often, a 3.4 source put the password in its raft log in plain text, and etcd-syncer could not hash it, for example because it is not valid UTF-8. The user has a random password until you set one.',
+    why: 'The destination runs etcd 3.4, which cannot accept a password hash. Less often, the source runs 3.4 and etcd-syncer could not hash the password, for example because it is not valid UTF-8. The user has a random password at the destination until you set one.',
     action:
-      'Set the password at the destination with `etcdctl user passwd USER`, then run `etcd-syncer auth settle USER`.',
+      'At the destination, run `etcdctl user passwd USER` for the user in the message. Then clear the warning with `etcd-syncer auth settle USER`. No restart is needed.',
     effect: 'reported',
     appliesTo: APPLIES.etcdMirror,
   },
   DEST_SHARED: {
     what: 'Other etcd-syncer processes also write to the destination.',
-    why: 'Several sources are replicated to one destination.',
+    why: 'Several sources are replicated to one destination. The message gives the cluster IDs of the others.',
     action:
-      'No action is needed if each has its own --dest-prefix and meets the other conditions under "Several pairs" in docs/maintenance.md.',
+      'Check that each of these processes has its own --dest-prefix, and that all but one run with --auth=skip. If so, no action is needed. If not, they can overwrite each other\'s keys or users: correct their options as in "Several pairs" in docs/maintenance.md.',
     effect: 'reported',
     appliesTo: APPLIES.mirror,
   },
   DEST_REVISION_LOW: {
-    what: "The destination's revision is below the source's, or the source will soon overtake it.",
-    why: 'Each cluster counts its own revisions, and a new cluster starts at 1. This is harmless until a promotion. After one, the revisions that clients remember from the source refer to different writes: Kubernetes caches go stale without an error, other watches miss events, and a `mod_revision` compare lets an old object overwrite a newer one. Clients that do not remember revisions, such as Dubbo and Patroni, are not affected. `promote` raises the revision itself if that is quick, and otherwise tells you what to do.',
+    what: "The destination's revision is below the source's, or soon will be. This is harmless until clients switch to the destination.",
+    why: 'Each cluster counts its own revisions. After a failover or switchover, a revision that a client remembers from the source means a different write at the destination: Kubernetes caches go stale without an error, watches miss events, and a `mod_revision` compare can accept an old object.',
     action:
-      'No action is needed if no client remembers revisions. Otherwise raise the revision before the promotion, which means briefly stopping etcd-syncer and the destination. `etcd-syncer lift` prints the commands ("Raise the revision of a standby" in docs/maintenance.md). If the destination is still empty, recreate it with a high revision instead ("Seed a new standby" in docs/install.md).',
+      'No action is needed if no client remembers revisions: Dubbo and Patroni do not, Kubernetes does. If clients have already switched, restart those that do. If they have not, plan a short stop of etcd-syncer and the destination, and run the commands that `etcd-syncer lift` prints ("Raise the revision of a standby" in docs/maintenance.md). Do not count on `promote`, which by default raises the revision only if that takes at most 5 s or 5,000 writes. If the destination is still empty, follow "Seed a new standby" in docs/install.md instead.',
     effect: 'reported',
     appliesTo: APPLIES.etcdMirror,
   },
@@ -223,7 +227,7 @@ export const DESTINATION_ERRORS = {
     what: 'The source accepts larger requests than the destination.',
     why: "The destination's --max-request-bytes is lower than the source's. A value whose size falls between the two would stop replication (DEST_TOO_LARGE).",
     action:
-      "Set --max-request-bytes to 4 KiB above the source's, both at the destination and for etcd-syncer.",
+      "Look up the source's --max-request-bytes (etcd's default is 1.5 MiB). Restart the destination's members, and then etcd-syncer, with that option set 4 KiB higher.",
     effect: 'reported',
     appliesTo: APPLIES.etcdMirror,
   },

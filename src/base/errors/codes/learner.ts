@@ -7,42 +7,44 @@ import type { ErrorSection } from './description.ts';
  */
 export const LEARNER_ERRORS = {
   SEAT_MISSING: {
-    what: "The source has no learner with etcd-syncer's peer URL.",
-    why: "etcd-syncer receives the source's log as a learner (a non-voting member). That learner was never added, or was added with a different URL.",
+    what: 'etcd-syncer is not a member of the source: no learner (non-voting member) there has its peer URL.',
+    why: 'The learner was never added, or was added with a URL other than the one in --initial-advertise-peer-urls.',
     action:
-      'Run the `etcdctl member add ... --learner` command in the message, or start with --join. If the source rejects that because it already has a learner, see SEAT_SLOT_TAKEN.',
+      'Start etcd-syncer with --join, which adds the learner. To add it yourself instead, run the `etcdctl member add` command in the message, then start etcd-syncer. If the source answers "too many learner members", run `etcd-syncer explain SEAT_SLOT_TAKEN`.',
     effect: 'stops',
     appliesTo: APPLIES.learner,
   },
   SEAT_REMOVED: {
     what: "etcd-syncer's learner (its non-voting membership) was removed from the source.",
-    why: 'It was removed with `etcdctl member remove` or `etcd-syncer leave`, and etcd never readmits a removed member ID. Restoring the source from a backup also drops its learners.',
+    why: '`etcdctl member remove` or `etcd-syncer leave` was run, or the source was restored from a backup, which drops its learners. The destination keeps its data.',
     action:
-      'If the source was restored or started with --force-new-cluster, see SOURCE_HISTORY_DIVERGED first. If the removal was intended, disable the etcd-syncer service. Otherwise restart etcd-syncer with --join, or first run `etcdctl member add NAME --learner --peer-urls=URL` at the source, with the same peer URL.',
+      'Find out why the learner was removed. If that was meant to end replication, disable the etcd-syncer service. If the source was restored or started with --force-new-cluster, follow `etcd-syncer explain SOURCE_HISTORY_DIVERGED`. If it was a mistake, restart etcd-syncer with --join, which adds a new learner.',
     effect: 'stops',
     appliesTo: APPLIES.learner,
   },
   SEAT_LEFT: {
-    what: "etcd-syncer's learner (its non-voting membership in the source) was removed on purpose, so --join does not add a new one.",
-    why: 'The service was started again after `etcd-syncer leave`.',
+    what: 'etcd-syncer refuses to start, because `etcd-syncer leave` was run to end replication.',
+    why: "`leave` removed etcd-syncer from the source's members, and left a file in --data-dir so that a restart does not undo that.",
     action:
-      'Disable the etcd-syncer service. To resume replication instead, delete the file that the message names and start the service.',
+      'If replication should stay off, disable the etcd-syncer service. To resume replication, delete the file that the message names, and start etcd-syncer with --join.',
     effect: 'stops',
     appliesTo: APPLIES.learner,
   },
   SEAT_PROMOTED: {
-    what: "etcd-syncer's learner (its non-voting membership) was promoted to a voting member of the source.",
-    why: 'It was promoted with `etcdctl member promote`, or by `member update`, which turns a learner into a voter in etcd up to 3.4.45, 3.5.30 and 3.6.11. Some cluster managers promote every learner: k3s and RKE2 do so every 15 s, as do operators such as the one in OpenShift. etcd-syncer is not an etcd server, so as a voter it reduces the fault tolerance of the source. It therefore removes itself from the source, and then exits. --join does not add another learner, because that one might be promoted too.',
+    what: "etcd-syncer was changed from a learner (non-voting member) to a voting member of the source, which weakens the source's quorum.",
+    why: '`etcdctl member promote` was run, or `member update`, which has that effect in etcd up to 3.4.45, 3.5.30 and 3.6.11. Some cluster managers promote every learner: k3s and RKE2 do so every 15 s, as do operators such as the one in OpenShift.',
     action:
-      'Keep the promoted etcd-syncer running, or start it with its data directory, until `etcdctl member list` at the source no longer shows it. While it is down, a single-member source has no leader, and answers neither `member remove` nor `member list`. If that host or directory is lost, see "The learner was promoted" in docs/maintenance.md. Then, if the promotion was a mistake, run the `etcdctl member add ... --learner` command in the message and restart etcd-syncer. If a cluster manager promotes every learner, disable that, use `--source=watch`, which needs no learner (docs/watch.md), or run etcd yourself (k3s: --datastore-endpoint).',
+      'Do not stop etcd-syncer, and if it is down, start it with its data directory: a single-member source has no leader without it. It removes itself from the source and then exits; confirm with `etcdctl member list` there. If its host or directory is lost, follow "The learner was promoted" in docs/maintenance.md. To resume after a mistaken promotion, run the `etcdctl member add` command in the message (--join does not do this), and start etcd-syncer. If a cluster manager promotes learners, disable that, or use --source=watch, which needs no learner (docs/watch.md).',
     effect: 'stops',
+    effectText:
+      '`run` keeps running until it has removed itself from the source, then exits with code 3',
     appliesTo: APPLIES.learner,
   },
   SEAT_STOLEN: {
     what: "Another process appears to be using the member ID of etcd-syncer's learner (its non-voting membership in the source).",
-    why: 'The raft streams keep being replaced, which happens when two processes connect with the same member ID.',
+    why: "The source's members keep replacing their connections to etcd-syncer, as they do when two processes use one member ID.",
     action:
-      'Look for a second etcd-syncer with the same peer URL or a copy of this data directory, and stop it.',
+      'Look for a second etcd-syncer with the same peer URL or a copy of this --data-dir, for example on a cloned host (`pgrep -af etcd-syncer`). Stop that one. This one needs no restart.',
     effect: 'reported',
     appliesTo: APPLIES.learner,
   },
@@ -50,30 +52,33 @@ export const LEARNER_ERRORS = {
     what: 'The source cannot accept another learner (non-voting member), so etcd-syncer cannot join it.',
     why: 'etcd allows only one learner, unless --max-learners is raised (3.6 and later).',
     action:
-      'Find the other learner with `etcdctl member list` at the source. Never promote a learner that belongs to an etcd-syncer. If one was left behind under an earlier peer URL, run `etcdctl member remove ID`. If it is a running etcd server, run `etcdctl member promote ID`. Alternatively, raise --max-learners on a 3.6+ source, or switch to `--source=watch` with the same --data-dir, which needs only client URLs (docs/watch.md).',
+      'Find the existing learner with `etcdctl member list` at the source. If it is left over from an etcd-syncer with an earlier peer URL, run `etcdctl member remove ID`; never promote it. If it is a new etcd server, run `etcdctl member promote ID` once it has caught up. If it must stay a learner, raise --max-learners (3.6 and later), or switch etcd-syncer to --source=watch, which needs no learner (docs/watch.md). Then start etcd-syncer again.',
     effect: 'stops',
     appliesTo: APPLIES.learner,
   },
   LOG_LOST: {
-    what: "etcd-syncer's log lacks entries that the source's leader has recorded as acknowledged.",
-    why: "The log in --data-dir was lost or truncated, or etcd-syncer's learner (its non-voting membership in the source) was used with another data directory. Leaders up to etcd 3.5 resend the missing entries. From 3.6 on they never do, so etcd-syncer keeps running but replicates nothing until the leader changes or the learner is replaced. With --join and --source-endpoints, etcd-syncer replaces the learner automatically.",
+    what: "etcd-syncer has lost log entries that it had already acknowledged to the source's leader.",
+    why: 'The log in --data-dir was lost or truncated, or etcd-syncer was started with another directory. A leader on etcd 3.5 or older resends the entries. From 3.6 on, replication stalls until the source has a new leader, or etcd-syncer rejoins as a new learner (non-voting member).',
     action:
-      'No action is needed if the source runs etcd 3.5 or older, or if etcd-syncer already runs with --join and --source-endpoints. Otherwise restart it with both, or run `etcdctl move-leader` at the source. You can also remove the learner (`etcdctl member remove ID`) and add a new one with the same peer URL.',
+      'Run `etcd-syncer status`. If the phase returns to `replicating`, no action is needed. If it does not, restart etcd-syncer with --join and --source-endpoints, so that it rejoins by itself. If you cannot use --join, run `etcdctl move-leader` at the source: a new leader resends the entries.',
     effect: 'reported',
+    effectText:
+      'etcd-syncer keeps running. With a source on 3.6 or later, it replicates nothing until it has rejoined or the leader has changed',
     appliesTo: APPLIES.learner,
   },
   PUBLISH_REFUSED: {
-    what: "Publishing the name of etcd-syncer's learner (its non-voting membership in the source) has been postponed.",
-    why: '--publish-name proposes an entry that would crash a member of a different minor version, so etcd-syncer waits until that is ruled out. The message gives the reason: a member that does not respond, or an upgrade, downgrade or membership change in progress. The check is repeated every few seconds. Until the name is published, `etcdctl member list` shows the learner as unstarted.',
-    action: 'No action is needed. Replication does not depend on the name.',
+    what: '--publish-name is postponed, so `etcdctl member list` at the source still shows etcd-syncer as unstarted.',
+    why: 'A member of the source does not respond, or an upgrade, downgrade or membership change is in progress; the message says which. Publishing the name now could crash a member that runs a different minor version.',
+    action:
+      'No action is needed. Replication does not depend on the name, and etcd-syncer tries again every few seconds.',
     effect: 'reported',
     appliesTo: ['raft'],
   },
   PEER_NOT_DIALED: {
     what: "No member of the source has connected to etcd-syncer's peer URL.",
-    why: "The peer URL of etcd-syncer's learner (its non-voting membership in the source) does not reach this process, because of DNS, a firewall, a network policy or --listen-peer-urls. etcd-syncer can still follow the log, but cannot receive a snapshot, which the leader keeps trying to send.",
+    why: 'DNS, a firewall, a network policy or --listen-peer-urls keeps the members from reaching the URL in --initial-advertise-peer-urls. Replication works for now, but stalls as soon as the source has to send a snapshot.',
     action:
-      "If `etcd-syncer status` lists `TLS_PEER_REFUSED`, fix that first: the members do connect, but their certificates are rejected. Otherwise test the URL from a source member's host with `curl -v`, and fix what blocks it. If inbound connections are not possible, use `--source=watch`.",
+      "Run `etcd-syncer status`. If it lists TLS_PEER_REFUSED, fix that: the members do connect, but their certificates are rejected. If it does not, run `curl -v` on etcd-syncer's peer URL from a source member's host, and fix what blocks it. Restart etcd-syncer only if you change its options. If inbound connections are not possible, use --source=watch (docs/watch.md).",
     effect: 'reported',
     appliesTo: APPLIES.learner,
   },

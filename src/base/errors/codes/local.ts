@@ -1,8 +1,18 @@
 import { APPLIES } from '../../model/configuration.ts';
 import type { ErrorSection } from './description.ts';
 
-const EMPTY_DATA_DIR =
-  'Check the disk of --data-dir (`dmesg`). If the source is down, keep the directory and see docs/failover.md. Otherwise empty --data-dir and restart etcd-syncer. The destination keeps its data, and only differences are written.';
+const FIX_DISK =
+  'Run `df -h` on --data-dir. If the disk is full, enlarge it or free space outside that directory. If it is not full, look for disk errors in `dmesg`, and repair the disk. Then restart etcd-syncer: it resumes where it stopped.';
+
+/** The advice for a damaged data directory, given the options that the next start needs. */
+function rebuildAdvice(start: string): string {
+  return `Check whether the source is up. If it is down, keep --data-dir; to fail over, follow docs/failover.md. If it is up, stop the service, check the disk (\`dmesg\`), empty --data-dir, and start etcd-syncer ${start}. The destination keeps its data, and only differences are written. See "The disk is lost" in docs/maintenance.md.`;
+}
+
+const REBUILD = rebuildAdvice('again');
+const REBUILD_RAFT = rebuildAdvice('with --join, so that it can rejoin the source');
+const REBUILD_REPLICA =
+  'Check whether the source is up. If it is down, keep --data-dir, and fail over as in "Without etcd-syncer" in docs/replica-mode.md. If it is up, stop the service, check the disk (`dmesg`), run `etcd-syncer leave`, empty --data-dir, and start etcd-syncer with --join. Every member of the standby then receives a new snapshot.';
 
 /**
  * Errors of this process, its host, data directory and ports, and of other instances under --ha.
@@ -12,147 +22,145 @@ const EMPTY_DATA_DIR =
  * load data (COLD), cannot be served now for any of several reasons (EARLY), or received invalid
  * data (STREAM). In the texts, "the standby" is always the destination cluster.
  *
- * The "state" is the data directory's copy of the source's data. The "checkpoint" is the key at the
- * destination that records the last entry written. An entry is "ambiguous" if members of the source
- * may have applied it differently (see ENTRY_AMBIGUOUS).
+ * STATE_* codes concern the data directory's copy of the source's data.
  */
 export const LOCAL_ERRORS = {
   DATA_DIR: {
     what: "etcd-syncer's data directory (--data-dir) cannot be used.",
-    why: 'It cannot be created, read or written, contains files that etcd-syncer did not write, or lacks data that the command needs. The message says which. With a new directory, `run` may have to fetch a full snapshot of the source.',
+    why: 'The directory cannot be created, read or written, contains files that etcd-syncer did not write, or lacks data that the command needs. The message says which.',
     action:
-      'If the message quotes a system error, check the owner and permissions of --data-dir with `ls -ld`, and its free space with `df -h`. If the directory holds unrelated files, choose an empty one. If it lacks data, pass the directory that `run` used: `promote` and `leave` need it.',
+      'If the message quotes a system error, fix the directory\'s owner, permissions (`ls -ld`) or free space (`df -h`). If it reports unrelated files, choose an empty directory; `run` may then fetch a full snapshot of the source. If it reports missing data, pass the --data-dir that `run` used. Then repeat the command. If that directory is lost and you must fail over, follow "Manual promotion" in docs/failover.md.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   DISK_SPACE: {
     what: "The disk of etcd-syncer's data directory may be too small for its log or for a snapshot of the source.",
-    why: "The free space is less than --log-max-size, or less than twice the size of the source's database. A snapshot needs twice its size, because it stays on disk while etcd-syncer builds its own copy of the data from it.",
+    why: "`preflight` found less free space than --log-max-size (8 GiB by default), or than twice the size of the source's database. The message gives the free and the required space.",
     action:
-      'Give --data-dir more space. If only the log does not fit, you can lower --log-max-size instead.',
+      "Enlarge the volume of --data-dir. It must hold the log and a snapshot together: at least --log-max-size plus twice the source's DB SIZE in `etcdctl endpoint status`; docs/sizing.md gives the full figure for each mode. If the message mentions only the log, you can lower --log-max-size instead.",
     effect: 'reported',
     appliesTo: APPLIES.always,
   },
   DISK_SLOW: {
     what: "fsync is slow on the disk of etcd-syncer's data directory.",
-    why: 'The disk is slow or busy. etcd-syncer acknowledges entries only after they are on disk, so replication slows down.',
-    action: 'Put --data-dir on an SSD that has no other writers.',
+    why: 'The disk is slow or busy. etcd-syncer waits for fsync before it acknowledges entries, so replication may lag.',
+    action:
+      "Check the disk's load with `iostat -x 1`. If other processes keep it busy, move them. If the disk itself is slow, stop etcd-syncer, move --data-dir to an SSD, and start it again.",
     effect: 'reported',
     appliesTo: APPLIES.always,
   },
   LOG_LOCKED: {
-    what: "etcd-syncer's data directory is in use.",
-    why: 'Another etcd-syncer process holds its lock.',
+    what: "etcd-syncer's data directory (--data-dir) is in use by another etcd-syncer process.",
+    why: 'The service is already running, or another command, such as `bootstrap`, has not finished.',
     action:
-      'Find the other process with `pgrep -af etcd-syncer`. If it should not be running, stop it. Otherwise give this one another --data-dir.',
+      'Find the other process with `pgrep -af etcd-syncer`. If it is the service and you started a second `run` by mistake, no action is needed. If your command needs this directory, stop the other process first. If the two replicate different clusters, give each its own --data-dir.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   LOG_DAMAGED: {
-    what: "etcd-syncer's raft log in --data-dir is damaged.",
-    why: 'A record in the middle fails its checksum: the disk lost or changed data. etcd-syncer can rebuild its data directory as long as the source is up.',
-    action:
-      'Check the disk of --data-dir (`dmesg`). If the source is down, keep the directory and see docs/failover.md. Otherwise empty --data-dir and restart etcd-syncer with --join, which replaces its learner (non-voting membership in the source) if needed. The destination keeps its data, and only differences are written. See "The disk is lost" in docs/maintenance.md.',
+    what: "etcd-syncer's log of received entries in --data-dir is damaged.",
+    why: 'The disk lost or changed data in the file that the message names.',
+    action: REBUILD_RAFT,
     actionIn: {
-      watch: EMPTY_DATA_DIR,
-      replica:
-        'Check the disk of --data-dir (`dmesg`). If the source is down, keep the directory and see "Without etcd-syncer" in docs/replica-mode.md. Otherwise run `etcd-syncer leave`, empty --data-dir and restart with --join. Every member of the standby then receives a new snapshot.',
+      watch: REBUILD,
+      replica: REBUILD_REPLICA,
     },
     effect: 'stops',
     appliesTo: APPLIES.etcdSource,
   },
   LOG_WRITE: {
-    what: "etcd-syncer's raft log cannot be written.",
-    why: 'The disk that holds --data-dir is full or has failed. Every acknowledged entry is already on disk.',
-    action:
-      'Check the disk of --data-dir with `df -h` and `dmesg`. If it is full, free some space. If it has failed, repair it. Then restart etcd-syncer.',
+    what: 'etcd-syncer cannot write its log of received entries in --data-dir.',
+    why: 'The disk that holds --data-dir is full or has failed. The message quotes the error.',
+    action: FIX_DISK,
     effect: 'stops',
     appliesTo: APPLIES.etcdSource,
   },
   LOG_FORMAT: {
-    what: "etcd-syncer's raft log in --data-dir is not compatible with this version.",
-    why: 'The file in the message was not written by etcd-syncer, or has a different format version.',
+    what: 'This version of etcd-syncer cannot read the log of received entries in --data-dir.',
+    why: 'etcd-syncer was downgraded or upgraded to a version with another log format, or did not write the file in the message.',
     action:
-      'Use the version of etcd-syncer that wrote the log. If the source is up, you can use an empty --data-dir instead: see "The disk is lost" in docs/maintenance.md.',
+      'If you have just changed etcd-syncer\'s version, go back to the previous one. To stay on this version, make sure that the source is up, and start with an empty --data-dir as in "The disk is lost" in docs/maintenance.md.',
     effect: 'stops',
     appliesTo: APPLIES.etcdSource,
   },
   LOG_FULL: {
-    what: "etcd-syncer's log of received entries has reached its configured size.",
-    why: 'The destination is slow or down, so entries have accumulated in --data-dir. New entries stay at the source until the log has space again, and a failover would lose them.',
+    what: "etcd-syncer's log of received entries has reached --log-max-size, so it accepts no new entries from the source.",
+    why: 'The destination is slow or down, so entries have accumulated in --data-dir. A failover now would lose the writes that are still only at the source.',
     action:
-      'Check the destination with `etcdctl endpoint health`, and get it working again. If the disk of --data-dir has room, you can also raise --log-max-size.',
+      'Run `etcdctl endpoint health` against the destination, and get it working again. Leave etcd-syncer running: it resumes by itself. If the outage will last and the disk of --data-dir has room, restart etcd-syncer with a higher --log-max-size.',
     actionIn: {
-      replica: "Get a majority of the standby's members working again, or raise --log-max-size.",
+      replica:
+        "Find the standby's members that are down or behind in `etcd-syncer status`, and get a majority working again. Leave etcd-syncer running: it resumes by itself. If the outage will last and the disk of --data-dir has room, restart etcd-syncer with a higher --log-max-size.",
     },
     effect: 'retried',
     appliesTo: APPLIES.etcdSource,
   },
   STATE_WRITE: {
-    what: "etcd-syncer's state (its copy of the source's data in --data-dir) cannot be written.",
+    what: "etcd-syncer cannot write its copy of the source's data in --data-dir.",
     why: 'The disk that holds --data-dir is full or has failed. The message quotes the error.',
-    action:
-      'Check the disk of --data-dir with `df -h` and `dmesg`. If it is full, free some space. If it has failed, repair it. Then restart etcd-syncer.',
+    action: FIX_DISK,
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   STATE_DAMAGED: {
-    what: "etcd-syncer's state (its copy of the source's data in --data-dir) is damaged.",
-    why: 'A record cannot be read back. etcd-syncer can rebuild its data directory as long as the source is up.',
-    action:
-      'Check the disk of --data-dir (`dmesg`). If the source is down, keep the directory and see docs/failover.md. Otherwise empty --data-dir and restart etcd-syncer with --join, which replaces its learner (non-voting membership in the source) if needed. The destination keeps its data, and only differences are written. See "The disk is lost" in docs/maintenance.md.',
+    what: "etcd-syncer's copy of the source's data in --data-dir is damaged.",
+    why: 'The disk lost or changed data, or a file was truncated. The message says what cannot be read.',
+    action: REBUILD_RAFT,
     actionIn: {
-      watch: EMPTY_DATA_DIR,
-      zookeeper: EMPTY_DATA_DIR,
+      watch: REBUILD,
+      zookeeper: REBUILD,
+      replica: REBUILD_REPLICA,
     },
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   STATE_FORMAT: {
-    what: "etcd-syncer's state (its copy of the source's data in --data-dir) is not compatible with this version or this source.",
-    why: 'It has a different format version, or was written with another kind of --source. The message says which.',
+    what: "etcd-syncer's copy of the source's data in --data-dir was written by another version, or with another --source.",
+    why: "etcd-syncer's version or --source has changed since the directory was last used. The message says which.",
     action:
-      'If the format differs, use the version of etcd-syncer that wrote it. If the kind of source differs, correct --source, or use another --data-dir.',
+      'If the message names a format version, go back to the etcd-syncer version that ran before. If it names --source, restart with the value that the directory was written with. To keep the new version or --source, make sure that the source is up, and start with an empty --data-dir as in "The disk is lost" in docs/maintenance.md.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   STATE_BEHIND_CHECKPOINT: {
-    what: "etcd-syncer's state (its copy of the source's data) is older than the checkpoint (its progress record at the destination), and the log entries in between are gone.",
-    why: "etcd-syncer's data directory, or part of it, was restored from an older copy. After a start with an empty directory, the destination keeps its data and receives what it lacks.",
+    what: "etcd-syncer's data directory is older than the destination's data, and the log entries in between are gone.",
+    why: '--data-dir, or part of it, was restored from an older copy.',
     action:
-      'Make sure that the source is up. Then empty --data-dir and restart etcd-syncer. Without --join, first remove its learner (non-voting membership) from the source with `etcdctl member remove ID`, and add a new one.',
+      'Check whether the source is up. If it is down, keep --data-dir; to fail over, follow "Manual promotion" in docs/failover.md. If it is up, stop the service, empty --data-dir, and start etcd-syncer with --join. The destination keeps its data. If you cannot use --join, first remove etcd-syncer from the source (`etcdctl member remove ID`), and add it again with --learner and the same peer URL.',
     effect: 'stops',
     appliesTo: ['raft'],
   },
   HISTORY_SUPERSEDED: {
-    what: "The contents of etcd-syncer's data directory belong to an earlier history of the source, and are no longer used.",
-    why: "`etcd-syncer resync` was run, typically after the source was restored from a backup. `run` continues: it empties its data directory, and overwrites the destination with the source's current data. Two commands exit instead, and leave the directory unchanged: `promote`, and `bootstrap` with a snapshot file.",
+    what: "etcd-syncer's data directory is out of date, because `etcd-syncer resync` was run.",
+    why: "An operator chose to overwrite the destination with the source's current data, typically after the source was restored from a backup. The directory still holds the data from before.",
     action:
-      'If `run` reported this, no action is needed. If another command did and the source is up, start `run`, wait until `etcd-syncer status` shows `replicating`, and repeat `promote`; `bootstrap` is then no longer needed. If the source is lost, do not start `run`: see "Manual promotion" in docs/failover.md.',
+      'If `run` reported this, no action is needed: it empties its directory and resynchronizes by itself. If `promote` or `bootstrap` failed with it and the source is up, start `run` and wait until `etcd-syncer status` shows `replicating`; then repeat `promote` (`bootstrap` is no longer needed). If the source is lost, do not start `run`: follow "Manual promotion" in docs/failover.md.',
     effect: 'reported',
+    effectText:
+      '`run` continues. `promote` and `bootstrap --snapshot` exit with code 3, and leave the directory unchanged',
     appliesTo: APPLIES.mirror,
   },
   STANDBY_BEHIND: {
     what: 'A passive instance (a spare etcd-syncer process under --ha) needs entries that the active instance no longer has.',
-    why: "The passive instance is new or was down for a long time, or the active instance received a snapshot from the source. The active instance may also have discarded its record of how it resolved ambiguous entries that the passive one has yet to apply. The passive instance recovers by copying the active instance's state (its copy of the source's data).",
+    why: 'The passive instance is new or was down for a long time, or the active instance has since received a snapshot from the source. The standby cluster is not affected.',
     action:
-      'No action is needed, provided that both instances have space in --data-dir for that copy.',
+      "No action is needed: the passive instance copies the active one's data by itself. If STANDBY_COLD or STANDBY_EARLY follows, check that both instances have free space in --data-dir (`df -h`).",
     effect: 'retried',
     appliesTo: ['raft'],
   },
   STANDBY_COLD: {
     what: 'A passive instance (a spare etcd-syncer process under --ha) cannot load data from the active instance.',
-    why: "The passive instance's disk has no space for a copy of the active instance's data, or the active instance has failed. The message says which. Until this is fixed, the passive instance may be slower to take over, because it has to fetch a snapshot from the source first.",
+    why: "The passive instance lacks the disk space for a copy of the data, cannot read the copy's format during an upgrade, or the active instance has failed. The message says which. The passive instance can still take over, but more slowly, because it may first fetch a snapshot from the source.",
     action:
-      "If space is short, free some in the passive instance's --data-dir. Otherwise check the active instance's log for errors.",
+      "If the message mentions disk space, free some in the passive instance's --data-dir. If it mentions a format version, finish upgrading all instances. For any other cause, look for errors in `etcd-syncer status` on the active instance. The passive instance retries by itself.",
     effect: 'retried',
     appliesTo: ['raft'],
   },
   STANDBY_EARLY: {
     what: 'A passive instance (a spare etcd-syncer process under --ha) cannot get data from the active instance at the moment.',
-    why: 'The active instance has just taken over and has fewer entries than the passive one, is writing a snapshot to the destination, has no disk space for a copy of its data, or is shutting down. The passive instance may also have contacted an instance that is not active. The message says which.',
+    why: 'The active instance is busy after a takeover, is writing a snapshot to the destination, lacks the disk space to copy its data, or is shutting down. If the message says "not active", the request reached another passive instance.',
     action:
-      "If the message mentions disk space, free some in the active instance's --data-dir. Otherwise wait. If the error continues although `etcd-syncer status` on the active instance shows `replicating`, check that each instance's --instance-url reaches that instance and no other.",
+      "If the message mentions disk space, free some in the active instance's --data-dir. For any other cause, wait: the passive instance retries by itself. If the error still repeats once `etcd-syncer status` on the active instance shows `replicating`, make sure that each --instance-url reaches its own instance, and not a load balancer.",
     effect: 'retried',
     appliesTo: APPLIES.mirror,
   },
@@ -160,18 +168,18 @@ export const LOCAL_ERRORS = {
     what: 'A passive instance (a spare etcd-syncer process under --ha) received invalid data from the active instance.',
     why: 'The instances run different versions, or a proxy between them alters the stream.',
     action:
-      'Compare `etcd-syncer --version` on all instances. If the versions differ, install the same one everywhere. Otherwise check any proxies between the instances.',
+      "Compare `etcd-syncer --version` on all instances. If the versions differ, install the same one everywhere and restart the instances that changed. If they match, let the instances reach each other's --instance-url without a proxy. The passive instance retries by itself.",
     effect: 'retried',
     appliesTo: ['raft'],
   },
   LISTEN_FAILED: {
-    what: 'etcd-syncer cannot open its peer port.',
+    what: 'etcd-syncer cannot open its peer port, on which etcd members connect to it.',
     why: 'The address is already in use, or does not belong to this host.',
     action:
-      'If the address in the message is in use, find the process with `ss -ltnp`. Do not stop an etcd member or an etcd-syncer that is replicating. If you choose another port, the peer URL that the source has for etcd-syncer must still reach it. Otherwise correct --listen-peer-urls.',
+      'If the message says that the address is in use, find the process with `ss -ltnp`. If that is an etcd member or a working etcd-syncer, leave it running, and choose another port in both --listen-peer-urls and --initial-advertise-peer-urls. If the address does not belong to this host, correct --listen-peer-urls. Then start etcd-syncer again.',
     actionIn: {
       replica:
-        'If the address in the message is in use, find the process with `ss -ltnp`. Otherwise correct --listen-peer-urls or --standby-listen-peer-urls, whichever has that address.',
+        'If the message says that the address is in use, find the process with `ss -ltnp`, and stop it only if it should not be running. If the address is wrong, correct --listen-peer-urls or --standby-listen-peer-urls, whichever has it. Then start etcd-syncer again.',
     },
     effect: 'stops',
     appliesTo: APPLIES.learner,
@@ -180,7 +188,7 @@ export const LOCAL_ERRORS = {
     what: "etcd-syncer's peer port does not use TLS, although peer certificates are configured.",
     why: 'Every URL in --listen-peer-urls starts with http://, so the port accepts messages from any client without authentication.',
     action:
-      'Use https:// in --listen-peer-urls and in the peer URL that the source has for etcd-syncer. No action is needed if a proxy in front of etcd-syncer terminates TLS.',
+      'If a proxy in front of etcd-syncer terminates TLS, no action is needed. If there is none, use https:// in --listen-peer-urls and --initial-advertise-peer-urls. If `etcdctl member list` at the source already shows etcd-syncer with an http:// URL, stop the service and remove that member; never use `member update`, which can make it a voter. Then start etcd-syncer with --join.',
     effect: 'reported',
     appliesTo: APPLIES.learner,
   },
@@ -188,52 +196,57 @@ export const LOCAL_ERRORS = {
     what: 'etcd-syncer cannot open its HTTP port for health and metrics.',
     why: 'The address is already in use, or does not belong to this host.',
     action:
-      'If the address is in use, find the process with `ss -ltnp`. If it should be running, such as another etcd-syncer, choose another port with --http-listen. If the address does not belong to this host, correct --http-listen.',
+      'If the message says that the address is in use, find the process with `ss -ltnp`, and either stop it or choose another port with --http-listen. If the address does not belong to this host, correct --http-listen. Then start etcd-syncer again.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   TLS_FILES: {
     what: "One of etcd-syncer's certificate, key or CA files cannot be used.",
-    why: 'A file is missing or is not PEM, or the key does not match the certificate. At startup, the command fails. A running process keeps using the last valid files, and reloads them when they change.',
-    action: 'Fix the file that the message names. If etcd-syncer has exited, start it again.',
+    why: 'A file is missing, unreadable or not PEM, or the key does not match the certificate.',
+    action:
+      'Fix the file that the message names. If the error occurred at startup, etcd-syncer has exited: start it again. If etcd-syncer was already running, it still uses the last valid files and loads the new one by itself; do not restart it before the file is fixed.',
     effect: 'reported',
+    effectText:
+      'at startup, the command exits with code 3. A process that is already running continues with the last valid files',
     appliesTo: APPLIES.always,
   },
   TLS_ENDS_SOON: {
     what: 'A certificate expires within 30 days.',
-    why: "It is one of etcd-syncer's files, or a server's certificate; the message says which. Connections that depend on it will fail once it expires. etcd-syncer reloads its files when they change, and etcd reads its certificate for each connection.",
-    action: 'Renew the certificate that the message names. No restart is needed.',
+    why: "The certificate has not been renewed yet. The message says whether it is etcd-syncer's or a server's. Connections that depend on it will fail once it expires.",
+    action:
+      'Renew the certificate that the message names, and replace its file. Neither etcd-syncer nor etcd needs a restart.',
     effect: 'reported',
     appliesTo: APPLIES.always,
   },
   TLS_PEER_REFUSED: {
     what: "etcd-syncer's peer port rejected a client whose certificate is missing, untrusted or not allowed.",
-    why: "A member's certificate is signed by a CA that is not in --peer-trusted-ca-file, or its name is not allowed by --peer-cert-allowed-cn or --peer-cert-allowed-hostname. The client may also not be a member at all. The message gives the reason, and etcd-syncer's log adds the client's address if it is known.",
+    why: 'The client is not an etcd member, its CA is not in --peer-trusted-ca-file, or its name is not allowed by --peer-cert-allowed-cn or --peer-cert-allowed-hostname. The message gives the reason.',
     action:
-      "Check that the client is a member. If its CA is untrusted, add the CA to etcd-syncer's --peer-trusted-ca-file. If its name is not allowed, add the name to --peer-cert-allowed-cn or --peer-cert-allowed-hostname. If it is not a member, block it.",
+      "Compare the client's address, which etcd-syncer logs if it is known, with `etcdctl member list`. If the client is not a member, block it at the firewall. If it is a member with an untrusted CA, add the CA to --peer-trusted-ca-file; no restart is needed. If its name is not allowed, add the name to --peer-cert-allowed-cn or --peer-cert-allowed-hostname, and restart etcd-syncer.",
     effect: 'reported',
     appliesTo: APPLIES.learner,
   },
   TLS_PEER_CERTIFICATE: {
-    what: "Members will reject etcd-syncer's peer certificate when they connect to it.",
-    why: "The certificate's extended key usage excludes server authentication, or its alternative names lack the host of the peer URL. Log entries still arrive over the connections that etcd-syncer opens, but snapshots cannot.",
+    what: "The source's members will reject etcd-syncer's peer certificate when they connect to it.",
+    why: "The certificate lacks the serverAuth key usage, or does not name the host of etcd-syncer's peer URL. Replication works for now, but stalls as soon as the source has to send a snapshot.",
     action:
-      'Reissue the certificate for both server and client authentication. It must name the host of --initial-advertise-peer-urls, and the address that members see etcd-syncer connect from.',
+      'Reissue --peer-cert-file with serverAuth and clientAuth. Its alternative names must include the host in --initial-advertise-peer-urls, and the address that members see etcd-syncer connect from. etcd-syncer reloads the file without a restart.',
     effect: 'reported',
     appliesTo: APPLIES.learner,
   },
   REPLICATION_STALLED: {
     what: 'The source is ahead, and the destination has made no progress for 20 s (2 min during a snapshot).',
-    why: 'Either the changes do not arrive from the source, or the destination does not confirm them. The message says which, and names the last error. Replication keeps retrying and resumes automatically.',
+    why: 'Either the changes do not arrive from the source, or the destination does not confirm them. The message says which, and names the last error.',
     action:
-      'A failover now would lose the missing changes. Find the cause among the recent errors in `etcd-syncer status`, and look up its remedy with `etcd-syncer explain CODE`.',
+      'Take the latest other error code from `etcd-syncer status`, and follow `etcd-syncer explain CODE`. If there is none, test both sides with `etcd-syncer preflight`. Leave etcd-syncer running: it resumes by itself once the cause is fixed. A failover now would lose the missing changes.',
     effect: 'reported',
     appliesTo: APPLIES.always,
   },
   INTERNAL: {
     what: 'An internal error occurred in etcd-syncer.',
-    why: "This is a bug. The message and etcd-syncer's log have the details. After a restart, replication resumes where it stopped.",
-    action: 'Restart etcd-syncer. Report the bug with the message and the log.',
+    why: "This is a bug. The message and etcd-syncer's log have the details.",
+    action:
+      "Save etcd-syncer's log. If the service has exited, start it again: replication resumes where it stopped. If another command failed, repeat it. Report the bug with the log and `etcd-syncer --version`.",
     effect: 'stops',
     appliesTo: APPLIES.always,
   },

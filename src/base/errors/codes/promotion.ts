@@ -8,77 +8,78 @@ import type { ErrorSection } from './description.ts';
  */
 export const PROMOTION_ERRORS = {
   PROMOTE_SOURCE_SILENT: {
-    what: 'The promotion was refused because the source does not report its latest write.',
-    why: 'The source is down, has no leader, or is unreachable. It may have acknowledged writes that were never replicated.',
+    what: 'The promotion was refused because the source does not answer, so etcd-syncer cannot tell whether every write was replicated.',
+    why: "The source is down, has no leader, or is unreachable from etcd-syncer's host.",
     action:
-      'If the source is running, restore the connection to it and try again. If it is lost, writes that were not replicated are lost too. See what may be missing with `etcd-syncer promote --accept-loss --dry-run`, then run `etcd-syncer promote --accept-loss`.',
+      'Decide whether to wait for the source. If it will be back soon, wait and repeat the command: nothing is lost. To fail over now, first keep clients away from the source, which may still be running behind a partition. Then see what may be lost with `etcd-syncer promote --accept-loss --dry-run`, and run `etcd-syncer promote --accept-loss`.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   PROMOTE_SOURCE_WRITTEN: {
     what: 'The promotion was refused because the source is still receiving writes.',
-    why: 'Clients wrote to the source during the check. Anything that they write there after the promotion would be lost.',
+    why: 'Clients still use the source. Anything that they write there after the promotion would be lost.',
     action:
-      "Stop the source's clients and run the command again, or pass --accept-loss to accept losing their last writes.",
+      "Stop the source's clients, or keep them from reaching it, and repeat the command. If you cannot stop them, add --accept-loss: their last writes are then lost.",
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   PROMOTE_INCONSISTENT: {
-    what: 'The promotion was refused because the destination does not match any single revision of the source.',
-    why: "Nothing has been replicated yet, or a snapshot or large transaction is only partly written to the destination. A real promotion first finishes that write if etcd-syncer's data directory holds the rest; a dry run does not. In replica mode, the standby's members are down or lack entries, and the message says which.",
+    what: "The promotion was refused because the destination's data is incomplete.",
+    why: "Nothing has been replicated yet, or a snapshot or large transaction is only partly written to the destination. In replica mode, the standby's members are down, lack entries or are out of disk space; the message says which.",
     action:
-      'If the source is up, let `etcd-syncer run` catch up. If the source is lost and you used --dry-run, promote without --dry-run. If that is refused too, the destination\'s data is incomplete. Either restore the source\'s latest backup to a new cluster, which loses later writes, or accept missing and outdated keys: see "Manual promotion" in docs/failover.md.',
+      'If the source is up, keep `run` running until `etcd-syncer status` shows `replicating`, then promote. If the source is lost and this was a dry run, promote without --dry-run, which first completes the write if --data-dir holds the rest. If a real promotion is refused, choose one: restore the source\'s latest backup to a new cluster (consistent, but without later writes), or use the destination with missing and outdated keys ("Manual promotion" in docs/failover.md).',
     actionIn: {
       replica:
-        'Start the members of the standby that are down, and run the command again. If they cannot catch up, see "Without etcd-syncer" in docs/replica-mode.md.',
+        'If members of the standby are down, start them and repeat the command. If they are out of disk space, free some and restart etcd-syncer. If they cannot catch up, follow "Without etcd-syncer" in docs/replica-mode.md.',
     },
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   PROMOTE_DIFFERENT: {
     what: 'The promotion was refused because --check found differences between source and destination.',
-    why: 'Another client writes to the destination, an expired lease is not restored yet, or changes to users and roles were not applied there. See CHECK_DIFFERENT.',
+    why: 'Another client writes to the destination, an expired lease is not restored yet, or a change to users or roles was not applied there.',
     action:
-      'List the differences with `etcd-syncer check`. Fix them ("Repair differences" in docs/monitoring.md), and run `promote` again. To promote despite them, omit --check.',
+      'List the differences with `etcd-syncer check`. To fix them, read the plan from `etcd-syncer check --repair`, add --yes to apply it, and repeat `promote`. If they are acceptable, repeat `promote` without --check.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
   PROMOTE_BUMP_TOO_FAR: {
     what: "The promotion was refused because raising the destination's revision above the source's would take too long.",
-    why: 'Each revision takes one write. The message gives the estimated time.',
+    why: '--bump-revision needs one write for each missing revision, and the time that the message estimates exceeds --bump-limit.',
     action:
-      'Raise the revision before the promotion ("Raise the revision of a standby" in docs/maintenance.md), or let clients wait longer with --bump-limit. Alternatively, promote without --bump-revision: the revision then stays low, and the report says which clients must be restarted.',
+      'If clients can wait that long, repeat the command with --bump-limit=SECONDS above the estimate. If you must promote now, omit --bump-revision, and afterwards restart every client that remembers revisions, such as Kubernetes API servers. If you can postpone the promotion, first follow "Raise the revision of a standby" in docs/maintenance.md.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
   PROMOTE_UNDER_WAY: {
     what: 'Another promotion is in progress.',
-    why: 'It was started with different options, which the message lists, so this command cannot attach to it.',
+    why: '`etcd-syncer promote` was already run with different options. The message shows that command.',
     action:
-      'Wait for it to finish. To cancel it, attach to it by running the command in the message, and press Ctrl-C. Then run your own command.',
+      'Run the command in the message: it shows the progress of that promotion, and starts no second one. If its options are right, let it finish. If they are wrong, press Ctrl-C, which cancels it unless replication has already ended, and then run your own command.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   PROMOTE_CALLED_OFF: {
     what: 'The promotion was cancelled. The destination is not promoted, and a running etcd-syncer continues to replicate.',
-    why: '`etcd-syncer promote` was interrupted (Ctrl-C or SIGTERM) before it wrote the promotion record.',
+    why: '`etcd-syncer promote` was interrupted (Ctrl-C or SIGTERM) before it ended replication.',
     action:
-      'If you stopped the service for the promotion, start it again. To promote after all, run the command again.',
+      'To promote after all, repeat the command. To go on replicating, keep clients on the source, and start the etcd-syncer service if you had stopped it.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   PROMOTE_BEHIND: {
-    what: 'The promotion was refused because entries that the source has committed are not arriving.',
-    why: "The source's leader has discarded them, and its snapshot is still in transit or cannot be delivered: look for PEER_NOT_DIALED or SNAPSHOT_REFUSED among the recent errors in `status`. With --source=watch, events may have been lost (SOURCE_EVENTS_LOST); the next write at the source repairs that.",
+    what: 'The promotion was refused because writes that the source has committed are not reaching etcd-syncer.',
+    why: "The source's leader has discarded those entries, and the snapshot that replaces them is still in transit or cannot be delivered. With --source=watch, the watch may have missed events; the next write at the source repairs that.",
     action:
-      "Let the source's clients resume, wait until `etcd-syncer status` shows `replicating`, and run the command again.",
+      'Postpone the promotion, and let clients use the source again. If `etcd-syncer status` lists a recent error, such as PEER_NOT_DIALED or SNAPSHOT_REFUSED, follow `etcd-syncer explain CODE`. When `status` shows `replicating`, stop the clients and repeat the command.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
   PROMOTE_STANDBY: {
-    what: 'This etcd-syncer is a passive instance (a spare process under --ha), so it cannot promote the destination.',
-    why: 'With --ha, only the active instance can promote. The message names it.',
-    action: "Run the command on the active instance's host, or point --http-url to that instance.",
+    what: '`promote` reached a passive instance (a spare etcd-syncer process under --ha), which cannot promote the destination.',
+    why: 'With --ha, only the active instance can promote.',
+    action:
+      'Repeat the command on the host of the active instance, which the message and `etcd-syncer status` name. From another host, point --http-url to that instance and pass its --http-token-file.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },

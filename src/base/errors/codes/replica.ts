@@ -8,144 +8,148 @@ import type { ErrorSection } from './description.ts';
  */
 export const REPLICA_ERRORS = {
   STANDBY_UNREACHABLE: {
-    what: 'No member of the standby responds on its peer port.',
+    what: 'etcd-syncer cannot reach the members of the standby cluster.',
     why: 'The members are not running yet, --standby-peers is wrong, or there is a network or TLS problem.',
     action:
-      "If the standby's members are down, start them. Otherwise check that --standby-peers lists their peer URLs, and test those from etcd-syncer's host with `curl -v`.",
+      "Check that the standby's etcd members are running, and start those that are down; etcd-syncer reconnects by itself. If they are running, test their URLs from etcd-syncer's host with `curl -v`, and fix what blocks them. If --standby-peers does not list their peer URLs, correct it and restart etcd-syncer.",
     effect: 'retried',
     appliesTo: ['replica'],
   },
   STANDBY_MEMBERS: {
-    what: "The standby's membership is not what --mode=replica requires.",
-    why: 'Replica mode needs a dedicated cluster of n real members and n + 1 virtual members, which etcd-syncer impersonates. The message says what differs.',
+    what: "The standby cluster's membership is not what --mode=replica requires.",
+    why: 'Replica mode needs a dedicated cluster whose --initial-cluster lists n etcd servers and n + 1 virtual members, which are ports of etcd-syncer (--standby-listen-peer-urls). The message says what differs.',
     action:
-      'Follow "Set up the standby" in docs/replica-mode.md. To replicate to an existing cluster, use --mode=mirror.',
+      'Compare the standby\'s --initial-cluster with --standby-peers and --standby-listen-peer-urls. If one of etcd-syncer\'s options is wrong, correct it. If the standby was created wrongly, recreate it as in "Set up the standby" in docs/replica-mode.md. If it is an existing cluster whose data must stay, use --mode=mirror. Then start etcd-syncer again.',
     effect: 'stops',
     appliesTo: ['replica'],
   },
   STANDBY_VERSION: {
     what: '--mode=replica does not support this combination of etcd versions at the source and the standby.',
-    why: "The standby's members apply the source's log themselves, so they must understand every entry and apply it as the source did.",
+    why: "Both clusters must run etcd 3.5, 3.6 or 3.7, and the standby must run the source's minor version or the next one.",
     action:
-      "Run the standby on the source's minor version or the next one; docs/replica-mode.md lists the supported versions. For other combinations, use --mode=mirror.",
+      "Compare the versions with `etcdctl endpoint status` on both clusters. Run the standby on the source's minor version or the next one, then start etcd-syncer again. If that is not possible, or the source runs 3.4, use --mode=mirror.",
     effect: 'stops',
     appliesTo: ['replica'],
   },
   STANDBY_RELEASE_DIFFERS: {
     what: 'The etcd versions of the source and the standby may apply some requests differently.',
-    why: 'Between these releases, etcd changed which requests it rejects for lack of permission, or while the source is out of space. Any resulting difference is detected at the next compaction (STANDBY_DIVERGED).',
-    action: 'Run the same etcd release on both sides as soon as your upgrade allows.',
+    why: 'Between these releases, etcd changed which requests it rejects for lack of permission or space. If that ever makes the data differ, replication stops at the next compaction with STANDBY_DIVERGED.',
+    action:
+      'If an upgrade is in progress, finish it. If none is, plan to run the same etcd release on both sides; `etcdctl endpoint status` shows the releases. Leave etcd-syncer running.',
     effect: 'reported',
     appliesTo: ['replica'],
   },
   STANDBY_OTHER_SOURCE: {
-    what: 'The standby holds data from a different source, so it is not overwritten.',
-    why: 'Another etcd-syncer filled the standby, or the source was recreated.',
+    what: 'The standby cluster holds data from a different source, so etcd-syncer does not overwrite it.',
+    why: 'An option points to the wrong cluster, another etcd-syncer filled the standby, or the source was recreated.',
     action:
-      "Check --source-endpoints and --standby-peers. If the source was recreated, the standby may hold the last copy of the old data. Only if that data is not needed, start the standby's members with empty data directories.",
+      "Check that --source-endpoints and --standby-peers name the right clusters, and correct them if not. If the source was recreated, the standby may hold the last copy of the old data. Only if that data is not needed, restart the standby's members with empty etcd data directories. Then start etcd-syncer again.",
     effect: 'stops',
     appliesTo: ['replica'],
   },
   STANDBY_AHEAD: {
-    what: 'The standby has revisions that the source does not have, so it is not overwritten.',
-    why: 'The source was restored from a backup or has otherwise lost its latest writes, and the standby may hold the only copy. It is also possible that a member of the standby applied an entry that it should not have.',
+    what: 'The standby cluster has revisions that the source does not have, so etcd-syncer does not overwrite it.',
+    why: 'The source was restored from a backup or has lost its latest writes, and the standby may hold the only copy. Less often, a member of the standby applied an entry that it should not have.',
     action:
-      "To keep the standby's data, use it in place of the source: start one of its members with `etcd --force-new-cluster` (\"Without etcd-syncer\" in docs/replica-mode.md). To discard the standby's data permanently and keep the source's, start the members of the standby with empty data directories.",
+      "Decide which side's data to keep. To keep the standby's, disable etcd-syncer and use the standby in place of the source, as in \"Without etcd-syncer\" in docs/replica-mode.md. To keep the source's, restart the standby's members with empty etcd data directories, which discards their data permanently, and start etcd-syncer again.",
     effect: 'stops',
     appliesTo: ['replica'],
   },
   STANDBY_SNAPSHOT_OLD: {
     what: 'A snapshot of the source was not sent to the standby, because it is older than data that clients may already have read.',
-    why: 'The source member that provided it lags behind the other members, or is partitioned from them. etcd-syncer requests another snapshot within a minute.',
+    why: 'The source member that provided the snapshot lags behind the other members, or is partitioned from them.',
     action:
-      'No action is needed unless the error repeats. If it does, list other members of the source in --source-endpoints.',
+      'No action is needed for a single occurrence: etcd-syncer requests another snapshot within a minute. If the error repeats, find the lagging member with `etcdctl endpoint status --cluster` at the source, and repair it, or restart etcd-syncer with only the other members in --source-endpoints.',
     effect: 'retried',
     appliesTo: ['replica'],
   },
   STANDBY_SNAPSHOT_REJECTED: {
     what: 'A member of the standby received a snapshot, but did not install it.',
-    why: "The member restarted before it had installed the snapshot, or raft's term changed during the transfer. etcd-syncer sends the snapshot again, with backoff.",
+    why: 'The member restarted before it had installed the snapshot, or the raft term changed during the transfer.',
     action:
-      'No action is needed unless the error repeats. If it does, search the log of that standby member for `MsgSnap`.',
+      'No action is needed for a single occurrence: etcd-syncer sends the snapshot again. If the error repeats, check whether the member in the message keeps restarting, and search its log for `MsgSnap`.',
     effect: 'retried',
     appliesTo: ['replica'],
   },
   STANDBY_UNCOMPARED: {
-    what: 'The hashes of source and standby could not be compared three times in a row.',
-    why: 'etcd-syncer gets no response from /members/hashkv on a peer URL of the source or the standby. These comparisons are the only way that a diverged standby is detected.',
+    what: 'etcd-syncer failed three times in a row to compare the hashes of source and standby. Until it succeeds, a difference would go undetected.',
+    why: 'A peer URL of the source or the standby does not answer requests for /members/hashkv.',
     action:
-      "Test the peer URL in the message from etcd-syncer's host with `curl -v`, and fix what blocks it. For a single-member source, give a reachable URL with --source-peers.",
+      "Test the peer URL in the message from etcd-syncer's host with `curl -v`, and fix what blocks it; no restart is needed. If a single-member source advertises a peer URL that this host cannot reach, restart etcd-syncer with a reachable one in --source-peers.",
     effect: 'reported',
     appliesTo: ['replica'],
   },
   STANDBY_SPACE: {
     what: "A member of the standby has a lower quota than the source's members, or has exceeded its quota.",
-    why: 'Its --quota-backend-bytes is too low. Replication continues, but a standby that is over its quota rejects writes after promotion.',
+    why: "That member's --quota-backend-bytes is too low. Replication continues, but a standby that is over its quota rejects writes after a failover.",
     action:
-      "Restart that standby member with the same --quota-backend-bytes as the source. etcd's default is 2 GiB.",
+      "Restart the standby member in the message with the source's --quota-backend-bytes. The source's metric `etcd_server_quota_backend_bytes` shows the value. Leave etcd-syncer running.",
     effect: 'reported',
     appliesTo: ['replica'],
   },
   STANDBY_CHANGE_REFUSED: {
     what: 'etcd-syncer refused a membership change at the standby.',
-    why: 'The virtual members (those that etcd-syncer impersonates) must remain the majority, so that no other leader can be elected. The message gives the reason for the refusal.',
+    why: 'The message gives the reason. Besides its etcd servers, the standby has virtual members, which are ports of etcd-syncer. They must remain the majority, so that etcd-syncer stays the leader.',
     action:
-      'To replace a member, remove the old one before adding the new one ("Replace a member" in docs/replica-mode.md). Other membership changes must wait until replication has ended with a failover or switchover.',
+      'To replace an etcd server, remove the old member before you add the new one ("Replace a member" in docs/replica-mode.md). Never remove a virtual member: in `etcdctl member list`, those have peer URLs that lead to etcd-syncer\'s --standby-listen-peer-urls. No other membership change is possible while the cluster is a standby. Replication is not affected.',
     effect: 'reported',
     appliesTo: ['replica'],
   },
   STANDBY_NOT_DIALED: {
-    what: "No real member of the standby has connected to etcd-syncer's virtual members (the members that it impersonates).",
-    why: "The real members connect to the virtual members' URLs in --initial-cluster. Those URLs do not reach --standby-listen-peer-urls, a firewall blocks them, the certificate is rejected, or another etcd-syncer is listening there.",
+    what: 'No etcd member of the standby cluster has connected to etcd-syncer.',
+    why: "The standby's --initial-cluster lists etcd-syncer's ports as additional (virtual) members. Those URLs do not lead to --standby-listen-peer-urls, a firewall blocks them, the certificate is rejected, or another etcd-syncer is listening there.",
     action:
-      "Search the logs of the standby's members for the reason why their connections fail. Make sure that the virtual members' URLs in --initial-cluster reach etcd-syncer's host, on the ports in --standby-listen-peer-urls.",
+      "From a standby member's host, run `curl -v` on each URL in its --initial-cluster that belongs to etcd-syncer, and fix what blocks it. If the URLs respond, search that member's log for TLS errors. Restart etcd-syncer only if you change --standby-listen-peer-urls.",
     effect: 'reported',
     appliesTo: ['replica'],
   },
   STANDBY_LED: {
-    what: 'The members of the standby follow another leader.',
-    why: 'A second etcd-syncer is leading the standby, or was until a moment ago. This one changes nothing while the other is running, and becomes the leader once it is gone.',
+    what: 'The members of the standby cluster follow another leader, so this etcd-syncer is not replicating.',
+    why: 'A second etcd-syncer is leading the standby, or was until a moment ago.',
     action:
-      'Look for a second etcd-syncer with the same --standby-peers, and stop one of the two processes.',
+      'Look for a second etcd-syncer with the same --standby-peers (`pgrep -af etcd-syncer` on each host where it is installed), and stop one of the two. If you keep this one, or the other is already gone, this one takes over by itself.',
     effect: 'reported',
+    effectText:
+      'etcd-syncer keeps running, but changes nothing at the standby while the other process leads it',
     appliesTo: ['replica'],
   },
   STANDBY_BEGINS_ANEW: {
-    what: 'Every member of the standby is being reseeded from a new snapshot.',
-    why: "The standby's members hold entries that etcd-syncer's data directory has no record of: the directory is an old copy, or another etcd-syncer has led the standby. etcd-syncer cannot match those entries to the source's log. The members lack the source's recent writes until the snapshot is installed.",
+    what: "etcd-syncer is sending a new snapshot to every member of the standby. Until it is installed, the standby lacks the source's recent writes.",
+    why: 'The standby has entries that etcd-syncer has no record of: its --data-dir is an old copy, or another etcd-syncer has led the standby.',
     action:
-      'If a second etcd-syncer uses this standby, stop it. Wait until `etcd-syncer status` shows `replicating` before you rely on the standby. To avoid a repeat, keep using one --data-dir, and do not restore it from a backup.',
+      'Leave this etcd-syncer running, and avoid a failover until `etcd-syncer status` shows `replicating`. If a second etcd-syncer uses the same --standby-peers, stop that one. To avoid a repeat, never restore --data-dir from a backup.',
     effect: 'reported',
     appliesTo: ['replica'],
   },
   STANDBY_REMOVED: {
-    what: "etcd-syncer's virtual members (the members that it impersonates) were removed from the standby.",
-    why: 'The standby was promoted, or `etcd --force-new-cluster` or `etcdctl member remove` was run there.',
+    what: 'The standby cluster no longer has etcd-syncer among its members, so replication to it has ended.',
+    why: 'A failover or switchover made the standby independent (`etcd-syncer promote` or `etcd --force-new-cluster`), or etcd-syncer was removed there with `etcdctl member remove`.',
     action:
-      'Stop etcd-syncer. To replicate the source again, set up a new standby ("Set up the standby" in docs/replica-mode.md).',
+      'Disable the etcd-syncer service, so that it is not restarted. Do not erase the standby: clients may be using it. If the source still needs a standby, create a new one as in "Set up the standby" in docs/replica-mode.md.',
     effect: 'stops',
     appliesTo: ['replica'],
   },
   STANDBY_DIVERGED: {
-    what: 'A member of the standby has diverged from the source, and replication has stopped.',
-    why: 'Their hashes of all keys differ at the same revision. Either side may have a corrupt database, an etcd 3.5 member may have restarted while an alarm was raised, or etcd-syncer has a bug.',
+    what: 'A member of the standby holds different data than the source at the same revision, so replication has stopped.',
+    why: 'Either side has a corrupt database, an etcd 3.5 member restarted while an alarm was raised, or etcd-syncer has a bug.',
     action:
-      "First check that the source's members agree with each other: `etcdctl endpoint hashkv --cluster`. If they differ, repair the source first. The next step overwrites every member of the standby with the source's data: delete the file that the message names, and restart etcd-syncer. Please report the incident.",
+      "Run `etcdctl endpoint hashkv --cluster` at the source. If its members differ, replace the faulty one first. Once they agree, delete the file that the message names and restart etcd-syncer, which overwrites every member of the standby with the source's data. A restart alone does not clear the error. Please report the incident.",
     effect: 'stops',
     appliesTo: ['replica'],
   },
   STANDBY_SOURCE_DIVIDED: {
     what: "The source's members hold different data. The standby matches one of them.",
-    why: "Up to etcd 3.6, members can disagree on the outcome of a transaction that contains a rejected read. A member's database may also be corrupt.",
+    why: "A member's database is corrupt, or the members applied a transaction differently, which etcd up to 3.6 can do if it contains a rejected read.",
     action:
-      "Compare the source's members with `etcdctl endpoint hashkv --cluster`, decide which is correct, and replace the others one at a time.",
+      "Run `etcdctl endpoint hashkv --cluster` at the source to see which members differ. Decide which data is correct, usually the majority's, and replace the other members one at a time. Leave etcd-syncer running.",
     effect: 'reported',
     appliesTo: ['replica'],
   },
   STANDBY_ENTRY: {
-    what: "The source's log has an entry that no known release of etcd can apply.",
-    why: "The source runs a newer etcd than this version of etcd-syncer knows, or its log is corrupt. The entry is not forwarded, because it would crash the standby's members at every start.",
-    action: 'Upgrade etcd-syncer.',
+    what: "The source's log has an entry that etcd-syncer does not recognize, and that could crash the standby's members.",
+    why: 'The source runs a newer etcd than this version of etcd-syncer supports, or its log is corrupt. The standby has not received the entry.',
+    action:
+      "Compare the source's version (`etcdctl endpoint status`) with docs/limits.md. If it is newer, upgrade etcd-syncer and start it again. If it is supported, report a bug with the message.",
     effect: 'stops',
     appliesTo: ['replica'],
   },

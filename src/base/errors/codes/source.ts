@@ -1,7 +1,8 @@
 import { APPLIES } from '../../model/configuration.ts';
 import type { ErrorSection } from './description.ts';
 
-const CORRECT_LOGIN = 'Correct --source-user and its password.';
+const CORRECT_LOGIN =
+  'Correct --source-user and its password (--source-password-file), and restart etcd-syncer.';
 
 /**
  * Errors of the source, its members, and the data that they send. In the texts, "the standby" and
@@ -13,7 +14,7 @@ export const SOURCE_ERRORS = {
     what: 'A --prefix matches nothing at the source, or an --exclude-prefix has no effect.',
     why: 'It is misspelled, contains a wildcard, or the keys do not exist yet. Prefixes are literal. For ZooKeeper they are whole paths from the root, including any chroot.',
     action:
-      'Correct the option. If the keys will be created later, ignore the warning: they are replicated when they appear.',
+      'Compare the prefix in the message with the keys or paths at the source. If it is wrong, correct it and restart etcd-syncer; if data was already replicated, add --on-nonempty=merge. If the keys will be created later, no action is needed: they are replicated when they appear.',
     effect: 'reported',
     appliesTo: APPLIES.mirror,
   },
@@ -21,12 +22,12 @@ export const SOURCE_ERRORS = {
     what: 'No member of the source responds.',
     why: 'The source is down, its URLs are wrong, or there is a network or TLS problem.',
     action:
-      "Check that the source is running, that etcd-syncer's host can reach --source-peers or --source-endpoints, and that the peer certificates are valid.",
+      "From etcd-syncer's host, run `etcdctl endpoint health` against the source. If it is healthy, run `etcd-syncer preflight` to test the peer URLs and certificates. Leave etcd-syncer running: it reconnects by itself. If the source is lost for good, follow docs/failover.md.",
     actionIn: {
       watch:
-        "Check that the source is running, and that etcd-syncer's host can reach the client URLs in --source-endpoints.",
+        "From etcd-syncer's host, run `etcdctl endpoint health` against the URLs in --source-endpoints, and repair what fails. Leave etcd-syncer running: it reconnects by itself. If the source is lost for good, follow docs/failover.md.",
       zookeeper:
-        "Check that the ensemble is running and has a leader, and that etcd-syncer's host can reach --source-endpoints (quorum ports) or --source-client-endpoints (client ports).",
+        'Send `srvr` to the servers to check that the ensemble has a leader. If it has, run `etcd-syncer preflight` to test the connections from this host. Leave etcd-syncer running: it reconnects by itself. If the ensemble is lost for good, follow docs/failover.md.',
     },
     effect: 'retried',
     appliesTo: APPLIES.always,
@@ -35,7 +36,7 @@ export const SOURCE_ERRORS = {
     what: "The source rejected etcd-syncer's credentials, or requires them.",
     why: 'The source has auth enabled, and --source-user or its password is missing or wrong.',
     action:
-      "Correct --source-user and its password, or list the peer URLs of the source's members in --source-peers.",
+      "Correct --source-user and its password (--source-password-file), and restart etcd-syncer. If you have no login, `run` can do without one: list the members' peer URLs in --source-peers, omit --join, and add etcd-syncer to the source yourself with `etcdctl member add --learner`.",
     actionIn: {
       watch: CORRECT_LOGIN,
       zookeeper: CORRECT_LOGIN,
@@ -46,15 +47,16 @@ export const SOURCE_ERRORS = {
   },
   SOURCE_PERMISSION: {
     what: "etcd-syncer's user at the source lacks a required permission.",
-    why: 'It may not list or change members, or read the data to replicate or check. In etcd, adding and removing members, and reading users and roles, require the root role.',
+    why: 'The user in --source-user may not list or change members, or read the data to replicate or check. In etcd, adding and removing members, and reading users and roles, require the root role.',
     action:
-      'Grant --source-user the root role at the source: `etcdctl user grant-role USER root`. If only joining was denied, you can instead add etcd-syncer as a learner (non-voting member) yourself: `etcdctl member add NAME --learner --peer-urls=URL`, with the URL in --initial-advertise-peer-urls.',
+      'At the source, run `etcdctl user grant-role USER root` for the user in --source-user, then restart etcd-syncer. If only --join was denied, you can instead run `etcdctl member add NAME --learner --peer-urls=URL` yourself before the restart, with the URL in --initial-advertise-peer-urls.',
     actionIn: {
       watch:
-        'Grant --source-user read access to the replicated keys, or the root role to replicate users and roles too.',
-      zookeeper: 'Give --source-user read access in the ACLs of the replicated nodes.',
+        'At the source, grant the user in --source-user read access to the replicated keys, or the root role if users and roles should be replicated too. Then restart etcd-syncer.',
+      zookeeper:
+        'Give the user in --source-user read access in the ACLs of the replicated nodes, then restart etcd-syncer.',
       replica:
-        'Grant --source-user the root role at the source: `etcdctl user grant-role USER root`.',
+        'At the source, run `etcdctl user grant-role USER root` for the user in --source-user, then restart etcd-syncer.',
     },
     effect: 'stops',
     appliesTo: APPLIES.always,
@@ -63,70 +65,73 @@ export const SOURCE_ERRORS = {
     what: 'The source rejected a read or a membership request.',
     why: 'It returned an error for which etcd-syncer has no more specific code. The message quotes that error.',
     action:
-      "Fix the cause that the message names, then try again. If it is unclear, search the source's logs for the quoted error. If --join was rejected, you can run `etcdctl member add NAME --learner --peer-urls=URL` at the source yourself, with the URL in --initial-advertise-peer-urls, and restart etcd-syncer.",
+      "Read the error that the message quotes, and fix its cause at the source. If the cause is unclear, search the source's logs for that error. If the rejected request was MemberAdd (from --join), check that all members are healthy, which etcd requires for a membership change. Then restart etcd-syncer, or repeat the command that failed.",
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   SOURCE_CLUSTER_MISMATCH: {
     what: "etcd-syncer's data directory belongs to a different source cluster.",
-    why: 'The cluster ID differs: the URLs point to another cluster, or the source was recreated. In mirror mode, leased keys at the standby expire --lease-ttl-floor (10 minutes by default) after etcd-syncer last ran. Every start renews them.',
+    why: "The cluster ID has changed: the source's URLs point to another cluster, or the source was recreated or restored. The destination is unchanged, and may hold the newest data.",
     action:
-      'Let the supervisor keep restarting the service until you have decided, or leased keys at the standby expire. If the source\'s URLs are wrong, correct them. If the source was recreated or restored, the standby may hold the newest data: see "The source was restored" in docs/maintenance.md. To overwrite the standby with the new source, run `etcd-syncer resync` with the same options as `run`.',
+      "Check that --source-endpoints and --source-peers name the right cluster. If not, correct them and restart etcd-syncer. If the source was recreated or restored, decide which data to keep. For the destination's, run `etcd-syncer promote --accept-loss` and move clients there. For the source's, run `etcd-syncer resync` with the same options as `run`, which overwrites the destination. Until then, let the service keep restarting: each start renews the destination's leases, which expire after --lease-ttl-floor (10 minutes by default).",
     actionIn: {
       replica:
-        "If the source's URLs are wrong, correct them. To replicate a source that was recreated, set up a new standby and start etcd-syncer with an empty --data-dir.",
+        'Check that --source-endpoints and --source-peers name the right cluster. If not, correct them and restart etcd-syncer. If the source was recreated, keep the old standby until you know that its data is not needed. To replicate the new source, set up a new standby and start etcd-syncer with an empty --data-dir.',
     },
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   SOURCE_HISTORY_DIVERGED: {
-    what: "The source's history has diverged from what was replicated.",
-    why: "The source has changed or lost entries that it had committed, or has no record of etcd-syncer's earlier learner (non-voting membership). It was restored from a backup, recreated with the same URLs and token, or started with --force-new-cluster, or it lost acknowledged data. Two histories must never be merged. The standby is unchanged, and no etcd-syncer writes to it until you decide which side to keep. In mirror mode, leased keys at the standby expire --lease-ttl-floor (10 minutes by default) after etcd-syncer last ran. Every start renews them. With --ha or --source=zookeeper, the process stays up to renew them instead of exiting.",
+    what: 'The source has lost or changed writes that were already replicated, so replication has stopped.',
+    why: 'The source was restored from a backup, recreated with the same URLs and token, or started with --force-new-cluster, or it lost acknowledged data. The destination is unchanged, and may hold newer data than the source.',
     action:
-      'Let the supervisor keep restarting the service until you have decided which side to keep, or leased keys at the standby expire. To keep the standby and use it in place of the source, run `etcd-syncer promote --accept-loss`. To keep the source and overwrite the standby, which may hold newer data, run `etcd-syncer resync` with the same options as `run`.',
+      "Decide which side's data to keep. For the destination's, run `etcd-syncer promote --accept-loss` and move clients there. For the source's, run `etcd-syncer resync` with the same options as `run`, which overwrites the destination. Until then, leave the service enabled, even if it keeps restarting, unless the message says not to restart: it renews the destination's leases, which expire after --lease-ttl-floor (10 minutes by default).",
     actionIn: {
       replica:
-        'To use the standby in place of the source, start one of its members with `etcd --force-new-cluster` ("Without etcd-syncer" in docs/replica-mode.md). To replicate the source as it is now, set up a new standby and start etcd-syncer with an empty --data-dir.',
+        "Decide which side's data to keep. For the standby's, disable etcd-syncer and use the standby in place of the source, as in \"Without etcd-syncer\" in docs/replica-mode.md. For the source's, set up a new standby and start etcd-syncer with an empty --data-dir.",
     },
     effect: 'stops',
+    effectText:
+      "nothing is replicated until you decide. `run` exits with code 3, but with --ha or --source=zookeeper it stays up to renew the destination's leases",
     appliesTo: APPLIES.always,
   },
   SOURCE_EVENTS_LOST: {
-    what: 'The watch missed events that the source can no longer deliver.',
-    why: 'The source compacted them before they were delivered, because etcd-syncer was stopped or the source keeps little history. Events are also lost if they exceed the message limit of 64 MiB, and etcd before 3.4.36 and 3.5.18 drops them when a compaction overtakes a watch. etcd-syncer immediately compares all keys and fetches those that differ.',
+    what: "etcd-syncer's watch missed events that the source can no longer deliver.",
+    why: 'The source compacted them first, because etcd-syncer was stopped or the source keeps little history. Events are also lost if they exceed the message limit of 64 MiB, and etcd before 3.4.36 and 3.5.18 drops them when a compaction overtakes a watch.',
     action:
-      "If the source is idle, write any key there so that etcd-syncer can finish its comparison. If this happens often, upgrade the source, or make it keep more history (etcd's --auto-compaction-retention).",
+      "Leave etcd-syncer running: it compares all keys and fetches those that differ. If the source is idle and `etcd-syncer status` does not return to `replicating`, write any key at the source so that the comparison can finish. If this happens often, raise the source's --auto-compaction-retention, and upgrade a source that is older than 3.4.36 or 3.5.18.",
     effect: 'reported',
     appliesTo: ['watch'],
   },
   SOURCE_UNSUPPORTED_VERSION: {
     what: 'A member of the source runs an unsupported release of etcd. `preflight` also reports this for the destination.',
     why: 'etcd before 3.4 is not supported. Neither are 3.5.0 to 3.5.2, which can corrupt a member after a crash.',
-    action: 'Find the old members with `etcdctl endpoint status --cluster`, and upgrade them.',
+    action:
+      'Run `etcdctl endpoint status --cluster` on the cluster in the message, and upgrade every member that runs a release before 3.4, or 3.5.0 to 3.5.2. Then start etcd-syncer again.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   SOURCE_NOT_ETCD: {
     what: 'The source speaks the etcd API, but is not etcd.',
-    why: 'It reports no cluster ID. kine, the default datastore of k3s, is such a server: it has no raft log, and its ranges, versions and leases differ from those of etcd, so a copy would be incomplete.',
+    why: 'It reports no cluster ID. It is probably kine, the default datastore of k3s, which etcd-syncer cannot copy completely.',
     action:
-      'Replicate the SQL database behind kine with its own tools, or move k3s to embedded etcd (`k3s server --cluster-init`) and use that as the source.',
+      "Check that --source-endpoints names the right server. If it is kine, disable etcd-syncer and replicate the SQL database behind kine with that database's tools. To use etcd-syncer with k3s, first move k3s to embedded etcd (`k3s server --cluster-init`).",
     effect: 'stops',
     appliesTo: APPLIES.etcdSource,
   },
   SOURCE_GRPC_PROXY: {
-    what: 'The watch source is reached through `etcd grpc-proxy`, which does not answer progress requests.',
-    why: 'Without them a quiet prefix looks the same as a broken watch. With --prefix, etcd-syncer reads the keys of a quiet prefix again to tell the two apart. That adds load to the source, and with several prefixes it delays every write.',
+    what: '--source-endpoints names an `etcd grpc-proxy`, which makes --source=watch less efficient.',
+    why: 'The proxy does not answer watch progress requests. With --prefix, etcd-syncer therefore has to reread quiet prefixes. That adds load to the source, and with several prefixes it delays the replication of every write.',
     action:
-      "If possible, list the client URLs of the source's members in --source-endpoints instead of the proxy.",
+      "If the source's members are reachable, list their client URLs in --source-endpoints instead of the proxy, and restart etcd-syncer. If they are not, no action is needed.",
     effect: 'reported',
     appliesTo: ['watch'],
   },
   SOURCE_WATCH_SILENT: {
-    what: 'The source has newer revisions, but a watch delivers nothing.',
-    why: 'A proxy or load balancer lost its connection to the source without closing the one to etcd-syncer, or the source member is overloaded. etcd-syncer reopens the watch on a new connection, with backoff.',
+    what: "The source has newer revisions, but etcd-syncer's watch delivers nothing.",
+    why: 'A proxy or load balancer lost its connection to the source without closing the one to etcd-syncer, or the source member is overloaded.',
     action:
-      "No action is needed if this is rare. If it repeats, check the proxies and load balancers between etcd-syncer and the source. If there are none, check the load on the source's members.",
+      "No action is needed for a single occurrence: etcd-syncer reopens the watch on a new connection. If the error repeats and --source-endpoints names a proxy or load balancer, restart etcd-syncer with the members' own URLs. If it already names the members, check their load.",
     effect: 'retried',
     appliesTo: ['watch'],
   },
@@ -134,71 +139,71 @@ export const SOURCE_ERRORS = {
     what: 'The source needs a later 3.5 patch release before it is upgraded to 3.6.',
     why: "Before 3.5.26, a member that was promoted can remain recorded as a learner (non-voting member). etcd 3.6 counts it in addition to etcd-syncer's learner, and fails to start with `membership: too many learner members in cluster`.",
     action:
-      'Upgrade every member of the source to the latest 3.5 release before moving to 3.6, as etcd recommends. If you cannot, run `etcd-syncer leave` before the upgrade and add a new learner afterwards.',
+      'No action is needed while the source stays on 3.5. Before you move it to 3.6, upgrade every member to 3.5.26 or later. If you cannot, stop the service and run `etcd-syncer leave` before the upgrade; afterwards, start it with --join. The first start fails with SEAT_LEFT, and names a file to delete.',
     effect: 'reported',
     appliesTo: APPLIES.learner,
   },
   SOURCE_ENTRY_UNKNOWN: {
-    what: "The source's log has an entry that no supported release of etcd can apply.",
+    what: "The source's log has an entry that etcd-syncer does not recognize, so replication cannot get past it.",
     why: 'The source runs a newer minor version than this etcd-syncer knows, or the entry is corrupt.',
     action:
-      'If the source runs a newer etcd, upgrade etcd-syncer. Otherwise stop the service, inspect the entry with `etcd-syncer log dump --data-dir=DIR --from=INDEX --to=INDEX`, using the index in the message, and report a bug.',
+      "Compare the source's version (`etcdctl endpoint status`) with docs/limits.md. If it is newer, upgrade etcd-syncer and start it again. If it is supported, stop the service, and report a bug with the output of `etcd-syncer log dump --data-dir=DIR --from=N --to=N`, where N is the entry number in the message.",
     effect: 'stops',
     appliesTo: ['raft'],
   },
   SOURCE_UNHEARD: {
-    what: 'The active etcd-syncer instance (--ha) lost contact with the source, and stepped down in favor of an instance that can reach it.',
-    why: "The network between this instance and the source is down, or the source cannot reach this instance's peer port. No data was lost: this instance is now passive, and follows the new active instance.",
+    what: 'The active etcd-syncer instance (--ha) lost contact with the source, and handed replication to an instance that can reach it.',
+    why: "The network between this instance and the source is down, or the source cannot reach this instance's peer port. No data was lost.",
     action:
-      "Test the connections between this instance's host and the source in both directions, and repair the network.",
+      "Confirm with `etcd-syncer status` that another instance is active. Then test the connections between this instance's host and the source in both directions, and repair the network. This instance stays up as a spare, and needs no restart.",
     effect: 'reported',
     appliesTo: APPLIES.mirror,
   },
   SOURCE_SPACE: {
-    what: 'A snapshot transfer was aborted because it would have filled the quota of the source.',
-    why: 'While a member sends a snapshot, it cannot reuse freed database pages, so each overwrite takes about 8 KB. At the current write rate its database would reach --quota-backend-bytes before the transfer finished, and the source would reject all writes. The destination stays behind until a transfer succeeds. The transfer is retried automatically, with backoff.',
+    what: "A snapshot transfer was aborted, or `preflight` predicts that it would be, because it would fill the source's quota.",
+    why: 'While a member sends a snapshot, its database grows by about 8 KB with each write. At the current write rate and transfer speed it would reach --quota-backend-bytes, and the source would reject all writes. The destination stays behind until a transfer succeeds.',
     action:
-      "Seed from a backup: run `etcdctl snapshot save` close to the source, then `etcd-syncer bootstrap --snapshot=FILE`. Alternatively, raise --quota-backend-bytes on the source's members, compact and defragment them, or add network bandwidth.",
+      "Give the source more headroom: raise --quota-backend-bytes on its members, or compact and defragment them. Leave etcd-syncer running: it retries by itself. If that is not enough, in mirror mode avoid the slow transfer: run `etcdctl snapshot save` on a source member's host, where it finishes quickly, and copy the file to etcd-syncer's host. Stop the service, run `etcd-syncer bootstrap --snapshot=FILE` with the same options as `run`, and start the service.",
     effect: 'retried',
     appliesTo: APPLIES.etcdSource,
   },
   SOURCE_SPACE_UNKNOWN: {
-    what: "etcd-syncer cannot tell how much of the source's quota is left during a snapshot transfer.",
+    what: "etcd-syncer cannot tell whether a snapshot transfer, which makes the sender's database grow, would fill the source's quota.",
     why: 'The sending member is not reachable at --source-endpoints or its advertised client URLs, or neither Status nor /metrics reports its database size or quota. The message says what is assumed instead.',
     action:
-      'List all members of the source in --source-endpoints, and allow etcd-syncer to read their /metrics. Otherwise monitor it yourself: compare the database size in `etcdctl endpoint status --cluster` with --quota-backend-bytes.',
+      'While the transfer runs, compare DB SIZE in `etcdctl endpoint status --cluster` at the source with its --quota-backend-bytes, and stop etcd-syncer if the two get close. For future transfers, list all members of the source in --source-endpoints, and let etcd-syncer read their /metrics.',
     effect: 'reported',
     appliesTo: APPLIES.learner,
   },
   SNAPSHOT_REFUSED: {
-    what: "etcd-syncer could not accept a snapshot from the source's leader.",
-    why: "The disk of etcd-syncer's data directory is full or unresponsive, the snapshot is damaged, or the leader does not confirm it. The message gives the cause. The leader has discarded the entries that etcd-syncer needs, so the destination stays behind until a snapshot is accepted. The transfer is retried automatically within a few minutes.",
+    what: "etcd-syncer could not accept a snapshot from the source's leader. The destination stays behind until it does.",
+    why: "The disk of etcd-syncer's data directory is full or unresponsive, the snapshot is damaged, or the leader does not confirm it. The message gives the cause.",
     action:
-      "If the disk of --data-dir is full, free twice the size of the source's database. If it is unresponsive, repair it. For other causes, wait for the retry, and check the log of the source's leader if the error repeats.",
+      "If the message mentions disk space, free twice the source's DB SIZE (`etcdctl endpoint status`) in --data-dir. If the disk is unresponsive, check `dmesg` and repair it. For any other cause, read the log of the source's leader if the error repeats. Leave etcd-syncer running: the transfer is retried within a few minutes.",
     effect: 'retried',
     appliesTo: APPLIES.learner,
   },
   SNAPSHOT_ROUNDS: {
     what: 'The source sends one snapshot after another, and etcd-syncer never catches up.',
-    why: "The members discard the entries that follow a snapshot before its transfer finishes. etcd-syncer pauses between snapshots, because each one uses the source's bandwidth and makes its database grow.",
+    why: "A transfer takes so long that the source has discarded the following log entries by the time it ends. etcd-syncer pauses between attempts, because each one uses bandwidth and makes the source's database grow.",
     action:
-      'Raise --snapshot-catchup-entries at the source (3.5: --experimental-snapshot-catchup-entries) to the number of writes during two transfers. Alternatively, add network bandwidth, or let etcd-syncer catch up when the write rate is lowest.',
+      "Restart the source's members one at a time with a higher --snapshot-catchup-entries (3.5: --experimental-snapshot-catchup-entries). Use at least 2 × writes per second × transfer seconds. `etcdctl endpoint status` gives both: the growth of RAFT INDEX per second, and DB SIZE divided by your bandwidth. Leave etcd-syncer running: it keeps trying, and may also succeed when the source is less busy.",
     effect: 'retried',
     appliesTo: APPLIES.learner,
   },
   POISON_TXN: {
     what: "The source's log has a transaction that crashes every etcd member.",
-    why: 'The transaction deletes a range, and also puts a key in that range with ignore_value or ignore_lease. This triggers a bug in etcd. The transaction was not applied at the destination.',
+    why: 'A client triggered a bug in etcd, for example with a transaction that deletes a range and then puts a key in that range with ignore_value or ignore_lease. The members crash again at every restart. The destination has not applied the transaction.',
     action:
-      'The source cannot get past this entry either. Fail over to the destination, which has not applied it (if `promote` stops at the same entry, see "Manual promotion" in docs/failover.md), or restore the source from a backup. To see the transaction, stop the service and run `etcd-syncer log dump --data-dir=DIR --from=INDEX --to=INDEX` with the entry number in the message.',
+      'Stop the client that sent the transaction, if you know it. Then fail over with `etcd-syncer promote --accept-loss`; if that stops at the same entry, follow "Manual promotion" in docs/failover.md. If you cannot fail over, restore the source from a backup, which loses later writes. To see the transaction, stop the service and run `etcd-syncer log dump --data-dir=DIR --from=N --to=N`, where N is the entry number in the message.',
     effect: 'stops',
     appliesTo: ['raft'],
   },
   ENTRY_AMBIGUOUS: {
-    what: 'Members of the source may disagree on the result of an entry.',
-    why: 'Up to etcd 3.6, the member that proposes a transaction checks ranges that the other members skip. Results can also depend on alarms and patch versions, and after an upgrade it is unknown which patch version applied an older entry. etcd-syncer used the result of a member that did not propose the entry.',
+    what: "The source's members may have applied one request differently, so they may now hold different values.",
+    why: "For a few kinds of request, etcd's result depends on the member's patch version, on alarms, or (up to 3.6) on which member the client was connected to. The destination got the result of a member that the client was not connected to.",
     action:
-      'Compare the keys in the message on each member of the source: `etcdctl --endpoints=MEMBER get KEY`. If they agree, no action is needed. If they differ, write the correct value at the source again, which repairs every member and the destination. To follow the member that your clients use in future, set --reference-member to its client URL.',
+      'Take the keys from the `entry` field of the log line, and read them on each source member and at the destination: `etcdctl --endpoints=URL get KEY --consistency=s`. If all values agree, no action is needed. If they differ, write the correct value at the source again, which repairs every member and the destination. If your clients all use one member, restart etcd-syncer with its client URL in --reference-member, so that its result wins in future.',
     effect: 'reported',
     appliesTo: ['raft'],
   },
@@ -206,31 +211,31 @@ export const SOURCE_ERRORS = {
     what: 'The source has v2 API keys, which are not replicated.',
     why: 'etcd 3.4 and 3.5 with --enable-v2 keep them in a separate store, which does not exist in 3.6 or 3.7. Old versions of flannel and Patroni write there.',
     action:
-      'List them at the source with `ETCDCTL_API=2 etcdctl ls --recursive /`. If they are still in use, move their clients to the v3 API, or copy the keys yourself before a promotion.',
+      'List them at the source with `ETCDCTL_API=2 etcdctl ls --recursive /`. If nothing uses them, no action is needed. If something does, move that client to the v3 API, or copy the keys yourself: the destination will not have them after a failover.',
     effect: 'reported',
     appliesTo: APPLIES.etcdSource,
   },
   PEER_CLUSTER_MISMATCH: {
     what: 'A server that etcd-syncer took for a member of the source belongs to another cluster.',
-    why: "It rejected the source's cluster ID with HTTP 412, or sent a different cluster ID.",
+    why: 'A peer URL is wrong, or its address now belongs to another cluster.',
     action:
-      'From this host, check that every URL in --source-peers, and every peer URL in `etcdctl member list` at the source, reaches a member of the source. Correct the URL that reaches another cluster.',
+      'Get the peer URLs from `etcdctl member list` at the source. If --source-peers lists a different one, correct it and restart etcd-syncer. If the URLs are right, run `curl URL/members` on each from this host to find the one that leads to another cluster, and fix its DNS record or route; etcd-syncer then reconnects by itself.',
     effect: 'retried',
     appliesTo: APPLIES.learner,
   },
   PEER_ELSEWHERE: {
     what: "From etcd-syncer's host, a peer URL of the source reaches a different server.",
-    why: "A member advertises an address that depends on where it is used, such as etcd's default, http://localhost:2380. On the standby's host, that address is the standby. etcd-syncer does not join the source until this is fixed.",
+    why: "A source member advertises an address such as etcd's default, http://localhost:2380, which on etcd-syncer's host means another server. etcd-syncer does not join the source until this is fixed.",
     action:
-      "Make the source member listen on an address that other hosts can reach (--listen-peer-urls, which also defaults to localhost). Then run the `etcdctl member update` command in the message, because --initial-advertise-peer-urls only affects new clusters. Alternatively, set --source-peers to a URL that reaches the member from etcd-syncer's host, such as a tunnel.",
+      'Restart that source member with --listen-peer-urls on an address that other hosts can reach, then run the `etcdctl member update` command in the message. If you cannot change the source, restart etcd-syncer with --source-peers set to a URL that does reach the member, such as a tunnel.',
     effect: 'retried',
     appliesTo: APPLIES.learner,
   },
   PEER_REMOVED: {
-    what: "A member of the source reports that etcd-syncer's member ID was removed.",
-    why: "It responded to a stream request with HTTP 410: etcd-syncer's learner (its non-voting membership in the source) no longer exists.",
+    what: 'A member of the source reports that etcd-syncer was removed from the cluster.',
+    why: "etcd-syncer's learner (its non-voting membership in the source) was removed with `etcdctl member remove` or `etcd-syncer leave`.",
     action:
-      'If the source was restored from a backup, see SOURCE_HISTORY_DIVERGED first. Otherwise run `etcdctl member add NAME --learner --peer-urls=URL` at the source, with the same peer URL, and restart etcd-syncer.',
+      'Find out why the learner was removed. If that was meant to end replication, disable the etcd-syncer service. If the source was restored from a backup, follow `etcd-syncer explain SOURCE_HISTORY_DIVERGED`. If it was a mistake, restart etcd-syncer with --join, which adds a new learner.',
     effect: 'stops',
     appliesTo: APPLIES.learner,
   },
@@ -238,30 +243,31 @@ export const SOURCE_ERRORS = {
     what: 'A member of the source cannot be reached. `preflight` also reports this for the destination.',
     why: 'The connection was refused or timed out, or TLS failed. The message gives the cause.',
     action:
-      "No action is needed if the member is known to be down. Otherwise test its URL from etcd-syncer's host with `curl -v`, and fix the network or the certificates.",
+      "If the member in the message is known to be down, no action is needed. If it should be up, test its URL from etcd-syncer's host with `curl -v`, and fix the network or the certificates. A running etcd-syncer reconnects by itself.",
     effect: 'retried',
     appliesTo: APPLIES.always,
   },
   PEER_INCOMPATIBLE: {
     what: 'A member of the source rejected the etcd version that etcd-syncer announces.',
-    why: 'It responded with HTTP 412 `incompatible version`.',
+    why: 'The member answered `incompatible version` (HTTP 412). It may run a newer etcd than this etcd-syncer supports.',
     action:
-      "Report a bug with the versions of the source's members, from `etcdctl endpoint status --cluster`.",
+      'Compare the versions in `etcdctl endpoint status --cluster` at the source with docs/limits.md. If a member is newer, upgrade etcd-syncer. If all are supported, report a bug with that output.',
     effect: 'retried',
     appliesTo: APPLIES.learner,
   },
   PEER_FORGED: {
     what: 'etcd-syncer dropped raft messages that may be forged.',
-    why: "They claimed to come from a member, but arrived by POST without mutual TLS, in a term that no member has reported. Either another host can reach the peer port and knows the source's IDs, or a member can reach etcd-syncer while etcd-syncer cannot reach that member.",
+    why: 'The messages claimed to come from a member of the source, but arrived without mutual TLS and with a raft term that no member has confirmed. Either etcd-syncer cannot reach that member to confirm the term, or another host is posing as the member.',
     action:
-      "Check that etcd-syncer's host can reach every member of the source. Restrict access to the peer ports of the source and of etcd-syncer, preferably with mutual TLS.",
+      "Run `etcd-syncer status`. If a member of the source is not connected, repair the connection from this host to that member. If all are connected, allow only the source's members through the firewall to etcd-syncer's peer port, and set up mutual TLS (docs/security.md).",
     effect: 'reported',
     appliesTo: APPLIES.learner,
   },
   CLOCK_SKEW: {
     what: "The clock of etcd-syncer's host differs from a member's by seconds.",
     why: 'One of the hosts does not synchronize its clock. This affects certificate validation and log timestamps, but not replication.',
-    action: 'Compare `date -u` on both hosts, and set up NTP on the one whose clock is wrong.',
+    action:
+      "Compare `date -u` on etcd-syncer's host and on the member in the message, and set up NTP on the one whose clock is wrong. etcd-syncer needs no restart.",
     effect: 'reported',
     appliesTo: APPLIES.always,
   },

@@ -6,7 +6,7 @@ export const ZOOKEEPER_ERRORS = {
     what: 'An address in --source-endpoints does not respond as a ZooKeeper leader.',
     why: "The server is about to gain or lose leadership, it requires TLS or rejects etcd-syncer's certificate, or the port belongs to another service or to a proxy with no leader behind it.",
     action:
-      'If an election is in progress, wait. Otherwise list the quorum ports of all servers: the first port of each `server.N=host:2888:3888`. With `sslQuorum=true`, use `https://host:2888` and set --source-cacert, --source-cert and --source-key. The certificate must name the address that the servers see etcd-syncer connect from, or its reverse DNS name.',
+      'If the ensemble is electing a leader, wait: etcd-syncer reconnects by itself. If it has a leader (`srvr` shows `Mode: leader`), check that --source-endpoints lists the first port of every `server.N=host:2888:3888` in zoo.cfg. With `sslQuorum=true`, use `https://host:2888`, and set --source-cacert, --source-cert and --source-key; the certificate must name the address that etcd-syncer connects from, or its reverse DNS name. Restart etcd-syncer if you change an option.',
     effect: 'retried',
     appliesTo: ['zookeeper'],
   },
@@ -14,7 +14,7 @@ export const ZOOKEEPER_ERRORS = {
     what: 'An option points to the wrong kind of ZooKeeper port.',
     why: 'A server has three ports: for clients (2181), for the quorum (2888) and for elections (3888). The message says which one responded.',
     action:
-      'Give --source-endpoints the quorum ports: the first port of each `server.N=host:2888:3888` in zoo.cfg. Give --source-client-endpoints the client ports: `clientPort`, or `secureClientPort` with `https://`.',
+      'Look up the ports in zoo.cfg. Give --source-endpoints the quorum ports: the first port of each `server.N=host:2888:3888`. Give --source-client-endpoints the client ports: `clientPort`, or `secureClientPort` with `https://`. Then restart etcd-syncer.',
     effect: 'stops',
     appliesTo: ['zookeeper'],
   },
@@ -22,7 +22,7 @@ export const ZOOKEEPER_ERRORS = {
     what: 'The ZooKeeper ensemble requires SASL on its quorum port, so etcd-syncer cannot join as an observer.',
     why: 'The servers have `quorum.auth.serverRequireSasl=true`, and etcd-syncer does not implement SASL.',
     action:
-      'Replicate as a client: remove --source-endpoints, and give the client ports with --source-client-endpoints.',
+      "Remove --source-endpoints, list each server's `clientPort` in --source-client-endpoints, and restart etcd-syncer. It then replicates as an ordinary client, with weaker guarantees (docs/zookeeper.md).",
     effect: 'stops',
     appliesTo: ['zookeeper'],
   },
@@ -30,7 +30,7 @@ export const ZOOKEEPER_ERRORS = {
     what: 'An address in --source-client-endpoints does not respond as a ZooKeeper client port.',
     why: 'It is the quorum port (2888) or the election port (3888), belongs to another service, or requires TLS.',
     action:
-      'List the `clientPort` of each server, usually 2181. For `secureClientPort`, use `https://host:2281`.',
+      "Set --source-client-endpoints to each server's `clientPort` from zoo.cfg, usually 2181. If the servers use `secureClientPort`, write `https://host:PORT`. Then restart etcd-syncer.",
     effect: 'retried',
     appliesTo: ['zookeeper'],
   },
@@ -38,76 +38,79 @@ export const ZOOKEEPER_ERRORS = {
     what: 'The ZooKeeper server does not support recursive watches, so etcd-syncer cannot replicate it as a client.',
     why: 'It runs a release before 3.6, or `zookeeper.watchManagerName` is set to WatchManagerOptimized.',
     action:
-      'Replicate as an observer: list the quorum ports of all servers in --source-endpoints. zoo.cfg needs no change.',
+      'List the quorum ports of all servers (usually 2888) in --source-endpoints, and restart etcd-syncer. It then replicates as an observer, which needs no watches and no change to zoo.cfg.',
     effect: 'stops',
     appliesTo: ['zookeeper'],
   },
   ZOOKEEPER_COPY: {
     what: "etcd-syncer's copy of the ZooKeeper tree no longer matches the ensemble.",
-    why: 'The digest that the leader sent with a transaction differs from the local one, a transaction is missing, or the ensemble does not know the last transaction that etcd-syncer received. The ensemble was restored from a backup or replaced, or etcd-syncer has a bug. etcd-syncer fetches a snapshot, compares it and corrects the differences.',
+    why: 'The ensemble was restored from a backup or replaced, or etcd-syncer has a bug. The message says whether a digest differs or a transaction is missing.',
     action:
-      'No action is needed yet. Watch `etcd-syncer status` for SOURCE_HISTORY_DIVERGED (the ensemble has a different history) or ZOOKEEPER_DIGEST_MISMATCH (the digest still differs), and follow their advice.',
+      'Leave etcd-syncer running, and watch `etcd-syncer status`. It fetches a snapshot and makes the destination match the ensemble, unless it finds that the ensemble has lost replicated transactions: then it stops with SOURCE_HISTORY_DIVERGED. If that code or ZOOKEEPER_DIGEST_MISMATCH appears, follow `etcd-syncer explain CODE`. If the phase returns to `replicating` without them, no action is needed.',
     effect: 'retried',
     appliesTo: ['zookeeper'],
   },
   ZOOKEEPER_DIGEST_MISMATCH: {
     what: "The ZooKeeper leader's digest (its checksum of the tree) differs from that of etcd-syncer's copy, even after a new snapshot. Replication continues without digest verification.",
-    why: "ZooKeeper hashes paths in the JVM's default charset, so any non-ASCII path differs unless that is UTF-8. A leader's digest can also drift from its own tree. Verification resumes as soon as the digests match.",
+    why: "A path has non-ASCII characters and the servers' JVM does not default to UTF-8, or the leader's digest has drifted from its own tree.",
     action:
-      'Run `etcd-syncer check` to verify the destination. To restore digest verification, restart the ZooKeeper servers one at a time with `-Dfile.encoding=UTF-8`.',
+      'Verify the destination with `etcd-syncer check`. If it finds no differences, the data is intact; if it finds some, report a bug. To restore digest verification, restart the ZooKeeper servers one at a time with `-Dfile.encoding=UTF-8`. etcd-syncer needs no restart.',
     effect: 'reported',
     appliesTo: ['zookeeper'],
   },
   ZOOKEEPER_RETRY: {
     what: 'A ZooKeeper server answered a request with a temporary or unknown error.',
-    why: 'The server is overloaded, has lost its quorum, or has expired the session. The message names the error. etcd-syncer opens a new session, on the next server if there is one, and deletes nothing in the meantime.',
+    why: 'The server is overloaded, has lost its quorum, or has expired the session. The message names the error.',
     action:
-      "No action is needed unless the error repeats. If it does, check that ZooKeeper server's log.",
+      "No action is needed for a single occurrence: etcd-syncer opens a new session, on the next server if there is one. If the error repeats, check the ZooKeeper servers' load, quorum (`srvr`) and logs.",
     effect: 'retried',
     appliesTo: ['zookeeper'],
   },
   ZOOKEEPER_LIST_TOO_LARGE: {
     what: 'A ZooKeeper node has too many children to be listed at the client port.',
-    why: 'A server sends all names in one reply, and this one exceeds 256 MiB. `check` always uses the client port, even if `run` is an observer.',
+    why: 'The names of the children of the node in the message exceed 256 MiB. `check` always uses the client port; `run` does so only without --source-endpoints.',
     action:
-      'If `run` failed, replicate as an observer, with the quorum ports in --source-endpoints, or stop replicating the node with --exclude-prefix (on a filled destination, see DEST_NOT_EMPTY). If `check` failed, pass --exclude-prefix to `check` only.',
+      "If `check` failed, repeat it with --exclude-prefix=PATH for that node, and leave the service's options unchanged. If `run` failed, restart it with the quorum ports (usually 2888) in --source-endpoints, which avoids the limit. If `run` cannot use those ports, give it --exclude-prefix=PATH and --on-nonempty=merge: that subtree is then no longer replicated.",
     effect: 'stops',
     appliesTo: ['zookeeper'],
   },
   ZOOKEEPER_SERVER_UNLISTED: {
     what: 'The ZooKeeper ensemble has a voting server that --source-endpoints does not list.',
-    why: 'The server was added by `reconfig`, or omitted from the option. Only the leader accepts observers, so replication stops whenever that server is the leader.',
+    why: 'The server was added by `reconfig`, or omitted from the option. etcd-syncer replicates from the leader, so replication stalls whenever that server leads.',
     action:
-      'Add its quorum address to --source-endpoints and restart etcd-syncer. If it is already listed under another address, as behind NAT, ignore this warning.',
+      'Add the quorum address of the server in the message to --source-endpoints, and restart etcd-syncer. If the server is already listed under another address, as behind NAT, no action is needed.',
     effect: 'reported',
     appliesTo: ['zookeeper'],
   },
   ZOOKEEPER_OLD_VERSION: {
     what: 'The ensemble runs ZooKeeper 3.4 or older, which is not supported. Replication continues.',
-    why: 'Before 3.4.14 a new leader counts any observer toward the quorum that agrees on its epoch (ZOOKEEPER-2959), so etcd-syncer can affect an election. No 3.4 release sends digests or its list of servers.',
-    action: 'Upgrade the ensemble to 3.5 or later, or at least to 3.4.14.',
+    why: 'Before 3.4.14, a new leader can count an observer such as etcd-syncer toward its quorum (ZOOKEEPER-2959), so etcd-syncer can affect an election. No 3.4 release sends the digests and the server list that etcd-syncer uses for its checks.',
+    action:
+      "Look up the servers' release with `srvr`. If it is older than 3.4.14, upgrade as soon as you can, because elections are at risk. From 3.4.14 on, plan an upgrade to 3.5 or later.",
     effect: 'reported',
     appliesTo: ['zookeeper'],
   },
   ZOOKEEPER_LEFT: {
     what: 'etcd-syncer disconnected from ZooKeeper because too many changes are waiting for the destination.',
-    why: 'The destination is down or slow, and 64 MB of transactions are queued in memory. etcd-syncer disconnects until the queue drains, because the leader buffers whatever an observer does not read. As a client, it also disconnects when more than 32 MB change before they can be read. It then reconnects and receives the missed transactions, or a snapshot from which only the differences are written.',
-    action: 'Check the destination with `etcdctl endpoint health`, and get it working again.',
+    why: 'The destination is down or slow, and 64 MB of transactions are queued in memory. Without --source-endpoints, this also happens when more than 32 MB change before etcd-syncer can read them.',
+    action:
+      'Run `etcdctl endpoint health` against the destination, and get it working again. Leave etcd-syncer running: it reconnects by itself and fetches what it missed. If the destination is healthy and this repeats, restart etcd-syncer with the quorum ports in --source-endpoints, if it does not use them yet.',
     effect: 'retried',
     appliesTo: ['zookeeper'],
   },
   ZOOKEEPER_SERVER_ID: {
     what: 'A server in the ZooKeeper configuration has the ID that etcd-syncer uses as an observer.',
     why: "Its `myid` is unusually high and equals etcd-syncer's, so the ensemble would mistake etcd-syncer for that server.",
-    action: 'Give that server a `myid` between 1 and 255, as ZooKeeper recommends.',
+    action:
+      'Find the `server.N` that the message names in zoo.cfg, and give that server a `myid` between 1 and 255, as ZooKeeper recommends. Then restart etcd-syncer.',
     effect: 'stops',
     appliesTo: ['zookeeper'],
   },
   ZOOKEEPER_UNKNOWN: {
     what: 'The ZooKeeper ensemble sent data that this version of etcd-syncer cannot decode.',
-    why: 'The servers run a release newer than 3.9, or the data is corrupt. etcd-syncer never skips such data, so the standby stays at the previous transaction.',
+    why: 'The servers run a release newer than 3.9, or the data is corrupt. The destination stays at the previous transaction.',
     action:
-      'Upgrade etcd-syncer. If there is no newer version, report a bug with the message and the ZooKeeper release.',
+      "Look up the servers' release with `srvr`. If it is newer than 3.9, upgrade etcd-syncer and restart it. If it is not, or no newer etcd-syncer exists, report a bug with the message and the release.",
     effect: 'stops',
     appliesTo: ['zookeeper'],
   },
