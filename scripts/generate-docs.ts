@@ -4,13 +4,10 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { ErrorDescription, ErrorSubject } from '../src/base/errors/codes/description.ts';
+import { describeActions, describeEffect } from '../src/base/errors/error-advice.ts';
 import { ERROR_CODES } from '../src/base/errors/error-codes.ts';
 import { METRICS } from '../src/base/metric-names.ts';
-import {
-  APPLIES,
-  type Configuration,
-  describeConfigurations,
-} from '../src/base/model/configuration.ts';
+import { describeConfigurations } from '../src/base/model/configuration.ts';
 import { describeNeed, type Option } from '../src/config/option.ts';
 import { environmentName, optionsByHeading } from '../src/config/options.ts';
 import { CHART_SCHEMA, withConfigSchema } from './chart-schema.ts';
@@ -50,40 +47,8 @@ function errors(): string {
 }
 
 function errorEntry(code: string, description: ErrorDescription): string {
-  const { what, why, appliesTo, effectText = standardEffect(description) } = description;
-  return `### ${code}\n\n${what}\n\n- Applies to: ${describeConfigurations(appliesTo)}\n- Why: ${why}\n- What to do:${errorActions(description)}\n- Effect: ${effectText}.\n`;
-}
-
-/** If the advice depends on the configuration, labels every variant, including the default one. */
-function errorActions({ action, actionIn, appliesTo }: ErrorDescription): string {
-  if (actionIn === undefined) return ` ${action}`;
-  const adviceIn = (configuration: Configuration): string => actionIn[configuration] ?? action;
-  const variants = [...new Set(appliesTo.map(adviceIn))].map(advice => {
-    const configurations = appliesTo.filter(each => adviceIn(each) === advice);
-    return `\n  - ${configurationLabel(configurations)}: ${advice}`;
-  });
-  return variants.join('');
-}
-
-function configurationLabel(configurations: readonly Configuration[]): string {
-  const sources = configurations.filter(each => each !== 'replica');
-  const flags = sources.map(source => `--source=${source}`).join(' or ');
-  const mirror =
-    sources.length === APPLIES.mirror.length
-      ? 'mirror mode (the default)'
-      : `mirror mode with ${flags}`;
-  if (sources.length === configurations.length) return `In ${mirror}`;
-  return sources.length === 0 ? 'With --mode=replica' : `With --mode=replica, or in ${mirror}`;
-}
-
-function standardEffect({ about, effect, isUsage, appliesTo }: ErrorDescription): string {
-  if (effect === 'retried') return '`run` keeps running and retries; other commands may give up';
-  if (effect === 'reported') return 'etcd-syncer reports it and continues';
-  const exits = `the command that reports it exits with code ${isUsage === true ? 2 : 3}`;
-  // See SourceFailures in src/mirror/source-failures.ts.
-  return about === 'source' && appliesTo.includes('zookeeper')
-    ? `${exits}. With --source=zookeeper, \`run\` may stay up without replicating, to renew the destination's leases`
-    : exits;
+  const { what, why, appliesTo } = description;
+  return `### ${code}\n\n${what}\n\n- Applies to: ${describeConfigurations(appliesTo)}\n- Why: ${why}\n- What to do:${describeActions(description)}\n- Effect: ${describeEffect(description)}.\n`;
 }
 
 function options(): string {

@@ -5,7 +5,7 @@ source-cacert: /etc/etcd-syncer/tls/source-ca.pem
 source-cert: /etc/etcd-syncer/tls/source.pem
 listen-peer-urls: [https://0.0.0.0:2390]
 # The learner's peer URL. The source's members must be able to reach it.
-initial-advertise-peer-urls: [https://10.0.0.9:2390]
+initial-advertise-peer-urls: [https://10.1.0.9:2390]
 peer-trusted-ca-file: /etc/etcd-syncer/tls/peer-ca.pem
 peer-cert-file: /etc/etcd-syncer/tls/peer.pem
 dest-endpoints: [https://10.1.0.1:2379]

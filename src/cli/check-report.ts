@@ -1,4 +1,5 @@
 import type { ByteString } from '../base/model/bytes.ts';
+import { formatCountOf } from '../base/util/units.ts';
 import { REPAIR_ACTIONS, type RepairStep } from '../mirror/check/repair-plan.ts';
 import type { RepairResponse } from '../mirror/check/repair-route.ts';
 import { type CheckReport, resultOf, STALE_MESSAGE } from '../mirror/check/report.ts';
@@ -167,12 +168,13 @@ function reportLines(report: CheckReport, limit: number): string[] {
   const { foreignKeys, foreignLeases, foreignUsers, foreignRoles } = report;
   const lines = [
     ...pairLines(report),
-    `Compared ${keys} keys, ${values} values, ${leases} leases, ${users} users and ${roles} roles in ${seconds.toFixed(1)} s.`,
+    `Compared ${formatCountOf(keys, 'key')}, ${formatCountOf(values, 'value')}, ${formatCountOf(leases, 'lease')}, ${formatCountOf(users, 'user')} and ${formatCountOf(roles, 'role')} in ${seconds.toFixed(1)} s.`,
   ];
-  if (report.logins > 0) lines.push(`${report.logins} users logged in at the source.`);
+  if (report.logins > 0)
+    lines.push(`${formatCountOf(report.logins, 'user')} logged in at the source.`);
   if (foreignKeys + foreignLeases > 0) {
     lines.push(
-      `${foreignKeys} keys and ${foreignLeases} leases exist only at the destination, which is allowed.`,
+      `${formatCountOf(foreignKeys, 'key')} and ${formatCountOf(foreignLeases, 'lease')} exist only at the destination, which is allowed.`,
     );
   }
   lines.push(
@@ -183,19 +185,21 @@ function reportLines(report: CheckReport, limit: number): string[] {
     const why =
       report.kind === undefined
         ? "changed between that revision and the snapshot's"
-        : 'kept changing during the check, or were attached to a lease by an unknown writer';
-    lines.push(`${report.unknownKeys} more keys could not be compared: they ${why}.`);
+        : 'kept changing during the check, or was attached to a lease by an unknown writer';
+    lines.push(
+      `${formatCountOf(report.unknownKeys, 'more key')} could not be compared: each ${why}.`,
+    );
   }
   if (total === 0 && unsettled === 0) {
     lines.push(report.isStale ? 'No differences up to that point.' : 'No differences.');
   }
   if (total > 0) {
-    lines.push(`${total} differences: ${kindsText(report)}.`);
+    lines.push(`${formatCountOf(total, 'difference')}: ${kindsText(report)}.`);
     lines.push(...differenceLines(report.first.slice(0, limit), total));
   }
   if (unsettled > 0) {
     lines.push(
-      `${unsettled} more differences may be changes in flight: the destination was not seen to catch up with the source.`,
+      `${formatCountOf(unsettled, 'more difference')} may be changes in flight: the destination was not seen to catch up with the source.`,
       ...differenceLines(report.firstUnsettled.slice(0, limit), unsettled),
     );
   }
@@ -218,7 +222,10 @@ function pairLines({ kind, pairs, sourceRevision }: CheckReport): string[] {
       `${i === 0 ? 'Source' : 'After a compaction: source'} revision ${pair.sourceRevision}${pair.index === 0 ? '' : ` (entry ${pair.index})`}, destination revision ${pair.destinationRevision}.`,
   );
   const ahead = sourceRevision - (pairs.at(-1)?.sourceRevision ?? 0);
-  if (ahead > 0) lines.push(`The source, or its snapshot, is ${ahead} revisions ahead of that.`);
+  if (ahead > 0)
+    lines.push(
+      `The source, or its snapshot, is ${formatCountOf(ahead, 'revision')} ahead of that.`,
+    );
   return lines;
 }
 

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
-import { ERROR_CODES, type ErrorCode, otherActionsOf } from '../base/errors/error-codes.ts';
+import { describeActions, describeEffect } from '../base/errors/error-advice.ts';
+import { ERROR_CODES, type ErrorCode } from '../base/errors/error-codes.ts';
 import { SyncerError } from '../base/errors/errors.ts';
 import { describeConfigurations } from '../base/model/configuration.ts';
 import { closestNames, normalizeName } from '../base/util/closest.ts';
@@ -34,9 +35,9 @@ export function explain(name: string): string {
   const codes = Object.keys(ERROR_CODES) as ErrorCode[];
   const code = codes.find(matchesName);
   if (code !== undefined) {
-    const { what, why, action, effect, appliesTo } = ERROR_CODES[code];
-    const actions = [action, ...otherActionsOf(ERROR_CODES[code])];
-    return `${code} (${effect})\n\nWhat happened: ${what}\nApplies to: ${describeConfigurations(appliesTo)}\nWhy: ${why}\nWhat to do: ${actions.join('\n  ')}\n`;
+    const description = ERROR_CODES[code];
+    const { what, why, appliesTo } = description;
+    return `${code}\n\nWhat happened: ${what}\nApplies to: ${describeConfigurations(appliesTo)}\nWhy: ${why}\nWhat to do:${describeActions(description)}\nEffect: ${describeEffect(description)}.\n`;
   }
   const runbooks = readRunbooks();
   const alert = [...runbooks.keys()].find(matchesName);

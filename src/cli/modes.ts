@@ -4,6 +4,7 @@ import { standbyFilesOf } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
 import {
   requireClientFiles,
+  requireListenerCertificates,
   requireMirrorOptions,
   requireReplicaOptions,
 } from '../config/required.ts';
@@ -35,13 +36,19 @@ export interface ModeDefinition {
 
 const MODES: Readonly<Record<Config['mode'], ModeDefinition>> = {
   mirror: {
-    validateOptions: requireMirrorOptions,
+    validateOptions: config => {
+      requireMirrorOptions(config);
+      requireListenerCertificates(config);
+    },
     validateFiles: (config, environment) => requireClientFiles('dest', config, environment),
     preflight: options => mirrorPreflight(options, sourceOf(options.config)),
     create: context => new MirrorMode(context, sourceOf(context.config)),
   },
   replica: {
-    validateOptions: requireReplicaOptions,
+    validateOptions: config => {
+      requireReplicaOptions(config);
+      requireListenerCertificates(config);
+    },
     validateFiles: async config => {
       await loadTlsFiles(standbyFilesOf(config));
     },

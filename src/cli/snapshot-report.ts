@@ -1,5 +1,6 @@
 import type { ByteString } from '../base/model/bytes.ts';
 import type { User } from '../base/model/changes.ts';
+import { formatCountOf } from '../base/util/units.ts';
 import type { SnapshotCounts, SnapshotMeta } from '../storage/snapshot/snapshot-file.ts';
 import type { Survey } from '../storage/snapshot/survey.ts';
 
@@ -162,7 +163,7 @@ export function formatReport(report: SnapshotReport): string {
 function leaseText({ count, minTtl, maxTtl, boundKeys }: SnapshotReport['leases']): string {
   return count === 0
     ? 'none'
-    : `${count}, TTL ${minTtl} to ${maxTtl} s, ${boundKeys} keys attached`;
+    : `${count}, TTL ${minTtl} to ${maxTtl} s, ${formatCountOf(boundKeys, 'key')} attached`;
 }
 
 function prefixRows({ prefixes, keysOfOtherPrefixes: others }: SnapshotReport): string[][] {

@@ -1,7 +1,7 @@
 import { SyncerError } from '../base/errors/errors.ts';
-import { loadTlsFiles } from '../base/tls/tls-files.ts';
+import { loadTlsFiles, type TlsFiles } from '../base/tls/tls-files.ts';
 import { keyFilterOf } from './key-filter.ts';
-import { loadLogin, type Side, tlsFilesOf } from './load.ts';
+import { loadLogin, peerFilesOf, type Side, standbyFilesOf, tlsFilesOf } from './load.ts';
 import type { LearnerConfig } from './options/learner.ts';
 import type { Config } from './options.ts';
 import { instanceUrl, isInstanceReachable } from './own-urls.ts';
@@ -90,6 +90,31 @@ export function requireReplicaOptions(config: Config): void {
       ? '--standby-listen-peer-urls needs one more URL than --standby-peers'
       : undefined);
   if (problem !== undefined) throw new SyncerError('CONFIG_INVALID', problem);
+}
+
+/**
+ * Throws CONFIG_INVALID if a port that `run` opens needs a certificate, and none is set. `promote`
+ * must not call this, because it can work without opening these ports.
+ */
+export function requireListenerCertificates(config: Config): void {
+  const { source, mode, httpClientCaFile, httpCertFile } = config;
+  if (source === 'raft') requireCertificate('', config.listenPeerUrls, peerFilesOf(config));
+  if (mode === 'replica')
+    requireCertificate('standby-', config.standbyListenPeerUrls, standbyFilesOf(config));
+  if (httpClientCaFile !== undefined && httpCertFile === undefined)
+    throw new SyncerError('CONFIG_INVALID', '--http-client-ca-file needs --http-cert-file');
+}
+
+/** A certificate without its key, or the reverse, is reported when the files are loaded. */
+function requireCertificate(
+  flagPrefix: '' | 'standby-',
+  urls: readonly string[],
+  { cert, key }: TlsFiles,
+): void {
+  const secure = urls.find(url => new URL(url).protocol === 'https:');
+  if (secure === undefined || cert !== undefined || key !== undefined) return;
+  const text = `${secure} in --${flagPrefix}listen-peer-urls needs a certificate: set --${flagPrefix}peer-cert-file and --${flagPrefix}peer-key-file, or use http://`;
+  throw new SyncerError('CONFIG_INVALID', text);
 }
 
 function findPeerPortProblem(config: Config): string | undefined {

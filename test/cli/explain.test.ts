@@ -4,7 +4,7 @@ import { readDeploySurface } from '../../scripts/surface.ts';
 import { explain } from '../../src/cli/explain.ts';
 
 test.each(['LOG_FULL', 'log-full'])('explains %s as an error code', name => {
-  expect(explain(name)).toMatch(/^LOG_FULL \(.*What to do: /s);
+  expect(explain(name)).toMatch(/^LOG_FULL\n.*What to do:/s);
 });
 
 test.each([
@@ -13,6 +13,16 @@ test.each([
   ['DATA_DIR', 'all'],
 ])('%s applies to: %s', (code, configurations) => {
   expect(explain(code)).toContain(`\nApplies to: ${configurations}\n`);
+});
+
+test('states the effect of a code that depends on the command', () => {
+  expect(explain('TLS_FILES')).toContain('\nEffect: at startup, the command exits with code 3.');
+});
+
+test('labels every remedy if they differ between configurations', () => {
+  expect(explain('SOURCE_UNAUTHORISED')).toMatch(
+    /What to do:\n {2}- In mirror mode with --source=raft: .*\n {2}- With --mode=replica, or in /,
+  );
 });
 
 test('every alert is explained by its own runbook', () => {

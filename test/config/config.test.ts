@@ -2,6 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
+import { modeOf } from '../../src/cli/modes.ts';
 import { keyFilterOf } from '../../src/config/key-filter.ts';
 import {
   type GivenFlags,
@@ -134,6 +135,30 @@ const HA_INSTANCE: GivenFlags = { ...RUNNABLE, ha: 'true', join: 'true', httpTok
 async function validateFlags(flags: GivenFlags): Promise<void> {
   await requireMirrorConfig(loadConfig(flags, {}), {});
 }
+
+test('`run`, `config` and `preflight` refuse a TLS listener without a certificate', () => {
+  const validate = (flags: GivenFlags) => () => {
+    const config = loadConfig({ ...RUNNABLE, ...flags }, {});
+    modeOf(config).validateOptions(config);
+  };
+  const secure = { listenPeerUrls: 'http://a:3,https://a:4' };
+  const peerFiles = { peerCertFile: 'a.crt', peerKeyFile: 'a.key' };
+  expect(validate(secure)).toThrow('--peer-cert-file');
+  expect(validate({ ...secure, ...peerFiles })).not.toThrow();
+  expect(validate({ ...secure, source: 'watch' })).not.toThrow();
+  expect(validate({ httpClientCaFile: 'ca.crt' })).toThrow('--http-cert-file');
+
+  const replica = {
+    mode: 'replica',
+    standbyPeers: 'https://s:1',
+    standbyListenPeerUrls: 'https://a:1,https://a:2',
+  };
+  const standbyFiles = { standbyPeerCertFile: 'a.crt', standbyPeerKeyFile: 'a.key' };
+  expect(validate(replica)).toThrow('--standby-peer-cert-file');
+  expect(validate({ ...replica, ...standbyFiles })).not.toThrow();
+  expect(validate({ ...replica, ...peerFiles })).not.toThrow();
+  expect(validate({ ...replica, ...standbyFiles, ...secure })).toThrow('--peer-cert-file');
+});
 
 test('refuses to advertise a wildcard address, at which members would dial themselves', async () => {
   const refusal = {

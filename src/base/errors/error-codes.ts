@@ -1,4 +1,4 @@
-import { CONFIGURATIONS, type Configuration, flagsOf } from '../model/configuration.ts';
+import type { Configuration } from '../model/configuration.ts';
 import { CONNECTION_ERRORS } from './codes/connection.ts';
 import type { ErrorDescription, ErrorSection, ErrorSubject } from './codes/description.ts';
 import { DESTINATION_ERRORS } from './codes/destination.ts';
@@ -40,17 +40,6 @@ export function isErrorCode(code: unknown): code is ErrorCode {
 export function actionOf(code: ErrorCode, configuration: Configuration): string {
   const { action, actionIn } = ERROR_CODES[code];
   return actionIn?.[configuration] ?? action;
-}
-
-/**
- * Formats the advice that replaces the default action for some values of --source and --mode, one
- * line per distinct text: "With --mode=replica, instead: ...".
- */
-export function otherActionsOf({ actionIn = {} }: ErrorDescription): readonly string[] {
-  return [...new Set(Object.values(actionIn))].map(action => {
-    const flags = CONFIGURATIONS.filter(each => actionIn[each] === action).map(flagsOf);
-    return `With ${flags.join(' or ')}, instead: ${action}`;
-  });
 }
 
 /** True if the error may be transient, so that the operation should be retried. */

@@ -121,6 +121,10 @@ async function* checkDestination(
     );
   }
   yield* await collectFindings('limits', () => checkRequestLimits(config, source, destination));
+  if (config.source !== 'raft') {
+    const text = `--source=${config.source} does not compact the destination: start its members with --auto-compaction-retention`;
+    yield { check: 'compaction', state: 'notice', text };
+  }
 }
 
 /** Requests the version over gRPC. Returns undefined if that fails too. */

@@ -1,5 +1,5 @@
 import { countEntriesBetween } from '../../base/model/position.ts';
-import { formatCount } from '../../base/util/units.ts';
+import { formatCount, formatCountOf } from '../../base/util/units.ts';
 import type {
   PromotionFacts,
   PromotionIssue,
@@ -137,9 +137,20 @@ export function revisionWarnings(
   if (work === undefined || !isNeeded(work)) return [];
   if (!shouldRaiseRevision(facts, request))
     return lowRevisionWarnings(facts, remedy(facts, work, request));
+  const compaction = request.bumpMargin === undefined ? compactionWarnings(facts) : [];
+  if (work.revisions + work.keys === 0 && facts.mayCompact === false) return compaction;
   const time = work.rates === undefined ? 'a moment' : `about ${Math.ceil(secondsFor(work))} s`;
-  const text = `to avoid reusing source revisions, ${formatCount(work.revisions)} revisions will be written and ${formatCount(work.keys)} keys rewritten before clients can switch, which takes ${time}`;
-  return [{ text }, ...(request.bumpMargin === undefined ? compactionWarnings(facts) : [])];
+  const text = `to avoid reusing source revisions, ${describeWork(work)} before clients can switch, which takes ${time}`;
+  return [{ text }, ...compaction];
+}
+
+function describeWork(work: RevisionWork): string {
+  const revisions = `${formatCountOf(work.revisions, 'revision')} will be written`;
+  const keys = formatCountOf(work.keys, 'key');
+  if (work.revisions > 0) return work.keys > 0 ? `${revisions} and ${keys} rewritten` : revisions;
+  return work.keys > 0
+    ? `${keys} will be rewritten`
+    : "the destination's history will be compacted";
 }
 
 function lowRevisionWarnings(facts: PromotionFacts, action: string): PromotionIssue[] {
@@ -152,8 +163,11 @@ function lowRevisionWarnings(facts: PromotionFacts, action: string): PromotionIs
     return [{ code: 'DEST_REVISION_LOW', text: `${text}. What to do: ${action}` }];
   }
   if (work === undefined || !isNeeded(work)) return [];
-  const text = `up to ${formatCount(work.keys)} keys at the destination have revisions that the source may have assigned to older versions of them, so a compare on \`mod_revision\` may accept stale data. What to do: ${action}`;
-  return [{ code: 'DEST_REVISION_LOW', text }];
+  const problem =
+    work.keys === 0
+      ? "the destination's history has revisions that the source may also have assigned, so watches from an old revision will not be rejected"
+      : `up to ${formatCountOf(work.keys, 'key')} at the destination may have the same revision as an older version at the source, so a compare on \`mod_revision\` may accept stale data`;
+  return [{ code: 'DEST_REVISION_LOW', text: `${problem}. What to do: ${action}` }];
 }
 
 /**

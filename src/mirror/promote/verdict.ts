@@ -1,5 +1,5 @@
 import { countEntriesBetween } from '../../base/model/position.ts';
-import { formatCount, formatEntries } from '../../base/util/units.ts';
+import { formatCount, formatCountOf, formatEntries } from '../../base/util/units.ts';
 import { quote } from '../../etcd/wire/describe.ts';
 import type {
   PromotionFacts,
@@ -83,7 +83,7 @@ function findBlockers(facts: PromotionFacts, request: PromotionRequest): Promoti
   if (differences !== undefined && differences > 0) {
     found.push({
       code: 'PROMOTE_DIFFERENT',
-      text: `the comparison found ${differences} differences`,
+      text: `the comparison found ${formatCountOf(differences, 'difference')}`,
     });
   }
   // `bumpMargin` is the value of --bump-revision, and undefined without that flag.
@@ -178,14 +178,18 @@ function raisedTtlWarnings(
   request: PromotionRequest,
 ): PromotionIssue[] {
   if (count === 0) return [];
-  const raised = `${formatCount(count)} leases have a longer TTL at the destination than at the source (--lease-ttl-floor)`;
+  const raised = `${formatCountOf(count, 'lease')} ${count === 1 ? 'has' : 'have'} a longer TTL at the destination than at the source (--lease-ttl-floor)`;
   const consequence =
     "an owner's failure is detected that much later, so have clients take new leases, or restart them";
   if (endedAt !== undefined) return [{ text: `${raised}: ${consequence}` }];
   const { leaseLimit } = request;
   if (leaseLimit === 0)
-    return [{ text: `${raised}, and --lease-limit=0 leaves them unchanged: ${consequence}` }];
-  const restoring = `${raised}: their source TTLs will be restored before clients can switch`;
+    return [
+      {
+        text: `${raised}, and --lease-limit=0 leaves ${count === 1 ? 'it' : 'them'} unchanged: ${consequence}`,
+      },
+    ];
+  const restoring = `${raised}: ${count === 1 ? 'its source TTL' : 'their source TTLs'} will be restored before clients can switch`;
   if (rates === undefined) {
     return [{ text: `${restoring}, for as many as fit into ${leaseLimit} s (--lease-limit)` }];
   }
@@ -199,6 +203,6 @@ function raisedTtlWarnings(
 
 function graceWarnings({ leasesCutShort: count }: PromotionFacts): PromotionIssue[] {
   if (count === 0) return [];
-  const text = `${count} leases will expire before --lease-grace is over: without a keepalive, they last for the --lease-ttl-floor that they were granted with, or for their source TTL if that is longer`;
+  const text = `${formatCountOf(count, 'lease')} will expire before --lease-grace is over: without a keepalive, a lease lasts for the --lease-ttl-floor that it was granted with, or for its source TTL if that is longer`;
   return [{ text }];
 }

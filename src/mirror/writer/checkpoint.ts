@@ -251,7 +251,8 @@ function parseStored(bytes: Uint8Array): z.output<typeof STORED> {
   const field = result.error.issues[0]?.path.join('.') || 'format';
   let problem = `has a missing or invalid ${field}`;
   // A newer release may have written these two fields, so the message includes their values.
-  if (field === 'format') problem = `has an unsupported format: ${String(json?.format)}`;
+  if (field === 'format' && typeof json?.format === 'number')
+    problem = `has an unsupported format: ${json.format}`;
   if (field === 'source')
     problem = `is for an unsupported kind of source: ${JSON.stringify(json?.source)}`;
   throw new SyncerError('DEST_CHECKPOINT_FORMAT', `the checkpoint ${problem}`);

@@ -263,11 +263,20 @@ export class Seeding {
         { begun, index },
         'seeding from another snapshot was interrupted: keys that it wrote and the source has since deleted look like foreign keys, and are kept. To remove them, stop, finish seeding from that snapshot, and then use this one',
       );
-    } else if (this.#hasWritten && this.#replicatedState === undefined) {
+    } else if (this.#hasWritten && this.#replicatedState === undefined && !this.#isAtCheckpoint) {
       logger.warn(
         'keys that the source has deleted in the meantime look like foreign keys, and are kept',
       );
     }
+  }
+
+  /**
+   * True if the mark requests a comparison at the destination's own position. No entry is skipped
+   * then, so the source's later deletes still reach the destination.
+   */
+  get #isAtCheckpoint(): boolean {
+    const { index = 0, seeding } = this.#options.commits.checkpoint ?? {};
+    return seeding !== undefined && seeding.index > 0 && seeding.index <= index;
   }
 
   /**

@@ -288,7 +288,7 @@ test(
     const behind = await runCheck([...endpointsOf(pair), '--wait=1', '--no-auth']);
     expect([behind.code, behind.stdout]).toEqual([
       3,
-      expect.stringContaining('The source, or its snapshot, is 1 revisions ahead of that.'),
+      expect.stringContaining('The source, or its snapshot, is 1 revision ahead of that.'),
     ]);
     expect(behind.stdout).toContain('No differences up to that point.');
     await pair.source.etcdctl(['compact', String(await revisionOf(pair.source))]);

@@ -293,8 +293,8 @@ describe('report', () => {
       [
         'Source revision 7 (entry 9), destination revision 5.',
         'The source, or its snapshot, is 3 revisions ahead of that.',
-        'Compared 4 keys, 3 values, 2 leases, 1 users and 1 roles in 1.3 s.',
-        '0 keys and 1 leases exist only at the destination, which is allowed.',
+        'Compared 4 keys, 3 values, 2 leases, 1 user and 1 role in 1.3 s.',
+        '0 keys and 1 lease exist only at the destination, which is allowed.',
         'These users exist only at the destination: mallory, eve. Delete any that are not wanted.',
         '2 differences: 1 key-extra, 1 value.',
         '  value  /\\x00\\x1b\\xff  source: 3 bytes, sha256 0123456789ab; destination: 4 bytes, sha256 0123456789ac',

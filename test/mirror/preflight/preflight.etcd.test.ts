@@ -9,6 +9,7 @@ import { maxRequestBytes, maxTxnOps } from '../../../src/mirror/preflight/limits
 import { checkRemoteAdmin } from '../../../src/mirror/preflight/local.ts';
 import { encodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
 import { checkPeerPort } from '../../../src/sources/raft/preflight/certificate.ts';
+import { Authority, CertificateFolder } from '../../kit/certs.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { GrpcProxy } from '../../kit/grpc-proxy.ts';
 import { Pair } from '../../kit/pair.ts';
@@ -284,6 +285,55 @@ describe('preflight', () => {
     expect(await as('root:wrong-password')).toBe('DEST_UNAUTHORISED');
     expect((await preflight(pair)).states['destination rights']).toBe('DEST_UNAUTHORISED');
   });
+});
+
+test('reports the permissions of a source user who logs in with a certificate', async () => {
+  using certs = new CertificateFolder();
+  const authority = await Authority.create('clients');
+  const ca = certs.write('ca.crt', authority.pem);
+  const root = await certs.issue(authority, 'root', { name: 'root' });
+  await using pair = await Pair.start({
+    ...both,
+    sourceTls: {
+      client: [
+        '--client-cert-auth',
+        `--trusted-ca-file=${ca}`,
+        `--cert-file=${root.cert}`,
+        `--key-file=${root.key}`,
+      ],
+    },
+    ctlFlags: [`--cacert=${ca}`, `--cert=${root.cert}`, `--key=${root.key}`],
+  });
+  for (const command of [
+    'user add root:password',
+    'user grant-role root root',
+    'user add reader:password',
+    'role add reader',
+    'role grant-permission --from-key reader read \x01',
+    'user grant-role reader reader',
+    'user add none:password',
+    'auth enable',
+  ]) {
+    await pair.source.etcdctl(command.split(' '));
+  }
+  const rightsOf = async (name: string) => {
+    const { cert, key } = await certs.issue(authority, 'login', { name });
+    const tls = [`--source-cacert=${ca}`, `--source-cert=${cert}`, `--source-key=${key}`];
+    const { findings } = await preflight(pair, ...tls);
+    return findings.find(({ check }) => check === 'source rights');
+  };
+  const lacksRoot = { state: 'warning', code: 'SOURCE_PERMISSION' };
+  expect([await rightsOf('root'), await rightsOf('reader'), await rightsOf('none')]).toMatchObject([
+    { state: 'ok', text: expect.stringContaining('has the root role') },
+    lacksRoot,
+    lacksRoot,
+  ]);
+});
+
+test('notes that the watch source does not compact the destination, and still passes', async () => {
+  await using pair = await Pair.start({ ...both, isWatched: true });
+  const { code, states } = await preflight(pair, '--source=watch');
+  expect([code, states.compaction]).toEqual([0, 'notice']);
 });
 
 describe('probing request limits', () => {

@@ -433,5 +433,5 @@ test('warns about leases that expire within --lease-grace, whatever the current 
   };
   expect(await warningsOf(0)).toContain('2 leases will expire before --lease-grace is over');
   // Recreated leases are kept alive for the grace period.
-  expect(await warningsOf(30)).toContain('1 leases will expire before --lease-grace is over');
+  expect(await warningsOf(30)).toContain('1 lease will expire before --lease-grace is over');
 });

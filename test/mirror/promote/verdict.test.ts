@@ -209,9 +209,22 @@ describe('the verdict', () => {
 
   test('rewrites or reports old keys at a destination whose revision is already high', () => {
     const lifted = { destinationRevision: 1e12, work: work(0, 6) };
-    expect(warningsOf(lifted, { bumpLimit: 7 })).toMatch(/ 0 revisions .* 6,000 keys rewritten/);
+    expect(warningsOf(lifted, { bumpLimit: 7 })).toMatch(/revisions, 6,000 keys will be rewritten/);
     expect(warningsOf(lifted, { bumpLimit: 2 })).toMatch(/^DEST_REVISION_LOW up to 6,000 keys/);
     expect(warningsOf({ ...lifted, work: work(0, 0) })).toBe('');
+  });
+
+  test('mentions only the compaction if no revision or key has to be written', () => {
+    const old = { destinationRevision: 51, work: { ...work(0, 0), hasOldRevisions: true } };
+    expect(warningsOf(old)).toMatch(/history will be compacted before clients can switch/);
+    expect(warningsOf({ ...old, mayCompact: false })).toMatch(/^DEST_PERMISSION [^\n]*$/);
+    expect(warningsOf({ ...old, endedAt: 100, isRaised: false })).toMatch(
+      /^DEST_REVISION_LOW the destination's history/,
+    );
+  });
+
+  test('uses the singular for one lease', () => {
+    expect(warningsOf({ leasesRaised: 1 })).toMatch(/1 lease has .*: its source TTL will/);
   });
 
   test('estimates the time for leases once rates are measured, and how many fit in the limit', () => {

@@ -146,6 +146,7 @@ test.each([
 
 test.each([
   [{ format: 9, index: 'x' }, 'has an unsupported format: 9'],
+  [{ format: undefined }, 'has a missing or invalid format'],
   [{ source: 'consul' }, 'is for an unsupported kind of source: "consul"'],
   [{ known: { id: 'a' } }, 'has a missing or invalid known.index'],
   [{ history: null }, 'has a missing or invalid history'],

@@ -130,6 +130,22 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('a registry in Z
     expect([...(await pair.keys()).keys()]).toEqual(['/stays']);
   });
 
+  test('a restart after a merge deletes the keys of removed nodes, and does not warn that they are kept', async () => {
+    await using pair = await RegistryPair.start({ args: ['--on-nonempty=merge'] });
+    const { syncer } = pair;
+    await using shell = new Shell(pair.ensemble);
+    await shell.run('open a 30000');
+    for (const path of ['/stays', '/goes']) await shell.run(`create a PERSISTENT ${path}`);
+    syncer.start();
+    await until(async () => (await pair.keys()).has('/goes'), 'the key');
+    await syncer.caughtUp();
+    await syncer.kill('SIGTERM');
+    await shell.run('delete a /goes');
+    syncer.start();
+    await until(async () => !(await pair.keys()).has('/goes'), 'the key to be deleted', 30_000);
+    expect(syncer.output).not.toContain('look like foreign keys');
+  });
+
   test('leaves alone the keys of a provider that registers on both sides', async () => {
     await using pair = await RegistryPair.start({ args: ['--on-nonempty=merge'] });
     const { syncer, destination } = pair;

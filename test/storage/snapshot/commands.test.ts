@@ -143,7 +143,7 @@ describe('snapshot inspect', () => {
       /^revision +5, compacted never$/m,
       /^index +99, term 3$/m,
       /^keys +2 live, 13 bytes of values$/m,
-      /^leases +1, TTL 30 to 30 s, 1 keys attached$/m,
+      /^leases +1, TTL 30 to 30 s, 1 key attached$/m,
       /^ {2}root\\x07 +set +root$/m,
       /^ {2}all +readwrite +\[\\x00, end\)$/m,
       /^ {2}fedcba9876543210 +m\\x1b\[2J +learner +http:\/\/a:1$/m,

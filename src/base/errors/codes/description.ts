@@ -30,8 +30,8 @@ export interface ErrorDescription {
    */
   readonly effect: 'retried' | 'stops' | 'reported';
   /**
-   * Replaces the standard wording of `effect` in the reference page, for a code whose effect depends
-   * on the command or the options. It does not change how the error is handled.
+   * Replaces the standard wording of `effect` in `explain` and the reference page, for a code whose
+   * effect depends on the command or the options. It does not change how the error is handled.
    */
   readonly effectText?: string;
   /** The configurations in which the error can occur. */

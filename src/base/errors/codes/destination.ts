@@ -127,7 +127,7 @@ export const DESTINATION_ERRORS = {
     what: "The checkpoint (etcd-syncer's progress record at the destination) is gone, although data was replicated there earlier.",
     why: '--dest-endpoints names another cluster, the destination was emptied or replaced, or the checkpoint key was deleted.',
     action:
-      'Check that --dest-endpoints names the right cluster. If it does, and the source is up, refill the destination: run `etcd-syncer resync --force` with the same options as `run`, then start etcd-syncer. If the destination still has keys, add --on-nonempty=prune (deletes keys that the source lacks) or --on-nonempty=merge (keeps them). If the source is down, delete nothing.',
+      'Check that --dest-endpoints names the right cluster. If it does, and the source is up, refill the destination: run `etcd-syncer resync --force` with the same options as `run`, then start etcd-syncer. If the destination still has keys, add --on-nonempty=prune (deletes keys that the source lacks) or --on-nonempty=merge (keeps them). With --source=raft, start it with --join, or replication may stall with LOG_LOST. If the source is down, delete nothing.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },

@@ -188,7 +188,7 @@ export const LOCAL_ERRORS = {
     what: "etcd-syncer's peer port does not use TLS, although peer certificates are configured.",
     why: 'Every URL in --listen-peer-urls starts with http://, so the port accepts messages from any client without authentication.',
     action:
-      'If a proxy in front of etcd-syncer terminates TLS, no action is needed. If there is none, use https:// in --listen-peer-urls and --initial-advertise-peer-urls. If `etcdctl member list` at the source already shows etcd-syncer with an http:// URL, stop the service and remove that member; never use `member update`, which can make it a voter. Then start etcd-syncer with --join.',
+      'If a proxy in front of etcd-syncer terminates TLS, no action is needed. If there is none, use https:// in --listen-peer-urls and --initial-advertise-peer-urls, and set --peer-cert-file, --peer-key-file and --peer-trusted-ca-file. If `etcdctl member list` at the source already shows etcd-syncer with an http:// URL, stop the service and remove that member; never use `member update`, which can make it a voter. Then start etcd-syncer with --join and --source-endpoints.',
     effect: 'reported',
     appliesTo: APPLIES.learner,
   },

@@ -36,7 +36,7 @@ export const SOURCE_ERRORS = {
     what: "The source rejected etcd-syncer's credentials, or requires them.",
     why: 'The source has auth enabled, and --source-user or its password is missing or wrong.',
     action:
-      "Correct --source-user and its password (--source-password-file), and restart etcd-syncer. If you have no login, `run` can do without one: list the members' peer URLs in --source-peers, omit --join, and add etcd-syncer to the source yourself with `etcdctl member add --learner`.",
+      "Correct --source-user and its password (--source-password-file), and restart etcd-syncer. If you have no login, `run` can do without one: list the members' peer URLs in --source-peers, and omit --join, --source-user and --source-endpoints. A user with the root role must then add etcd-syncer to the source: `etcdctl member add etcd-syncer --learner --peer-urls=URL`, with the URL in --initial-advertise-peer-urls.",
     actionIn: {
       watch: CORRECT_LOGIN,
       zookeeper: CORRECT_LOGIN,

@@ -68,7 +68,9 @@ async function* checkSourceCluster(
   const learnerFinding = checkLearner(config, cluster);
   yield learnerFinding;
   yield* await collectFindings('data directory', () => checkDataDirIdentity(config, cluster));
-  yield* await collectFindings('source rights', () => checkSourcePermissions(source.client));
+  yield* await collectFindings('source rights', () =>
+    checkSourcePermissions(config, source.client),
+  );
   // Skip this check if the source user may not read the keys.
   yield* await checkManager(source.client).catch(() => []);
   yield* await collectFindings('source v2 API', () => checkV2Keys(config, logger, signal));

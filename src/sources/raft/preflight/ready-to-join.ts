@@ -14,7 +14,10 @@ import { checkDisk } from '../../../mirror/preflight/local.ts';
 import { checkpointKey, readCheckpoint } from '../../../mirror/writer/checkpoint.ts';
 import { neededSeeding } from '../../../mirror/writer/on-nonempty.ts';
 import { refuseSharedLeases } from '../../../mirror/writer/refuse-source.ts';
-import { validateCheckpoint } from '../../../mirror/writer/validate-checkpoint.ts';
+import {
+  convertCheckpoint,
+  validateCheckpoint,
+} from '../../../mirror/writer/validate-checkpoint.ts';
 import type { Storage } from '../../../storage/data-dir/storage.ts';
 import { verifyPeerUrls } from '../../../transport/verify-peer-urls.ts';
 import type { SourceAccess } from '../source-access.ts';
@@ -66,12 +69,20 @@ async function checkDestination(
   { clusterId, source, storage }: ReadinessOptions,
 ): Promise<void> {
   const key = checkpointKey(utf8ToByteString(config.checkpointPrefix), clusterId);
-  const { checkpoint, answeredBy } = await readCheckpoint(client, key);
+  const { checkpoint: stored, answeredBy } = await readCheckpoint(client, key);
+  // Validate what the writer will claim: it converts a checkpoint written with --source=watch.
+  const checkpoint = convertCheckpoint(stored, 'raft');
   const { confirmed = { index: 0, term: 0 }, checkpointIndex = 0 } = storage?.state ?? {};
   if (answeredBy === clusterId && source.client !== undefined)
     await refuseSharedLeases(client, source.client, clusterId);
   const history = storage?.history ?? (await config.dataDir.history.read()) ?? 0;
-  validateCheckpoint(checkpoint, { clusterId, confirmed, checkpointIndex, history });
+  validateCheckpoint(checkpoint, {
+    source: 'raft',
+    clusterId,
+    confirmed,
+    checkpointIndex,
+    history,
+  });
   await neededSeeding(checkpoint, client, keyFilterOf(config), config.onNonempty);
   if (checkpoint !== undefined) return;
   const findings = [

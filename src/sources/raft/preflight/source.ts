@@ -1,3 +1,4 @@
+import { isSourceAccessDenied } from '../../../base/errors/error-codes.ts';
 import { SyncerError } from '../../../base/errors/errors.ts';
 import { type Finding, failed, ok, unknown, warning } from '../../../base/errors/finding.ts';
 import { ROOT } from '../../../base/model/auth.ts';
@@ -96,10 +97,13 @@ export async function checkDataDirIdentity(
 }
 
 /** Checks the source user's permissions. */
-export async function checkSourcePermissions(client: EtcdClient | undefined): Promise<Finding> {
+export async function checkSourcePermissions(
+  config: SourceConfig,
+  client: EtcdClient | undefined,
+): Promise<Finding> {
   const check = 'source rights';
   if (client === undefined) return unknown(check, 'none needed without --source-endpoints');
-  if (client.user === undefined) return await checkAnonymousAccess(client);
+  if (client.user === undefined) return await checkAnonymousAccess(config, client);
   if (!(await client.isAuthEnabled())) return ok(check, 'auth is disabled');
   const roles = await client.userRoles(utf8ToByteString(client.user));
   if (roles?.includes(ROOT) === true) return ok(check, `${client.user} has the root role`);
@@ -111,15 +115,23 @@ export async function checkSourcePermissions(client: EtcdClient | undefined): Pr
  * Checks a source for which no user is configured. Enabled auth is only a warning, because an
  * existing learner needs no user.
  */
-async function checkAnonymousAccess(client: EtcdClient): Promise<Finding> {
+async function checkAnonymousAccess(config: SourceConfig, client: EtcdClient): Promise<Finding> {
   const check = 'source rights';
   try {
-    await client.range({ key: new Uint8Array([1]), serializable: true });
+    if (config.sourceCert === undefined) {
+      await client.range({ key: new Uint8Array([1]), serializable: true });
+      return ok(check, 'auth is disabled');
+    }
+    // etcd takes the certificate's common name as the user, and only root may list users. AuthStatus
+    // would show whether auth is enabled, but 3.4 members cannot apply its raft entry.
+    await client.userNames();
+    return ok(check, 'the user in --source-cert has the root role, or the source needs no login');
   } catch (error) {
-    if (!(error instanceof SyncerError) || error.code !== 'SOURCE_UNAUTHORISED') throw error;
-    const text =
-      'auth is enabled but --source-user is not set: --join, check and leave will be denied';
-    return warning(check, error.code, text);
+    if (!(error instanceof SyncerError) || !isSourceAccessDenied(error.code)) throw error;
+    const problem =
+      error.code === 'SOURCE_PERMISSION'
+        ? 'the user in --source-cert lacks the root role'
+        : 'auth is enabled but --source-user is not set';
+    return warning(check, error.code, `${problem}: --join, check and leave will be denied`);
   }
-  return ok(check, 'auth is disabled');
 }
