@@ -8,7 +8,7 @@ const NO_NODE = 0n;
 /**
  * raft's campaignTransfer: the context of a vote request caused by a leadership transfer (raft.go).
  */
-const CAMPAIGN_TRANSFER = new TextEncoder().encode('CampaignTransfer');
+export const CAMPAIGN_TRANSFER = new TextEncoder().encode('CampaignTransfer');
 
 /** The state that a vote depends on, apart from the log. 0n means no node. */
 interface Voter {

@@ -1,4 +1,5 @@
 import { type Message, MessageType } from '../../etcd/wire/types.ts';
+import { CAMPAIGN_TRANSFER } from '../../raft/vote.ts';
 import { nextLeadership } from './terms.ts';
 
 /** Interval between requests to a member. Must be shorter than the member's election timeout. */
@@ -63,6 +64,11 @@ export class Election {
     this.#memberTerms.set(from, Math.max(term, this.#memberTerms.get(from) ?? 0));
   }
 
+  /** Makes the next requests due at once, for a member that has just connected. */
+  hurry(): void {
+    this.#requestedMs = Number.NEGATIVE_INFINITY;
+  }
+
   forgetMember(member: bigint): void {
     this.#memberTerms.delete(member);
   }
@@ -88,14 +94,24 @@ export class Election {
     this.#requestedMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** Returns the requests that are due, at most once per REQUEST_INTERVAL_MS. */
-  dueRequests(nowMs: number, members: readonly bigint[], log: LogEnd): [bigint, CampaignRequest][] {
-    if (nowMs - this.#requestedMs < REQUEST_INTERVAL_MS) return [];
+  /**
+   * Returns the requests that are due, at most once per REQUEST_INTERVAL_MS.
+   *
+   * @param isForced true to ask the members to vote even if they have a leader
+   */
+  dueRequests(
+    nowMs: number,
+    members: readonly bigint[],
+    log: LogEnd,
+    isForced: boolean,
+  ): [bigint, CampaignRequest][] {
+    if (members.length === 0 || nowMs - this.#requestedMs < REQUEST_INTERVAL_MS) return [];
     this.#requestedMs = nowMs;
     const term = this.#term;
     const vote = {
       type: MessageType.Vote,
       ...(log ?? { index: MAX_INDEX, logTerm: (term ?? 0) - 1 }),
+      ...(isForced && { context: CAMPAIGN_TRANSFER }),
     };
     return members.flatMap((id): [bigint, CampaignRequest][] => [
       // A member responds to a PreVote for term 1 with its current term, without changing its

@@ -3,6 +3,7 @@ import { message as raftMessage } from '../../etcd/wire/raft-message.ts';
 import { type Message, MessageType } from '../../etcd/wire/types.ts';
 import type { LogMap } from './log-map.ts';
 import { Progress } from './progress.ts';
+import type { Batch } from './types.ts';
 
 const PROBE_INTERVAL_MS = 500;
 /** A member that is probed at this index responds with its commit index. */
@@ -136,8 +137,36 @@ export class Followers {
     else if (member.state === 'probing') this.#handleProbeResponse(member, response);
   }
 
+  /** Returns false if the member needs no snapshot, or has committed the one at `index`. */
+  beginInstall(id: bigint, index: number): boolean {
+    const member = this.get(id);
+    if (member?.state !== 'behind' || index <= member.committed) return false;
+    member.state = 'installing';
+    return true;
+  }
+
+  /** See `Leader.next`. */
+  nextBatch(id: bigint): Batch | undefined {
+    const member = this.get(id);
+    if (member?.state !== 'following' || !member.canSend) return undefined;
+    const { logMap, lastIndex } = this.#options.log();
+    const { session, next: first } = member;
+    const run = first <= lastIndex ? logMap?.runAt(first) : undefined;
+    if (run === undefined || run.kind === 'own') return run && { session, first, run };
+    return { session, first, run: { ...run, count: Math.min(run.count, lastIndex - first + 1) } };
+  }
+
+  /** See `Leader.prepareAppend`. */
+  prepareAppend(id: bigint, batch: Batch, count: number, bytes: number): Message | undefined {
+    const member = this.get(id);
+    const isWanted = member?.state === 'following' && member.session === batch.session;
+    if (!isWanted || member.next !== batch.first) return undefined;
+    member.sent(batch.first + count - 1, bytes);
+    return this.#emptyAppend(member, batch.first - 1);
+  }
+
   /** Builds a MsgApp without entries, with `index` as the preceding index. */
-  emptyAppend(member: Progress, index: number): Message {
+  #emptyAppend(member: Progress, index: number): Message {
     const logTerm = this.#options.log().logMap?.termAt(index) ?? 0;
     return this.#message(member, { type: MessageType.App, commit: this.#commit, index, logTerm });
   }
@@ -230,7 +259,7 @@ export class Followers {
     for (const member of this.all) {
       // Members that still lack entries get the new commit index with their next append.
       if (member.state !== 'following' || member.next <= lastIndex) continue;
-      this.#options.send(this.emptyAppend(member, member.next - 1));
+      this.#options.send(this.#emptyAppend(member, member.next - 1));
     }
   }
 

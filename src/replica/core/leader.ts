@@ -2,13 +2,22 @@ import { EMPTY_BYTES } from '../../base/model/bytes.ts';
 import type { Position } from '../../base/model/position.ts';
 import { message as raftMessage } from '../../etcd/wire/raft-message.ts';
 import { EntryType, type Message, MessageType } from '../../etcd/wire/types.ts';
-import { Election } from './election.ts';
+import { Candidate } from './candidate.ts';
 import { Followers } from './followers.ts';
 import { LogMap } from './log-map.ts';
+import { PendingReads } from './pending-reads.ts';
 import type { Progress } from './progress.ts';
 import { PromotionState } from './promotion-state.ts';
 import { lastTermOf, leadershipOf } from './terms.ts';
-import type { Batch, LeaderEvent, LeaderReady, LeaderRecord, MemberView } from './types.ts';
+import type {
+  Batch,
+  Claim,
+  InjectedEntry,
+  LeaderEvent,
+  LeaderReady,
+  LeaderRecord,
+  MemberView,
+} from './types.ts';
 
 /**
  * etcd's default heartbeat interval. A member starts an election after ten intervals without a
@@ -32,22 +41,9 @@ export interface LeaderOptions {
   /** The real members. Only they vote and count towards the commit index. */
   readonly members: readonly bigint[];
   readonly record: LeaderRecord | undefined;
+  readonly claim?: Claim | undefined;
   /** Returns a random number between 0 and 1. */
   readonly random: () => number;
-}
-
-interface InjectedEntry {
-  readonly type: number;
-  readonly data: Uint8Array;
-  /** True for the entries that skip revisions during a failover. */
-  readonly isRevisionSkip?: boolean;
-}
-
-interface PendingRead {
-  readonly member: bigint;
-  readonly context: Uint8Array;
-  /** The source index that the read must reflect. */
-  readonly source: number;
 }
 
 /**
@@ -73,23 +69,13 @@ interface PendingRead {
 export class Leader {
   readonly #options: LeaderOptions;
   readonly #followers: Followers;
-  readonly #election: Election;
+  readonly #candidate: Candidate;
   #isLeading = false;
   /** The term of the campaign and, once elected, of the newest entry. */
   #term: number;
   #logMap: LogMap | undefined;
-  /**
-   * True if there is no log, or the members rejected it in an election. The leader then campaigns
-   * to replace their logs.
-   */
-  #mustReplaceLog: boolean;
   /** The last source entry that is both committed and stored locally. */
   #sourceIndex = 0;
-  /**
-   * The source's commit index at the last query; undefined if it must be queried before the next
-   * campaign.
-   */
-  #sourceCommit: number | undefined;
   /** The last source entry that has been mapped to a standby index. */
   #lastMapped = 0;
   /** The highest standby index that this process has assigned. */
@@ -102,7 +88,7 @@ export class Leader {
    * elected.
    */
   #isLeaving = false;
-  #reads: PendingRead[] = [];
+  readonly #reads = new PendingReads();
   /** Set while a record is being written. Applies the record once it is on disk. */
   #onRecorded: (() => void) | undefined;
   #heartbeatMs = Number.NEGATIVE_INFINITY;
@@ -117,10 +103,9 @@ export class Leader {
     this.#options = options;
     this.#term = record?.term ?? 0;
     this.#logMap = record?.places && new LogMap(record.places);
-    this.#mustReplaceLog = this.#logMap === undefined;
     this.#promotion = new PromotionState(record);
     this.#lastMapped = record?.ended ?? 0;
-    this.#election = new Election(members.length);
+    this.#candidate = new Candidate(members.length, this.#logMap !== undefined, options.claim);
     this.#followers = new Followers({
       id,
       members,
@@ -251,7 +236,7 @@ export class Leader {
 
   /** True if the caller must query the source's commit index and pass it to `setSourceCommit`. */
   get needsSourceCommit(): boolean {
-    return this.#sourceCommit === undefined;
+    return this.#candidate.needsSourceCommit;
   }
 
   /** True if the caller must obtain a snapshot of the source and call `startLog`. */
@@ -260,7 +245,7 @@ export class Leader {
       return false;
     const { connected } = this.#followers;
     return (
-      this.#election.isMajority(connected.length) &&
+      this.#candidate.election.isMajority(connected.length) &&
       connected.every(({ lastIndex }) => lastIndex !== undefined)
     );
   }
@@ -287,12 +272,13 @@ export class Leader {
     const member = this.#followers.get(id);
     if (this.#isLeading && member !== undefined) this.#followers.greet(member);
     else member?.reset('greeting');
+    this.#candidate.election.hurry();
     return this.#ready();
   }
 
   disconnected(id: bigint): void {
     this.#followers.get(id)?.reset('away');
-    this.#election.forgetMember(id);
+    this.#candidate.election.forgetMember(id);
   }
 
   /** Call this when source entries up to `index` are committed and stored locally. */
@@ -307,7 +293,17 @@ export class Leader {
    * leader can have sent entries beyond it.
    */
   setSourceCommit(index: number): void {
-    this.#sourceCommit ??= index;
+    this.#candidate.setSourceCommit(index);
+  }
+
+  /** Call this before the first source entry after the claim is passed to `committed`. */
+  endClaim(): void {
+    this.#candidate.endClaim();
+  }
+
+  /** Returns the standby position of a source entry; undefined if it is not in the log. */
+  positionOf(source: number): Position | undefined {
+    return this.isMapped(source) ? this.#logMap?.positionOf(source) : undefined;
   }
 
   /**
@@ -397,12 +393,8 @@ export class Leader {
    * member has committed more, or the log starts after it.
    */
   beginInstall(id: bigint, source: number): Position | undefined {
-    const member = this.#followers.get(id);
-    const position = this.#logMap?.positionOf(source);
-    if (member?.state !== 'behind' || position === undefined || source > this.#lastMapped) return;
-    if (position.index <= member.committed) return undefined;
-    member.state = 'installing';
-    return position;
+    const position = this.positionOf(source);
+    return position && this.#followers.beginInstall(id, position.index) ? position : undefined;
   }
 
   /** Call this when a snapshot transfer has ended, successfully or not. */
@@ -417,16 +409,7 @@ export class Leader {
    * then calls `prepareAppend`.
    */
   next(id: bigint): Batch | undefined {
-    const member = this.#followers.get(id);
-    if (member?.state !== 'following' || !this.#isLeading || !member.canSend) return undefined;
-    const { session, next: first } = member;
-    const run = first <= this.lastIndex ? this.#logMap?.runAt(first) : undefined;
-    if (run === undefined || run.kind === 'own') return run && { session, first, run };
-    return {
-      session,
-      first,
-      run: { ...run, count: Math.min(run.count, this.lastIndex - first + 1) },
-    };
+    return this.#isLeading ? this.#followers.nextBatch(id) : undefined;
   }
 
   /**
@@ -434,11 +417,7 @@ export class Leader {
    * immediately; undefined if the batch is stale.
    */
   prepareAppend(id: bigint, batch: Batch, count: number, bytes: number): Message | undefined {
-    const member = this.#followers.get(id);
-    const isWanted = member?.state === 'following' && member.session === batch.session;
-    if (!isWanted || !this.#isLeading || member.next !== batch.first) return undefined;
-    member.sent(batch.first + count - 1, bytes);
-    return this.#followers.emptyAppend(member, batch.first - 1);
+    return this.#isLeading ? this.#followers.prepareAppend(id, batch, count, bytes) : undefined;
   }
 
   /** Call this when the local log no longer has the entries that a member needs. */
@@ -452,7 +431,7 @@ export class Leader {
    * mapped.
    */
   answerRead(member: bigint, context: Uint8Array, source: number): LeaderReady {
-    if (this.#isLeading) this.#reads.push({ member, context, source });
+    if (this.#isLeading) this.#reads.add({ member, context, source });
     return this.#ready();
   }
 
@@ -497,7 +476,7 @@ export class Leader {
     // A PreVote carries a term that the member has not entered yet. It is ignored, so the member
     // gets no vote.
     if (type === MessageType.PreVote) return false;
-    if (!this.#isLeading) this.#election.recordTerm(from, term);
+    if (!this.#isLeading) this.#candidate.election.recordTerm(from, term);
     if (type === MessageType.PreVoteResp) return false;
     if (this.#isLeading && term > this.term) {
       if (this.#isLeaving) this.#relinquish();
@@ -522,60 +501,65 @@ export class Leader {
   // --- elections
 
   #campaign(nowMs: number): void {
+    const { election, hasWithdrawn } = this.#candidate;
+    if (hasWithdrawn) return;
     const connected = this.#followers.connected.map(({ id }) => id);
-    const log =
-      this.#mustReplaceLog || this.#logMap === undefined
-        ? undefined
-        : { index: this.lastIndex, logTerm: this.#logMap.lastTerm };
-    for (const [to, request] of this.#election.dueRequests(nowMs, connected, log)) {
+    const log = this.#logMap && { index: this.lastIndex, logTerm: this.#logMap.lastTerm };
+    for (const [to, request] of this.#candidate.dueRequests(nowMs, connected, log)) {
       const from = this.#options.id;
       this.#messages.push(raftMessage({ from, to, term: this.#term, ...request }));
     }
     if (this.#onRecorded !== undefined) return;
-    if (this.#election.isRunning) {
-      const verdict = this.#election.checkProgress(nowMs);
-      if (verdict === 'outdated') this.#election.end();
+    if (election.isRunning) {
+      const verdict = election.checkProgress(nowMs);
+      if (verdict === 'outdated') election.end();
       else if (verdict === 'ignored') this.#events.push({ kind: 'led-elsewhere' });
-    } else if (this.#mayCampaign) {
-      const term = this.#election.nextTerm(this.#term, this.#options.random());
+    } else if (election.knowsTerms && this.#hasSourceEntries) {
+      const term = election.nextTerm(this.#term, this.#options.random());
       this.#requestRecord(term, this.#logMap, () => {
         this.#term = term;
-        this.#election.begin(term, nowMs);
+        election.begin(term, nowMs);
       });
     }
   }
 
-  /**
-   * True once the members' terms are known, and the local log has every source entry that a
-   * previous leader may have sent or that the log map refers to. After replication has ended, only
-   * the terms are needed.
-   */
-  get #mayCampaign(): boolean {
-    if (this.hasEnded) return this.#election.knowsTerms;
-    const required = Math.max(
-      this.#sourceCommit ?? Number.POSITIVE_INFINITY,
-      this.#logMap?.requiredSourceIndex ?? 0,
-    );
-    return this.#sourceIndex >= required && this.#election.knowsTerms;
+  /** After replication has ended, the log is complete by definition. */
+  get #hasSourceEntries(): boolean {
+    const required = this.requiredSourceIndex ?? 0;
+    return this.hasEnded || this.#candidate.hasSourceEntries(this.#sourceIndex, required);
   }
 
   #handleVote(vote: Message): void {
-    const outcome = this.#election.recordVote(vote);
-    if (outcome === 'refused' && this.hasEnded) this.#relinquish();
-    else if (outcome === 'refused') {
-      if (!this.#mustReplaceLog) this.#events.push({ kind: 'unknown-history', member: undefined });
-      this.#mustReplaceLog = true;
+    const candidate = this.#candidate;
+    const outcome = candidate.recordVote(vote);
+    if (outcome === 'refused' && !this.#yieldToMembers()) {
+      if (!candidate.mustReplaceLog)
+        this.#events.push({ kind: 'unknown-history', member: undefined });
+      candidate.mustReplaceLog = true;
     }
     if (outcome !== 'won') return;
     this.#isLeading = true;
     this.#leadershipStart = Number.POSITIVE_INFINITY;
-    this.#election.end();
+    candidate.election.end();
     this.#events.push({ kind: 'leading', term: this.#term });
-    if (this.#mustReplaceLog) this.#logMap = undefined;
-    // A raft leader starts with an empty entry: committing it commits all earlier entries.
-    else this.#injected = [{ type: EntryType.Normal, data: EMPTY_BYTES }];
+    if (candidate.mustReplaceLog) this.#logMap = undefined;
+    else this.#injected = [...candidate.firstEntries];
     this.#followers.greetAll();
     this.#requestNextRecord();
+  }
+
+  /**
+   * Call this when members have entries that the leader lacks. Gives up and returns true if those
+   * may be writes from the members' own clients: after a promotion, or during a claim.
+   */
+  #yieldToMembers(): boolean {
+    if (this.hasEnded) this.#relinquish();
+    else if (this.#candidate.isClaiming) {
+      this.#isLeading = false;
+      this.#candidate.withdraw();
+      this.#events.push({ kind: 'claim-refused' });
+    } else return false;
+    return true;
   }
 
   /**
@@ -590,9 +574,9 @@ export class Leader {
 
   #stepDown(term: number): void {
     this.#isLeading = false;
-    this.#sourceCommit = undefined;
+    this.#candidate.forgetSourceCommit();
     this.#injected = [];
-    this.#reads = [];
+    this.#reads.clear();
     this.#events.push({ kind: 'stepped-down', term });
   }
 
@@ -689,7 +673,7 @@ export class Leader {
       // Another process may be the leader by now. The record is still valid, because none of its
       // new entries has been sent.
       this.#logMap = logMap;
-      this.#mustReplaceLog = false;
+      this.#candidate.mustReplaceLog = false;
       if (!this.#isLeading || leadershipOf(this.#term) !== leadershipOf(term)) return;
       this.#term = Math.max(this.#term, term);
       this.#leadershipStart = leadershipStart;
@@ -701,15 +685,9 @@ export class Leader {
     });
   }
 
-  /**
-   * Discards the log, so that all members are reseeded. After replication has ended, gives up
-   * leadership instead.
-   */
+  /** Discards the log, so that all members are reseeded. */
   #discardLog(member: bigint): void {
-    if (this.hasEnded) {
-      this.#relinquish();
-      return;
-    }
+    if (this.#yieldToMembers()) return;
     this.#events.push({ kind: 'unknown-history', member });
     this.#logMap = undefined;
     this.#injected = [];
@@ -719,15 +697,9 @@ export class Leader {
 
   #answerReads(): void {
     const logMap = this.#logMap;
-    if (this.#reads.length === 0 || this.#onRecorded !== undefined || logMap === undefined) return;
-    const known = this.#reads.filter(({ source }) => source <= this.#lastMapped);
-    this.#reads = this.#reads.filter(({ source }) => source > this.#lastMapped);
-    for (const { member, context, source } of known) {
-      const { index } = logMap.positionOf(source) ?? logMap.base;
-      const entries = [{ type: EntryType.Normal, term: 0, index: 0, data: context }];
-      const to = { from: this.#options.id, to: member, term: this.term };
-      this.#messages.push(raftMessage({ type: MessageType.ReadIndexResp, ...to, index, entries }));
-    }
+    if (this.#reads.isEmpty || this.#onRecorded !== undefined || logMap === undefined) return;
+    const { id } = this.#options;
+    this.#messages.push(...this.#reads.answer(logMap, this.#lastMapped, id, this.term));
   }
 
   #ready(): LeaderReady {

@@ -20,6 +20,25 @@ export interface LeaderRecord extends PromotionRecord {
   readonly places: LogMapRecord | undefined;
 }
 
+/** An entry that etcd-syncer adds to the standby's log between the source's entries. */
+export interface InjectedEntry {
+  readonly type: number;
+  readonly data: Uint8Array;
+  /** True for the entries that skip revisions during a failover. */
+  readonly isRevisionSkip?: boolean;
+}
+
+/**
+ * Makes a leader take over a cluster that a switchover has fenced. Until `endClaim`, it needs no
+ * source, does not wait for the members' election timeout, and never replaces their log.
+ */
+export interface Claim {
+  /** The source entry that corresponds to the end of the members' log. */
+  readonly sourceIndex: number;
+  /** The first entries of each leadership. */
+  readonly entries: readonly InjectedEntry[];
+}
+
 export type LeaderEvent =
   | { readonly kind: 'leading'; readonly term: number }
   /**
@@ -29,6 +48,8 @@ export type LeaderEvent =
   | { readonly kind: 'stepped-down'; readonly term: number }
   /** A majority of the members is connected but follows another leader. */
   | { readonly kind: 'led-elsewhere' }
+  /** A member of a claimed cluster has entries beyond the claim. The leader stops campaigning. */
+  | { readonly kind: 'claim-refused' }
   /** After a promotion, a real member has taken over as leader. The virtual members only vote. */
   | { readonly kind: 'given-away' }
   /**

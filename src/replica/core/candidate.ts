@@ -1,0 +1,91 @@
+import { EMPTY_BYTES } from '../../base/model/bytes.ts';
+import { EntryType, type Message } from '../../etcd/wire/types.ts';
+import { type CampaignRequest, Election, type LogEnd } from './election.ts';
+import type { Claim, InjectedEntry } from './types.ts';
+
+/** A raft leader starts with an empty entry: committing it commits all earlier entries. */
+const EMPTY_ENTRY: InjectedEntry = { type: EntryType.Normal, data: EMPTY_BYTES };
+
+/**
+ * The part of `Leader` that decides when it may campaign, and with which log. `Election` exchanges
+ * the messages.
+ */
+export class Candidate {
+  readonly election: Election;
+  /**
+   * True if there is no log, or the members rejected it in an election. The campaign is then to
+   * replace their logs.
+   */
+  mustReplaceLog: boolean;
+  /**
+   * The source's commit index at the last query; undefined if it must be queried before the next
+   * campaign.
+   */
+  #sourceCommit: number | undefined;
+  #claim: Claim | undefined;
+  #hasWithdrawn = false;
+
+  /** @param size the number of real members */
+  constructor(size: number, hasLog: boolean, claim: Claim | undefined) {
+    this.election = new Election(size);
+    this.mustReplaceLog = !hasLog;
+    this.#claim = claim;
+    this.#sourceCommit = claim?.sourceIndex;
+  }
+
+  get isClaiming(): boolean {
+    return this.#claim !== undefined;
+  }
+
+  get hasWithdrawn(): boolean {
+    return this.#hasWithdrawn;
+  }
+
+  get needsSourceCommit(): boolean {
+    return this.#sourceCommit === undefined;
+  }
+
+  /** The entries that start a leadership which continues the members' log. */
+  get firstEntries(): readonly InjectedEntry[] {
+    return this.#claim?.entries ?? [EMPTY_ENTRY];
+  }
+
+  setSourceCommit(index: number): void {
+    this.#sourceCommit ??= index;
+  }
+
+  /** Call this when a leadership has ended, since its successor may send later entries. */
+  forgetSourceCommit(): void {
+    this.#sourceCommit = this.#claim?.sourceIndex;
+  }
+
+  endClaim(): void {
+    this.#claim = undefined;
+  }
+
+  /** Ends all campaigning. */
+  withdraw(): void {
+    this.#hasWithdrawn = true;
+    this.election.end();
+  }
+
+  /**
+   * True if the local log has every source entry that a previous leader may have sent.
+   *
+   * @param sourceIndex the last source entry that is committed and stored locally
+   * @param required the last source entry that the log map refers to
+   */
+  hasSourceEntries(sourceIndex: number, required: number): boolean {
+    return sourceIndex >= Math.max(this.#sourceCommit ?? Number.POSITIVE_INFINITY, required);
+  }
+
+  dueRequests(nowMs: number, members: readonly bigint[], log: LogEnd): [bigint, CampaignRequest][] {
+    const offered = this.mustReplaceLog ? undefined : log;
+    return this.election.dueRequests(nowMs, members, offered, this.isClaiming);
+  }
+
+  /** One refusal defeats a claim, because the fence left all members with the same log. */
+  recordVote(vote: Message): 'won' | 'refused' | undefined {
+    return vote.reject && this.isClaiming ? 'refused' : this.election.recordVote(vote);
+  }
+}
