@@ -35,7 +35,7 @@ export async function discoverStandby(
   source: bigint | undefined,
   hasEnded = false,
 ): Promise<StandbyCluster> {
-  const results = await Promise.allSettled(peers.map(url => fetchMembers(http, url)));
+  const results = await Promise.allSettled(peers.map(url => fetchStandbyMembers(http, url)));
   const views = results.flatMap(result => (result.status === 'fulfilled' ? [result.value] : []));
   // Use the most common list: a member that was disconnected may have a stale one.
   const [view] = views.toSorted(
@@ -55,6 +55,26 @@ export async function discoverStandby(
 }
 
 /**
+ * Fetches one member's list, without etcd-syncer's own learner. A cluster has both that learner and
+ * virtual members for a moment during a switchover. No other learner can be added to a standby.
+ */
+export async function fetchStandbyMembers(http: PeerHttp, url: string): Promise<ClusterView> {
+  const { clusterId, members } = await fetchMembers(http, url);
+  const isOwnLearner = ({ isLearner, clientUrls }: Member): boolean =>
+    isLearner && clientUrls.length === 0;
+  return { clusterId, members: members.filter(member => !isOwnLearner(member)) };
+}
+
+/** Returns true if a member has the name of a virtual member. */
+export function isVirtual({ name }: Member): boolean {
+  return VIRTUAL_NAME.test(name);
+}
+
+export function virtualName(source: bigint, position: number): string {
+  return `etcd-syncer-of-${source.toString(16)}-${position}`;
+}
+
+/**
  * Splits a member list into real and virtual members, and validates it.
  *
  * Throws STANDBY_MEMBERS if the membership is unusable, STANDBY_OTHER_SOURCE if the standby was
@@ -68,7 +88,7 @@ export function classifyMembers(
 ): StandbyCluster {
   // Once the standby is seeded, identify the virtual members by name: real members may have been
   // replaced since.
-  const hasVirtualNames = members.some(({ name }) => VIRTUAL_NAME.test(name));
+  const hasVirtualNames = members.some(isVirtual);
   const isReal = ({ name, peerUrls }: Member): boolean =>
     hasVirtualNames ? !VIRTUAL_NAME.test(name) : peerUrls.some(url => peers.includes(url));
   const real = members.filter(isReal);
@@ -111,7 +131,7 @@ export function followedSources(names: readonly string[]): readonly string[] {
  * members after the source.
  */
 export function isSeeded({ virtual }: StandbyCluster): boolean {
-  return virtual.some(({ name }) => VIRTUAL_NAME.test(name));
+  return virtual.some(isVirtual);
 }
 
 /**
@@ -149,10 +169,7 @@ export function snapshotMembers(
   { real, virtual }: StandbyCluster,
   source: bigint,
 ): readonly Member[] {
-  const named = virtual.map((member, i) => ({
-    ...member,
-    name: `etcd-syncer-of-${source.toString(16)}-${i}`,
-  }));
+  const named = virtual.map((member, i) => ({ ...member, name: virtualName(source, i) }));
   return [...real, ...named];
 }
 

@@ -1,8 +1,12 @@
 import { errorText } from '../base/errors/errors.ts';
 import type { Logger } from '../base/logger.ts';
-import { fetchMembers } from '../transport/discovery.ts';
 import type { PeerHttp } from '../transport/peer-http.ts';
-import { classifyMembers, hasSameMembers, type StandbyCluster } from './cluster.ts';
+import {
+  classifyMembers,
+  fetchStandbyMembers,
+  hasSameMembers,
+  type StandbyCluster,
+} from './cluster.ts';
 
 export interface MembershipPollerOptions {
   readonly http: PeerHttp;
@@ -35,7 +39,7 @@ export class MembershipPoller {
     const following = cluster.real.filter(({ id }) => isFollowing(id));
     try {
       const views = await Promise.all(
-        following.map(({ peerUrls: [url = ''] }) => fetchMembers(http, url)),
+        following.map(({ peerUrls: [url = ''] }) => fetchStandbyMembers(http, url)),
       );
       const [view] = views;
       const known = [...cluster.real, ...cluster.virtual];

@@ -1,342 +1,79 @@
-import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
-import { Connections } from '../base/http/connections.ts';
-import { TlsSource } from '../base/tls/tls.ts';
+import { SyncerError } from '../base/errors/errors.ts';
 import { untilAborted } from '../base/util/pause.ts';
-import { retry } from '../base/util/retry.ts';
-import { standbyFilesOf } from '../config/load.ts';
-import { findClusterId } from '../mirror/source/find-cluster-id.ts';
+import type { Route } from '../server/http/routes.ts';
 import type { Mode, ModeContext } from '../server/mode.ts';
 import type { PromotionRequest } from '../server/promotion/types.ts';
 import type { ModeStatus } from '../server/status/build-status.ts';
 import { NO_TRAFFIC, type Traffic } from '../server/status/history.ts';
-import type { Phase } from '../server/status/phase.ts';
-import { acquireLearner } from '../sources/raft/acquire-learner.ts';
-import { openLearnerStorage } from '../sources/raft/driver.ts';
-import { verifyFormerLearner } from '../sources/raft/former-learner.ts';
-import type { LearnerMembership } from '../sources/raft/learner-member.ts';
-import { removeStoredLearner } from '../sources/raft/remove-learner.ts';
-import { identifyRaftSource, openSource } from '../sources/raft/source-access.ts';
-import { followUnlessDiverged } from '../storage/data-dir/divergence.ts';
-import type { Identity } from '../storage/data-dir/identity.ts';
-import { closeStorage, runThenClose } from '../storage/data-dir/storage.ts';
-import { ALL_PEERS } from '../transport/allowed-peers.ts';
-import { PeerHttp } from '../transport/peer-http.ts';
-import { PeerServer } from '../transport/server.ts';
-import { discoverStandby, type StandbyCluster } from './cluster.ts';
-import { markStandbyPromoted, requireNoEndMarker } from './end-markers.ts';
 import { Promoter } from './promote/promoter.ts';
-import type { Promotable } from './promote/promotion.ts';
-import { type RecordSummary, readRecordSummary } from './record-file.ts';
-import { ReplicaSession, type ReplicaSessionOptions } from './session.ts';
-import { exportCounters, replicaStatus } from './status.ts';
-
-const MAX_DELAY_MS = 2_000;
-/**
- * How long to wait for the source before starting an offline session. Its members may just be
- * electing a leader.
- */
-const OFFLINE_AFTER_MS = 3_000;
-/**
- * Promotions are admitted after this long even if the session has not connected. Connecting waits
- * up to 5 s for an unresponsive member in each cluster.
- */
-const CONNECT_TIMEOUT_MS = 15_000;
-
-/** The clients, storage and standby membership that are opened before the first session. */
-type Parts = Pick<ReplicaSessionOptions, 'source' | 'standbyTls' | 'storage' | 'cluster'>;
-type SessionParts = Parts & Pick<ReplicaSessionOptions, 'learner' | 'isOffline' | 'signal'>;
+import { Supervisor } from './supervisor.ts';
+import { SwitchoverCoordinator } from './switchover/coordinator.ts';
+import { switchoverRoutes } from './switchover/routes.ts';
 
 /*
  * In replica mode, etcd-syncer is the raft leader of a dedicated standby and replicates the
  * source's log to its members, so both clusters have the same revisions. Read this file, then
- * session.ts and core/leader.ts. The invariants are in docs/internals/replica-mode.md.
+ * replication.ts, session.ts and core/leader.ts. The invariants are in
+ * docs/internals/replica-mode.md.
  *
  * The standby has "real" members, which are etcd processes, and "virtual" members, which
  * etcd-syncer impersonates. The virtual members form the majority, so no real one can be elected.
- *
- * `hasEnded` means that a promotion has ended replication, not that a session has finished.
- * STANDBY_REMOVED means that etcd-syncer was removed from the standby, as a promotion does.
  */
 
 /**
- * Implements --mode=replica: joins the source as a learner, then runs one `ReplicaSession` for each
- * membership of the standby. An offline session runs without the source, from the local log alone,
- * so that a failover is possible while the source is down.
+ * Implements --mode=replica: runs a `Replication` in the stored direction, which a switchover
+ * reverses.
  */
 export class ReplicaMode implements Mode {
-  readonly routes = [];
+  readonly routes: readonly Route[];
   readonly #context: ModeContext;
-  readonly #promoter: Promoter;
-  readonly #noteError = (error: SyncerError): void => void this.#context.errors.record(error);
-  #phase: Phase = 'starting';
-  #session: ReplicaSession | undefined;
-  /** undefined while no session is connected. */
-  #promotable: Promotable | undefined;
+  readonly #supervisor: Supervisor;
+  readonly #switchovers: SwitchoverCoordinator;
 
   constructor(context: ModeContext) {
     this.#context = context;
-    this.#promoter = new Promoter(context);
+    this.#supervisor = new Supervisor(context);
+    this.#switchovers = new SwitchoverCoordinator(context, this.#supervisor);
+    this.routes = switchoverRoutes(this.#switchovers);
     context.metrics.set('etcd_syncer_check_interval_seconds', context.config.checkInterval);
   }
 
   get isReady(): boolean {
-    const { phase, destination } = this.status();
-    const isReplicating = (this.#context.promotions.current?.phase ?? phase) === 'replicating';
-    return isReplicating && destination?.blocked === false && this.#session?.isSourceLost === false;
+    return this.#supervisor.current?.isReady === true;
   }
 
   get traffic(): Traffic {
-    return this.#session?.monitor.traffic ?? NO_TRAFFIC;
+    return this.#supervisor.current?.traffic ?? NO_TRAFFIC;
   }
 
   status(): ModeStatus {
-    return this.#session === undefined ? { phase: this.#phase } : replicaStatus(this.#session);
+    const status = this.#supervisor.current?.status() ?? { phase: 'starting' };
+    return { ...status, switchover: this.#switchovers.status };
   }
 
   collectMetrics(): void {
-    if (this.#session !== undefined) exportCounters(this.#context.metrics, this.#session);
+    this.#supervisor.current?.collectMetrics();
   }
 
   startPromotion(request: PromotionRequest): void {
-    this.#promoter.start(request, this.#promotable);
+    if (this.#switchovers.blocksPromotion) {
+      throw new SyncerError('SWITCHOVER_UNDER_WAY', 'cannot promote during a switchover');
+    }
+    const { current } = this.#supervisor;
+    if (current !== undefined) current.startPromotion(request);
+    // The request waits in the queue, where the first session finds it.
+    else new Promoter(this.#context).start(request, undefined);
   }
 
   async run(): Promise<void> {
-    const { config, logger, signal } = this.#context;
-    const { dataDir } = config;
-    if (config.afterPromote && (await dataDir.standbyPromoted.read()) !== undefined) {
-      // Stay idle instead of exiting, or a supervisor would keep restarting the process.
-      this.#phase = 'promoted';
-      this.#promoter.onAlreadyPromoted();
-      logger.warn(
-        'the standby has already been promoted, so there is nothing to replicate; idling until stopped',
-      );
-      await untilAborted(signal);
-      return;
-    }
-    await requireNoEndMarker(dataDir);
-    // If the source's history diverges, the standby needs no marker: nothing more is sent to it.
-    await followUnlessDiverged(
-      dataDir,
-      () => this.#replicate(),
-      async () => undefined,
-    );
-  }
-
-  async #replicate(): Promise<void> {
-    const { signal } = this.#context;
-    const logger = this.#context.logger;
-    // The name that /status reports for joining the source as a learner.
-    this.#phase = 'seating';
-    using source = await openSource(this.#context, this.#noteError);
-    const standbyTls = await TlsSource.open(
-      standbyFilesOf(this.#context.config),
-      logger,
-      this.#noteError,
-    );
+    const { failed } = this.#supervisor;
     try {
-      const clusterId = await findClusterId(this.#context, identifyRaftSource, signal);
-      const { dataDir } = this.#context.config;
-      // Part of the raft state that an earlier run stored as the standby's leader, if there was
-      // one.
-      const summary = await readRecordSummary(dataDir.standby);
-      const cluster = await this.#discoverStandby(
-        standbyTls,
-        clusterId,
-        summary?.hasEnded === true,
-      );
-      const storage = await openLearnerStorage(this.#context, clusterId);
-      await runThenClose(
-        () => this.#joinAndRun({ source, standbyTls, storage, cluster }, summary),
-        () => closeStorage(storage),
-        logger,
-      );
+      await this.#switchovers.start();
+      await untilAborted(AbortSignal.any([this.#context.signal, failed]));
     } finally {
-      standbyTls.close();
+      await this.#switchovers.stop();
+      await this.#supervisor.stopAll();
     }
+    failed.throwIfAborted();
   }
-
-  async #joinAndRun(parts: Parts, summary: RecordSummary | undefined): Promise<void> {
-    const { signal } = this.#context;
-    const { sourcePeers } = this.#context.config;
-    const { http } = parts.source;
-    const identity = await this.#context.config.dataDir.identity.read();
-    const former = identity && summary && formerMembership(identity, summary.members);
-    if (former !== undefined && summary?.hasEnded === true) {
-      // The rest of the promotion does not need the source, which may be dead.
-      await this.#runSessions({ ...parts, learner: former, isOffline: true, signal });
-      return;
-    }
-    const learner = await this.#joinSource(parts, former);
-    if (learner === undefined) return;
-    const formerId = summary?.learner ?? identity?.memberId;
-    if (formerId !== undefined) {
-      // Standby indexes are derived from source indexes, so the source must still have the same
-      // history.
-      await retry(
-        () => verifyFormerLearner({ http, sourcePeers, membership: learner, formerId, signal }),
-        {
-          logger: this.#context.logger,
-          signal,
-          what: 'check whether the source knows the previous learner',
-          onRetry: this.#noteError,
-        },
-      );
-    }
-    await this.#runSessions({ ...parts, learner, isOffline: false, signal });
-  }
-
-  /**
-   * Joins the source as a learner, retrying indefinitely. While the source is unreachable, runs an
-   * offline session so that the standby can still be promoted. If it is promoted, returns undefined
-   * once the process is told to stop.
-   * @param former the former learner; undefined if there was none, or this data directory has
-   *   never led the standby
-   */
-  async #joinSource(
-    parts: Parts,
-    former: LearnerMembership | undefined,
-  ): Promise<LearnerMembership | undefined> {
-    const joining = new AbortController();
-    const offlineAbort = new AbortController();
-    const startedMs = performance.now();
-    const isPromoted = (): boolean => this.#session?.hasEnded === true;
-    let offlineSession: Promise<void> | undefined;
-    const stopOffline = async (): Promise<void> => {
-      await this.#context.promotions.idle();
-      if (isPromoted()) return;
-      offlineAbort.abort();
-      await offlineSession;
-      this.#session = undefined;
-    };
-    const onRetry = (error: SyncerError): void => {
-      this.#noteError(error);
-      if (isPromoted()) joining.abort();
-      const hasWaitedForSource = performance.now() - startedMs >= OFFLINE_AFTER_MS;
-      if (offlineSession !== undefined || former === undefined || !hasWaitedForSource) return;
-      const signal = AbortSignal.any([this.#context.signal, offlineAbort.signal]);
-      const running = this.#runSessions({ ...parts, learner: former, isOffline: true, signal });
-      offlineSession = running.catch((failure: unknown) => joining.abort(failure));
-    };
-    // A cluster usually allows only one learner, so join only if the learner can be used.
-    const checkReady = async (): Promise<void> => {
-      await stopOffline();
-      if (isPromoted()) throw new SyncerError('STANDBY_REMOVED', 'the standby has been promoted');
-      await this.#checkListenUrls(parts.standbyTls);
-    };
-    try {
-      const signal = AbortSignal.any([this.#context.signal, joining.signal]);
-      const joinOptions = { signal, onRetry, checkReady };
-      const learner = await acquireLearner(this.#context, parts.source, joinOptions);
-      await stopOffline();
-      if (!isPromoted()) return learner;
-    } catch (error) {
-      if (!isPromoted()) {
-        await stopOffline();
-        throw error;
-      }
-    }
-    await offlineSession;
-    return undefined;
-  }
-
-  /**
-   * Runs a session until the signal is aborted or an error occurs, and starts a new one whenever
-   * the standby's membership changes.
-   */
-  async #runSessions(parts: SessionParts): Promise<void> {
-    const { signal } = parts;
-    let next: StandbyCluster | undefined = parts.cluster;
-    while (next !== undefined && !signal.aborted) {
-      const session: ReplicaSession = await ReplicaSession.open(this.#context, {
-        ...parts,
-        cluster: next,
-      });
-      this.#session = session;
-      // A promotion that started before the session connected would mistake a live source for a
-      // dead one.
-      const allowPromotions = (): void => {
-        if (signal.aborted || this.#promotable !== undefined) return;
-        this.#promotable = session.promotable;
-        this.#promoter.onSession(session.promotable);
-      };
-      const timer = setTimeout(allowPromotions, session.hasEnded ? 0 : CONNECT_TIMEOUT_MS);
-      try {
-        await session.run(allowPromotions);
-      } finally {
-        clearTimeout(timer);
-        this.#promotable = undefined;
-        await this.#context.promotions.idle();
-      }
-      next = session.nextCluster;
-      const names = next?.real.map(({ peerUrls }) => peerUrls.join());
-      if (names !== undefined)
-        this.#context.logger.info(
-          { names },
-          "the standby's membership has changed; starting a new session",
-        );
-    }
-  }
-
-  /**
-   * Checks that the peer ports of the virtual members can be bound. Throws LISTEN_FAILED or
-   * TLS_FILES.
-   */
-  async #checkListenUrls(tls: TlsSource): Promise<void> {
-    const server = new PeerServer(
-      {
-        tls,
-        logger: this.#context.logger,
-        connections: new Connections(1),
-        allowed: ALL_PEERS,
-        onUntrustedPeer: () => undefined,
-      },
-      request => request.socket.destroy(),
-    );
-    await server.listen(this.#context.config.standbyListenPeerUrls);
-    await server.close();
-  }
-
-  /** Calls `discoverStandby`, retrying for as long as the standby is unreachable. */
-  async #discoverStandby(
-    tls: TlsSource,
-    clusterId: bigint,
-    hasEnded: boolean,
-  ): Promise<StandbyCluster> {
-    const http = new PeerHttp(tls);
-    const { standbyPeers, dataDir } = this.#context.config;
-    try {
-      return await retry(() => discoverStandby(http, standbyPeers, clusterId, hasEnded), {
-        logger: this.#context.logger,
-        signal: this.#context.signal,
-        what: "read the standby's member list",
-        maxDelayMs: MAX_DELAY_MS,
-        onRetry: this.#noteError,
-      });
-    } catch (error) {
-      if (hasEnded && toSyncerError(error).code === 'STANDBY_REMOVED') {
-        // A promotion was interrupted just before its last steps. Finish them.
-        await removeStoredLearner(this.#context).catch(() => undefined);
-        await markStandbyPromoted(dataDir);
-      }
-      throw error;
-    } finally {
-      http.close();
-    }
-  }
-}
-
-/** Rebuilds the learner's membership as it was at the last contact with the source. */
-function formerMembership(
-  { clusterId, memberId, peerUrls }: Identity,
-  members: readonly bigint[],
-): LearnerMembership {
-  const others = members.map(id => ({
-    id,
-    name: '',
-    peerUrls: [],
-    clientUrls: [],
-    isLearner: false,
-  }));
-  return { clusterId, memberId, peerUrls, others, isVoter: false };
 }

@@ -1,4 +1,5 @@
 import { errorText, SyncerError } from '../base/errors/errors.ts';
+import type { Position } from '../base/model/position.ts';
 import type { TlsSource } from '../base/tls/tls.ts';
 import { retry } from '../base/util/retry.ts';
 import type { RunContext } from '../config/context.ts';
@@ -12,19 +13,20 @@ import type { Storage } from '../storage/data-dir/storage.ts';
 import type { SegmentedLog } from '../storage/log/segmented-log.ts';
 import { PeerHttp, peerHeaders, peerUrl } from '../transport/peer-http.ts';
 import {
+  isVirtual,
   requireDistinctIdSuffixes,
   requireMajority,
   type StandbyCluster,
   snapshotMembers,
 } from './cluster.ts';
 import { withReadsGuarded } from './core/rewrite.ts';
-import type { LeaderRecord } from './core/types.ts';
+import type { Claim, LeaderRecord } from './core/types.ts';
 import { markStandbyDiverged } from './end-markers.ts';
 import { HashChecker } from './hash-checker.ts';
 import { MembershipPoller } from './membership-poller.ts';
 import { ReplicaMonitor } from './monitor.ts';
 import type { LeaseResponse } from './peer/routes.ts';
-import { StandbyLink } from './peer/standby-link.ts';
+import { type StandbyHandlers, StandbyLink } from './peer/standby-link.ts';
 import { DirectWrites } from './promote/direct-writes.ts';
 import { PromotableStandby } from './promote/promotable-standby.ts';
 import { WatchReset } from './promote/watch-reset.ts';
@@ -32,6 +34,7 @@ import { readRecord, writeRecord } from './record-file.ts';
 import { Seeder } from './seeding/seeder.ts';
 import { SnapshotSender } from './seeding/snapshot-sender.ts';
 import { StandbyNode } from './standby-node.ts';
+import type { Fencer } from './switchover/fencer.ts';
 import { VersionChecker } from './version-checker.ts';
 import { allAuthorizeNestedTxns, clusterVersionRequest } from './versions.ts';
 
@@ -54,6 +57,16 @@ const LOST_ELECTION_TIMEOUTS = 5;
  */
 const TIME_TO_LIVE_PATH = '/leases/internal';
 
+/** Starts a session at a cluster that a switchover has just fenced, before it has a source. */
+export interface Handover {
+  readonly claim: Claim;
+  /** The last entry of the new source that the fenced cluster already has. */
+  readonly logStart: Position;
+  readonly fencer: Fencer;
+  /** Resolves once the new source is being promoted. */
+  readonly sourceReady: Promise<void>;
+}
+
 export interface ReplicaSessionOptions {
   readonly source: SourceAccess;
   /** The TLS identity for the standby, which usually has a different CA than the source. */
@@ -63,6 +76,7 @@ export interface ReplicaSessionOptions {
   readonly cluster: StandbyCluster;
   /** True to run without a connection to the source, from the local log alone. */
   readonly isOffline: boolean;
+  readonly handover?: Handover | undefined;
   /** Aborted to stop the session. */
   readonly signal: AbortSignal;
 }
@@ -87,6 +101,10 @@ export class ReplicaSession {
   readonly #lag = new LagClock();
   readonly #catchUp: CatchUp;
   readonly #end = new AbortController();
+  /** Aborted when a switchover stops the learner, while the session continues. */
+  readonly #sourceLeft = new AbortController();
+  /** The session's handlers for the events of `standby`. */
+  readonly #handlers: StandbyHandlers;
   /** Aborted when the standby has removed the last virtual member. */
   readonly #removed = new AbortController();
   /** The HTTP client for the standby's peer ports. */
@@ -118,7 +136,8 @@ export class ReplicaSession {
       membership: learner,
       source,
       storage,
-      signal: until,
+      signal: AbortSignal.any([until, this.#sourceLeft.signal]),
+      isIgnored: isVirtual,
       snapshotOut: undefined,
       isCaughtUp: () => true,
       onCommitted: commit => {
@@ -132,7 +151,7 @@ export class ReplicaSession {
         this.#catchUp.sourceCommitted(index, isMissing);
         this.directWrites.startAfter(index);
       },
-      checkpoint: () => undefined,
+      checkpoint: undefined,
       onSnapshot: () => undefined,
       onV2Keys: () => undefined,
       onLogFull: () => this.monitor.appendDropped(),
@@ -141,16 +160,7 @@ export class ReplicaSession {
     this.directWrites = new DirectWrites(storage.log, this.#forwarders);
     const http = new PeerHttp(options.standbyTls);
     this.#http = http;
-    this.standby = new StandbyLink({
-      cluster,
-      listenUrls: config.standbyListenPeerUrls,
-      http,
-      tls: options.standbyTls,
-      allowed: {
-        commonNames: config.peerCertAllowedCn,
-        hostnames: config.peerCertAllowedHostname,
-      },
-      logger,
+    this.#handlers = {
       forwardLeaseRequest: (path, requestBody) => this.#forwardLeaseRequest(path, requestBody),
       events: {
         onMessage: message => this.node.received(message),
@@ -160,7 +170,21 @@ export class ReplicaSession {
         onNotDialed: () => errors.report(notDialed(cluster)),
         onStranger: error => void errors.record(error),
       },
-    });
+    };
+    this.standby =
+      options.handover?.fencer.link ??
+      new StandbyLink({
+        cluster,
+        listenUrls: config.standbyListenPeerUrls,
+        http,
+        tls: options.standbyTls,
+        allowed: {
+          commonNames: config.peerCertAllowedCn,
+          hostnames: config.peerCertAllowedHostname,
+        },
+        logger,
+        ...this.#handlers,
+      });
     this.hashes = new HashChecker({
       source: {
         clusterId: learner.clusterId,
@@ -229,6 +253,7 @@ export class ReplicaSession {
       others: others.map(other => other.id),
       members: cluster.real,
       record,
+      claim: options.handover?.claim,
       write: next => {
         const members = this.link.members.map(member => member.id);
         return writeRecord(config.dataDir.standby, { ...scope, members }, next);
@@ -353,7 +378,7 @@ export class ReplicaSession {
    */
   async run(onConnected: () => void): Promise<void> {
     const { logger } = this.#context;
-    const { signal, isOffline } = this.#options;
+    const { signal, isOffline, handover } = this.#options;
     let hashChecks: Promise<void> | undefined;
     const versionTimer = setInterval(() => this.#versions.check(), VERSION_CHECK_MS);
     const membershipTimer = setInterval(() => void this.#pollMembership(), FAST_MEMBERSHIP_POLL_MS);
@@ -361,6 +386,7 @@ export class ReplicaSession {
     try {
       const what = "read the standby's etcd version";
       await retry(() => this.standby.start(), { logger, signal, what });
+      if (handover !== undefined) await this.#claim(handover);
       if (!isOffline) {
         await this.link.start(signal);
         this.monitor.start();
@@ -379,10 +405,28 @@ export class ReplicaSession {
       this.node.stop();
       await hashChecks;
       await this.standby.stop();
-      if (!isOffline) await this.link.stop();
+      if (!isOffline && !this.#sourceLeft.signal.aborted) await this.link.stop();
       this.#http.close();
     }
     if (this.#failure !== undefined) throw this.#failure;
+  }
+
+  /** Stops the learner for good, and frees its port. */
+  async leaveSource(): Promise<void> {
+    this.#sourceLeft.abort();
+    await this.link.stop();
+  }
+
+  /** Leads the fenced cluster without a source, until the new source is being promoted. */
+  async #claim({ fencer, sourceReady }: Handover): Promise<void> {
+    fencer.attach(this.#handlers);
+    this.#advanceCommit();
+    this.node.start();
+    await Promise.race([sourceReady, this.#untilStopped]);
+    if (this.#failure !== undefined) throw this.#failure;
+    this.#options.signal.throwIfAborted();
+    this.node.leader.endClaim();
+    fencer.releaseProposals();
   }
 
   get #version(): string {
@@ -442,7 +486,7 @@ export class ReplicaSession {
 
   #propose(data: Uint8Array): boolean {
     const { node, learner, hasLeaderContact } = this.link;
-    if (!hasLeaderContact || learner.leader === 0n) return false;
+    if (!hasLeaderContact || learner.leader === 0n || this.#sourceLeft.signal.aborted) return false;
     // No source member has a client waiting for this request, so they would all drop its reads, and
     // could apply a transaction that fails at the standby. `withReadsGuarded` prevents that.
     const voters = this.link.members.filter(({ isLearner }) => !isLearner).length;
@@ -458,7 +502,8 @@ export class ReplicaSession {
   async #forwardLeaseRequest(path: string, requestBody: Uint8Array): Promise<LeaseResponse> {
     const { learner, dialedMembers } = this.link;
     const leader = dialedMembers.find(({ id }) => id === learner.leader);
-    const mayForward = (this.forwardsWrites || path === TIME_TO_LIVE_PATH) && !this.hasEnded;
+    const hasSource = !this.hasEnded && !this.#sourceLeft.signal.aborted;
+    const mayForward = (this.forwardsWrites || path === TIME_TO_LIVE_PATH) && hasSource;
     if (leader === undefined || !mayForward) return undefined;
     const url = peerUrl(leader.peerUrls[0] ?? '', path);
     const { status, body } = await this.#options.source.http.post(url, {}, requestBody);

@@ -5,7 +5,7 @@ import { Leader } from './core/leader.ts';
 import { LeadershipTransfer } from './core/leadership-transfer.ts';
 import { encodeChangeRejection, validateMemberChange } from './core/member-change.ts';
 import { classifyProposal, publishedBy } from './core/proposal.ts';
-import type { LeaderEvent, LeaderReady, LeaderRecord } from './core/types.ts';
+import type { Claim, LeaderEvent, LeaderReady, LeaderRecord } from './core/types.ts';
 import { WriteRejections } from './core/write-rejections.ts';
 import { LeaderSteps } from './promote/leader-steps.ts';
 import { RunReader, type RunReaderOptions } from './run-reader.ts';
@@ -54,6 +54,7 @@ export interface StandbyNodeOptions
   /** The other virtual members. */
   readonly others: readonly bigint[];
   readonly record: LeaderRecord | undefined;
+  readonly claim?: Claim | undefined;
   readonly write: (record: LeaderRecord) => Promise<void>;
   readonly transports: ReadonlyMap<bigint, MemberTransport>;
   /**
@@ -109,6 +110,7 @@ export class StandbyNode {
   #timer: NodeJS.Timeout | undefined;
   #cleanupTimer: NodeJS.Timeout | undefined;
   #hasFailed = false;
+  #isClaimRefused = false;
   #sentBytes = 0;
   /** Members that have been reported as over their quota. */
   readonly #overQuota = new Set<bigint>();
@@ -122,10 +124,10 @@ export class StandbyNode {
   #leadershipTransfer: LeadershipTransfer | undefined;
 
   constructor(options: StandbyNodeOptions) {
-    const { id, others, members, record, log, guardsOf, onCompaction } = options;
+    const { id, others, members, record, claim, log, guardsOf, onCompaction } = options;
     this.#options = options;
     const ids = members.map(member => member.id);
-    this.leader = new Leader({ id, members: ids, record, random: Math.random });
+    this.leader = new Leader({ id, members: ids, record, claim, random: Math.random });
     const memberIds = [id, ...others, ...ids];
     this.#runs = new RunReader({ log, memberIds, guardsOf, onCompaction });
     this.#snapshots = new SnapshotSupply(options, this.leader, {
@@ -145,8 +147,9 @@ export class StandbyNode {
   }
 
   start(): void {
-    this.#timer = setInterval(() => this.#tick(), TICK_MS);
-    this.#cleanupTimer = setInterval(() => void this.#cleanUp(), CLEANUP_MS);
+    this.#timer ??= setInterval(() => this.#tick(), TICK_MS);
+    this.#cleanupTimer ??= setInterval(() => void this.#cleanUp(), CLEANUP_MS);
+    this.#continueCampaign();
   }
 
   stop(): void {
@@ -162,6 +165,7 @@ export class StandbyNode {
   received(message: Message): void {
     if (this.#leadershipTransfer === undefined) this.#handleReady(this.leader.step(message));
     else this.#send(this.#leadershipTransfer.step(message, performance.now()));
+    this.#continueCampaign();
   }
 
   connected(id: bigint): void {
@@ -175,6 +179,11 @@ export class StandbyNode {
   /** The bytes of all entries sent, summed over all members. */
   get sentBytes(): number {
     return this.#sentBytes;
+  }
+
+  /** True if a member has entries beyond the claim (`Claim`). */
+  get isClaimRefused(): boolean {
+    return this.#isClaimRefused;
   }
 
   /** True while a membership change may be in progress. */
@@ -244,6 +253,12 @@ export class StandbyNode {
     this.#tick();
   }
 
+  /** Takes an election's next step without waiting for a tick, since clients are waiting too. */
+  #continueCampaign(): void {
+    const isCampaigning = !this.leader.isLeading && this.#leadershipTransfer === undefined;
+    if (isCampaigning && this.#timer !== undefined) this.#tick();
+  }
+
   #tick(): void {
     const nowMs = performance.now();
     if (this.#leadershipTransfer !== undefined) {
@@ -297,6 +312,7 @@ export class StandbyNode {
       return;
     }
     this.#handleReady(this.leader.recorded());
+    this.#continueCampaign();
   }
 
   #handleEvent(event: LeaderEvent): void {
@@ -323,6 +339,7 @@ export class StandbyNode {
       this.#pendingReads.push(event);
       void this.#answerReads();
     } else if (event.kind === 'given-away') this.#startLeadershipTransfer(undefined);
+    else if (event.kind === 'claim-refused') this.#isClaimRefused = true;
     else this.#handleProposals(event.member, event.entries);
   }
 
@@ -426,7 +443,11 @@ export class StandbyNode {
     while (this.#pendingReads.length > 0 && !signal.aborted) {
       const reads = this.#pendingReads;
       this.#pendingReads = [];
-      const index = await source.readIndex(READ_INDEX_TIMEOUT_MS, signal);
+      // Cancelling a failover's watches may need a login, which starts with a linearizable read.
+      // The source is gone by then, and the virtual members still rule out another leader.
+      const { isResetDue, revisionsToSkip, endedAt } = this.leader;
+      const isFinal = isResetDue && revisionsToSkip === 0;
+      const index = isFinal ? endedAt : await source.readIndex(READ_INDEX_TIMEOUT_MS, signal);
       if (index === undefined) continue;
       for (const { member, context } of reads) {
         this.#handleReady(this.leader.answerRead(member, context, index));

@@ -14,12 +14,12 @@ import { PeerServer } from './server.ts';
 import { TermVerifier } from './term-verifier.ts';
 import {
   DEFAULT_LIMITS,
+  newTransportStats,
   type PeerMember,
   type PeerStatus,
   type TransportEvents,
   type TransportIdentity,
   type TransportLimits,
-  type TransportStats,
 } from './types.ts';
 import { VersionCache } from './version-cache.ts';
 
@@ -56,15 +56,7 @@ interface TransportOptions {
 
 /** Owns the peer port and the streams to all members of the source. */
 export class Transport {
-  readonly stats: TransportStats = {
-    receivedBytes: 0,
-    receivedMessages: 0,
-    sentMessages: 0,
-    droppedMessages: 0,
-    dials: 0,
-    lostStreams: 0,
-    refusedRequests: 0,
-  };
+  readonly stats = newTransportStats();
   readonly #options: TransportOptions;
   readonly #limits: TransportLimits;
   readonly #peers = new Map<bigint, Peer>();

@@ -143,3 +143,15 @@ export interface PeerStatus {
   readonly secondsSinceHeard: number | undefined;
   readonly lastError: string | undefined;
 }
+
+export function newTransportStats(): TransportStats {
+  return {
+    receivedBytes: 0,
+    receivedMessages: 0,
+    sentMessages: 0,
+    droppedMessages: 0,
+    dials: 0,
+    lostStreams: 0,
+    refusedRequests: 0,
+  };
+}

@@ -109,6 +109,9 @@ export class ReplicaPair {
     for (const member of members) member.start();
     const tokenFile = join(dir, 'token');
     writeFileSync(tokenFile, 'a-token-of-the-tests', { mode: 0o600 });
+    const switchoverUrls: string[] = [];
+    for (let i = 0; i <= source.endpoints.length; i += 1)
+      switchoverUrls.push(`${scheme}://127.0.0.1:${await freePort()}`);
     const replicaArgs = [
       `--http-token-file=${tokenFile}`,
       '--mode=replica',
@@ -116,6 +119,7 @@ export class ReplicaPair {
       `--source-endpoints=${source.endpoints.join(',')}`,
       `--standby-peers=${urls.slice(0, size).join(',')}`,
       `--standby-listen-peer-urls=${urls.slice(size).join(',')}`,
+      `--switchover-listen-peer-urls=${switchoverUrls.join(',')}`,
       ...syncerArgs,
     ];
     const syncer = await Syncer.create(replicaArgs, options.syncerOptions);

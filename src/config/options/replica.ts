@@ -54,6 +54,22 @@ export const REPLICA_OPTIONS = {
     commands: COMMANDS_USING.standby,
     appliesTo: ['replica'],
   },
+  switchoverListenPeerUrls: {
+    schema: list(peerUrl),
+    default: [],
+    placeholder: '<urls>',
+    help: 'URLs to listen on for the virtual members that a switchover gives the source: one more than it has voting members',
+    commands: ['run'],
+    appliesTo: ['replica'],
+  },
+  switchoverAdvertisePeerUrls: {
+    schema: list(peerUrl),
+    default: [],
+    placeholder: '<urls>',
+    help: "URLs at which the source's members reach those ports (default: --switchover-listen-peer-urls)",
+    commands: ['run'],
+    appliesTo: ['replica'],
+  },
   forwardWrites: {
     schema: flag,
     default: false,

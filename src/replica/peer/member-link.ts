@@ -57,6 +57,11 @@ export class MemberLink {
     return this.#served.msgapp !== undefined && this.#served.message !== undefined;
   }
 
+  /** True if, in addition, the stream that carries the member's messages is open. */
+  get isEstablished(): boolean {
+    return this.isConnected && this.#reader.isOpen;
+  }
+
   get lastError(): string | undefined {
     return this.#reader.lastError;
   }

@@ -8,7 +8,7 @@ import type { AllowedPeers } from '../../transport/allowed-peers.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { ServedStream } from '../../transport/served-stream.ts';
 import { PeerServer } from '../../transport/server.ts';
-import type { TransportStats } from '../../transport/types.ts';
+import { newTransportStats } from '../../transport/types.ts';
 import { VersionCache } from '../../transport/version-cache.ts';
 import type { StandbyCluster } from '../cluster.ts';
 import { MemberLink } from './member-link.ts';
@@ -28,15 +28,18 @@ export interface StandbyLinkEvents {
   onStranger(error: SyncerError): void;
 }
 
-export interface StandbyLinkOptions {
+export interface StandbyHandlers {
+  readonly forwardLeaseRequest: VirtualMemberRoutesOptions['forwardLeaseRequest'];
+  readonly events: StandbyLinkEvents;
+}
+
+export interface StandbyLinkOptions extends StandbyHandlers {
   readonly cluster: StandbyCluster;
   readonly listenUrls: readonly string[];
   readonly http: PeerHttp;
   readonly tls: TlsSource;
   readonly allowed: AllowedPeers;
   readonly logger: Logger;
-  readonly forwardLeaseRequest: VirtualMemberRoutesOptions['forwardLeaseRequest'];
-  readonly events: StandbyLinkEvents;
 }
 
 /**
@@ -45,15 +48,7 @@ export interface StandbyLinkOptions {
  * servers. Only the first virtual member, the leader, exchanges raft messages.
  */
 export class StandbyLink {
-  readonly stats: TransportStats = {
-    receivedBytes: 0,
-    receivedMessages: 0,
-    sentMessages: 0,
-    droppedMessages: 0,
-    dials: 0,
-    lostStreams: 0,
-    refusedRequests: 0,
-  };
+  readonly stats = newTransportStats();
   readonly links: ReadonlyMap<bigint, MemberLink>;
   readonly versions: VersionCache;
   readonly #options: StandbyLinkOptions;
@@ -99,9 +94,10 @@ export class StandbyLink {
 
   /**
    * Fetches the members' etcd versions, then starts to listen and dial. Throws STANDBY_UNREACHABLE
-   * or LISTEN_FAILED.
+   * or LISTEN_FAILED. Does nothing if the link has already been started.
    */
   async start(): Promise<void> {
+    if (this.#dialTimer !== undefined) return;
     if (!(await this.versions.poll())) {
       const text = `could not read the etcd version of any standby member: ${this.versions.failure}`;
       throw new SyncerError('STANDBY_UNREACHABLE', text);

@@ -104,10 +104,12 @@ export class LeaderSteps {
    *
    * @param lastRequests returns requests for the members to apply first. They may be applied more
    *   than once.
+   * @param additions returns membership changes to make before the removals, likewise
    */
   async transferLeadership(
     lastRequests: () => readonly Uint8Array[],
     signal: AbortSignal,
+    additions: () => readonly Uint8Array[] = () => [],
   ): Promise<void> {
     const { requestId, others } = this.#options;
     // The members would never catch up under continuous writes. Held writes are proposed to the
@@ -123,9 +125,8 @@ export class LeaderSteps {
       // reached the members.
       proposedIn = leadershipOf(term);
       this.#host.handleReady(this.#leader.add(lastRequests()));
-      this.#host.handleReady(
-        this.#leader.removeVirtualMembers(others.map(id => encodeRemoval(id, requestId()))),
-      );
+      const removals = others.map(id => encodeRemoval(id, requestId()));
+      this.#host.handleReady(this.#leader.removeVirtualMembers([...additions(), ...removals]));
     }
     const { members, lastIndex } = this.#leader;
     this.#host.startLeadershipTransfer(members.find(({ match }) => match === lastIndex)?.id);

@@ -200,7 +200,11 @@ export class PromotableStandby implements Promotable {
     return lost;
   }
 
-  async transferLeadership(signal: AbortSignal): Promise<void> {
+  /** @param additions see `LeaderSteps.transferLeadership` */
+  async transferLeadership(
+    signal: AbortSignal,
+    additions?: () => readonly Uint8Array[],
+  ): Promise<void> {
     const { node, ended, removed } = this.#parts;
     // If the session fails, the remaining steps are abandoned. The next process resumes them from
     // the leader's record on disk.
@@ -213,7 +217,7 @@ export class PromotableStandby implements Promotable {
         retry(() => this.#skipRevisions(count), { logger, signal: until, what });
       await node.promotion.skipRevisions(skip, until);
       await node.promotion.resetWatches(until);
-      await node.promotion.transferLeadership(() => clearNoSpace(this.#alarms), until);
+      await node.promotion.transferLeadership(() => clearNoSpace(this.#alarms), until, additions);
       await untilAborted(until);
       if (!removed.aborted) running.throwIfAborted();
     } catch (error) {

@@ -5,6 +5,7 @@ import type { Throughput } from './history.ts';
 import type { Phase, Progress } from './phase.ts';
 import type { SourceSections, SourceStatus } from './source-status.ts';
 import type { Stall } from './stall.ts';
+import type { SwitchoverStatus } from './switchover-status.ts';
 
 /*
  * The JSON of /status, from which the `status` command, the page and most metrics are derived. Its
@@ -122,6 +123,7 @@ export interface Status extends SourceSections {
   /** With --ha. */
   readonly ha?: HaStatus;
   readonly replica?: ReplicaStatus;
+  readonly switchover?: SwitchoverStatus;
   /** The most recently requested promotion. */
   readonly promotion?: PromotionStatus;
   /** Present while a snapshot is being copied to the destination. */

@@ -24,9 +24,9 @@ export interface FirstAppendsOptions {
   readonly log: SegmentedLog;
   /**
    * The destination's record of the last entry written to it; undefined until this process has read
-   * and claimed it.
+   * and claimed it. Replica mode has no such record.
    */
-  readonly checkpoint: () => Checkpoint | undefined;
+  readonly checkpoint: (() => Checkpoint | undefined) | undefined;
   /** Receives the held messages in their original order. */
   readonly deliver: (message: Message) => void;
   readonly onFailed: (error: unknown) => void;
@@ -139,6 +139,7 @@ export class FirstAppends {
    */
   async #lastEntryAtDestination(): Promise<KnownEntry | undefined> {
     const { checkpoint, log } = this.#options;
+    if (checkpoint === undefined) return undefined;
     await this.#checkpointAvailable.until(() => checkpoint() !== undefined, {
       timeoutMs: CHECKPOINT_TIMEOUT_MS,
     });

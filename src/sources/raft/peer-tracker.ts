@@ -23,6 +23,7 @@ export class PeerTracker {
   readonly #self: Member;
   readonly #semantics: (entry: Entry) => Semantics;
   readonly #removedBefore: () => ReadonlySet<bigint>;
+  readonly #isIgnored: (member: Member) => boolean;
   /** Includes the learner itself, because it occupies a peer URL and a learner slot. */
   #membership: MembershipState = NEW_MEMBERSHIP;
 
@@ -30,12 +31,15 @@ export class PeerTracker {
    * @param semantics how the source's members apply an entry, which depends on their etcd version
    * @param removedBefore returns the removed IDs in the local copy of the source's data, which
    *   include removals before the learner joined or within a snapshot
+   * @param isIgnored selects members to leave out of `others`
    */
   constructor(
     { memberId, peerUrls, isVoter, others }: Omit<LearnerMembership, 'clusterId'>,
     semantics: (entry: Entry) => Semantics,
     removedBefore: () => ReadonlySet<bigint>,
+    isIgnored: (member: Member) => boolean = () => false,
   ) {
+    this.#isIgnored = isIgnored;
     this.#self = { id: memberId, name: '', peerUrls, clientUrls: [], isLearner: !isVoter };
     this.#semantics = semantics;
     this.#removedBefore = removedBefore;
@@ -43,7 +47,8 @@ export class PeerTracker {
   }
 
   get others(): readonly Member[] {
-    return [...this.#membership.members.values()].filter(({ id }) => id !== this.#self.id);
+    const all = [...this.#membership.members.values()];
+    return all.filter(member => member.id !== this.#self.id && !this.#isIgnored(member));
   }
 
   get voters(): number {
@@ -74,6 +79,7 @@ export class PeerTracker {
       const urls = known.get(member.id)?.peerUrls ?? [];
       const isKnown = member.peerUrls.every(url => urls.includes(url));
       if (isKnown || member.id === this.#self.id || removed.has(member.id)) return [];
+      if (this.#isIgnored(member)) return [];
       return [{ ...member, peerUrls: [...new Set([...member.peerUrls, ...urls])] }];
     });
     if (missed.length > 0) this.replace([...this.others, ...missed]);

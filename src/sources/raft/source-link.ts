@@ -51,9 +51,11 @@ export interface SourceLinkOptions {
   readonly onLeaderCommit: () => void;
   /**
    * The destination's record of the last entry written to it; undefined until this process has read
-   * and claimed it.
+   * and claimed it. Replica mode has no such record.
    */
-  readonly checkpoint: () => Checkpoint | undefined;
+  readonly checkpoint: (() => Checkpoint | undefined) | undefined;
+  /** Selects members that are not servers, and so are neither dialed nor counted. */
+  readonly isIgnored?: (member: Member) => boolean;
   /** Called when a snapshot is ready to be loaded. */
   readonly onSnapshot: () => void;
   /** Called when a snapshot contains v2 keys. */
@@ -118,6 +120,7 @@ export class SourceLink {
       membership,
       ({ index }) => defaultReading(this.profileAt(index).readings).semantics,
       () => storage.state.membership.removed,
+      options.isIgnored,
     );
     this.#versions = new SourceVersions(context, {
       voters: () => this.voters,
@@ -273,7 +276,7 @@ export class SourceLink {
     const { membership } = this.#options;
     await this.#versions.load();
     await this.node.start();
-    await this.transport.start(this.#dialed(membership.others), signal);
+    await this.transport.start(this.dialedMembers, signal);
     this.#updatePeers();
     if (membership.isVoter) this.#membershipWatch.handlePromoted();
     this.#publishing = this.publisher?.run(this.#options.signal);

@@ -55,6 +55,10 @@ const NAMES = {
  */
 export const ADMIN_SOCKET = 'admin.sock';
 
+/** Likewise kept at the top of the directory, where it says which of its folders is in use. */
+const SWITCHOVER_RECORD = 'switchover.json';
+const DIRECTION_FOLDER = /^direction-(\d+)$/;
+
 /** Prefixes of file names that end with a cluster ID or a learner's member ID. */
 const FORMER_STATE_PREFIX = 'former-state-';
 const LEFT_MARKER_PREFIX = 'seat-left-';
@@ -77,9 +81,12 @@ const HISTORY_FORMAT: FileFormat<number> = {
  */
 export class DataDir {
   readonly path: string;
+  /** The path of --data-dir, which differs from `path` after a switchover. */
+  readonly #root: string;
 
-  constructor(path: string) {
+  constructor(path: string, root = path) {
     this.path = path;
+    this.#root = root;
   }
 
   toString(): string {
@@ -109,7 +116,37 @@ export class DataDir {
 
   /** The Unix socket through which local commands administer the process that holds the lock. */
   get adminSocket(): string {
-    return join(this.path, ADMIN_SOCKET);
+    return join(this.#root, ADMIN_SOCKET);
+  }
+
+  /** With --mode=replica: the direction of replication, and any unfinished switchover. */
+  get switchover(): string {
+    return join(this.#root, SWITCHOVER_RECORD);
+  }
+
+  /**
+   * Returns the directory for replication after `count` switchovers. Each has another source, and
+   * so a folder of its own.
+   */
+  afterSwitchovers(count: number): DataDir {
+    return new DataDir(
+      count === 0 ? this.#root : join(this.#root, `direction-${count}`),
+      this.#root,
+    );
+  }
+
+  /**
+   * Deletes the files of all directions but the one after `count` switchovers. The first
+   * direction's promotion marker stays, so that an older release refuses to start.
+   */
+  async removeDirectionsExcept(count: number): Promise<void> {
+    const isUnused = (name: string): boolean => {
+      const [, number] = DIRECTION_FOLDER.exec(name) ?? [];
+      if (number !== undefined) return Number(number) !== count;
+      return count > 0 && name !== NAMES.standbyPromoted && this.ownsFile(name);
+    };
+    for (const name of (await readdir(this.#root)).filter(isUnused))
+      await rm(join(this.#root, name), { recursive: true, force: true });
   }
 
   /** The raft log: received entries and the hard state. */

@@ -206,7 +206,7 @@ test('appends that wait for the checkpoint are released when it is claimed', asy
   await log.reset({ index: 5, term: 1 });
   const hardState = { term: 1, vote: 0n, commit: 5 };
   const learner = new Learner({ id: 9n, terms: log.terms, hardState, electionTimeoutMs: 1_000 });
-  const checkpoint = vi.fn<RaftNodeOptions['checkpoint']>();
+  const checkpoint = vi.fn<NonNullable<RaftNodeOptions['checkpoint']>>();
   const send = vi.fn();
   await using other = await startNode({ learner, log, checkpoint, send });
   // With the timeout disabled, only the notification can end the wait.

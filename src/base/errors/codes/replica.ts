@@ -95,6 +95,30 @@ export const REPLICA_ERRORS = {
     effect: 'reported',
     appliesTo: ['replica'],
   },
+  SWITCHOVER_REFUSED: {
+    what: 'etcd-syncer refused a `switchover` command, and changed nothing.',
+    why: 'A switchover needs two healthy clusters and free ports for the virtual members that it adds to the source. `--abort` and `--force` apply only at certain steps.',
+    action:
+      'Do what the message says for each reason, and repeat the command. `etcd-syncer switchover --dry-run` lists the reasons without changing anything.',
+    effect: 'reported',
+    appliesTo: ['replica'],
+  },
+  SWITCHOVER_FAILED: {
+    what: 'A switchover was rolled back. Both clusters have their previous roles, and no write was lost.',
+    why: "A member failed or was too slow, the source's members could not connect to --switchover-advertise-peer-urls, etcd-syncer was restarted, or an operator aborted it. The message says which.",
+    action:
+      'Fix the cause in the message, and run `etcd-syncer switchover` again. Replication continues meanwhile.',
+    effect: 'reported',
+    appliesTo: ['replica'],
+  },
+  SWITCHOVER_UNDER_WAY: {
+    what: 'The command was refused because a switchover is in progress.',
+    why: 'A switchover usually ends within seconds, but it waits if a cluster has lost most of its members.',
+    action:
+      'Run `etcd-syncer status` to see what the switchover is waiting for, and start the members that are down. To roll it back instead, run `etcd-syncer switchover --abort`. If that is too late and the source is down for good, run `etcd-syncer switchover --force`.',
+    effect: 'reported',
+    appliesTo: ['replica'],
+  },
   STANDBY_NOT_DIALED: {
     what: 'No etcd member of the standby cluster has connected to etcd-syncer.',
     why: "The standby's --initial-cluster lists etcd-syncer's ports as additional (virtual) members. Those URLs do not lead to --standby-listen-peer-urls, a firewall blocks them, the certificate is rejected, or another etcd-syncer is listening there.",

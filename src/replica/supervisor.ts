@@ -1,0 +1,60 @@
+import type { Config } from '../config/options.ts';
+import type { ModeContext } from '../server/mode.ts';
+import { type Arrangement, Replication } from './replication.ts';
+
+/**
+ * Starts and stops `Replication`s. There is one, except during a switchover, when the new direction
+ * starts before the old one has ended.
+ */
+export class Supervisor {
+  readonly #context: ModeContext;
+  readonly #failed = new AbortController();
+  readonly #running = new Map<Replication, { abort: AbortController; done: Promise<void> }>();
+  #last: Replication | undefined;
+
+  constructor(context: ModeContext) {
+    this.#context = context;
+  }
+
+  /** The oldest running replication or, if none is running, the last one that was. */
+  get current(): Replication | undefined {
+    const [oldest] = this.#running.keys();
+    return oldest ?? this.#last;
+  }
+
+  /** Aborted with the first error that ends the process. */
+  get failed(): AbortSignal {
+    return this.#failed.signal;
+  }
+
+  fail(error: unknown): void {
+    this.#failed.abort(error);
+  }
+
+  /** @param config the configuration for one direction (switchover/direction.ts) */
+  start(config: Config, arrangement?: Arrangement): Replication {
+    const { environment, logger, errors, metrics, promotions } = this.#context;
+    const abort = new AbortController();
+    const { signal } = abort;
+    const context = { config, environment, logger, errors, metrics, promotions, signal };
+    const replication = new Replication(context, arrangement);
+    const done = replication.run().catch((error: unknown) => {
+      if (!signal.aborted || error !== signal.reason) this.fail(error);
+    });
+    this.#running.set(replication, { abort, done });
+    return replication;
+  }
+
+  /** Never rejects. */
+  async stop(replication: Replication): Promise<void> {
+    const running = this.#running.get(replication);
+    running?.abort.abort();
+    await running?.done;
+    this.#running.delete(replication);
+    this.#last = replication;
+  }
+
+  async stopAll(): Promise<void> {
+    await Promise.all([...this.#running.keys()].map(replication => this.stop(replication)));
+  }
+}

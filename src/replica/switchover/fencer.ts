@@ -1,0 +1,178 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import type { Position } from '../../base/model/position.ts';
+import type { TlsSource } from '../../base/tls/tls.ts';
+import { Condition } from '../../base/util/condition.ts';
+import type { RunContext } from '../../config/context.ts';
+import { type Message, MessageType } from '../../etcd/wire/types.ts';
+import type { PeerHttp } from '../../transport/peer-http.ts';
+import { Fence } from '../core/fence.ts';
+import { type StandbyHandlers, StandbyLink } from '../peer/standby-link.ts';
+import type { PlannedCluster } from './record.ts';
+
+const TICK_MS = 5;
+const MAX_HELD_BYTES = 64 * 1024 * 1024;
+
+export interface FencerOptions {
+  /** The cluster to fence, with the virtual members that it has been given. */
+  readonly cluster: PlannedCluster;
+  readonly http: PeerHttp;
+  readonly tls: TlsSource;
+}
+
+/** What the learner knows about the cluster that is being fenced. */
+export interface LearnerView {
+  readonly leader: bigint;
+  readonly term: number;
+  readonly last: () => Position;
+}
+
+/**
+ * Performs the I/O of `Fence`, as the virtual member that will lead the old source. The session
+ * that then leads takes over its streams, because a member drops the writes that it cannot forward.
+ * Until that session can forward them to the new source, they are held here.
+ */
+export class Fencer {
+  readonly link: StandbyLink;
+  readonly #cluster: PlannedCluster;
+  readonly #changed = new Condition();
+  #fence: { readonly machine: Fence; readonly last: () => Position } | undefined;
+  #timer: NodeJS.Timeout | undefined;
+  #session: StandbyHandlers | undefined;
+  #held: Message[] = [];
+  #heldBytes = 0;
+  /** Receives the members' proposals; undefined while they are held. */
+  #onProposal: ((proposal: Message) => void) | undefined;
+
+  /** @param context its configuration is that of the current direction */
+  constructor({ config, logger, errors }: RunContext, { cluster, http, tls }: FencerOptions) {
+    this.#cluster = cluster;
+    this.link = new StandbyLink({
+      cluster,
+      listenUrls: config.switchoverListenPeerUrls,
+      http,
+      tls,
+      allowed: { commonNames: config.peerCertAllowedCn, hostnames: config.peerCertAllowedHostname },
+      logger,
+      forwardLeaseRequest: async (path, body) =>
+        await this.#session?.forwardLeaseRequest(path, body),
+      events: {
+        onMessage: message => this.#receive(message),
+        onConnected: member => {
+          this.#session?.events.onConnected(member);
+          this.#changed.notify();
+        },
+        onDisconnected: member => this.#session?.events.onDisconnected(member),
+        onRemoved: () => this.#session?.events.onRemoved(),
+        onNotDialed: () => this.#session?.events.onNotDialed(),
+        onStranger: error => void errors.record(error),
+      },
+    });
+  }
+
+  /** Listens, and waits until every member has connected. Throws SWITCHOVER_FAILED. */
+  async connect(timeoutMs: number, signal: AbortSignal): Promise<void> {
+    await this.link.start();
+    const missing = (): readonly bigint[] =>
+      [...this.link.links].filter(([, link]) => !link.isEstablished).map(([id]) => id);
+    // Poll, because the link does not announce the streams that it dials.
+    for (const startedMs = performance.now(); missing().length > 0; ) {
+      if (performance.now() - startedMs >= timeoutMs) {
+        const urls = this.#cluster.virtual[0].peerUrls.join();
+        throw failure(`${this.#namesOf(missing())} could not connect to ${urls}`);
+      }
+      await this.#changed.next(signal, TICK_MS);
+    }
+  }
+
+  /** Returns the end of the cluster's log. Throws SWITCHOVER_FAILED. */
+  async fence(
+    { leader, term, last }: LearnerView,
+    timeoutMs: number,
+    signal: AbortSignal,
+  ): Promise<Position> {
+    const { real, virtual } = this.#cluster;
+    const machine = new Fence({
+      id: virtual[0].id,
+      members: real.map(({ id }) => id),
+      leader,
+      term,
+    });
+    this.#fence = { machine, last };
+    const tick = (): void => this.#send(machine.tick(performance.now(), last()));
+    this.#timer = setInterval(tick, TICK_MS);
+    tick();
+    const isDecided = (): boolean => machine.end !== undefined || machine.isOvertaken;
+    await this.#changed.until(isDecided, { signal, timeoutMs });
+    if (machine.end !== undefined) return machine.end;
+    if (machine.isOvertaken)
+      throw failure('the source began an election while it was being fenced');
+    throw failure(
+      `${this.#namesOf(machine.unconfirmed)} did not confirm the end of the source's log`,
+    );
+  }
+
+  /** Makes the deposed leader campaign. The neutral members must be responding again. */
+  lift(): void {
+    if (this.#fence !== undefined) this.#send([this.#fence.machine.lift()]);
+    this.#stopFence();
+  }
+
+  /** Passes the link's events to a session from now on, except for proposals. */
+  attach(session: StandbyHandlers): void {
+    this.#stopFence();
+    this.#session = session;
+    for (const [id, link] of this.link.links) if (link.isConnected) session.events.onConnected(id);
+  }
+
+  /** Passes on the held proposals and all later ones, by default to the attached session. */
+  releaseProposals(
+    handle = (proposal: Message) => this.#session?.events.onMessage(proposal),
+  ): void {
+    this.#onProposal = handle;
+    for (const proposal of this.#held.splice(0)) handle(proposal);
+  }
+
+  async stop(): Promise<void> {
+    this.#stopFence();
+    await this.link.stop();
+  }
+
+  #receive(message: Message): void {
+    if (message.type === MessageType.Prop) (this.#onProposal ?? this.#hold)(message);
+    else if (this.#fence === undefined) this.#session?.events.onMessage(message);
+    else {
+      this.#send(this.#fence.machine.step(message, this.#fence.last()));
+      this.#changed.notify();
+    }
+  }
+
+  /** Beyond the limit a proposal is dropped, and its client times out. */
+  readonly #hold = (proposal: Message): void => {
+    for (const { data } of proposal.entries) this.#heldBytes += data.length;
+    if (this.#heldBytes > MAX_HELD_BYTES) return;
+    // Copy the data, which is a view into the stream's read buffer.
+    const entries = proposal.entries.map(entry => ({
+      ...entry,
+      data: Uint8Array.from(entry.data),
+    }));
+    this.#held.push({ ...proposal, entries });
+  };
+
+  #stopFence(): void {
+    clearInterval(this.#timer);
+    this.#fence = undefined;
+  }
+
+  #send(messages: readonly Message[]): void {
+    for (const message of messages) this.link.links.get(message.to)?.send(message);
+  }
+
+  #namesOf(ids: readonly bigint[]): string {
+    const members = this.#cluster.real.filter(({ id }) => ids.includes(id));
+    return members.map(({ name }) => name).join(', ');
+  }
+}
+
+function failure(text: string): SyncerError {
+  return new SyncerError('SWITCHOVER_FAILED', text);
+}

@@ -1,0 +1,214 @@
+import { randomBytes } from 'node:crypto';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { utf8ToByteString } from '../../base/model/bytes.ts';
+import type { Member } from '../../base/model/changes.ts';
+import { TlsSource } from '../../base/tls/tls.ts';
+import { type Context, contextOf } from '../../config/context.ts';
+import { peerFilesOf, standbyFilesOf } from '../../config/load.ts';
+import type { Config } from '../../config/options.ts';
+import { openSourceClient } from '../../config/source-client.ts';
+import { isWildcard } from '../../config/values.ts';
+import { readHeader } from '../../etcd/client/header.ts';
+import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
+import { hasUrl } from '../../sources/raft/source-members.ts';
+import { fetchMembers } from '../../transport/discovery.ts';
+import { PeerHttp } from '../../transport/peer-http.ts';
+import { hasSameMembers, requireDistinctIdSuffixes, virtualName } from '../cluster.ts';
+import { termLimitAfter } from '../core/claim.ts';
+import { checkListenUrls } from '../peer/listen-check.ts';
+import type { ReplicaSession } from '../session.ts';
+import { oldestMinorVersion } from '../versions.ts';
+import type { SwitchoverPlan } from './record.ts';
+
+/* Plans a switchover, and checks everything that can be checked without changing either cluster. */
+
+const READ_INDEX_TIMEOUT_MS = 5_000;
+
+export interface CheckedPlan {
+  readonly plan: SwitchoverPlan;
+  /** The reasons why the switchover must not start, each with its remedy. */
+  readonly blockers: readonly string[];
+}
+
+/**
+ * @param context its configuration is that of the current direction
+ * @param configAfter returns the configuration of the direction after a switchover
+ */
+export async function planSwitchover(
+  context: Context,
+  session: ReplicaSession,
+  configAfter: (plan: SwitchoverPlan) => Config,
+  signal: AbortSignal,
+): Promise<CheckedPlan> {
+  const { config, logger } = context;
+  const sourceTls = await TlsSource.open(peerFilesOf(config), logger);
+  const standbyTls = await TlsSource.open(standbyFilesOf(config), logger);
+  const [sourceHttp, standbyHttp] = [new PeerHttp(sourceTls), new PeerHttp(standbyTls)];
+  try {
+    const isSourceLive =
+      (await session.link.readIndex(READ_INDEX_TIMEOUT_MS, signal)) !== undefined;
+    const [source, standby] = await Promise.all([
+      surveyMembers(
+        'source',
+        sourceHttp,
+        session.link.members.filter(({ isLearner }) => !isLearner),
+      ),
+      surveyMembers('standby', standbyHttp, session.cluster.real),
+    ]);
+    const plan = planOf(config, session, source.members, standby.members);
+    const problems = [
+      !isSourceLive &&
+        'the source has no leader: if it is down, use `etcd-syncer promote --accept-loss`',
+      ...source.problems,
+      ...standby.problems,
+      ...replicationProblems(session),
+      ...planProblems(config, plan, source.members),
+      await problemOf(() => requireDistinctIdSuffixes(plan.standby, plan.source.real)),
+      await problemOf(() => checkListenUrls(config.switchoverListenPeerUrls, sourceTls, logger)),
+      await problemOf(
+        () => readFromSource(contextOf(configAfter(plan), logger)),
+        "the standby's client port is needed once it is the source (set --dest-endpoints, --dest-cacert, --dest-cert and --dest-key): ",
+      ),
+    ];
+    return { plan, blockers: problems.filter(problem => typeof problem === 'string') };
+  } finally {
+    for (const opened of [sourceHttp, standbyHttp, sourceTls, standbyTls]) opened.close();
+  }
+}
+
+/** The URLs at which the source's members will dial their virtual members. */
+function virtualUrlsOf(config: Config): readonly string[] {
+  const { switchoverAdvertisePeerUrls: advertised, switchoverListenPeerUrls: listen } = config;
+  return advertised.length > 0 ? advertised : listen;
+}
+
+function planOf(
+  config: Config,
+  session: ReplicaSession,
+  sourceMembers: readonly Member[],
+  standbyMembers: readonly Member[],
+): SwitchoverPlan {
+  const { learner, cluster, link } = session;
+  const real = sourceMembers.filter(({ isLearner }) => !isLearner);
+  const urls = virtualUrlsOf(config);
+  // Members are listed by ID, and the first virtual member leads.
+  const firstId = newMemberId();
+  const virtualAt = (i: number): Member => ({
+    id: firstId + BigInt(i),
+    name: virtualName(cluster.clusterId, i),
+    peerUrls: urls.slice(i, i + 1),
+    clientUrls: [],
+    isLearner: false,
+  });
+  const virtual = [virtualAt(0), ...real.map((_, i) => virtualAt(i + 1))] as const;
+  const asLearner = { name: '', peerUrls: learner.peerUrls, clientUrls: [], isLearner: true };
+  return {
+    source: {
+      clusterId: learner.clusterId,
+      real,
+      virtual,
+      learner: { ...asLearner, id: learner.memberId },
+    },
+    standby: {
+      ...cluster,
+      // The session's list dates from before the members published their client URLs.
+      real: cluster.real.map(known => standbyMembers.find(({ id }) => id === known.id) ?? known),
+      learner: { ...asLearner, id: newMemberId() },
+    },
+    termLimit: termLimitAfter(link.learner.term),
+  };
+}
+
+function newMemberId(): bigint {
+  return (randomBytes(8).readBigUInt64BE() >> 1n) | 1n;
+}
+
+/** Reads the member list from each of the given members, all of which must respond and agree. */
+async function surveyMembers(
+  side: string,
+  http: PeerHttp,
+  known: readonly Member[],
+): Promise<{ members: readonly Member[]; problems: readonly string[] }> {
+  const results = await Promise.allSettled(
+    known.map(({ peerUrls: [url = ''] }) => fetchMembers(http, url)),
+  );
+  const lists = results.flatMap(result =>
+    result.status === 'fulfilled' ? [result.value.members] : [],
+  );
+  const [members = known] = lists;
+  const problems = results.flatMap(result =>
+    result.status === 'rejected'
+      ? [
+          `a member of the ${side} is unreachable, so start or remove it: ${errorText(result.reason)}`,
+        ]
+      : [],
+  );
+  if (!lists.every(list => hasSameMembers(list, members)))
+    problems.push(`the ${side}'s membership is changing: try again when that has finished`);
+  return { members, problems };
+}
+
+function replicationProblems(session: ReplicaSession): readonly (string | false)[] {
+  const { node, link, standby, cluster } = session;
+  const isFollowedByAll = cluster.real.every(({ id }) => node.leader.isFollowing(id));
+  const versions = [
+    ...link.versions,
+    ...cluster.real.flatMap(({ id }) => standby.versions.versionOf(id) ?? []),
+  ];
+  const minors = new Set(versions.map(version => oldestMinorVersion([version])));
+  return [
+    !(isFollowedByAll && session.isCaughtUp) &&
+      'not every member of the standby has caught up: see `etcd-syncer status`',
+    minors.size > 1 &&
+      `the members run etcd ${[...minors].sort().join(' and ')}, and a standby cannot be older than its source: finish the upgrade first`,
+  ];
+}
+
+function planProblems(
+  config: Config,
+  { source, standby }: SwitchoverPlan,
+  sourceMembers: readonly Member[],
+): readonly (string | false)[] {
+  const urls = virtualUrlsOf(config);
+  const needed = source.virtual.length;
+  const taken = sourceMembers.flatMap(({ peerUrls }) => peerUrls);
+  const otherLearner = sourceMembers.find(
+    ({ id, isLearner }) => isLearner && id !== source.learner.id,
+  );
+  const real = [...source.real, ...standby.real];
+  const allUrls = [
+    ...urls,
+    ...source.learner.peerUrls,
+    ...real.flatMap(({ peerUrls }) => peerUrls),
+  ];
+  return [
+    new Set(urls).size < needed &&
+      `the source has ${source.real.length} voting members, so it needs ${needed} virtual members: set --switchover-listen-peer-urls to ${needed} free ports, and restart etcd-syncer`,
+    urls.some(isWildcard) &&
+      'the source cannot connect to a wildcard address: set --switchover-advertise-peer-urls',
+    urls.some(url => hasUrl(taken, url)) &&
+      'a member of the source already has one of the URLs for the virtual members: choose other --switchover-listen-peer-urls',
+    otherLearner !== undefined &&
+      `the source has another learner, ${otherLearner.id.toString(16)}, which a standby cannot have: promote or remove it`,
+    source.real.some(({ clientUrls }) => clientUrls.length === 0) &&
+      'a member of the source has never started: start or remove it',
+    new Set(allUrls.map(url => new URL(url).protocol)).size > 1 &&
+      "both clusters will use the learner's port, so their peer URLs and etcd-syncer's must be all http or all https",
+  ];
+}
+
+async function readFromSource(context: Context): Promise<void> {
+  using client = await openSourceClient(context);
+  const key = utf8ToByteString(context.config.checkpointPrefix);
+  await tryEachEndpoint(client.endpoints, () => readHeader(client, key));
+}
+
+async function problemOf(check: () => unknown, prefix = ''): Promise<string | undefined> {
+  try {
+    await check();
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof SyncerError)) throw error;
+    return `${prefix}${error.message}`;
+  }
+}

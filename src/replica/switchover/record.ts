@@ -1,0 +1,92 @@
+import { z } from 'zod';
+import type { Member } from '../../base/model/changes.ts';
+import { HEX_ID, NATURAL } from '../../base/util/stored-json.ts';
+import { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
+import type { DataDir } from '../../storage/data-dir/data-dir.ts';
+import type { SwitchoverProgress } from '../core/switchover.ts';
+
+/**
+ * Everything that a switchover needs to know, so that it can be resumed while neither cluster has a
+ * leader. "Source" and "standby" are the clusters' roles before it.
+ */
+export interface SwitchoverPlan {
+  readonly source: PlannedCluster;
+  readonly standby: PlannedCluster;
+  /** See `neutralResponse` in core/adoption.ts. */
+  readonly termLimit: number;
+}
+
+export interface PlannedCluster {
+  readonly clusterId: bigint;
+  readonly real: readonly Member[];
+  /**
+   * The first one leads. The source gets them in the reverse order, and the standby already has
+   * them.
+   */
+  readonly virtual: readonly [Member, ...Member[]];
+  /** etcd-syncer's learner: the source loses it, and the standby gets it. */
+  readonly learner: Member;
+}
+
+/** The stored direction of replication, and any unfinished switchover. */
+export interface SwitchoverRecord {
+  /** The number of completed switchovers. If it is odd, the configured roles are reversed. */
+  readonly count: number;
+  /** The plan of the last completed switchover. */
+  readonly last?: SwitchoverPlan | undefined;
+  readonly pending?:
+    | { readonly plan: SwitchoverPlan; readonly progress: SwitchoverProgress }
+    | undefined;
+}
+
+export const NO_SWITCHOVER: SwitchoverRecord = { count: 0 };
+
+const FORMAT = 1;
+const MEMBER = z.object({
+  id: HEX_ID,
+  name: z.string(),
+  peerUrls: z.array(z.string()),
+  clientUrls: z.array(z.string()),
+  isLearner: z.boolean(),
+});
+const CLUSTER = z.object({
+  clusterId: HEX_ID,
+  real: z.array(MEMBER).min(1),
+  virtual: z.tuple([MEMBER], MEMBER),
+  learner: MEMBER,
+});
+const PLAN = z.object({ source: CLUSTER, standby: CLUSTER, termLimit: NATURAL });
+const POSITION = z.object({ index: NATURAL, term: NATURAL });
+const PROGRESS = z.union([
+  z.object({ step: z.enum(['adopting', 'fencing', 'rolling-back']) }),
+  z.object({
+    step: z.enum(['claiming', 'promoting']),
+    cut: z.object({ source: POSITION, standby: POSITION }),
+  }),
+]);
+const RECORD = z.object({
+  count: NATURAL,
+  last: PLAN.optional(),
+  pending: z.object({ plan: PLAN, progress: PROGRESS }).optional(),
+});
+
+/** An unreadable record is an error, because a guess could reverse the direction of replication. */
+export function switchoverFile(dataDir: DataDir): AtomicFile<SwitchoverRecord> {
+  return new AtomicFile(dataDir.switchover, { parse, print });
+}
+
+function parse(text: string): SwitchoverRecord {
+  const json: unknown = JSON.parse(text);
+  const { format } = z.object({ format: z.unknown() }).parse(json);
+  if (format !== FORMAT) throw new Error(`this release cannot read its format, ${format}`);
+  const record = RECORD.safeParse(json).data;
+  if (record === undefined || record.count > 0 !== (record.last !== undefined))
+    throw new Error('it does not contain a valid switchover record');
+  return record;
+}
+
+function print(record: SwitchoverRecord): string {
+  const toHex = (_: string, value: unknown): unknown =>
+    typeof value === 'bigint' ? value.toString(16) : value;
+  return `${JSON.stringify({ format: FORMAT, ...record }, toHex, 2)}\n`;
+}

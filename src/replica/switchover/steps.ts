@@ -1,0 +1,274 @@
+import { mkdir } from 'node:fs/promises';
+import { SyncerError } from '../../base/errors/errors.ts';
+import type { Position } from '../../base/model/position.ts';
+import type { TlsSource } from '../../base/tls/tls.ts';
+import { untilAborted, withTimeout } from '../../base/util/pause.ts';
+import type { RunContext } from '../../config/context.ts';
+import type { Config } from '../../config/options.ts';
+import type { LearnerMembership } from '../../sources/raft/learner-member.ts';
+import { requestId } from '../../sources/raft/request-id.ts';
+import { identityOf } from '../../storage/data-dir/identity.ts';
+import type { PeerHttp } from '../../transport/peer-http.ts';
+import { encodeAddition } from '../core/adoption.ts';
+import { claimOf, claimRecord } from '../core/claim.ts';
+import type {
+  Cut,
+  SwitchoverOutcome,
+  SwitchoverProgress,
+  SwitchoverSteps,
+} from '../core/switchover.ts';
+import { markStandbyPromoted } from '../end-markers.ts';
+import { readRecordSummary, writeRecord } from '../record-file.ts';
+import type { Replication } from '../replication.ts';
+import type { ReplicaSession } from '../session.ts';
+import type { Supervisor } from '../supervisor.ts';
+import { Adopter } from './adopter.ts';
+import { Fencer } from './fencer.ts';
+import type { PlannedCluster, SwitchoverPlan } from './record.ts';
+
+/** Timeout for each part of the adoption. Clients are served meanwhile. */
+const ADOPT_TIMEOUT_MS = 15_000;
+/**
+ * Timeouts for the two steps that may still be rolled back while clients wait. Together they stay
+ * below etcd's request timeout of 7 s.
+ */
+const FENCE_TIMEOUT_MS = 2_000;
+const DRAIN_TIMEOUT_MS = 3_000;
+
+export interface StepsOptions {
+  readonly plan: SwitchoverPlan;
+  /** The configuration of the direction after the switchover. */
+  readonly nextConfig: Config;
+  /** The replication in the current direction; undefined if it has not been started. */
+  readonly outgoing: Replication | undefined;
+  readonly supervisor: Supervisor;
+  /** For the source's peer ports. */
+  readonly http: PeerHttp;
+  readonly tls: TlsSource;
+  readonly record: (progress: SwitchoverProgress) => Promise<void>;
+  readonly finish: (outcome: SwitchoverOutcome) => Promise<void>;
+  /** Aborted when the process must stop, whatever the state of the switchover. */
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Carries out a switchover on real clusters. `SwitchoverSteps` documents each method. The "outgoing"
+ * replication runs from the old source to the old standby, and the "incoming" one the other way.
+ */
+export class ClusterSteps implements SwitchoverSteps {
+  /** What the current step is waiting for, for an operator. */
+  waitingFor: () => string | undefined = () => undefined;
+  readonly #context: RunContext;
+  readonly #options: StepsOptions;
+  readonly #adopter: Adopter;
+  readonly #fencer: Fencer;
+  /** Aborted once the incoming replication may connect to its source. */
+  readonly #sourceReady = new AbortController();
+  #outgoing: Replication | undefined;
+  #incoming: Replication | undefined;
+  #hasLeftSource = false;
+  #isForced = false;
+
+  /** @param context its configuration is that of the current direction */
+  constructor(context: RunContext, options: StepsOptions) {
+    const { plan, http, tls } = options;
+    const { source: cluster, termLimit } = plan;
+    this.#context = context;
+    this.#options = options;
+    this.#outgoing = options.outgoing;
+    this.#adopter = new Adopter({ cluster, termLimit, http, logger: context.logger });
+    this.#fencer = new Fencer(context, { cluster, http, tls });
+  }
+
+  /** Makes `claim` succeed without the source. The operator vouches that it is down. */
+  force(): void {
+    this.#isForced = true;
+  }
+
+  async record(progress: SwitchoverProgress): Promise<void> {
+    this.waitingFor = () => undefined;
+    await this.#options.record(progress);
+  }
+
+  async adopt(until: AbortSignal): Promise<void> {
+    const signal = AbortSignal.any([until, this.#options.signal]);
+    this.waitingFor = () => `the source to add the virtual members: ${this.#adopter.summary}`;
+    await this.#adopter.reach('adopt', withTimeout(signal, ADOPT_TIMEOUT_MS)).catch(error => {
+      throw error instanceof SyncerError || signal.aborted ? error : this.#timeout();
+    });
+    this.waitingFor = () => "the source's members to connect to the virtual members";
+    await this.#fencer.connect(ADOPT_TIMEOUT_MS, signal);
+    // Clients will wait for whatever the standby still lacks at the fence.
+    const index = await this.#session.link.readIndex(ADOPT_TIMEOUT_MS, signal);
+    await this.#catchUp(index ?? Number.POSITIVE_INFINITY, ADOPT_TIMEOUT_MS, signal);
+  }
+
+  async fence(signal: AbortSignal): Promise<Position> {
+    const { node, link, log } = this.#session;
+    node.holdWrites();
+    this.#adopter.isSilent = true;
+    const { leader, term } = link.learner;
+    const last = (): Position => ({ index: log.lastIndex, term: log.lastTerm });
+    return await this.#fencer.fence({ leader, term, last }, FENCE_TIMEOUT_MS, signal);
+  }
+
+  async drain({ index }: Position, signal: AbortSignal): Promise<Position> {
+    const { node, log } = this.#session;
+    await log.sync();
+    node.committed(index);
+    await this.#catchUp(index, DRAIN_TIMEOUT_MS, signal);
+    const position = node.leader.positionOf(index);
+    if (position === undefined) throw this.#timeout();
+    return position;
+  }
+
+  async claim(cut: Cut): Promise<boolean> {
+    const { signal } = this.#options;
+    this.waitingFor = () => "a majority of the source's members to commit the fence";
+    this.#adopter.stop();
+    // The claim removes the learner from the source, and the next learner needs its port.
+    this.#hasLeftSource = true;
+    await Promise.all([this.#outgoing?.session?.leaveSource(), this.#prepareDirectory(cut)]);
+    this.#incoming = this.#startIncoming(cut);
+    const session = await this.#incoming.opened(signal);
+    // The node takes no steps until it has reached a member, so `force` is polled.
+    const waitUntil = async (isDone: () => boolean, timeoutMs: number): Promise<void> => {
+      const deadlineMs = performance.now() + timeoutMs;
+      while (!(isDone() || this.#isForced || session.node.isClaimRefused)) {
+        if (performance.now() >= deadlineMs) return;
+        await session.node.stepped.next(signal, DRAIN_TIMEOUT_MS);
+      }
+    };
+    const { leader } = session.node;
+    await waitUntil(() => leader.isMajorityCaughtUp, Number.POSITIVE_INFINITY);
+    // A member that does not respond might have been elected with another process's help. It would
+    // renew leases until it notices that it has no quorum, within two election timeouts.
+    const isFollowedByAll = (): boolean =>
+      leader.members.every(({ state }) => state === 'following');
+    await waitUntil(isFollowedByAll, 2_000 * this.#context.config.sourceElectionTimeout);
+    return !session.node.isClaimRefused;
+  }
+
+  async promote(cut: Cut): Promise<void> {
+    const { plan, supervisor, signal } = this.#options;
+    const { config } = this.#context;
+    this.waitingFor = () => "a majority of the standby's members to elect a leader";
+    this.#sourceReady.abort();
+    this.#outgoing ??= supervisor.start(config, {
+      learner: membershipOf(plan.source),
+      cluster: plan.standby,
+    });
+    const { node, promotable } = await this.#outgoing.opened(signal);
+    node.holdWrites();
+    node.committed(cut.source.index);
+    if (!promotable.hasEnded) await promotable.endReplication(false, signal);
+    const { learner, virtual } = plan.standby;
+    await promotable.transferLeadership(signal, () => [
+      encodeAddition(learner, requestId(virtual[0].id)),
+    ]);
+    await markStandbyPromoted(config.dataDir);
+  }
+
+  async release(): Promise<void> {
+    const { plan, supervisor, signal } = this.#options;
+    if (this.#incoming !== undefined) await supervisor.stop(this.#incoming);
+    if (this.#hasLeftSource && this.#outgoing !== undefined) await supervisor.stop(this.#outgoing);
+    if (this.#hasLeftSource || this.#outgoing === undefined)
+      this.#outgoing = supervisor.start(this.#context.config);
+    // The claim has stopped the first adopter.
+    const adopter = this.#hasLeftSource ? this.#newAdopter() : this.#adopter;
+    this.waitingFor = () => `the source to remove the virtual members: ${adopter.summary}`;
+    adopter.isSilent = false;
+    this.#fencer.lift();
+    this.#fencer.releaseProposals(({ from, entries }) => {
+      const member = plan.source.real.find(({ id }) => id === from);
+      if (member !== undefined) void adopter.propose(member, entries);
+    });
+    this.#outgoing.session?.node.releaseWrites();
+    try {
+      await adopter.reach('release', signal);
+    } finally {
+      adopter.stop();
+    }
+  }
+
+  async finish(outcome: SwitchoverOutcome): Promise<void> {
+    const { supervisor, nextConfig, finish } = this.#options;
+    if (outcome === 'rolled-back') await this.close();
+    else if (this.#outgoing !== undefined) await supervisor.stop(this.#outgoing);
+    await finish(outcome);
+    if (outcome === 'completed') this.#incoming ??= supervisor.start(nextConfig);
+  }
+
+  /** Releases everything that the incoming replication has not taken over. */
+  async close(): Promise<void> {
+    this.#adopter.stop();
+    if (this.#incoming === undefined) await this.#fencer.stop();
+  }
+
+  /** The outgoing session, in the steps before the claim. */
+  get #session(): ReplicaSession {
+    const session = this.#outgoing?.session;
+    if (session === undefined)
+      throw new SyncerError('SWITCHOVER_FAILED', 'replication has stopped');
+    return session;
+  }
+
+  #newAdopter(): Adopter {
+    const { plan, http } = this.#options;
+    const { source: cluster, termLimit } = plan;
+    return new Adopter({ cluster, termLimit, http, logger: this.#context.logger });
+  }
+
+  async #catchUp(index: number, timeoutMs: number, signal: AbortSignal): Promise<void> {
+    const { leader, stepped } = this.#session.node;
+    this.waitingFor = () => 'the standby to catch up';
+    const hasCaughtUp = (): boolean => leader.confirmed >= index && leader.confirmedByAll >= index;
+    if (!(await stepped.until(hasCaughtUp, { timeoutMs, signal }))) throw this.#timeout();
+  }
+
+  #timeout(): SyncerError {
+    return new SyncerError('SWITCHOVER_FAILED', `timed out waiting for ${this.waitingFor()}`);
+  }
+
+  /** Gives the incoming replication a leader's record, so that no member needs a snapshot. */
+  async #prepareDirectory(cut: Cut): Promise<void> {
+    const { source, standby, termLimit } = this.#options.plan;
+    const { dataDir } = this.#options.nextConfig;
+    if ((await readRecordSummary(dataDir.standby)) !== undefined) return;
+    await mkdir(dataDir.path, { recursive: true, mode: 0o700 });
+    await dataDir.identity.write(identityOf(membershipOf(standby)));
+    const scope = {
+      source: standby.clusterId,
+      standby: source.clusterId,
+      learner: standby.learner.id,
+      members: standby.real.map(({ id }) => id),
+    };
+    await writeRecord(dataDir.standby, scope, claimRecord(cut, termLimit));
+  }
+
+  #startIncoming(cut: Cut): Replication {
+    const { plan, supervisor, nextConfig } = this.#options;
+    const { virtual, learner } = plan.source;
+    return supervisor.start(nextConfig, {
+      learner: membershipOf(plan.standby),
+      cluster: plan.source,
+      handover: {
+        claim: claimOf(cut, virtual, learner.id, () => requestId(virtual[0].id)),
+        logStart: cut.standby,
+        fencer: this.#fencer,
+        sourceReady: untilAborted(this.#sourceReady.signal),
+      },
+    });
+  }
+}
+
+function membershipOf({ clusterId, learner, real }: PlannedCluster): LearnerMembership {
+  return {
+    clusterId,
+    memberId: learner.id,
+    peerUrls: learner.peerUrls,
+    others: real,
+    isVoter: false,
+  };
+}
