@@ -93,8 +93,8 @@ export function requireReplicaOptions(config: Config): void {
 }
 
 /**
- * Throws CONFIG_INVALID if a port that `run` opens needs a certificate, and none is set. `promote`
- * must not call this, because it can work without opening these ports.
+ * Throws if a port that `run` opens needs a certificate and none is set, with the code that opening
+ * the port would give. `promote` must not call this, because it can work without these ports.
  */
 export function requireListenerCertificates(config: Config): void {
   const { source, mode, httpClientCaFile, httpCertFile } = config;
@@ -114,7 +114,7 @@ function requireCertificate(
   const secure = urls.find(url => new URL(url).protocol === 'https:');
   if (secure === undefined || cert !== undefined || key !== undefined) return;
   const text = `${secure} in --${flagPrefix}listen-peer-urls needs a certificate: set --${flagPrefix}peer-cert-file and --${flagPrefix}peer-key-file, or use http://`;
-  throw new SyncerError('CONFIG_INVALID', text);
+  throw new SyncerError('TLS_FILES', text);
 }
 
 function findPeerPortProblem(config: Config): string | undefined {
