@@ -10,7 +10,7 @@ import { openSourceClient } from '../../config/source-client.ts';
 import { isWildcard } from '../../config/values.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
-import { hasUrl } from '../../sources/raft/source-members.ts';
+import { hasUrl, ownMember } from '../../sources/raft/source-members.ts';
 import { fetchMembers } from '../../transport/discovery.ts';
 import { PeerHttp } from '../../transport/peer-http.ts';
 import { hasSameMembers, requireDistinctIdSuffixes, virtualName } from '../cluster.ts';
@@ -101,6 +101,11 @@ function planOf(
     isLearner: false,
   });
   const virtual = [virtualAt(0), ...real.map((_, i) => virtualAt(i + 1))] as const;
+  // A forced switchover may have left the learner in what is now the standby.
+  const leftover = ownMember(
+    standbyMembers.filter(({ isLearner }) => isLearner),
+    learner.peerUrls,
+  );
   const asLearner = { name: '', peerUrls: learner.peerUrls, clientUrls: [], isLearner: true };
   return {
     source: {
@@ -113,7 +118,7 @@ function planOf(
       ...cluster,
       // The session's list dates from before the members published their client URLs.
       real: cluster.real.map(known => standbyMembers.find(({ id }) => id === known.id) ?? known),
-      learner: { ...asLearner, id: newMemberId() },
+      learner: { ...asLearner, id: leftover?.id ?? newMemberId() },
     },
     termLimit: termLimitAfter(link.learner.term),
   };
