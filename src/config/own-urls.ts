@@ -2,12 +2,19 @@ import { LOOPBACK } from '../base/util/loopback.ts';
 import type { HaConfig } from './options/ha.ts';
 import type { HttpConfig } from './options/http.ts';
 import type { LearnerConfig } from './options/learner.ts';
+import type { ReplicaModeConfig } from './options/replica.ts';
 import { isWildcard } from './values.ts';
 
 /** The peer URLs that the learner advertises to the source. */
 export function advertiseUrls(config: LearnerConfig): readonly string[] {
   const { initialAdvertisePeerUrls, listenPeerUrls } = config;
   return initialAdvertisePeerUrls.length > 0 ? initialAdvertisePeerUrls : listenPeerUrls;
+}
+
+/** The peer URLs of the virtual members that this process plays in the standby. */
+export function standbyAdvertiseUrls(config: ReplicaModeConfig): readonly string[] {
+  const { standbyAdvertisePeerUrls, standbyListenPeerUrls } = config;
+  return standbyAdvertisePeerUrls.length > 0 ? standbyAdvertisePeerUrls : standbyListenPeerUrls;
 }
 
 /**

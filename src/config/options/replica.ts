@@ -35,6 +35,14 @@ export const REPLICA_OPTIONS = {
     commands: ['run'],
     appliesTo: ['replica'],
   },
+  standbyAdvertisePeerUrls: {
+    schema: list(peerUrl),
+    default: [],
+    placeholder: '<urls>',
+    help: "URLs at which the standby's members reach those ports, as listed in its --initial-cluster (default: --standby-listen-peer-urls)",
+    commands: ['run'],
+    appliesTo: ['replica'],
+  },
   standbyPeerTrustedCaFile: {
     ...file(
       "CA bundle that verifies the standby's members on inbound and outbound peer connections (default: --peer-trusted-ca-file)",

@@ -60,6 +60,7 @@ function reversed(
     standbyPeerCertFile: sourcePeerTls.cert,
     standbyPeerKeyFile: sourcePeerTls.key,
     standbyListenPeerUrls: config.switchoverListenPeerUrls,
+    standbyAdvertisePeerUrls: config.switchoverAdvertisePeerUrls,
     switchoverListenPeerUrls: config.standbyListenPeerUrls,
     switchoverAdvertisePeerUrls: peerUrlsOf(oldStandby.virtual),
   };
