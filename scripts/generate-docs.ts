@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { ErrorDescription, ErrorSubject } from '../src/base/errors/codes/description.ts';
-import { describeActions, describeEffect } from '../src/base/errors/error-advice.ts';
+import { describeActions, describeEffects } from '../src/base/errors/error-advice.ts';
 import { ERROR_CODES } from '../src/base/errors/error-codes.ts';
 import { METRICS } from '../src/base/metric-names.ts';
 import { describeConfigurations } from '../src/base/model/configuration.ts';
@@ -48,7 +48,7 @@ function errors(): string {
 
 function errorEntry(code: string, description: ErrorDescription): string {
   const { what, why, appliesTo } = description;
-  return `### ${code}\n\n${what}\n\n- Applies to: ${describeConfigurations(appliesTo)}\n- Why: ${why}\n- What to do:${describeActions(description)}\n- Effect: ${describeEffect(description)}.\n`;
+  return `### ${code}\n\n${what}\n\n- Applies to: ${describeConfigurations(appliesTo)}\n- Why: ${why}\n- What to do:${describeActions(description)}\n- ${describeEffects(description).join('\n- ')}\n`;
 }
 
 function options(): string {

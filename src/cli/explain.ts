@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
-import { describeActions, describeEffect } from '../base/errors/error-advice.ts';
+import { describeActions, describeEffects } from '../base/errors/error-advice.ts';
 import { ERROR_CODES, type ErrorCode } from '../base/errors/error-codes.ts';
 import { SyncerError } from '../base/errors/errors.ts';
 import { describeConfigurations } from '../base/model/configuration.ts';
@@ -37,7 +37,7 @@ export function explain(name: string): string {
   if (code !== undefined) {
     const description = ERROR_CODES[code];
     const { what, why, appliesTo } = description;
-    return `${code}\n\nWhat happened: ${what}\nApplies to: ${describeConfigurations(appliesTo)}\nWhy: ${why}\nWhat to do:${describeActions(description)}\nEffect: ${describeEffect(description)}.\n`;
+    return `${code}\n\nWhat happened: ${what}\nApplies to: ${describeConfigurations(appliesTo)}\nWhy: ${why}\nWhat to do:${describeActions(description)}\n${describeEffects(description).join('\n')}\n`;
   }
   const runbooks = readRunbooks();
   const alert = [...runbooks.keys()].find(matchesName);

@@ -16,7 +16,9 @@ test.each([
 });
 
 test('states the effect of a code that depends on the command', () => {
-  expect(explain('TLS_FILES')).toContain('\nEffect: at startup, the command exits with code 3.');
+  expect(explain('TLS_FILES')).toMatch(
+    /\nEffect: .* continues .*\nException: at startup, the command exits with code 3\./,
+  );
 });
 
 test('labels every remedy if they differ between configurations', () => {

@@ -28,7 +28,14 @@ function configurationLabel(configurations: readonly Configuration[]): string {
   return sources.length === 0 ? 'With --mode=replica' : `With --mode=replica, or in ${mirror}`;
 }
 
-export function describeEffect({
+/** Returns the Effect line, followed by the Exception line if the code has one. */
+export function describeEffects(description: ErrorDescription): readonly string[] {
+  const effect = `Effect: ${describeEffect(description)}.`;
+  const { exception } = description;
+  return exception === undefined ? [effect] : [effect, `Exception: ${exception}.`];
+}
+
+function describeEffect({
   about,
   effect,
   effectText,

@@ -34,6 +34,11 @@ export interface ErrorDescription {
    * effect depends on the command or the options. It does not change how the error is handled.
    */
   readonly effectText?: string;
+  /**
+   * A case in which the error has another effect than `effect`. It gets its own line, because
+   * scripts/surface.ts reads the effect and the exit code from the Effect line.
+   */
+  readonly exception?: string;
   /** The configurations in which the error can occur. */
   readonly appliesTo: readonly Configuration[];
   /**

@@ -136,8 +136,9 @@ export const LOCAL_ERRORS = {
     action:
       'If `run` reported this, no action is needed: it empties its directory and resynchronizes by itself. If `promote` or `bootstrap` failed with it and the source is up, start `run` and wait until `etcd-syncer status` shows `replicating`; then repeat `promote` (`bootstrap` is no longer needed). If the source is lost, do not start `run`: follow "Manual promotion" in docs/failover.md.',
     effect: 'reported',
-    effectText:
-      '`run` continues. `promote` and `bootstrap --snapshot` exit with code 3, and leave the directory unchanged',
+    effectText: '`run` reports it and continues',
+    exception:
+      '`promote` and `bootstrap --snapshot` exit with code 3, and leave the directory unchanged',
     appliesTo: APPLIES.mirror,
   },
   STANDBY_BEHIND: {
@@ -206,8 +207,8 @@ export const LOCAL_ERRORS = {
     action:
       'Fix the file that the message names. If the error occurred at startup, etcd-syncer has exited: start it again. If etcd-syncer was already running, it still uses the last valid files and loads the new one by itself; do not restart it before the file is fixed.',
     effect: 'reported',
-    effectText:
-      'at startup, the command exits with code 3. A process that is already running continues with the last valid files',
+    effectText: 'a running etcd-syncer reports it and continues with the last valid files',
+    exception: 'at startup, the command exits with code 3',
     appliesTo: APPLIES.always,
   },
   TLS_ENDS_SOON: {
