@@ -57,7 +57,7 @@ export function claimOf(
  * InternalRaftRequest { 100 header { 1 ID }, 1301 cluster_member_attr_set { 1 member_ID,
  * 2 member_attributes { 1 name } } }
  */
-function encodeName({ id, name }: Member, requestId: bigint): Uint8Array {
+export function encodeName({ id, name }: Member, requestId: bigint): Uint8Array {
   const attributes = new Writer().textField(1, name).finish();
   return new Writer()
     .bytesField(100, new Writer().int64Field(1, requestId).finish())

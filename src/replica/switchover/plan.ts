@@ -90,17 +90,7 @@ function planOf(
 ): SwitchoverPlan {
   const { learner, cluster, link } = session;
   const real = sourceMembers.filter(({ isLearner }) => !isLearner);
-  const urls = virtualUrlsOf(config);
-  // Members are listed by ID, and the first virtual member leads.
-  const firstId = newMemberId();
-  const virtualAt = (i: number): Member => ({
-    id: firstId + BigInt(i),
-    name: virtualName(cluster.clusterId, i),
-    peerUrls: urls.slice(i, i + 1),
-    clientUrls: [],
-    isLearner: false,
-  });
-  const virtual = [virtualAt(0), ...real.map((_, i) => virtualAt(i + 1))] as const;
+  const virtual = newVirtualMembers(config, cluster.clusterId, real);
   // A forced switchover may have left the learner in what is now the standby.
   const leftover = ownMember(
     standbyMembers.filter(({ isLearner }) => isLearner),
@@ -124,12 +114,35 @@ function planOf(
   };
 }
 
-function newMemberId(): bigint {
+/**
+ * Returns the virtual members that make a cluster of `real` members a standby.
+ *
+ * @param sourceId the cluster that it will follow
+ */
+export function newVirtualMembers(
+  config: Config,
+  sourceId: bigint,
+  real: readonly Member[],
+): readonly [Member, ...Member[]] {
+  const urls = virtualUrlsOf(config);
+  // Members are listed by ID, and the first virtual member leads.
+  const firstId = newMemberId();
+  const virtualAt = (i: number): Member => ({
+    id: firstId + BigInt(i),
+    name: virtualName(sourceId, i),
+    peerUrls: urls.slice(i, i + 1),
+    clientUrls: [],
+    isLearner: false,
+  });
+  return [virtualAt(0), ...real.map((_, i) => virtualAt(i + 1))];
+}
+
+export function newMemberId(): bigint {
   return (randomBytes(8).readBigUInt64BE() >> 1n) | 1n;
 }
 
 /** Reads the member list from each of the given members, all of which must respond and agree. */
-async function surveyMembers(
+export async function surveyMembers(
   side: string,
   http: PeerHttp,
   known: readonly Member[],
@@ -169,7 +182,7 @@ function replicationProblems(session: ReplicaSession): readonly (string | false)
   ];
 }
 
-function planProblems(
+export function planProblems(
   config: Config,
   { source, standby }: SwitchoverPlan,
   sourceMembers: readonly Member[],
@@ -208,7 +221,7 @@ async function readFromSource(context: Context): Promise<void> {
   await tryEachEndpoint(client.endpoints, () => readHeader(client, key));
 }
 
-async function problemOf(check: () => unknown, prefix = ''): Promise<string | undefined> {
+export async function problemOf(check: () => unknown, prefix = ''): Promise<string | undefined> {
   try {
     await check();
     return undefined;
