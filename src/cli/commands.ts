@@ -21,6 +21,7 @@ export const COMMANDS: Readonly<Record<string, () => Promise<(parent: Command) =
   explain: async () => (await import('./explain.ts')).explainCommand,
   auth: async () => (await import('./auth.ts')).authCommand,
   promote: async () => (await import('./promote.ts')).promoteCommand,
+  switchover: async () => (await import('./switchover.ts')).switchoverCommand,
   completion: async () => (await import('./completion.ts')).completionCommand,
   version: async () => (await import('./version.ts')).versionCommand,
 };

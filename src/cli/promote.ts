@@ -4,15 +4,11 @@ import type { Command } from 'commander';
 import type { ErrorCode } from '../base/errors/error-codes.ts';
 import { errorText, SyncerError, systemCode, toSyncerError } from '../base/errors/errors.ts';
 import type { Logger } from '../base/logger.ts';
-import { fromByteString, utf8ToByteString } from '../base/model/bytes.ts';
 import { contextOf } from '../config/context.ts';
-import { openDestinationClient } from '../config/destination-client.ts';
 import type { Config } from '../config/options.ts';
 import { requireMirrorConfig } from '../config/required.ts';
-import { toId } from '../etcd/client/int64.ts';
-import { tryEachEndpoint } from '../etcd/client/try-each-endpoint.ts';
 import { MirrorMode } from '../mirror/mirror-mode.ts';
-import { openRunning, type RunningSyncer } from '../server/admin-client.ts';
+import type { RunningSyncer } from '../server/admin-client.ts';
 import { CANCEL_PROMOTION_PATH, PROMOTE_PATH, promotionBody } from '../server/promotion/routes.ts';
 import {
   BUMP_LIMIT_SECONDS,
@@ -26,12 +22,13 @@ import {
 import { Server } from '../server/server.ts';
 import type { Status } from '../server/status/status.ts';
 import { interruptSignal, printResult, stderrLogger, stopOnSignal } from './command-io.ts';
-import { addOptions, parseCount, settingsOf } from './command-options.ts';
+import { addOptions, parseCount } from './command-options.ts';
 import { loadKeyConfig } from './load-config.ts';
 import { promotionText, statusToReport } from './promote-report.ts';
 import { PromotionPrinter } from './promotion-printer.ts';
 import { sourceOf } from './sources.ts';
 import { fetchStatus } from './status.ts';
+import { describeActiveInstance, givenOptions, openTarget, verifyTarget } from './target.ts';
 
 /*
  * The `promote` command, which ends replication for good and opens the destination to clients.
@@ -49,8 +46,6 @@ const POLL_MS = 200;
  * meanwhile, and may be past the point of no return.
  */
 const RESPONSE_TIMEOUT_MS = 30_000;
-/** Timeout for reading the cluster ID from one destination endpoint. */
-const IDENTIFY_TIMEOUT_MS = 2_000;
 const EXIT_NOT_READY = 3;
 const STATUS_HINT =
   'run `etcd-syncer status` to see its state, or repeat this command to follow it';
@@ -58,11 +53,12 @@ const STATUS_HINT =
 const EXAMPLES = `
 Examples:
   etcd-syncer promote --dry-run --config=/etc/etcd-syncer/config.yaml        # check readiness and possible data loss
-  etcd-syncer promote --config=/etc/etcd-syncer/config.yaml                  # switchover: source up, its clients stopped
+  etcd-syncer promote --config=/etc/etcd-syncer/config.yaml                  # planned: source up, its clients stopped
   etcd-syncer promote --accept-loss --config=/etc/etcd-syncer/config.yaml    # failover: source down
 
 Contacts the running etcd-syncer through the admin socket in --data-dir, or at --http-url with a token or
-certificate. In mirror mode, if none is running, this command promotes directly from --data-dir.
+certificate. In mirror mode, if none is running, this command promotes directly from --data-dir. In replica
+mode, \`etcd-syncer switchover\` swaps the roles of two healthy clusters instead, and replication continues.
 
 Ctrl-C cancels the promotion until it is recorded at the destination. After that it cannot be undone; if it is
 interrupted, run the same command again to finish it.
@@ -139,14 +135,9 @@ async function promote(
   given: ReadonlySet<string>,
 ): Promise<{ readonly status: PromotionStatus; readonly url?: string }> {
   const request = requestOf(flags);
-  const isListenGiven = given.has('httpListen');
-  using running = await openRunning({ ...config, isListenGiven }, logger);
+  using running = await openTarget(config, given, logger);
   try {
-    const status = await fetchStatus(running);
-    const isChosenByDataDir =
-      given.has('dataDir') && !isListenGiven && config.httpUrl === undefined;
-    if (isChosenByDataDir) await requireSameSource(config, running.url, status);
-    await requireSameDestination(config, running.url, status, logger);
+    await verifyTarget(running, config, given, logger);
   } catch (error) {
     if (!isConnectionRefused(error)) throw error;
     logger.info(
@@ -157,74 +148,6 @@ async function promote(
     return { status: statusToReport(status, {}, request.dryRun) };
   }
   return { status: await promoteThroughRunning(running, request, flags, logger), url: running.url };
-}
-
-function givenOptions(options: Record<string, unknown>): ReadonlySet<string> {
-  const given = settingsOf(options).settings.filter(({ origin }) => origin !== 'default');
-  return new Set(given.map(({ name }) => name));
-}
-
-/**
- * Throws CONFIG_INVALID if the process at `url` replicates a different source than --data-dir
- * belongs to. This can happen when that directory's process is down and another etcd-syncer listens
- * on the default port. A cluster ID of '0' means that the process does not know its source yet.
- */
-async function requireSameSource(
-  { dataDir }: Config,
-  url: string,
-  { source }: Status,
-): Promise<void> {
-  // A user who cannot read the directory is relying on the port and a token, so the check is
-  // skipped.
-  const expectedId = (await dataDir.clusterId().catch(() => undefined))?.toString(16);
-  if (expectedId === undefined || [expectedId, '0'].includes(source.cluster_id)) return;
-  const text = `the etcd-syncer at ${url} replicates cluster ${source.cluster_id}, but ${dataDir} belongs to cluster ${expectedId}: pass the --http-listen of the process that used this directory`;
-  throw new SyncerError('CONFIG_INVALID', text);
-}
-
-/**
- * Throws CONFIG_INVALID if the process at `url` writes to a different destination than
- * --dest-endpoints, because promoting the wrong cluster cannot be undone. Compares cluster IDs,
- * since one cluster may have several addresses.
- */
-async function requireSameDestination(
-  config: Config,
-  url: string,
-  { source, destination }: Status,
-  logger: Logger,
-): Promise<void> {
-  if (config.destEndpoints.length === 0 || destination.cluster_id === undefined) return;
-  const expectedId = await fetchDestinationId(config, logger);
-  if (expectedId === undefined || expectedId === destination.cluster_id) return;
-  const { cluster_id, endpoint } = destination;
-  const actual = `replicates cluster ${source.cluster_id} to cluster ${cluster_id} (${endpoint})`;
-  const text = `the etcd-syncer at ${url} ${actual}, but --dest-endpoints is cluster ${expectedId}`;
-  const action =
-    'select the right etcd-syncer with --http-url, or pass an empty --dest-endpoints= to skip this check';
-  throw new SyncerError('CONFIG_INVALID', `${text}: ${action}`);
-}
-
-/**
- * Returns the cluster ID of --dest-endpoints in hex, or undefined on any failure, which must not
- * block a promotion.
- */
-async function fetchDestinationId(config: Config, logger: Logger): Promise<string | undefined> {
-  try {
-    const options = { deadlineMs: IDENTIFY_TIMEOUT_MS };
-    using client = await openDestinationClient(contextOf(config, logger), options);
-    // A serializable read works without a quorum, and any user that replicates to this cluster may
-    // read this key.
-    const key = fromByteString(utf8ToByteString(config.checkpointPrefix));
-    const request = { key, serializable: true, count_only: true };
-    const { header } = await tryEachEndpoint(config.destEndpoints, () => client.range(request));
-    return toId(header?.cluster_id).toString(16);
-  } catch (error) {
-    const { code, message } = toSyncerError(error);
-    const text =
-      'could not verify that the running etcd-syncer writes to --dest-endpoints; continuing';
-    logger.warn({ code, reason: message }, text);
-    return undefined;
-  }
 }
 
 /**
@@ -394,11 +317,6 @@ function isStatus(answer: Partial<PromotionStatus>): answer is PromotionStatus {
 
 function hasEnded({ step, error }: PromotionStatus): boolean {
   return step === 'done' || step === 'refused' || error !== undefined;
-}
-
-function describeActiveInstance({ writer }: NonNullable<Status['ha']>): string {
-  const active = writer === undefined ? 'another instance' : `${writer.name} at ${writer.url}`;
-  return `${active} is active: run this command on its host, or pass its address with --http-url`;
 }
 
 /**

@@ -57,6 +57,7 @@ const COMMANDS = [
   'probe',
   'leave',
   'promote',
+  'switchover',
   'status',
   'log-dump',
   'auth',
@@ -72,10 +73,10 @@ export const COMMANDS_USING = {
   standby: ['run', 'check', 'probe'],
   peerTls: ['run', 'bootstrap', 'check', 'probe', 'leave', 'promote'],
   replication: ['run', 'bootstrap', 'promote'],
-  destination: ['run', 'bootstrap', 'check', 'probe', 'promote'],
+  destination: ['run', 'bootstrap', 'check', 'probe', 'promote', 'switchover'],
   writing: ['run', 'bootstrap', 'check', 'promote'],
-  httpServer: ['run', 'bootstrap', 'check', 'status', 'promote'],
-  httpClient: ['run', 'check', 'status', 'promote'],
+  httpServer: ['run', 'bootstrap', 'check', 'status', 'promote', 'switchover'],
+  httpClient: ['run', 'check', 'status', 'promote', 'switchover'],
 } as const satisfies Readonly<Record<string, readonly Command[]>>;
 
 /** Options by their camelCase names. */

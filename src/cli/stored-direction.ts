@@ -1,0 +1,26 @@
+import { SyncerError, systemCode } from '../base/errors/errors.ts';
+import type { Config } from '../config/options.ts';
+import { withStoredDirection } from '../replica/switchover/direction.ts';
+import { stderrLogger } from './command-io.ts';
+
+/** These codes mean that the data directory is not this user's, or not on this host. */
+const NO_ACCESS = new Set(['EACCES', 'EPERM', 'ENOTDIR']);
+
+/**
+ * Returns the configuration for the current direction of replication, which a switchover reverses.
+ * A user who may not read the data directory gets the configured direction. Throws DATA_DIR if the
+ * switchover record is corrupt.
+ */
+export async function inCurrentDirection(config: Config): Promise<Config> {
+  try {
+    return await withStoredDirection(config);
+  } catch (error) {
+    if (!(error instanceof SyncerError && NO_ACCESS.has(systemCode(error.cause) ?? '')))
+      throw error;
+    if (config.mode === 'replica') {
+      const text = `${error.message}; assuming that no switchover has swapped the clusters' roles`;
+      stderrLogger(config).warn({ code: error.code }, text);
+    }
+    return config;
+  }
+}

@@ -1,0 +1,45 @@
+import { printable } from '../base/util/printable.ts';
+import type { SwitchoverAttempt, SwitchoverCheck } from '../server/status/switchover-status.ts';
+
+/** How a switchover ended. `seconds` is missing if etcd-syncer restarted after the last step. */
+export interface SwitchoverEnd
+  extends Pick<SwitchoverAttempt, 'from' | 'to' | 'seconds' | 'error'> {
+  readonly outcome: 'completed' | 'rolled-back';
+}
+
+/** Formats what a switchover would do, or why it cannot start. */
+export function planText({ source, standby, blockers }: SwitchoverCheck): string {
+  const describe = ({ cluster_id, members, client_urls }: typeof source): string =>
+    `cluster ${cluster_id}: ${members.join(', ')} (${client_urls.join(', ')})`;
+  const steps = [
+    `  1. Add ${source.virtual_peer_urls.length} virtual members to the source, at ${source.virtual_peer_urls.join(', ')}.`,
+    '  2. Fence the source, and drain its last writes to the standby. Writes pause at both clusters.',
+    '  3. Make the fence permanent. This is the point of no return.',
+    '  4. Promote the standby, and replicate from it to the old source. Writes resume.',
+    "Afterwards the old source's clients depend on etcd-syncer, which forwards their writes.",
+  ];
+  return toText([
+    blockers.length === 0 ? 'Ready to switch over.' : 'Not ready to switch over.',
+    `  source   ${describe(source)}`,
+    `  standby  ${describe(standby)}`,
+    ...(blockers.length === 0 ? steps : blockers.map(text => `  blocker: ${text}`)),
+  ]);
+}
+
+export function endText({ outcome, from, to, seconds, error }: SwitchoverEnd): string {
+  if (outcome === 'completed') {
+    const time = seconds === undefined ? '' : ` after ${seconds.toFixed(1)} s`;
+    return toText([
+      `Switchover complete${time}: cluster ${to} is the source, and cluster ${from} is its standby.`,
+      'Leave the configuration file unchanged. To switch back, run `etcd-syncer switchover` again.',
+    ]);
+  }
+  return toText([
+    `Switchover rolled back: cluster ${from} is still the source, and no write was lost.`,
+    ...(error === undefined ? [] : [`  ${error.code}: ${error.message}`]),
+  ]);
+}
+
+function toText(lines: readonly string[]): string {
+  return `${lines.map(printable).join('\n')}\n`;
+}

@@ -1,0 +1,26 @@
+import type { SwitchoverAttempt, SwitchoverStatus } from './switchover-status.ts';
+
+/** The steps of a switchover that has no outcome yet. */
+export const SWITCHOVER_STEPS = {
+  adopting: 'adding virtual members to the source',
+  fencing: 'fencing the source and draining its last writes to the standby',
+  claiming: 'making the fence permanent',
+  promoting: 'promoting the standby',
+  'rolling-back': 'rolling back',
+} as const;
+
+export type ActiveSwitchover = SwitchoverAttempt & { readonly step: keyof typeof SWITCHOVER_STEPS };
+
+/** Returns the switchover that is in progress, if any. */
+export function activeSwitchover(
+  status: SwitchoverStatus | undefined,
+): ActiveSwitchover | undefined {
+  const attempt = status?.attempt;
+  const isActive = attempt !== undefined && Object.hasOwn(SWITCHOVER_STEPS, attempt.step);
+  return isActive ? (attempt as ActiveSwitchover) : undefined;
+}
+
+export function describeSwitchoverStep({ step, waiting_for }: ActiveSwitchover): string {
+  const waiting = waiting_for === undefined ? '' : `: waiting for ${waiting_for}`;
+  return `${SWITCHOVER_STEPS[step]}${waiting}`;
+}
