@@ -1,4 +1,5 @@
 import { APPLIES } from '../../model/configuration.ts';
+import { BACK_UP_DESTINATION, COMPARE_DATA } from './common-advice.ts';
 import type { ErrorSection } from './description.ts';
 
 /**
@@ -10,8 +11,7 @@ export const DESTINATION_ERRORS = {
   CHECK_DIFFERENT: {
     what: "A comparison found that the destination's data differs from the source's.",
     why: 'Another client writes to the destination, a lease expired there and its keys are not restored yet, or a change to users or roles was not applied there. Lag is not the cause: the two sides were read at matching revisions.',
-    action:
-      'Leave etcd-syncer running, and list the differences with `etcd-syncer check`. If users or roles differ, run `etcd-syncer auth held` to see the changes that were not applied. If keys differ, stop any other client that writes to the destination, read the plan from `etcd-syncer check --repair`, and add --yes to apply it. The plan can delete keys that only the destination has. If you find no cause, report a bug with the list and the versions of all members.',
+    action: `Leave etcd-syncer running, and list the differences with \`etcd-syncer check\`. If users or roles differ, run \`etcd-syncer auth held\` to see the changes that were not applied. If keys differ, stop any other client that writes to the destination, and read the plan from \`etcd-syncer check --repair\`. It can delete keys that only the destination has, so ${BACK_UP_DESTINATION} before you apply it with --yes. If you find no cause, report a bug with the list and the versions of all members.`,
     effect: 'reported',
     appliesTo: APPLIES.etcdMirror,
   },
@@ -71,7 +71,7 @@ export const DESTINATION_ERRORS = {
     what: 'The destination rejects writes because its members hold different data.',
     why: "One member's database differs from another's, which raised etcd's CORRUPT alarm.",
     action:
-      'At the destination, find the member that differs with `etcdctl endpoint hashkv --cluster`. Remove that member, add it again with an empty etcd data directory, and run `etcdctl alarm disarm`. Leave etcd-syncer running: it resumes by itself. Then verify the data with `etcd-syncer check`.',
+      'At the destination, find the member that differs with `etcdctl endpoint hashkv --cluster`. Remove that member, move its etcd data directory aside as a backup, add it again with an empty one, and run `etcdctl alarm disarm`. Leave etcd-syncer running: it resumes by itself. Then verify the data with `etcd-syncer check`.',
     effect: 'retried',
     appliesTo: APPLIES.always,
   },
@@ -87,47 +87,42 @@ export const DESTINATION_ERRORS = {
     what: 'A single value is larger than the destination accepts, so replication cannot get past it.',
     why: "The destination's --max-request-bytes is lower than the source's, or a proxy or load balancer in front of it has a lower limit. Equal limits can also fall a few bytes short, because --dest-user and --dest-prefix add to each request.",
     action:
-      "If the message names a proxy or load balancer, raise its request size limit, or list the members directly in --dest-endpoints. If it names none, look up the source's --max-request-bytes (etcd's default is 1.5 MiB), and set that option 4 KiB higher on the destination's members and for etcd-syncer. Then restart etcd-syncer.",
+      "If the message names a proxy or load balancer, raise its request size limit, or list the members directly in --dest-endpoints; then restart etcd-syncer. If it names none: (1) Take the --max-request-bytes of the source's members (1572864 by default), and add 4096. (2) Restart the destination's members one at a time with --max-request-bytes set to that sum. (3) Restart etcd-syncer with its own --max-request-bytes set to the same sum.",
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
   DEST_NOT_EMPTY: {
     what: 'The destination already has keys under the replicated prefixes, so etcd-syncer refuses to write there.',
     why: '--dest-endpoints names the wrong cluster, the cluster was used before, or etcd-syncer filled it with a different --prefix, --exclude-prefix or --dest-prefix.',
-    action:
-      "Check that --dest-endpoints names the right cluster. If you are failing over, delete nothing, and give `promote` the same options as `run`. If the source was restored or recreated, `etcd-syncer resync` overwrites the destination with the source's data. If the prefixes changed by mistake, change them back. To replicate into this cluster as it is, restart with --on-nonempty=merge (keeps keys that the source lacks) or --on-nonempty=prune (deletes them). Keys outside the new prefixes stay until you delete them.",
+    action: `Check that --dest-endpoints names the right cluster. If you are failing over, delete nothing, and give \`promote\` the same options as \`run\`. If the prefixes changed by mistake, change them back. The other remedies overwrite keys, so first ${BACK_UP_DESTINATION}. If the source was restored or recreated, \`etcd-syncer resync\` overwrites the destination with the source's data. To replicate into this cluster as it is, restart with --on-nonempty=merge (keeps keys that the source lacks) or --on-nonempty=prune (deletes them). Keys outside the new prefixes stay until you delete them.`,
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
   DEST_PATHS_MISJOINED: {
     what: 'The destination holds ZooKeeper nodes under wrong names, written by an earlier release of etcd-syncer.',
     why: 'Only one of --prefix and --dest-prefix ends in a slash, and the release that ran before your upgrade joined them as text: `/dubbo/Foo` became `/newFoo` or `/new//Foo` instead of `/new/Foo`. While replication is stopped, the keys of ephemeral nodes expire at the destination after about --lease-ttl-floor (10 minutes by default).',
-    action:
-      "If you must fail over now, promote with the etcd-syncer release that ran before the upgrade. To resume replication: (1) List the destination's keys with `etcdctl get --prefix --keys-only DEST_PREFIX`, using the value of --dest-prefix. (2) Delete those that match a ZooKeeper path with a missing or doubled slash; the others may belong to other applications. (3) Delete the checkpoint key (etcd-syncer's progress record) that the message names. (4) Start etcd-syncer with an empty --data-dir.",
+    action: `If you must fail over now, promote with the etcd-syncer release that ran before the upgrade. To resume replication, ${BACK_UP_DESTINATION}, then: (1) List the destination's keys with \`etcdctl get --prefix --keys-only DEST_PREFIX\`, using the value of --dest-prefix. (2) Delete those that match a ZooKeeper path with a missing or doubled slash; the others may belong to other applications. (3) Delete the checkpoint key (etcd-syncer's progress record) that the message names. (4) Start etcd-syncer with an empty --data-dir.`,
     effect: 'stops',
     appliesTo: ['zookeeper'],
   },
   DEST_CHECKPOINT_FOREIGN: {
     what: "The checkpoint (etcd-syncer's progress record at the destination) does not match the source's log or cluster ID.",
     why: 'The source was restored from a backup or recreated, so the destination may hold writes that the source no longer has.',
-    action:
-      'Check whether the source is up. If it is down, delete nothing, because the destination may be the only copy; to fail over, follow "Manual promotion" in docs/failover.md. If the source is up and its data should overwrite the destination\'s, run `etcd-syncer resync --force` with the same options as `run`, then start etcd-syncer.',
+    action: `If the message names --source, restart with the value that the destination was written with. Otherwise, ${BACK_UP_DESTINATION}, because it may be the only copy. If the source is down, fail over as in "Manual promotion" in docs/failover.md. If it is up, ${COMPARE_DATA}. To keep the destination's data, follow "Manual promotion" too. To overwrite it with the source's, run \`etcd-syncer resync --force\` with the same options as \`run\`, then start etcd-syncer.`,
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
   DEST_CHECKPOINT_OLDER: {
     what: "The checkpoint (etcd-syncer's progress record at the destination) is older than the last write that the destination confirmed.",
     why: 'The destination was restored from a backup, and has lost writes that were already replicated.',
-    action:
-      'Check whether the source is up. If it is down, delete nothing, because the destination may be the only copy; to fail over, follow "Manual promotion" in docs/failover.md. If the source is up and its data should overwrite the destination\'s, run `etcd-syncer resync --force` with the same options as `run`, then start etcd-syncer. You do not need to empty the destination.',
+    action: `Check whether the source is up. If it is down, delete nothing, because the destination may be the only copy; to fail over, follow "Manual promotion" in docs/failover.md. If the source is up, it has the writes that the destination lost. In case the restored data is needed, ${BACK_UP_DESTINATION}. Then run \`etcd-syncer resync --force\` with the same options as \`run\`, and start etcd-syncer. You do not need to empty the destination.`,
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
   DEST_CHECKPOINT_LOST: {
     what: "The checkpoint (etcd-syncer's progress record at the destination) is gone, although data was replicated there earlier.",
     why: '--dest-endpoints names another cluster, the destination was emptied or replaced, or the checkpoint key was deleted.',
-    action:
-      'Check that --dest-endpoints names the right cluster. If it does, and the source is up, refill the destination: run `etcd-syncer resync --force` with the same options as `run`, then start etcd-syncer. If the destination still has keys, add --on-nonempty=prune (deletes keys that the source lacks) or --on-nonempty=merge (keeps them). With --source=raft, start it with --join, or replication may stall with LOG_LOST. If the source is down, delete nothing.',
+    action: `Check that --dest-endpoints names the right cluster. If the source is down, delete nothing. If it is up, refill the destination: (1) If there are still keys, ${BACK_UP_DESTINATION}. (2) Run \`etcd-syncer resync --force\` with the same options as \`run\`. (3) Start etcd-syncer. If there are still keys, start it with --on-nonempty=prune (deletes keys that the source lacks) or --on-nonempty=merge (keeps them). With --source=raft, also add --join, or replication may stall with LOG_LOST.`,
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
@@ -143,7 +138,7 @@ export const DESTINATION_ERRORS = {
     what: 'This etcd-syncer stopped writing, because another one has taken over replication to the destination.',
     why: 'Two processes replicate the same source to this destination. With --ha, that is a normal takeover, and this process stays up as a spare. Less often, the destination was restored from a backup; the message says so if that is possible.',
     action:
-      'If every etcd-syncer for this destination runs with --ha, no action is needed. If the message mentions a restore, restart etcd-syncer to find out. In other cases, find the second process (`pgrep -af etcd-syncer` on each host where it is installed), disable one of the two services, and make sure that the other runs. If both must run, give both --ha, or, if they replicate different keys, each its own --checkpoint-prefix.',
+      'If every etcd-syncer for this destination runs with --ha, no action is needed. Otherwise, look for a second process (`pgrep -af etcd-syncer` on each host where it is installed). If there is one, it is replicating now: leave it running, and disable the service that reported this error. If both must run, give both --ha, or, if they replicate different keys, each its own --checkpoint-prefix. If there is none, start this one again: it resumes, or reports DEST_CHECKPOINT_OLDER if the destination was restored from a backup.',
     effect: 'stops',
     effectText:
       'without --ha, `run` exits with code 3. With --ha, it keeps running as a passive instance',
@@ -152,8 +147,7 @@ export const DESTINATION_ERRORS = {
   DEST_PROMOTED: {
     what: 'The destination has been promoted (made the primary by `etcd-syncer promote`), so replication to it has ended.',
     why: 'A failover or switchover took place; the message says when. The promotion record, a key at the destination, blocks replication from then on, even if clients have since moved back to the source.',
-    action:
-      'If the promotion is complete, stop and disable the etcd-syncer service. If `promote` was interrupted, first run it again to finish. If clients are back on the source and you want to replicate again, follow "Failback" in docs/failover.md; that overwrites what clients wrote to the destination.',
+    action: `If the promotion is complete, stop and disable the etcd-syncer service. If \`promote\` was interrupted, first run it again to finish. If clients are back on the source and you want to replicate again, ${BACK_UP_DESTINATION} and follow "Failback" in docs/failover.md, which overwrites what clients wrote to the destination.`,
     effect: 'stops',
     effectText:
       'the command exits with code 3. `run --after-promote` stays up, but replicates nothing',
@@ -195,7 +189,7 @@ export const DESTINATION_ERRORS = {
     what: 'A change to users, roles or the auth setting was not applied at the destination. Keys are still replicated.',
     why: 'The change could lock etcd-syncer out of the destination, or cannot be copied; the message says which. This is expected for the users in --dest-user and --dest-keep-users, which keep their own passwords and roles at the destination.',
     action:
-      'Run `etcd-syncer auth held` to list such changes, each with its subject (a user, `role:NAME` or `auth`). For a user in --dest-user or --dest-keep-users, dismiss the change with `etcd-syncer auth settle USER`. For `auth enable`, restart etcd-syncer with a --dest-user that has the root role and a password. For any other change, make it at the destination with etcdctl, then run `etcd-syncer auth settle SUBJECT`. To stop replicating users and roles, restart with --auth=skip.',
+      'List the changes with `etcd-syncer auth held`, and handle each by its subject. (a) A user in --dest-user or --dest-keep-users: dismiss the change with `etcd-syncer auth settle USER`. (b) The subject `auth`, after the source enabled authentication: restart etcd-syncer with a --dest-user that has a password and the root role at the destination. It then enables authentication there by itself; if `auth` is still listed, see docs/users-roles-leases.md. (c) Any other user, or `role:NAME`: make the change at the destination with etcdctl, then run `etcd-syncer auth settle SUBJECT`. To stop replicating users and roles instead, restart with --auth=skip.',
     effect: 'reported',
     appliesTo: APPLIES.etcdMirror,
   },
@@ -209,9 +203,9 @@ export const DESTINATION_ERRORS = {
   },
   DEST_SHARED: {
     what: 'Other etcd-syncer processes also write to the destination.',
-    why: 'Several sources are replicated to one destination. The message gives the cluster IDs of the others.',
+    why: 'Several sources are replicated to one destination. The message gives the cluster IDs of the other sources.',
     action:
-      'Check that each of these processes has its own --dest-prefix, and that all but one run with --auth=skip. If so, no action is needed. If not, they can overwrite each other\'s keys or users: correct their options as in "Several pairs" in docs/maintenance.md.',
+      'Find the other processes: `ss -tn` on the destination\'s members lists the connected hosts, and `pgrep -af etcd-syncer` there shows the process. Check with `etcd-syncer config` that each process has its own --dest-prefix, and that all but one run with --auth=skip. If so, no action is needed. If not, they can overwrite each other\'s keys or users: correct their options as in "Several pairs" in docs/maintenance.md.',
     effect: 'reported',
     appliesTo: APPLIES.mirror,
   },
@@ -227,7 +221,7 @@ export const DESTINATION_ERRORS = {
     what: 'The source accepts larger requests than the destination.',
     why: "The destination's --max-request-bytes is lower than the source's. A value whose size falls between the two would stop replication (DEST_TOO_LARGE).",
     action:
-      "Look up the source's --max-request-bytes (etcd's default is 1.5 MiB). Restart the destination's members, and then etcd-syncer, with that option set 4 KiB higher.",
+      "(1) Take the --max-request-bytes of the source's members (1572864 by default), and add 4096. (2) Restart the destination's members one at a time with --max-request-bytes set to that sum. (3) Restart etcd-syncer with its own --max-request-bytes set to the same sum.",
     effect: 'reported',
     appliesTo: APPLIES.etcdMirror,
   },

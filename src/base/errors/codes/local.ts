@@ -4,15 +4,10 @@ import type { ErrorSection } from './description.ts';
 const FIX_DISK =
   'Run `df -h` on --data-dir. If the disk is full, enlarge it or free space outside that directory. If it is not full, look for disk errors in `dmesg`, and repair the disk. Then restart etcd-syncer: it resumes where it stopped.';
 
-/** The advice for a damaged data directory, given the options that the next start needs. */
-function rebuildAdvice(start: string): string {
-  return `Check whether the source is up. If it is down, keep --data-dir; to fail over, follow docs/failover.md. If it is up, stop the service, check the disk (\`dmesg\`), empty --data-dir, and start etcd-syncer ${start}. The destination keeps its data, and only differences are written. See "The disk is lost" in docs/maintenance.md.`;
-}
-
-const REBUILD = rebuildAdvice('again');
-const REBUILD_RAFT = rebuildAdvice('with --join, so that it can rejoin the source');
+const REBUILD =
+  'Check whether the source is up. If it is down, keep --data-dir; to fail over, follow docs/failover.md. If it is up, stop the service, check the disk (`dmesg`), move the contents of --data-dir aside, and start etcd-syncer. With --source=raft (the default), start it with --join, which can stay set afterwards. The destination keeps its data, and only differences are written. See "The disk is lost" in docs/maintenance.md.';
 const REBUILD_REPLICA =
-  'Check whether the source is up. If it is down, keep --data-dir, and fail over as in "Without etcd-syncer" in docs/replica-mode.md. If it is up, stop the service, check the disk (`dmesg`), run `etcd-syncer leave`, empty --data-dir, and start etcd-syncer with --join. Every member of the standby then receives a new snapshot.';
+  'Check whether the source is up. If it is down, keep --data-dir, and fail over as in "Without etcd-syncer" in docs/replica-mode.md. If it is up, stop the service, check the disk (`dmesg`), run `etcd-syncer leave`, move the contents of --data-dir aside, and start etcd-syncer with --join. Every member of the standby then receives a new snapshot.';
 
 /**
  * Errors of this process, its host, data directory and ports, and of other instances under --ha.
@@ -60,9 +55,8 @@ export const LOCAL_ERRORS = {
   LOG_DAMAGED: {
     what: "etcd-syncer's log of received entries in --data-dir is damaged.",
     why: 'The disk lost or changed data in the file that the message names.',
-    action: REBUILD_RAFT,
+    action: REBUILD,
     actionIn: {
-      watch: REBUILD,
       replica: REBUILD_REPLICA,
     },
     effect: 'stops',
@@ -105,10 +99,8 @@ export const LOCAL_ERRORS = {
   STATE_DAMAGED: {
     what: "etcd-syncer's copy of the source's data in --data-dir is damaged.",
     why: 'The disk lost or changed data, or a file was truncated. The message says what cannot be read.',
-    action: REBUILD_RAFT,
+    action: REBUILD,
     actionIn: {
-      watch: REBUILD,
-      zookeeper: REBUILD,
       replica: REBUILD_REPLICA,
     },
     effect: 'stops',
@@ -126,7 +118,7 @@ export const LOCAL_ERRORS = {
     what: "etcd-syncer's data directory is older than the destination's data, and the log entries in between are gone.",
     why: '--data-dir, or part of it, was restored from an older copy.',
     action:
-      'Check whether the source is up. If it is down, keep --data-dir; to fail over, follow "Manual promotion" in docs/failover.md. If it is up, stop the service, empty --data-dir, and start etcd-syncer with --join. The destination keeps its data. If you cannot use --join, first remove etcd-syncer from the source (`etcdctl member remove ID`), and add it again with --learner and the same peer URL.',
+      'Check whether the source is up. If it is down, keep --data-dir; to fail over, follow "Manual promotion" in docs/failover.md. If it is up, stop the service, move the contents of --data-dir aside, and start etcd-syncer with --join. The destination keeps its data. If you cannot use --join, first remove etcd-syncer from the source (`etcdctl member remove ID`), and add it again with --learner and the same peer URL.',
     effect: 'stops',
     appliesTo: ['raft'],
   },

@@ -1,4 +1,5 @@
 import { APPLIES } from '../../model/configuration.ts';
+import { BACK_UP_DESTINATION } from './common-advice.ts';
 import type { ErrorSection } from './description.ts';
 
 /**
@@ -38,8 +39,7 @@ export const PROMOTION_ERRORS = {
   PROMOTE_DIFFERENT: {
     what: 'The promotion was refused because --check found differences between source and destination.',
     why: 'Another client writes to the destination, an expired lease is not restored yet, or a change to users or roles was not applied there.',
-    action:
-      'List the differences with `etcd-syncer check`. To fix them, read the plan from `etcd-syncer check --repair`, add --yes to apply it, and repeat `promote`. If they are acceptable, repeat `promote` without --check.',
+    action: `List the differences with \`etcd-syncer check\`. To fix them, read the plan from \`etcd-syncer check --repair\`, ${BACK_UP_DESTINATION}, apply the plan with --yes, and repeat \`promote\`. If they are acceptable, repeat \`promote\` without --check.`,
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
@@ -71,7 +71,7 @@ export const PROMOTION_ERRORS = {
     what: 'The promotion was refused because writes that the source has committed are not reaching etcd-syncer.',
     why: "The source's leader has discarded those entries, and the snapshot that replaces them is still in transit or cannot be delivered. With --source=watch, the watch may have missed events; the next write at the source repairs that.",
     action:
-      'Postpone the promotion, and let clients use the source again. If `etcd-syncer status` lists a recent error, such as PEER_NOT_DIALED or SNAPSHOT_REFUSED, follow `etcd-syncer explain CODE`. When `status` shows `replicating`, stop the clients and repeat the command.',
+      'If you can wait, let clients use the source again. If `etcd-syncer status` lists a recent error, such as PEER_NOT_DIALED or SNAPSHOT_REFUSED, follow `etcd-syncer explain CODE`. With --source=watch and an idle source, write any replicated key there. When `status` shows `replicating`, stop the clients and repeat the command. If you cannot wait, save the missing writes with `etcdctl snapshot save FILE` at the source, and run `etcd-syncer promote --accept-loss`: the destination will not have them.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },

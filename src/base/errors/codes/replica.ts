@@ -1,3 +1,4 @@
+import { COMPARE_DATA, EMPTY_STANDBY } from './common-advice.ts';
 import type { ErrorSection } from './description.ts';
 
 /**
@@ -42,16 +43,14 @@ export const REPLICA_ERRORS = {
   STANDBY_OTHER_SOURCE: {
     what: 'The standby cluster holds data from a different source, so etcd-syncer does not overwrite it.',
     why: 'An option points to the wrong cluster, another etcd-syncer filled the standby, or the source was recreated.',
-    action:
-      "Check that --source-endpoints and --standby-peers name the right clusters, and correct them if not. If the source was recreated, the standby may hold the last copy of the old data. Only if that data is not needed, restart the standby's members with empty etcd data directories. Then start etcd-syncer again.",
+    action: `Check that --source-endpoints and --standby-peers name the right clusters, and correct them if not. If the source was recreated, the standby may hold the last copy of the old data. Only if that data is not needed, ${EMPTY_STANDBY}. Then start etcd-syncer again.`,
     effect: 'stops',
     appliesTo: ['replica'],
   },
   STANDBY_AHEAD: {
     what: 'The standby cluster has revisions that the source does not have, so etcd-syncer does not overwrite it.',
     why: 'The source was restored from a backup or has lost its latest writes, and the standby may hold the only copy. Less often, a member of the standby applied an entry that it should not have.',
-    action:
-      "Decide which side's data to keep. To keep the standby's, disable etcd-syncer and use the standby in place of the source, as in \"Without etcd-syncer\" in docs/replica-mode.md. To keep the source's, restart the standby's members with empty etcd data directories, which discards their data permanently, and start etcd-syncer again.",
+    action: `Ask the source's operators whether it was restored or lost data; if so, the standby has writes that the source lacks. To see them, ${COMPARE_DATA}. To keep the standby's data, disable etcd-syncer and use the standby in place of the source, as in "Without etcd-syncer" in docs/replica-mode.md. To keep the source's, ${EMPTY_STANDBY}. Then start etcd-syncer again.`,
     effect: 'stops',
     appliesTo: ['replica'],
   },
@@ -83,7 +82,7 @@ export const REPLICA_ERRORS = {
     what: "A member of the standby has a lower quota than the source's members, or has exceeded its quota.",
     why: "That member's --quota-backend-bytes is too low. Replication continues, but a standby that is over its quota rejects writes after a failover.",
     action:
-      "Restart the standby member in the message with the source's --quota-backend-bytes. The source's metric `etcd_server_quota_backend_bytes` shows the value. Leave etcd-syncer running.",
+      "Restart the standby member in the message with the source's --quota-backend-bytes. The source's metric `etcd_server_quota_backend_bytes` shows the value. Leave etcd-syncer running. No `etcdctl alarm disarm` is needed, because etcd-syncer keeps the standby's members from raising NOSPACE.",
     effect: 'reported',
     appliesTo: ['replica'],
   },
@@ -131,7 +130,7 @@ export const REPLICA_ERRORS = {
     what: 'The members of the standby cluster follow another leader, so this etcd-syncer is not replicating.',
     why: 'A second etcd-syncer is leading the standby, or was until a moment ago.',
     action:
-      'Look for a second etcd-syncer with the same --standby-peers (`pgrep -af etcd-syncer` on each host where it is installed), and stop one of the two. If you keep this one, or the other is already gone, this one takes over by itself.',
+      'Look for a second etcd-syncer with the same --standby-peers (`pgrep -af etcd-syncer` on each host where it is installed), and run `etcd-syncer status` there. If that one is `replicating` from the right source, disable this one. Otherwise, stop that one. Once the other process is gone, this one takes over by itself.',
     effect: 'reported',
     effectText:
       'etcd-syncer keeps running, but changes nothing at the standby while the other process leads it',
@@ -157,7 +156,7 @@ export const REPLICA_ERRORS = {
     what: 'A member of the standby holds different data than the source at the same revision, so replication has stopped.',
     why: 'Either side has a corrupt database, an etcd 3.5 member restarted while an alarm was raised, or etcd-syncer has a bug.',
     action:
-      "Run `etcdctl endpoint hashkv --cluster` at the source. If its members differ, replace the faulty one first. Once they agree, delete the file that the message names and restart etcd-syncer, which overwrites every member of the standby with the source's data. A restart alone does not clear the error. Please report the incident.",
+      "Run `etcdctl endpoint hashkv --cluster` at the source. If its members differ, replace the faulty one first. Once they agree, stop the standby member in the message, copy its etcd data directory as a backup, and start it again. Then delete the file that the message names and restart etcd-syncer, which overwrites every member of the standby with the source's data. A restart alone does not clear the error. Please report the incident.",
     effect: 'stops',
     appliesTo: ['replica'],
   },
@@ -165,7 +164,7 @@ export const REPLICA_ERRORS = {
     what: "The source's members hold different data. The standby matches one of them.",
     why: "A member's database is corrupt, or the members applied a transaction differently, which etcd up to 3.6 can do if it contains a rejected read.",
     action:
-      "Run `etcdctl endpoint hashkv --cluster` at the source to see which members differ. Decide which data is correct, usually the majority's, and replace the other members one at a time. Leave etcd-syncer running.",
+      "Run `etcdctl endpoint hashkv --cluster` at the source to see which members differ. Back up one member of each hash (`etcdctl snapshot save FILE`). The majority's data is usually correct; to be sure, read the keys that matter on each member (`etcdctl --endpoints=URL get --prefix KEY --consistency=s`). Then replace the members with wrong data one at a time. Leave etcd-syncer running.",
     effect: 'reported',
     appliesTo: ['replica'],
   },

@@ -1,4 +1,5 @@
 import { APPLIES } from '../../model/configuration.ts';
+import { BACK_UP_DESTINATION } from './common-advice.ts';
 import type { ErrorSection } from './description.ts';
 
 /**
@@ -52,8 +53,7 @@ export const REQUEST_ERRORS = {
   RESYNC_NOT_NEEDED: {
     what: '`resync` changed nothing, because it found no reason to overwrite the destination.',
     why: "There is no sign that the source was restored or recreated, or the destination has no checkpoint (etcd-syncer's progress record). The message says which.",
-    action:
-      "If nothing has been replicated yet, start `etcd-syncer run`, which fills the destination without a resync. If you know that either cluster was restored or emptied, and the source's data should overwrite the destination's, repeat `resync` with --force. If neither applies, no action is needed.",
+    action: `If nothing has been replicated yet, start \`etcd-syncer run\`, which fills the destination without a resync. If you know that either cluster was restored or emptied, and the source's data should overwrite the destination's, ${BACK_UP_DESTINATION} and repeat \`resync\` with --force. If neither applies, no action is needed.`,
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
@@ -92,8 +92,7 @@ export const REQUEST_ERRORS = {
   SAME_CLUSTER: {
     what: 'The source and the destination are the same cluster, or cannot be told apart.',
     why: '--source-endpoints and --dest-endpoints reach the same members, or two separate clusters have the same cluster ID because they were created with the same peer URLs and --initial-cluster-token.',
-    action:
-      "Run `etcdctl member list` against both sets of endpoints. If they are one cluster, correct the wrong option. If they are separate and `run` failed, list the destination's members in --dest-endpoints, not an `etcd grpc-proxy`. If they are separate and `bootstrap` failed, recreate the destination with its own --initial-cluster-token. Then repeat the command.",
+    action: `Run \`etcdctl lease grant 60\` against --dest-endpoints, then \`etcdctl lease timetolive ID\` against --source-endpoints. If the source shows that lease with a remaining TTL, they are one cluster: correct the wrong option. If not, they are separate, but have the same cluster ID. In that case, if \`run\` failed and --dest-endpoints names an \`etcd grpc-proxy\`, which hides the member list that tells them apart, list the members instead. Otherwise, ${BACK_UP_DESTINATION} if it has data, and recreate it with its own --initial-cluster-token. Then repeat the command.`,
     effect: 'stops',
     appliesTo: APPLIES.etcdMirror,
   },
@@ -101,7 +100,7 @@ export const REQUEST_ERRORS = {
     what: 'Replication would form a loop: writes to the destination are replicated back to the source.',
     why: 'Another etcd-syncer replicates in the opposite direction, directly or through other clusters, or did so and was stopped without a promotion. Separate prefixes do not make a loop safe: it can delete the leased keys of live clients.',
     action:
-      'Find out whether an etcd-syncer replicates in the opposite direction. If that is the direction you want, disable this one. If not, disable the other one, run `etcdctl put KEY ended` at this one\'s source with the key in the message, and start this one again. If there is no loop, and the destination merely shares its cluster ID with a cluster upstream of the source, restart with --dest-is-clone ("Several pairs" in docs/maintenance.md).',
+      'Find out whether an etcd-syncer replicates in the opposite direction: `etcd-syncer config` shows the endpoints on each host where it is installed. If that is the direction you want, disable this one. If not, disable the other one, run `etcdctl put KEY ended` at this one\'s source with the key in the message, and start this one again. If there is no loop, and the destination merely shares its cluster ID with a cluster upstream of the source, restart with --dest-is-clone ("Several pairs" in docs/maintenance.md).',
     effect: 'stops',
     appliesTo: APPLIES.etcdMirror,
   },

@@ -1,4 +1,5 @@
 import { APPLIES } from '../../model/configuration.ts';
+import { BACK_UP_DESTINATION, COMPARE_DATA, SRVR } from './common-advice.ts';
 import type { ErrorSection } from './description.ts';
 
 const CORRECT_LOGIN =
@@ -26,8 +27,7 @@ export const SOURCE_ERRORS = {
     actionIn: {
       watch:
         "From etcd-syncer's host, run `etcdctl endpoint health` against the URLs in --source-endpoints, and repair what fails. Leave etcd-syncer running: it reconnects by itself. If the source is lost for good, follow docs/failover.md.",
-      zookeeper:
-        'Send `srvr` to the servers to check that the ensemble has a leader. If it has, run `etcd-syncer preflight` to test the connections from this host. Leave etcd-syncer running: it reconnects by itself. If the ensemble is lost for good, follow docs/failover.md.',
+      zookeeper: `For each server, run ${SRVR}. If none shows \`Mode: leader\`, repair the ensemble. If one does, run \`etcd-syncer preflight\` to test the connections from this host. Leave etcd-syncer running: it reconnects by itself. If the ensemble is lost for good, follow docs/failover.md.`,
     },
     effect: 'retried',
     appliesTo: APPLIES.always,
@@ -72,8 +72,7 @@ export const SOURCE_ERRORS = {
   SOURCE_CLUSTER_MISMATCH: {
     what: "etcd-syncer's data directory belongs to a different source cluster.",
     why: "The cluster ID has changed: the source's URLs point to another cluster, or the source was recreated or restored. The destination is unchanged, and may hold the newest data.",
-    action:
-      "Check that --source-endpoints and --source-peers name the right cluster. If not, correct them and restart etcd-syncer. If the source was recreated or restored, decide which data to keep. For the destination's, run `etcd-syncer promote --accept-loss` and move clients there. For the source's, run `etcd-syncer resync` with the same options as `run`, which overwrites the destination. Until then, let the service keep restarting: each start renews the destination's leases, which expire after --lease-ttl-floor (10 minutes by default).",
+    action: `Check that --source-endpoints and --source-peers name the right cluster. If not, correct them and restart etcd-syncer. If the source was recreated or restored, ${COMPARE_DATA}, and decide which data to keep. For the destination's, run \`etcd-syncer promote --accept-loss\` and move clients there. For the source's, ${BACK_UP_DESTINATION}, then run \`etcd-syncer resync\` with the same options as \`run\`, which overwrites the destination. While you decide, let the service keep restarting: each start renews the destination's leases, which expire after --lease-ttl-floor (10 minutes by default).`,
     actionIn: {
       replica:
         'Check that --source-endpoints and --source-peers name the right cluster. If not, correct them and restart etcd-syncer. If the source was recreated, keep the old standby until you know that its data is not needed. To replicate the new source, set up a new standby and start etcd-syncer with an empty --data-dir.',
@@ -84,11 +83,9 @@ export const SOURCE_ERRORS = {
   SOURCE_HISTORY_DIVERGED: {
     what: 'The source has lost or changed writes that were already replicated, so replication has stopped.',
     why: 'The source was restored from a backup, recreated with the same URLs and token, or started with --force-new-cluster, or it lost acknowledged data. The destination is unchanged, and may hold newer data than the source.',
-    action:
-      "Decide which side's data to keep. For the destination's, run `etcd-syncer promote --accept-loss` and move clients there. For the source's, run `etcd-syncer resync` with the same options as `run`, which overwrites the destination. Until then, leave the service enabled, even if it keeps restarting, unless the message says not to restart: it renews the destination's leases, which expire after --lease-ttl-floor (10 minutes by default).",
+    action: `Compare the keys that matter at the destination (\`etcdctl get --prefix KEY\`) with the source, and decide which side's data to keep. For the destination's, run \`etcd-syncer promote --accept-loss\` and move clients there. For the source's, ${BACK_UP_DESTINATION}, then run \`etcd-syncer resync\` with the same options as \`run\`, which overwrites the destination. While you decide, leave the service enabled, even if it keeps restarting, unless the message says not to restart: it renews the destination's leases, which expire after --lease-ttl-floor (10 minutes by default).`,
     actionIn: {
-      replica:
-        "Decide which side's data to keep. For the standby's, disable etcd-syncer and use the standby in place of the source, as in \"Without etcd-syncer\" in docs/replica-mode.md. For the source's, set up a new standby and start etcd-syncer with an empty --data-dir.",
+      replica: `To decide which side's data to keep, ${COMPARE_DATA}. For the standby's, disable etcd-syncer and use the standby in place of the source, as in "Without etcd-syncer" in docs/replica-mode.md. For the source's, set up a new standby and start etcd-syncer with an empty --data-dir.`,
     },
     effect: 'stops',
     effectText:
@@ -195,7 +192,7 @@ export const SOURCE_ERRORS = {
     what: "The source's log has a transaction that crashes every etcd member.",
     why: 'A client triggered a bug in etcd, for example with a transaction that deletes a range and then puts a key in that range with ignore_value or ignore_lease. The members crash again at every restart. The destination has not applied the transaction.',
     action:
-      'Stop the client that sent the transaction, if you know it. Then fail over with `etcd-syncer promote --accept-loss`; if that stops at the same entry, follow "Manual promotion" in docs/failover.md. If you cannot fail over, restore the source from a backup, which loses later writes. To see the transaction, stop the service and run `etcd-syncer log dump --data-dir=DIR --from=N --to=N`, where N is the entry number in the message.',
+      'Stop the client that sent the transaction, if you know it. Then fail over with `etcd-syncer promote --accept-loss`; if that stops at the same entry, follow "Manual promotion" in docs/failover.md. If you cannot fail over, copy the members\' etcd data directories, and restore the source from a backup, which loses later writes. To see the transaction, stop the service and run `etcd-syncer log dump --data-dir=DIR --from=N --to=N`, where N is the entry number in the message.',
     effect: 'stops',
     appliesTo: ['raft'],
   },

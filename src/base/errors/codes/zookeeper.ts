@@ -1,3 +1,4 @@
+import { SRVR } from './common-advice.ts';
 import type { ErrorSection } from './description.ts';
 
 /** Errors of a ZooKeeper source. */
@@ -5,8 +6,7 @@ export const ZOOKEEPER_ERRORS = {
   ZOOKEEPER_PORT: {
     what: 'An address in --source-endpoints does not respond as a ZooKeeper leader.',
     why: "The server is about to gain or lose leadership, it requires TLS or rejects etcd-syncer's certificate, or the port belongs to another service or to a proxy with no leader behind it.",
-    action:
-      'If the ensemble is electing a leader, wait: etcd-syncer reconnects by itself. If it has a leader (`srvr` shows `Mode: leader`), check that --source-endpoints lists the first port of every `server.N=host:2888:3888` in zoo.cfg. With `sslQuorum=true`, use `https://host:2888`, and set --source-cacert, --source-cert and --source-key; the certificate must name the address that etcd-syncer connects from, or its reverse DNS name. Restart etcd-syncer if you change an option.',
+    action: `For each server, run ${SRVR}. If none shows \`Mode: leader\`, wait for the election: etcd-syncer reconnects by itself. If one does, check that --source-endpoints lists every server's quorum port: \`host:2888\` for \`server.N=host:2888:3888\` in zoo.cfg. With \`sslQuorum=true\`, use \`https://host:2888\`, and set --source-cacert, --source-cert and --source-key; the certificate must name the address that etcd-syncer connects from, or its reverse DNS name. Restart etcd-syncer if you change an option.`,
     effect: 'retried',
     appliesTo: ['zookeeper'],
   },
@@ -14,7 +14,7 @@ export const ZOOKEEPER_ERRORS = {
     what: 'An option points to the wrong kind of ZooKeeper port.',
     why: 'A server has three ports: for clients (2181), for the quorum (2888) and for elections (3888). The message says which one responded.',
     action:
-      'Look up the ports in zoo.cfg. Give --source-endpoints the quorum ports: the first port of each `server.N=host:2888:3888`. Give --source-client-endpoints the client ports: `clientPort`, or `secureClientPort` with `https://`. Then restart etcd-syncer.',
+      'Look up the ports in zoo.cfg. Give --source-endpoints the quorum ports: `host:2888` for each `server.N=host:2888:3888`. Give --source-client-endpoints the client ports: `clientPort`, or `secureClientPort` with `https://`. Then restart etcd-syncer.',
     effect: 'stops',
     appliesTo: ['zookeeper'],
   },
@@ -61,8 +61,7 @@ export const ZOOKEEPER_ERRORS = {
   ZOOKEEPER_RETRY: {
     what: 'A ZooKeeper server answered a request with a temporary or unknown error.',
     why: 'The server is overloaded, has lost its quorum, or has expired the session. The message names the error.',
-    action:
-      "No action is needed for a single occurrence: etcd-syncer opens a new session, on the next server if there is one. If the error repeats, check the ZooKeeper servers' load, quorum (`srvr`) and logs.",
+    action: `No action is needed for a single occurrence: etcd-syncer opens a new session, on the next server if there is one. If the error repeats, read the servers' logs, and run ${SRVR} for each: it shows the latency, and \`Mode: leader\` on one of them if there is a quorum.`,
     effect: 'retried',
     appliesTo: ['zookeeper'],
   },
@@ -85,16 +84,15 @@ export const ZOOKEEPER_ERRORS = {
   ZOOKEEPER_OLD_VERSION: {
     what: 'The ensemble runs ZooKeeper 3.4 or older, which is not supported. Replication continues.',
     why: 'Before 3.4.14, a new leader can count an observer such as etcd-syncer toward its quorum (ZOOKEEPER-2959), so etcd-syncer can affect an election. No 3.4 release sends the digests and the server list that etcd-syncer uses for its checks.',
-    action:
-      "Look up the servers' release with `srvr`. If it is older than 3.4.14, upgrade as soon as you can, because elections are at risk. From 3.4.14 on, plan an upgrade to 3.5 or later.",
+    action: `Look up the servers' release with ${SRVR}. If it is older than 3.4.14, upgrade as soon as you can, because elections are at risk. From 3.4.14 on, plan an upgrade to 3.5 or later.`,
     effect: 'reported',
     appliesTo: ['zookeeper'],
   },
   ZOOKEEPER_LEFT: {
     what: 'etcd-syncer disconnected from ZooKeeper because too many changes are waiting for the destination.',
-    why: 'The destination is down or slow, and 64 MB of transactions are queued in memory. Without --source-endpoints, this also happens when more than 32 MB change before etcd-syncer can read them.',
+    why: 'The destination is down or slow, and 64 MB of transactions are queued in memory. If only --source-client-endpoints is set, etcd-syncer reads the tree as an ordinary client, and also disconnects when more than 32 MB change before it can read them.',
     action:
-      'Run `etcdctl endpoint health` against the destination, and get it working again. Leave etcd-syncer running: it reconnects by itself and fetches what it missed. If the destination is healthy and this repeats, restart etcd-syncer with the quorum ports in --source-endpoints, if it does not use them yet.',
+      "Run `etcdctl endpoint health` against the destination, and get it working again. Leave etcd-syncer running: it reconnects by itself and fetches what it missed. If this repeats and the message says that nodes change too fast, restart etcd-syncer with the servers' quorum ports (`host:2888` for each `server.N=host:2888:3888` in zoo.cfg) in --source-endpoints. If it says that changes are queued, the destination is too slow: check its disks and load, or replicate less with --exclude-prefix.",
     effect: 'retried',
     appliesTo: ['zookeeper'],
   },
@@ -109,8 +107,7 @@ export const ZOOKEEPER_ERRORS = {
   ZOOKEEPER_UNKNOWN: {
     what: 'The ZooKeeper ensemble sent data that this version of etcd-syncer cannot decode.',
     why: 'The servers run a release newer than 3.9, or the data is corrupt. The destination stays at the previous transaction.',
-    action:
-      "Look up the servers' release with `srvr`. If it is newer than 3.9, upgrade etcd-syncer and restart it. If it is not, or no newer etcd-syncer exists, report a bug with the message and the release.",
+    action: `Look up the servers' release with ${SRVR}. If it is newer than 3.9, upgrade etcd-syncer and restart it. If it is not, or no newer etcd-syncer exists, report a bug with the message and the release.`,
     effect: 'stops',
     appliesTo: ['zookeeper'],
   },
