@@ -5,7 +5,8 @@ import type { Reading, Semantics, SourceProfile } from './types.ts';
  * etcd releases differ in how they apply some entries, and etcd-syncer must get the same results as
  * the source's members. This file maps a version to its behavior (`Semantics`), and lists the
  * "readings" for a source: the ways in which one of its members might apply an entry, given its
- * release and circumstances.
+ * release and circumstances. Each behavior in the tables below is described at `Semantics` in
+ * types.ts.
  */
 
 const MINOR_VERSIONS = ['3.4', '3.5', '3.6', '3.7'] as const;
@@ -99,9 +100,12 @@ function parseVersion(version: string): { minorVersion: keyof Patches; patch: nu
 /**
  * Lists the possible readings of an entry, given the members' versions. The default comes first: a
  * member that runs the most common version (the newest, in a tie), has not restarted since an alarm
- * was raised, and did not propose the entry. A single voter proposes every entry, so there the
- * proposer's reading comes first. That voter acts as a follower only when it replays its log after
- * a crash, because no client is waiting for the result.
+ * was raised, and did not propose the entry.
+ *
+ * The proposer differs because it has a client to answer. Up to 3.6, a member without a waiting
+ * client drops a transaction's top-level reads, so a read that fails rejects the transaction only
+ * on the proposer. A single voter proposes every entry, so there the proposer's reading comes
+ * first. It has no waiting client only when it replays its log after a crash.
  *
  * @param versions the etcdserver version of each voter that responded; if empty, every minor
  *   version is possible

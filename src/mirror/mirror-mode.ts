@@ -27,6 +27,9 @@ import { exportCounters, pipelineStatus, trafficOf } from './status.ts';
 /*
  * Mirror mode writes the source's changes into any etcd cluster, through its client API. Read this
  * file, then replicate.ts and source/source.ts. Nothing in this folder imports a particular source.
+ *
+ * Under --ha, a passive instance follows the active one to keep its own data current. "Follower"
+ * means such an instance here, never a raft follower.
  */
 
 /** Minimum deadline for the requests that maintain the leadership. */
@@ -69,6 +72,7 @@ export class MirrorMode implements Mode {
   }
 
   get isReady(): boolean {
+    // A passive instance is ready if a takeover could continue from its data.
     if (this.#contender?.isWarm === true) return true;
     const phase = this.#context.promotions.current?.phase ?? this.#currentPhase;
     return phase === 'replicating' && this.#pipeline?.isBlocked === false;
@@ -88,7 +92,7 @@ export class MirrorMode implements Mode {
       ...(this.#pipeline && pipelineStatus(this.#pipeline)),
       ...(ha && { ha: standbys === undefined ? ha : { ...ha, standbys } }),
       ...(check && { check }),
-      // After a promotion, new writes at the source do not count as lag.
+      // Once a promotion has opened the destination to clients, writes at the source are not lag.
       ...(this.#promoter.isOpen && { lag: { entries: 0, bytes: 0, seconds: 0 } }),
     };
   }
@@ -118,7 +122,7 @@ export class MirrorMode implements Mode {
     const promoter = this.#promoter;
     if ((await this.#source.canResume?.(config)) === false) await this.#discardIncompatibleData();
     const sourceFailures = new SourceFailures(this.#context, {
-      isPromotionRequested: () => promoter.isAwaitingSource,
+      isPromotionWaiting: () => promoter.isAwaitingSource,
       onWaiting: () => {
         this.#phase = 'stopped';
         this.#pipeline = undefined;
@@ -189,7 +193,7 @@ export class MirrorMode implements Mode {
         findClusterId(this.#context, this.#source.identify, until),
       );
       await readCheckpointEarly(this.#context, clusterId);
-      // This check comes first, because the election writes keys to the destination.
+      // Check for a replication loop first, because the election writes keys to the destination.
       if (!promoter.isAwaitingSource) await refuseReversed(this.#context);
       using client = await openDestinationClient(this.#context, {
         deadlineMs: Math.max(MIN_DEADLINE_MS, (config.haLeaseTtl * 1_000) / 3),
@@ -223,8 +227,11 @@ export class MirrorMode implements Mode {
         if (diverged !== undefined) errors.report(diverged);
         return await passive.openFollower();
       },
+      // Whether to complete a promotion that another process left unfinished.
       finishesPromotion: () => promoter.finishesPromotion,
-      isPromoting: () => promoter.isAwaitingSource,
+      isPromotionWaiting: () => promoter.isAwaitingSource,
+      // While the election is halted, no instance replicates. Renew the destination's leases, so
+      // that their keys do not expire.
       whileHalted: async ({ state }, until) => {
         const options = { config, environment, logger, clusterId };
         await new LeaseHold(options, state.confirmedReader).keepUntil(until);

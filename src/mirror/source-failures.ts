@@ -12,7 +12,7 @@ const RETRY_MS = { first: 10_000, max: 300_000 };
 
 interface SourceFailuresOptions {
   /** Returns true if a promotion is waiting for replication to start again. */
-  readonly isPromotionRequested: () => boolean;
+  readonly isPromotionWaiting: () => boolean;
   /** Called when the process stays up without replicating. */
   readonly onWaiting: () => void;
 }
@@ -70,7 +70,7 @@ export class SourceFailures {
    */
   async #wait(hold: LeaseHold, isDiverged: boolean): Promise<boolean> {
     const { config, signal } = this.#context;
-    const { isPromotionRequested } = this.#options;
+    const { isPromotionWaiting } = this.#options;
     // `resync`, which an operator runs after a restore of the source, gives the checkpoint a new
     // `history`, or a `successor` if the cluster ID has changed.
     const history = (await config.dataDir.history.read()) ?? 0;
@@ -80,7 +80,7 @@ export class SourceFailures {
       // Under --ha, a divergence recorded in the checkpoint halts the election. Stop waiting here,
       // and wait with the other instances instead.
       const isHalted = config.ha && isDiverged && checkpoint.diverged !== undefined;
-      return isResynced || isHalted || isPromotionRequested();
+      return isResynced || isHalted || isPromotionWaiting();
     };
     // Under --ha, the instance must rejoin the others even if the divergence could not be recorded.
     const until = isDiverged && !config.ha ? signal : withTimeout(signal, this.#nextDelayMs());

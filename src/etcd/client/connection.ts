@@ -42,7 +42,8 @@ export interface EtcdClientOptions {
    */
   readonly preopensTxnStream?: boolean;
   /**
-   * Sends unary calls through Http2Calls, a minimal gRPC client that needs less CPU than grpc-js.
+   * Sends unary calls through Http2Calls, a minimal gRPC client on node:http2 that needs less CPU
+   * than grpc-js. Meant for clients that only read: see the restrictions at `txn`.
    */
   readonly usesHttp2?: boolean;
   /** The source's cluster ID. A response from any other cluster fails with SOURCE_CLUSTER_MISMATCH. */
@@ -119,7 +120,8 @@ export class EtcdConnection {
   }
 
   /**
-   * ID of the cluster that responded to the last transaction; undefined before the first response.
+   * ID of the cluster that responded to the last transaction; undefined before the first response,
+   * and always with `usesHttp2`.
    */
   get clusterId(): bigint | undefined {
     return this.#lastClusterId === undefined ? undefined : toId(this.#lastClusterId);
@@ -140,6 +142,9 @@ export class EtcdConnection {
    * Sends a pre-encoded KV/Txn request. Uses the pre-opened stream if there is one, and opens the
    * next once the response arrives.
    *
+   * With `usesHttp2` this is a plain unary call, which ignores `deadlineFactor` and `signal` and does
+   * not update `clusterId`. Only the destination's writer needs those, and its client uses grpc-js.
+   *
    * @param deadlineFactor multiplies the usual deadline
    * @param signal cancels the call
    */
@@ -147,7 +152,7 @@ export class EtcdConnection {
     if (this.#options.usesHttp2 === true) return this.call(TXN, request, pb.TxnResponse);
     return this.#withToken(token =>
       this.#awaitResponse(TXN, callback => {
-        const deadlineMs = deadlineFactor * this.#checkMaySend(TXN);
+        const deadlineMs = deadlineFactor * this.#deadlineOrThrow(TXN);
         this.#txns.take(this.#endpoints.client, token).send(
           request,
           deadlineMs,
@@ -169,7 +174,8 @@ export class EtcdConnection {
    * invalid or outdated. The next call or stream then authenticates again.
    */
   dropTokenAfter(error: ServiceError): boolean {
-    const refusal = fromGrpcError(error, 'Lease/LeaseKeepAlive', this.endpoint, this.side);
+    // The method name goes only into the message, which is not used here.
+    const refusal = fromGrpcError(error, 'stream', this.endpoint, this.side);
     if (!this.#needsNewToken(refusal, this.#token ?? '')) return false;
     this.#token = undefined;
     return true;
@@ -216,7 +222,8 @@ export class EtcdConnection {
     listener: StreamListener,
   ): Promise<GrpcCall> {
     const headers = headersOf(await this.#currentToken());
-    this.#checkMaySend(method);
+    // A stream has no deadline, so only the check matters.
+    this.#deadlineOrThrow(method);
     const { endpoint } = this;
     let refusal: SyncerError | undefined;
     const checked: GrpcListener = {
@@ -298,7 +305,7 @@ export class EtcdConnection {
     const { endpoint } = this;
     const path = pathOf(method);
     const response = await this.#awaitResponse<Buffer>(method, callback => {
-      const timeoutMs = this.#checkMaySend(method);
+      const timeoutMs = this.#deadlineOrThrow(method);
       if (this.#options.usesHttp2 === true || maxBytes !== undefined) {
         const limits = {
           maxBytes: maxBytes ?? MAX_RECEIVE_BYTES,
@@ -373,7 +380,7 @@ export class EtcdConnection {
   }
 
   /** Throws unless the request may be sent now. Returns its deadline in milliseconds. */
-  #checkMaySend(method: string): number {
+  #deadlineOrThrow(method: string): number {
     if (this.#isClosed) {
       throw new SyncerError(sideCode('DEST_UNREACHABLE', this.side), 'the client is closed');
     }

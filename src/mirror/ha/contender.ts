@@ -106,7 +106,7 @@ export interface ContenderOptions<Data> extends PassiveRole<Data> {
    * Returns true if a promotion was requested from this instance. That is one way to resolve a
    * diverged history.
    */
-  readonly isPromoting: () => boolean;
+  readonly isPromotionWaiting: () => boolean;
   /**
    * Runs in the background while the election is halted. Its signal is aborted when the halt ends.
    */
@@ -300,7 +300,7 @@ export class Contender<Data> {
   }
 
   async #campaign(follower: Follower<Data>): Promise<Leadership> {
-    const { client, signal, errors, logger, config, isPromoting } = this.#options;
+    const { client, signal, errors, logger, config, isPromotionWaiting } = this.#options;
     const options = {
       client,
       key: this.#leaderKey,
@@ -311,7 +311,7 @@ export class Contender<Data> {
     let vacantSinceMs: number | undefined;
     for (let polls = 0; ; polls += 1) {
       // A failed follower is fatal, unless a promotion is waiting: that does not need the source.
-      if (follower.failure !== undefined && !isPromoting()) throw follower.failure;
+      if (follower.failure !== undefined && !isPromotionWaiting()) throw follower.failure;
       try {
         const leader = await this.#findLeader();
         // Validate the checkpoint whenever the leader changes. After a `resync` (which accepts a
@@ -387,11 +387,11 @@ export class Contender<Data> {
    * instances would open the destination to clients at two different times.
    */
   async #validateCheckpoint(follower: Follower<Data>): Promise<Checkpoint | undefined> {
-    const { client, finishesPromotion, isPromoting } = this.#options;
+    const { client, finishesPromotion, isPromotionWaiting } = this.#options;
     const { checkpoint } = await readCheckpoint(client, this.#checkpointKey);
     if (checkpoint === undefined) return undefined;
     if (!finishesPromotion()) refusePromoted(checkpoint);
-    validateHistory(checkpoint, { history: follower.history, isGone: isPromoting() });
+    validateHistory(checkpoint, { history: follower.history, isGone: isPromotionWaiting() });
     this.#haltReason = undefined;
     this.#haltEnded?.abort();
     if (checkpoint.seeding === undefined) await follower.dropFormerHistory();

@@ -63,8 +63,10 @@ export interface FoundLearnerRecord {
 
 /**
  * Reads the record, and ignores one that was written for another destination. A cluster restored
- * from a standby's backup contains that standby's record, and trusting it would remove a learner
- * that other instances still use. Throws DEST_CHECKPOINT_FORMAT if the record is malformed.
+ * from another destination's backup contains that destination's record, and trusting it would
+ * remove a learner that other instances still use.
+ *
+ * Throws DEST_CHECKPOINT_FORMAT if the record is malformed.
  */
 export async function readLearnerRecord(
   client: Pick<EtcdClient, 'range'>,
@@ -110,6 +112,7 @@ export function encodeLearnerRecord(record: LearnerRecord): Uint8Array {
     JSON.stringify({
       format: FORMAT_VERSION,
       destination: destination.toString(16),
+      // The released name for an instance's ID. It is unrelated to replica mode.
       replica_id: instanceId,
       member_id: memberId.toString(16),
       peer_urls: peerUrls,
@@ -124,7 +127,8 @@ export function encodeLearnerRecord(record: LearnerRecord): Uint8Array {
 
 /**
  * Strips the destination's ID from a record, so that it stays valid when the destination gets a new
- * cluster ID.
+ * cluster ID. This bypasses the check in `readLearnerRecord`, so it is only for `lift`: there the
+ * restored cluster replaces the original, and the same instances go on using the learner.
  */
 export function withoutDestination(record: Uint8Array): string {
   // Bypass the schema, which would drop fields added by a later release.

@@ -51,7 +51,7 @@ export interface SourceLinkOptions {
   readonly onLeaderCommit: () => void;
   /**
    * The destination's record of the last entry written to it; undefined until this process has read
-   * and claimed it. Replica mode has no such record.
+   * it and recorded itself there as the writer. Replica mode has no such record.
    */
   readonly checkpoint: (() => Checkpoint | undefined) | undefined;
   /** Selects members that are not servers, and so are neither dialed nor counted. */
@@ -74,6 +74,10 @@ export interface SourceLinkOptions {
  * their versions. Committed entries end up in the log, where everything downstream reads them.
  * `storage.state` is the local copy of the source's data, and "seat" in an error code means the
  * learner.
+ *
+ * "Promoted" in this file means that the learner was made a voter by mistake, and is unrelated to
+ * promoting the destination. `options.membership` is the learner's own identity, whereas
+ * `storage.state.membership` describes the whole source cluster.
  */
 export class SourceLink {
   readonly learner: Learner;
@@ -90,6 +94,7 @@ export class SourceLink {
   readonly #readIndex: ReadIndex;
   readonly #events: RaftEvents;
   readonly #snapshotIntake: SnapshotIntake;
+  /** Aborts a snapshot transfer that would fill the source's quota, and backs off repeated ones. */
   readonly #snapshotGuard: SnapshotGuard;
   readonly #lastCaughtUp: TimestampFile;
   /** True if the learner needs a snapshot, but the leader cannot connect to send it. */
@@ -124,8 +129,9 @@ export class SourceLink {
     );
     this.#versions = new SourceVersions(context, {
       voters: () => this.voters,
-      // Entries that arrived while the request was in flight may already have been applied as
-      // entries of the previous versions, so the index must cover them too.
+      // When the members' versions change, this index separates the entries of the previous
+      // versions from those of the new ones. Entries that arrive while the ReadIndex request is in
+      // flight may already have been applied with the previous versions, so it must cover them too.
       sourceIndex: async () => {
         const index = await this.awaitReadIndex();
         return index === undefined ? undefined : Math.max(index, this.node.commit);
@@ -236,7 +242,7 @@ export class SourceLink {
     return this.#peers.others;
   }
 
-  /** The same members, with --source-peers listed before their advertised URLs. */
+  /** The same members, for outbound connections: --source-peers precede their advertised URLs. */
   get dialedMembers(): readonly Member[] {
     return this.#dialed(this.members);
   }
@@ -341,6 +347,8 @@ export class SourceLink {
     const { msSinceCaughtUp, isMissing } = this.leaderCommit;
     if (msSinceCaughtUp !== undefined)
       this.#lastCaughtUp.record(msSinceCaughtUp, this.leaderCommit.rate);
+    // `isMissing`: entries that the leader has committed are not arriving. `isServing`: a member has
+    // an inbound connection to the peer port, so a snapshot could get through.
     const wasBlocked = this.#isSnapshotBlocked;
     this.#isSnapshotBlocked = isMissing && !this.transport.isServing;
     if (this.#isSnapshotBlocked && wasBlocked) errors.record(notDialed(membership));
@@ -375,8 +383,8 @@ export class SourceLink {
   }
 
   /**
-   * Stores the members' peer URLs for the next start. If the source then needs the learner's vote,
-   * it will have no leader to list them.
+   * Stores the members' peer URLs for the next start. If the learner has been made a voter by then,
+   * the source may have no leader without its vote, and so be unable to list its members.
    */
   async #savePeers(others: readonly Member[]): Promise<void> {
     const { config, logger } = this.#context;
@@ -450,6 +458,7 @@ export class SourceLink {
       isReady: () =>
         isCaughtUp() && !this.#membershipWatch.isPromoted && this.learner.leader !== 0n,
       commit: () => this.node.commit,
+      // The last entry applied to the local state. The destination may not have confirmed it yet.
       resolved: () => storage.state.resolved.index,
       membership: () => storage.state.membership,
       others: () => this.#peers.others,

@@ -33,7 +33,10 @@ export function parseVoters(configuration: string): readonly Voter[] {
   return voters;
 }
 
-/** Finds the voting servers that --source-endpoints lacks. Replication stops when one of them becomes the leader. */
+/**
+ * Finds the voting servers that --source-endpoints lacks. etcd-syncer connects to the leader's
+ * quorum port as an observer, so replication stops while an unlisted server leads.
+ */
 export class Membership {
   readonly #endpoints: readonly Endpoint[];
   /** The IDs in the first configuration that was seen. */
@@ -55,13 +58,16 @@ export class Membership {
       ),
     );
     const unlisted = voters.filter((_, i) => isListed[i] !== true);
-    // Behind NAT or a proxy, or with observerMasterPort, no address matches. If there are at least
-    // as many endpoints as voters, they are assumed to cover the initial ones, and only servers
-    // added later are reported.
+    // No endpoint matches a configured quorum address behind NAT or a proxy, or if the endpoints
+    // name observerMasterPort, a separate port for observers. If there are at least as many
+    // endpoints as voters, they are assumed to cover the initial ones, and only servers added later
+    // are reported.
     const noAddressMatches = unlisted.length === voters.length;
     const hasEnoughEndpoints = endpoints.length >= voters.length;
+    const isAssumedListed = (id: string): boolean =>
+      noAddressMatches && hasEnoughEndpoints && initialIds.has(id);
     return unlisted
-      .filter(({ id }) => !noAddressMatches || !hasEnoughEndpoints || !initialIds.has(id))
+      .filter(({ id }) => !isAssumedListed(id))
       .flatMap(({ id, addresses: [first] }) =>
         first === undefined || WILDCARD.test(first.host) ? [] : `server.${id}=${textOf(first)}`,
       );

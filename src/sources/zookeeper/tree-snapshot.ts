@@ -70,7 +70,10 @@ export class TreeSnapshotWriter {
     if (closes !== undefined) this.#closedLeases.add(leaseOf(session));
   }
 
-  /** Records nodes that a client has read again. They must already be in the tree. */
+  /**
+   * Records nodes that etcd-syncer read again after watch events, when it replicates through the
+   * client port. They must already be in the tree.
+   */
   addBatch({ nodes }: NodeBatch): void {
     for (const [key, node] of nodes) {
       this.#changed.set(key, node && this.#rowOf(fromByteString(key), node.data));
@@ -123,10 +126,12 @@ export class TreeSnapshotWriter {
   #rowOf(path: Buffer, value: Buffer): Row | undefined {
     const node = this.#tree.find(path);
     const key = keyOf(path);
+    // ZooKeeper's own nodes are skipped. So is "/", which always exists, unless it has a value.
     if (node === undefined || isSystem(key) || isEmptyRoot(key, value)) return undefined;
     const { created, modified, owner } = node;
-    // A session that opened during the snapshot may own nodes in the tree before it is in the
-    // session list.
+    // `owner` is a session ID or a TTL marker, and the session IDs of server 255 look like markers,
+    // so a listed session wins. Being unlisted does not make a TTL node by itself: a session that
+    // opened during the snapshot may own nodes before it is in the session list.
     const isTtlNode = isTtl(owner) && !this.#tree.sessions.has(owner);
     const lease = isTtlNode ? 0n : leaseOf(owner);
     const revisions = { createRevision: Math.max(1, created), modRevision: modified, version: 1 };
@@ -139,6 +144,7 @@ async function finish(
   file: FileHandle,
   leases: readonly Lease[],
 ): Promise<void> {
+  // An ensemble has no etcd revision, so REVISION is a fixed placeholder.
   await writer.end(leases, { revision: REVISION, compactRevision: -1, auth: NEW_AUTH_STATE });
   await file.close();
 }

@@ -97,7 +97,7 @@ test.each([
       heartbeatIntervalMs: 1_000,
       probeSource: async () => undefined,
       finishesPromotion: () => false,
-      isPromoting: () => false,
+      isPromotionWaiting: () => false,
     });
     const leading = contender.run(async ({ data }) => await closeStorage(data));
     await until(() => contender.isWarm, 'the passive instance to follow the active one');
@@ -118,7 +118,7 @@ test('no instance becomes active while the source has diverged, unless it is ask
   const destination = new Destination();
   const own = { clusterId: CLUSTER, index: 0, term: 0, revision: 1, writer: 'w', partsDone: 0 };
   destination.checkpoint = encodeCheckpoint({ ...own, diverged: 'entry 5 differs from ours' });
-  let isPromoting = false;
+  let isPromotionWaiting = false;
   const contender = new Contender({
     config: loadConfig({ dataDir }, {}),
     clusterId: CLUSTER,
@@ -136,7 +136,7 @@ test('no instance becomes active while the source has diverged, unless it is ask
     heartbeatIntervalMs: 1_000,
     probeSource: async () => undefined,
     finishesPromotion: () => false,
-    isPromoting: () => isPromoting,
+    isPromotionWaiting: () => isPromotionWaiting,
   });
   const leading = contender.run(async ({ data }) => await closeStorage(data));
   await until(() => contender.status.halted !== undefined, 'the instance to halt');
@@ -145,7 +145,7 @@ test('no instance becomes active while the source has diverged, unless it is ask
     halted: 'entry 5 differs from ours',
   });
   expect(errors.recent.map(({ code }) => code)).toEqual(['SOURCE_HISTORY_DIVERGED']);
-  isPromoting = true;
+  isPromotionWaiting = true;
   await leading;
   expect([contender.status.takeovers, contender.status.halted]).toEqual([1, undefined]);
   rmSync(dataDir, { recursive: true });
