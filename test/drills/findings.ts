@@ -29,8 +29,9 @@ export interface DrillOptions {
   /** Number of leases in the leases drill, and its --lease-ttl-floor in seconds. */
   readonly leases: number;
   readonly floor: number;
-  /** How many times each ratio is measured. */
+  /** How many times each ratio is measured, or each switchover fault is injected. */
   readonly rounds: number;
+  readonly switchovers: number;
   /** Number of damaged files of each kind. */
   readonly flips: number;
   readonly seed: number;

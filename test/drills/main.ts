@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { binariesFor } from '../kit/binaries.ts';
 import { check } from './check.ts';
-import { controlPlane } from './control-plane/drill.ts';
+import { controlPlane, controlPlaneSwitchover } from './control-plane/drill.ts';
 import { etcdctl } from './etcdctl.ts';
 import { type Drill, type DrillOptions, Findings } from './findings.ts';
 import { kills } from './kills.ts';
@@ -17,10 +17,12 @@ import { passwords } from './passwords.ts';
 import { patroni } from './patroni.ts';
 import { promote } from './promote.ts';
 import { robustness } from './robustness/robustness.ts';
+import { switchover } from './robustness/switchover.ts';
 import { snapshotDamage } from './snapshot-damage.ts';
 import { snapshotFile } from './snapshot-file.ts';
 import { snapshotKills } from './snapshot-kills.ts';
 import { snapshotRestart } from './snapshot-restart.ts';
+import { switchoverKills, switchoverRecovery } from './switchover-faults.ts';
 import { takeover } from './takeover.ts';
 
 const DRILLS: readonly Drill[] = [
@@ -43,6 +45,10 @@ const DRILLS: readonly Drill[] = [
   kubernetes,
   robustness,
   controlPlane,
+  switchover,
+  switchoverKills,
+  switchoverRecovery,
+  controlPlaneSwitchover,
 ];
 
 const OPTIONS = {
@@ -62,6 +68,7 @@ const OPTIONS = {
   leases: { type: 'string', default: '100000' },
   floor: { type: 'string', default: '600' },
   rounds: { type: 'string', default: '1' },
+  switchovers: { type: 'string', default: '20' },
   flips: { type: 'string', default: '1000' },
   seed: { type: 'string', default: '1' },
   json: { type: 'string', default: '' },
@@ -70,7 +77,7 @@ const OPTIONS = {
 
 const HELP = `npm run drills -- [options]
 
-${DRILLS.map(({ name, about }) => `  ${name.padEnd(16)}  ${about}`).join('\n')}
+${DRILLS.map(({ name, about }) => `  ${name.padEnd(24)}  ${about}`).join('\n')}
 
   --only <drills>        comma-separated drills to run (default: all)
   --source <version>     etcd version of the source (3.5.30)
@@ -86,7 +93,8 @@ ${DRILLS.map(({ name, about }) => `  ${name.padEnd(16)}  ${about}`).join('\n')}
   --seats <n>            times that the learner is removed, and is made a voter (3)
   --leases <n>           leases in the leases and locked-out drills (100000)
   --floor <seconds>      --lease-ttl-floor in the leases drill (600)
-  --rounds <n>           rounds of the snapshot-file drill (1)
+  --rounds <n>           rounds of snapshot-file, switchover-kills and switchover-recovery (1)
+  --switchovers <n>      switchovers in the switchover drill (20)
   --flips <n>            bit flips, and truncations, in the snapshot-damage drill (1000)
   --keys <n>             keys in the snapshot, check and locked-out drills (200000)
   --seed <n>
@@ -127,6 +135,7 @@ async function main(): Promise<number> {
     leases: count(values.leases, 'leases'),
     floor: count(values.floor, 'floor'),
     rounds: count(values.rounds, 'rounds'),
+    switchovers: count(values.switchovers, 'switchovers'),
     flips: count(values.flips, 'flips'),
     seed: count(values.seed, 'seed'),
   };

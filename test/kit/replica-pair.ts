@@ -7,6 +7,9 @@ import { freePort } from './ports.ts';
 import { Syncer, type SyncerOptions } from './syncer.ts';
 import { until } from './until.ts';
 
+/** The bearer token of etcd-syncer's admin API. */
+export const HTTP_TOKEN = 'a-token-of-the-tests';
+
 export interface ReplicaPairOptions {
   readonly programs: EtcdBinaries;
   /** An existing source, which outlives the pair. By default a new one is started. */
@@ -22,10 +25,14 @@ export interface ReplicaPairOptions {
   readonly syncerOptions?: SyncerOptions;
   /** TLS for both clusters. */
   readonly tls?: ClusterTls;
+  /** TLS for the standby; overrides `tls`. */
+  readonly standbyTls?: ClusterTls;
   /** TLS flags for the standby's peer ports; overrides `tls.peer`. */
   readonly standbyPeerTls?: readonly string[];
   /** Flags for every etcdctl call. */
   readonly ctlFlags?: readonly string[];
+  /** Flags that override `ctlFlags` at the standby. */
+  readonly standbyCtlFlags?: readonly string[];
 }
 
 /** A member's `endpoint hashkv` result. */
@@ -47,6 +54,7 @@ export class ReplicaPair {
   readonly #dir: string;
   readonly #args: readonly string[];
   readonly #makeMember: MakeMember;
+  readonly #standbyCtlFlags: readonly string[];
   readonly #replacements: EtcdMember[] = [];
 
   private constructor(
@@ -57,6 +65,7 @@ export class ReplicaPair {
     dir: string,
     args: readonly string[],
     make: MakeMember,
+    standbyCtlFlags: readonly string[],
   ) {
     this.source = source;
     this.#ownedSource = ownedSource;
@@ -65,13 +74,14 @@ export class ReplicaPair {
     this.#dir = dir;
     this.#args = args;
     this.#makeMember = make;
+    this.#standbyCtlFlags = standbyCtlFlags;
   }
 
   /** Starts everything except etcd-syncer, as described in docs/replica-mode.md. */
   static async start(options: ReplicaPairOptions): Promise<ReplicaPair> {
     const { programs, standbyPrograms = programs, size = 1, syncerArgs = [] } = options;
     const { sourceSize = 1, sourceFlags = [], standbyFlags = [] } = options;
-    const { tls = {}, ctlFlags = [] } = options;
+    const { tls = {}, standbyTls = tls, ctlFlags = [], standbyCtlFlags = [] } = options;
     const source =
       options.source ??
       (await EtcdCluster.start({
@@ -81,7 +91,7 @@ export class ReplicaPair {
         tls,
         ctlFlags,
       }));
-    const scheme = tls.peer === undefined ? 'http' : 'https';
+    const scheme = standbyTls.peer === undefined ? 'http' : 'https';
     const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-standby-'));
     const urls: string[] = [];
     for (let i = 0; i < 2 * size + 1; i += 1)
@@ -92,15 +102,15 @@ export class ReplicaPair {
       // Benchmarks keep fsync.
       ...(process.env.VITEST === undefined ? [] : ['--unsafe-no-fsync']),
       ...standbyFlags,
-      ...(tls.client ?? []),
-      ...(options.standbyPeerTls ?? tls.peer ?? []),
+      ...(standbyTls.client ?? []),
+      ...(options.standbyPeerTls ?? standbyTls.peer ?? []),
     ];
     const make: MakeMember = async (name, url, replaced = -1) => {
       const port = Number(new URL(url).port);
       const all = initial.map((member, i) => (i === replaced ? `${name}=${url}` : member));
       const listed = `--initial-cluster=${all.join(',')}`;
       const { etcd } = standbyPrograms;
-      return new EtcdMember(name, etcd, dir, await freePort(), port, [listed, ...args], tls);
+      return new EtcdMember(name, etcd, dir, await freePort(), port, [listed, ...args], standbyTls);
     };
     const members: EtcdMember[] = [];
     for (const [i, url] of urls.slice(0, size).entries()) {
@@ -108,7 +118,7 @@ export class ReplicaPair {
     }
     for (const member of members) member.start();
     const tokenFile = join(dir, 'token');
-    writeFileSync(tokenFile, 'a-token-of-the-tests', { mode: 0o600 });
+    writeFileSync(tokenFile, HTTP_TOKEN, { mode: 0o600 });
     const switchoverUrls: string[] = [];
     for (let i = 0; i <= source.endpoints.length; i += 1)
       switchoverUrls.push(`${scheme}://127.0.0.1:${await freePort()}`);
@@ -124,7 +134,16 @@ export class ReplicaPair {
     ];
     const syncer = await Syncer.create(replicaArgs, options.syncerOptions);
     const ownedSource = options.source === undefined ? source : undefined;
-    return new ReplicaPair(source, ownedSource, members, syncer, dir, replicaArgs, make);
+    return new ReplicaPair(
+      source,
+      ownedSource,
+      members,
+      syncer,
+      dir,
+      replicaArgs,
+      make,
+      standbyCtlFlags,
+    );
   }
 
   /** Creates a replacement for the standby's last member, without starting it. */
@@ -136,13 +155,18 @@ export class ReplicaPair {
     return member;
   }
 
-  /** Runs etcdctl against one real member of the standby. */
+  /** Runs etcdctl against one member of either cluster, by default the standby's first. */
   async ctl(args: readonly string[], member = this.members[0]): Promise<string> {
-    return await this.source.etcdctl(args, undefined, [member?.clientUrl ?? '']);
+    return await this.#ctlAt(member?.clientUrl ?? '', args);
+  }
+
+  async #ctlAt(url: string, args: readonly string[]): Promise<string> {
+    const flags = this.source.endpoints.includes(url) ? [] : this.#standbyCtlFlags;
+    return await this.source.etcdctl([...flags, ...args], undefined, [url]);
   }
 
   async hashOf(url: string): Promise<Hash> {
-    const text = await this.source.etcdctl(['endpoint', 'hashkv', '-w', 'json'], undefined, [url]);
+    const text = await this.#ctlAt(url, ['endpoint', 'hashkv', '-w', 'json']);
     const [{ HashKV }] = JSON.parse(text);
     const { hash, compact_revision = 0, header } = HashKV;
     return { hash, revision: header.revision, compacted: compact_revision };

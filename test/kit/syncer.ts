@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -45,6 +45,7 @@ export class Syncer {
   readonly #http: string;
   readonly #args: readonly string[];
   readonly #options: SyncerOptions;
+  readonly #log = new EventEmitter();
   #child: ChildProcess | undefined;
   #exit: Promise<number | null> = Promise.resolve(null);
   /** The log output of all runs. */
@@ -96,6 +97,7 @@ export class Syncer {
     this.#child = child;
     const collect = (chunk: Buffer): void => {
       this.output += chunk.toString('utf8');
+      this.#log.emit('data');
     };
     child.stdout?.on('data', collect);
     child.stderr?.on('data', collect);
@@ -129,6 +131,17 @@ export class Syncer {
 
   signal(signal: NodeJS.Signals): void {
     this.#child?.kill(signal);
+  }
+
+  /** Resolves as soon as the text is logged after this call, without the delay of polling. */
+  async untilLogged(text: string, timeoutMs = 60_000): Promise<void> {
+    const start = this.output.length;
+    const signal = AbortSignal.timeout(timeoutMs);
+    try {
+      while (!this.output.includes(text, start)) await once(this.#log, 'data', { signal });
+    } catch (cause) {
+      throw new Error(`${text} was not logged:\n${this.output.slice(-3_000)}`, { cause });
+    }
   }
 
   async get(path: string): Promise<string> {

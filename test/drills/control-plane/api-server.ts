@@ -2,10 +2,11 @@ import { readFileSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
 import { request } from 'node:https';
 import { text } from 'node:stream/consumers';
+import type { Identity } from '../../kit/etcd-pki.ts';
 import { freePort } from '../../kit/ports.ts';
 import { until } from '../../kit/until.ts';
 import { Daemon } from './daemon.ts';
-import type { ClusterPki, Identity } from './pki.ts';
+import type { ClusterPki } from './pki.ts';
 
 const START_MS = 180_000;
 const REQUEST_MS = 30_000;

@@ -2,7 +2,14 @@ import type { Findings } from '../findings.ts';
 import { converge, differences, pluck } from './compare.ts';
 import type { ControlPlane } from './control-plane.ts';
 import type { ClientReport } from './informer-client.ts';
-import { listConfigMaps, NAMESPACE, scale, unreconciled } from './workload.ts';
+import {
+  type LeaderLease,
+  leaderLease,
+  listConfigMaps,
+  NAMESPACE,
+  scale,
+  unreconciled,
+} from './workload.ts';
 
 /** Where a scenario records its results. */
 export type Results = Pick<Findings, 'figure' | 'check' | 'none'>;
@@ -36,6 +43,26 @@ export async function checkControllersWork(
   await scale(standbyApi, replicas);
   const problems = await converge(() => unreconciled(standbyApi, replicas));
   results.none(`unreconciled after scaling to ${replicas} Pods`, problems);
+}
+
+/** Checks that the controller manager still renews the lease that it had `before`. */
+export async function checkLeaseKept(
+  { standbyApi, controllerManager }: ControlPlane,
+  results: Results,
+  before: LeaderLease,
+): Promise<void> {
+  const current = await leaderLease(standbyApi);
+  const notRenewed = await converge(async () => {
+    const { renewTime } = await leaderLease(standbyApi);
+    return renewTime === current.renewTime ? [`not renewed since ${renewTime}`] : [];
+  });
+  const { holderIdentity, acquireTime } = await leaderLease(standbyApi);
+  const isSameTerm = holderIdentity === before.holderIdentity && acquireTime === before.acquireTime;
+  results.none("interruptions of the controller manager's lease", [
+    ...notRenewed,
+    ...(isSameTerm ? [] : [`acquired again at ${acquireTime}`]),
+    ...controllerManager.exits,
+  ]);
 }
 
 /** The informer's requests between two reports. */

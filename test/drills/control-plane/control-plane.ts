@@ -1,4 +1,5 @@
 import { CertificateFolder } from '../../kit/certs.ts';
+import { createEtcdPki } from '../../kit/etcd-pki.ts';
 import { FaultLink } from '../../kit/fault-link.ts';
 import type { DrillOptions } from '../findings.ts';
 import { ApiServer } from './api-server.ts';
@@ -6,7 +7,7 @@ import { mustConverge } from './compare.ts';
 import { ControllerManager } from './controller-manager.ts';
 import { EtcdSites, httpsUrl } from './etcd-sites.ts';
 import { InformerClient } from './informer-client.ts';
-import { createClusterPki, createEtcdPki, writeKubeconfig } from './pki.ts';
+import { createClusterPki, writeKubeconfig } from './pki.ts';
 import type { Resources } from './resources.ts';
 import { createWorkload, NAMESPACE, scale, unreconciled } from './workload.ts';
 

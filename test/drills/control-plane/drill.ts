@@ -8,6 +8,7 @@ import { prefixed, type Results } from './checks.ts';
 import { type ControlPlane, startControlPlane } from './control-plane.ts';
 import { earlyFailover, lateFailover } from './failover.ts';
 import { buildClient } from './informer-client.ts';
+import { plannedMove } from './planned-move.ts';
 import { Resources } from './resources.ts';
 import { switchover } from './switchover.ts';
 
@@ -20,7 +21,7 @@ interface Scenario {
 
 /** Each scenario gets a new control plane. */
 const SCENARIOS: readonly Scenario[] = [
-  { name: 'planned move', run: switchover },
+  { name: 'planned move', run: plannedMove },
   { name: 'early failover', run: earlyFailover, sourceElectionTimeoutMs: 10_000 },
   { name: 'late failover', run: lateFailover },
 ];
@@ -32,34 +33,46 @@ const controllerManager = findProgram('KUBE_CONTROLLER_MANAGER_BIN', ['kube-cont
 
 export const controlPlane: Drill = {
   name: 'control-plane',
-  about: 'replica mode under kube-apiserver and kube-controller-manager: switchover and failovers',
-  missingTools: () => [
-    ...(apiServer === undefined ? ['kube-apiserver'] : []),
-    ...(controllerManager === undefined ? ['kube-controller-manager'] : []),
-    ...missingKubernetesTools(),
-  ],
-  async run(options, findings) {
-    if (apiServer === undefined || controllerManager === undefined) {
-      throw new Error('kube-apiserver and kube-controller-manager must be on the PATH');
-    }
-    const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-control-plane-'));
-    try {
-      const programs = { apiServer, controllerManager, client: await buildClient(dir) };
-      for (const scenario of SCENARIOS) {
-        const { name, sourceElectionTimeoutMs = ETCD_DEFAULT_ELECTION_TIMEOUT_MS } = scenario;
-        await findings.part(name, async () => {
-          await using resources = new Resources();
-          const plane = await startControlPlane(
-            resources,
-            programs,
-            options,
-            sourceElectionTimeoutMs,
-          );
-          await scenario.run(plane, prefixed(findings, name));
-        });
-      }
-    } finally {
-      rmSync(dir, { recursive: true, force: true });
-    }
-  },
+  about: 'replica mode under kube-apiserver and kube-controller-manager: promotion and failovers',
+  ...drillOf(SCENARIOS),
 };
+
+export const controlPlaneSwitchover: Drill = {
+  name: 'control-plane-switchover',
+  about: 'a switchover and back under kube-apiserver and kube-controller-manager',
+  ...drillOf([{ name: 'switchover', run: switchover }]),
+};
+
+function drillOf(scenarios: readonly Scenario[]): Pick<Drill, 'missingTools' | 'run'> {
+  return {
+    missingTools: () => [
+      ...(apiServer === undefined ? ['kube-apiserver'] : []),
+      ...(controllerManager === undefined ? ['kube-controller-manager'] : []),
+      ...missingKubernetesTools(),
+    ],
+    async run(options, findings) {
+      if (apiServer === undefined || controllerManager === undefined) {
+        throw new Error('kube-apiserver and kube-controller-manager must be on the PATH');
+      }
+      const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-control-plane-'));
+      try {
+        const programs = { apiServer, controllerManager, client: await buildClient(dir) };
+        for (const scenario of scenarios) {
+          const { name, sourceElectionTimeoutMs = ETCD_DEFAULT_ELECTION_TIMEOUT_MS } = scenario;
+          await findings.part(name, async () => {
+            await using resources = new Resources();
+            const plane = await startControlPlane(
+              resources,
+              programs,
+              options,
+              sourceElectionTimeoutMs,
+            );
+            await scenario.run(plane, prefixed(findings, name));
+          });
+        }
+      } finally {
+        rmSync(dir, { recursive: true, force: true });
+      }
+    },
+  };
+}

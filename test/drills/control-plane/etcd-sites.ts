@@ -1,12 +1,13 @@
 import type { PromotionStatus } from '../../../src/server/promotion/types.ts';
 import type { EtcdBinaries } from '../../kit/binaries-types.ts';
 import { cleanEnvironment, EtcdCluster } from '../../kit/cluster.ts';
+import { clientFlags, type EtcdPki, memberTls, pairTls } from '../../kit/etcd-pki.ts';
 import { FaultLink } from '../../kit/fault-link.ts';
 import { Program } from '../../kit/program.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
 import { runCommand } from '../../kit/run-command.ts';
+import { snapshotsSent, switchOver } from '../../kit/switchover.ts';
 import { Daemon } from './daemon.ts';
-import { clientFlags, type EtcdPki, tlsFlags } from './pki.ts';
 import type { Resources } from './resources.ts';
 
 const CATCH_UP_MS = 180_000;
@@ -58,19 +59,17 @@ export class EtcdSites {
         },
       }),
     );
+    const tls = pairTls(source.pki, standby.pki);
     const pair = resources.use(
       await ReplicaPair.start({
         programs: standby.programs,
         source: cluster,
-        tls: memberTls(standby.pki),
-        syncerOptions: { scheme: 'https' },
+        ...tls,
         syncerArgs: [
+          ...tls.syncerArgs,
           '--forward-writes',
           `--source-election-timeout=${sourceElectionTimeoutMs}ms`,
           `--initial-advertise-peer-urls=${httpsUrl(toSyncer)}`,
-          ...clientFlags('source-', source.pki.syncer),
-          ...tlsFlags('peer-', source.pki.syncer),
-          ...tlsFlags('standby-peer-', standby.pki.syncer),
         ],
       }),
     );
@@ -109,6 +108,15 @@ export class EtcdSites {
     return { exitCode, status: JSON.parse(program.stdout) as PromotionStatus };
   }
 
+  /** Swaps the roles of the two clusters. */
+  async switchOver(): Promise<void> {
+    await switchOver(this.#pair);
+  }
+
+  get snapshotsSent(): number {
+    return snapshotsSent(this.#pair);
+  }
+
   async standbyHasLeader(): Promise<boolean> {
     const fields = await this.#standbyCtl(['endpoint', 'status', '-w', 'fields']);
     return /"Leader" : [1-9]/.test(fields);
@@ -140,13 +148,6 @@ export class EtcdSites {
     const tls = clientFlags('', this.#standby.pki.healthcheckClient);
     return [`--endpoints=${this.standbyUrl}`, '--command-timeout=30s', ...tls];
   }
-}
-
-function memberTls({ server, peer }: EtcdPki) {
-  return {
-    client: ['--client-cert-auth', ...tlsFlags('', server)],
-    peer: ['--peer-client-cert-auth', ...tlsFlags('peer-', peer)],
-  };
 }
 
 /** A link passes TCP through, so it serves TLS if its target does. */

@@ -1,19 +1,6 @@
 import { generateKeyPairSync } from 'node:crypto';
-import { Authority, type CertificateFolder, type CertificatePaths } from '../../kit/certs.ts';
-
-/** A certificate, its key, and the CA file that verifies the other side. */
-export interface Identity extends CertificatePaths {
-  readonly ca: string;
-}
-
-/** The etcd certificates that kubeadm creates at one site, and one for etcd-syncer. */
-export interface EtcdPki {
-  readonly server: Identity;
-  readonly peer: Identity;
-  readonly apiServerClient: Identity;
-  readonly healthcheckClient: Identity;
-  readonly syncer: Identity;
-}
+import { Authority, type CertificateFolder } from '../../kit/certs.ts';
+import { CLIENT_ONLY, type Identity } from '../../kit/etcd-pki.ts';
 
 /** The credentials that both sites share, because they serve one Kubernetes cluster. */
 export interface ClusterPki {
@@ -21,25 +8,6 @@ export interface ClusterPki {
   readonly admin: Identity;
   readonly controllerManager: Identity;
   readonly serviceAccountKey: string;
-}
-
-const CLIENT_ONLY = { hosts: [], uses: ['clientAuth'] } as const;
-
-export async function createEtcdPki(folder: CertificateFolder, site: string): Promise<EtcdPki> {
-  // kubeadm gives the CA of every site this same name.
-  const authority = await Authority.create('etcd-ca');
-  const ca = folder.write(`${site}-etcd-ca.crt`, authority.pem);
-  const issue = async (name: string, options = {}): Promise<Identity> => ({
-    ca,
-    ...(await folder.issue(authority, `${site}-${name}`, { name, ...options })),
-  });
-  return {
-    server: await issue('server'),
-    peer: await issue('peer'),
-    apiServerClient: await issue('kube-apiserver-etcd-client', CLIENT_ONLY),
-    healthcheckClient: await issue('kube-etcd-healthcheck-client', CLIENT_ONLY),
-    syncer: await issue('etcd-syncer'),
-  };
 }
 
 export async function createClusterPki(folder: CertificateFolder): Promise<ClusterPki> {
@@ -57,20 +25,6 @@ export async function createClusterPki(folder: CertificateFolder): Promise<Clust
     controllerManager: await issue('controllers', 'system:kube-controller-manager', CLIENT_ONLY),
     serviceAccountKey: folder.write('sa.key', pem),
   };
-}
-
-/** etcd's flags for one port, such as `--peer-cert-file` for the prefix `peer-`. etcd-syncer's peer flags match. */
-export function tlsFlags(prefix: string, { ca, cert, key }: Identity): string[] {
-  return [
-    `--${prefix}trusted-ca-file=${ca}`,
-    `--${prefix}cert-file=${cert}`,
-    `--${prefix}key-file=${key}`,
-  ];
-}
-
-/** etcdctl's flags, or with the prefix `source-` those of etcd-syncer. */
-export function clientFlags(prefix: string, { ca, cert, key }: Identity): string[] {
-  return [`--${prefix}cacert=${ca}`, `--${prefix}cert=${cert}`, `--${prefix}key=${key}`];
 }
 
 /** Returns the path of the new file. */

@@ -1,30 +1,30 @@
-import { setTimeout as sleep } from 'node:timers/promises';
-import { checkControllersWork, checkViewsAgree, type Results, requestsBetween } from './checks.ts';
-import { converge, differences, pluck } from './compare.ts';
-import { type ControlPlane, INITIAL_REPLICAS, switchClients } from './control-plane.ts';
-import type { EtcdSites } from './etcd-sites.ts';
+import type { ApiServer } from './api-server.ts';
+import {
+  checkControllersWork,
+  checkLeaseKept,
+  checkViewsAgree,
+  type Results,
+  requestsBetween,
+} from './checks.ts';
+import { differences, pluck } from './compare.ts';
+import { type ControlPlane, INITIAL_REPLICAS } from './control-plane.ts';
 import { leaderLease, listConfigMaps } from './workload.ts';
 
-/** `promote` refuses for 30 s after the last direct write at the source. */
-const PROMOTE_MS = 120_000;
-const RETRY_MS = 5_000;
-
-/** Clients move to the standby's API server and keep writing while the standby is promoted. They must not notice. */
+/** The etcd clusters swap roles and swap back. No API server or client moves, and none may notice. */
 export async function switchover(plane: ControlPlane, results: Results): Promise<void> {
-  const { etcd, sourceApi, standbyApi, client, controllerManager } = plane;
+  const { etcd, sourceApi, standbyApi, client } = plane;
+  const apiServers = [sourceApi, standbyApi];
   const leaseBefore = await leaderLease(sourceApi);
-  const atSource = await client.report();
+  const before = await client.report();
+  const cacheListsBefore = await Promise.all(apiServers.map(cacheLists));
+  const seeded = etcd.snapshotsSent;
 
-  switchClients(plane, standbyApi);
-  // The switch resets connections, so a write may fail here. None may fail afterwards.
-  const moved = await client.write(20);
-  await sourceApi.process.stop('SIGTERM');
-  await checkControllersWork(plane, results, INITIAL_REPLICAS + 1);
-  await promoteWhenSourceIsIdle(etcd, results);
-  await etcd.killSource();
-  const leasePromoted = await leaderLease(standbyApi);
-  await client.write(60);
-  await checkControllersWork(plane, results, INITIAL_REPLICAS + 2);
+  for (const round of [1, 2]) {
+    await etcd.switchOver();
+    await client.write(60);
+    await checkControllersWork(plane, results, INITIAL_REPLICAS + round);
+    await checkLeaseKept(plane, results, leaseBefore);
+  }
 
   const { writer } = await client.pause();
   results.figure('acknowledged writes', writer.acknowledged);
@@ -33,42 +33,27 @@ export async function switchover(plane: ControlPlane, results: Results): Promise
     ...writer.missing,
     ...differences(pluck(await listConfigMaps(standbyApi), 'value'), writer.expected),
   ]);
-  results.none('failed writes at the standby', writer.errors.slice(moved.writer.errors.length));
+  results.none('failed writes', writer.errors.slice(before.writer.errors.length));
   await checkViewsAgree(plane, results);
-  const requests = requestsBetween(atSource, await client.report());
+  const requests = requestsBetween(before, await client.report());
   results.check(
-    'the informer resumed its watch without a relist',
-    requests.includes('watch') && !requests.includes('list'),
-    requests.join(', '),
+    'the informer did not relist',
+    !requests.includes('list'),
+    requests.join() || 'no request',
   );
-
-  const notRenewed = await converge(async () => {
-    const { renewTime } = await leaderLease(standbyApi);
-    return renewTime === leasePromoted.renewTime ? [`not renewed since ${renewTime}`] : [];
-  });
-  const { holderIdentity, acquireTime } = await leaderLease(standbyApi);
-  const isSameTerm =
-    holderIdentity === leaseBefore.holderIdentity && acquireTime === leaseBefore.acquireTime;
-  results.none("interruptions of the controller manager's lease", [
-    ...notRenewed,
-    ...(isSameTerm ? [] : [`acquired again at ${acquireTime}`]),
-    ...controllerManager.exits,
-  ]);
+  const cacheListsAfter = await Promise.all(apiServers.map(cacheLists));
+  results.check(
+    "neither API server's watch caches relisted",
+    cacheListsBefore.every((count, i) => count > 0 && count === cacheListsAfter[i]),
+    `initializations: ${cacheListsBefore.join(' and ')}, then ${cacheListsAfter.join(' and ')}`,
+  );
+  const snapshots = etcd.snapshotsSent - seeded;
+  results.check('snapshots sent after seeding', snapshots === 0, snapshots);
 }
 
-async function promoteWhenSourceIsIdle(etcd: EtcdSites, results: Results): Promise<void> {
-  const deadline = performance.now() + PROMOTE_MS;
-  for (let refusals = 0; ; refusals += 1) {
-    const { exitCode, status } = await etcd.promote();
-    if (exitCode === 0) {
-      results.figure('promotions refused for a recent write at the source', refusals);
-      results.check('promote reports no loss', status.complete === true, `${status.complete}`);
-      return;
-    }
-    const isRefused = status.error?.code === 'PROMOTE_SOURCE_WRITTEN';
-    if (!isRefused || performance.now() > deadline) {
-      throw new Error(`promote exited with ${exitCode}: ${JSON.stringify(status)}`);
-    }
-    await sleep(RETRY_MS);
-  }
+/** How often the API server has filled a watch cache from etcd, which makes its informers relist. */
+async function cacheLists(api: ApiServer): Promise<number> {
+  const metrics = await api.send('GET', '/metrics');
+  const samples = metrics.matchAll(/^apiserver_watch_cache_initializations_total\S* (\d+)$/gm);
+  return [...samples].reduce((sum, [, count]) => sum + Number(count), 0);
 }

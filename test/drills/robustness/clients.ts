@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { killOnExit } from '../../kit/at-end.ts';
+import type { Identity } from '../../kit/etcd-pki.ts';
 import { runCommand } from '../../kit/run-command.ts';
 
 const MODULE = join(dirname(fileURLToPath(import.meta.url)), 'clients');
@@ -35,18 +36,23 @@ export interface Validation {
 
 type Endpoints = { readonly endpoints: readonly string[] };
 type BothSides = Endpoints & { readonly source: readonly string[] };
+type Lock = { readonly lock: string };
 
 /** The arguments and the result of each command of clients/main.go. */
 interface Commands {
+  'use-tls': [Identity, null];
   age: [Endpoints & { readonly raftIndex: number }, number];
-  connect: [Endpoints & { readonly group: string }, null];
+  connect: [Endpoints & { readonly group: string; readonly heldLocks: readonly string[] }, null];
   progress: [object, { readonly successes: Counts; readonly failures: Counts }];
-  'hold-lock': [Endpoints, null];
-  'move-lock': [Endpoints, null];
-  'release-lock': [object, boolean];
+  'hold-lock': [Endpoints & Lock, null];
+  'move-lock': [Endpoints & Lock, null];
+  'release-lock': [Lock, boolean];
   'connect-stale-reader': [BothSides, null];
   'read-stale': [object, number];
   'try-token': [BothSides, readonly string[]];
+  'measure-pauses': [Endpoints, null];
+  'longest-pause': [object, number];
+  'stop-measuring': [object, null];
   stop: [Endpoints, number];
   validate: [{ readonly dataDirs: readonly string[] }, Validation];
 }

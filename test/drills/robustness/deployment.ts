@@ -1,6 +1,5 @@
-import type { EtcdMember } from '../../kit/cluster.ts';
+import { type EtcdPki, pairTls } from '../../kit/etcd-pki.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
-import { until } from '../../kit/until.ts';
 import type { DrillOptions } from '../findings.ts';
 
 /** The users, their password and the prefix are also named in clients/connection.go. */
@@ -19,21 +18,23 @@ const AUTH_SETUP = [
 const ETCD_FLAGS = ['--auth-token=simple', '--bcrypt-cost=4'];
 
 /** Starts three members on each side. etcd-syncer is not started yet. */
-export async function startPair(options: DrillOptions): Promise<ReplicaPair> {
+export async function startPair(options: DrillOptions, pki?: EtcdPki): Promise<ReplicaPair> {
+  const tls = pki && pairTls(pki, pki);
   return await ReplicaPair.start({
+    ...tls,
     programs: options.source,
     standbyPrograms: options.destination,
     size: 3,
     sourceSize: 3,
     sourceFlags: ETCD_FLAGS,
     standbyFlags: ETCD_FLAGS,
-    syncerArgs: ['--forward-writes'],
+    syncerArgs: ['--forward-writes', ...(tls?.syncerArgs ?? [])],
   });
 }
 
 export async function enableAuth({ source }: ReplicaPair): Promise<void> {
   for (const command of AUTH_SETUP) await source.etcdctl(command.split(' '));
-  source.ctlFlags = [`--user=root:${PASSWORD}`];
+  source.ctlFlags = [...source.ctlFlags, `--user=root:${PASSWORD}`];
 }
 
 export async function startSyncer(pair: ReplicaPair): Promise<void> {
@@ -43,18 +44,4 @@ export async function startSyncer(pair: ReplicaPair): Promise<void> {
 
 export function standbyEndpoints({ members }: ReplicaPair): string[] {
   return members.map(({ clientUrl }) => clientUrl);
-}
-
-/** Waits until a real member leads the standby, which is only possible after a promotion. */
-export async function standbyLeader(pair: ReplicaPair): Promise<EtcdMember> {
-  let leader: EtcdMember | undefined;
-  await until(async () => {
-    for (const member of pair.members.filter(({ isRunning }) => isRunning)) {
-      const status = await pair.ctl(['endpoint', 'status', '-w', 'fields'], member);
-      const id = /"MemberID" : (\d+)/.exec(status)?.[1];
-      if (id !== undefined && id === /"Leader" : (\d+)/.exec(status)?.[1]) leader = member;
-    }
-    return leader !== undefined;
-  }, 'a leader of the standby');
-  return leader as EtcdMember;
 }

@@ -1,20 +1,10 @@
+import { leaderOf } from '../../kit/switchover.ts';
 import { until } from '../../kit/until.ts';
-import type { Drill, Findings } from '../findings.ts';
-import { Clients, type Counts, missingClientTools, type Validation } from './clients.ts';
-import { standbyEndpoints, standbyLeader, startPair } from './deployment.ts';
+import type { Drill } from '../findings.ts';
+import { Clients, missingClientTools } from './clients.ts';
+import { standbyEndpoints, startPair } from './deployment.ts';
 import { type Scenario, STEPS } from './steps.ts';
-
-const REQUEST_KINDS = [
-  'put',
-  'get',
-  'range',
-  'rangeAtRevision',
-  'delete',
-  'txn',
-  'leaseGrant',
-  'leaseRevoke',
-  'compact',
-];
+import { validate } from './validate.ts';
 
 /** Clients of both clusters must see a single etcd, as checked by etcd's own validators. */
 export const robustness: Drill = {
@@ -25,14 +15,22 @@ export const robustness: Drill = {
   async run(options, findings) {
     await using clients = await Clients.start();
     await using pair = await startPair(options);
-    const scenario: Scenario = { pair, clients, findings, formerLeaderDirs: [] };
+    const scenario: Scenario = {
+      pair,
+      clients,
+      findings,
+      heldLocks: ['held-lock'],
+      formerLeaderDirs: [],
+    };
     try {
       for (const [name, step] of STEPS) {
         console.error(`  ${name}`);
         await step(scenario);
       }
       console.error('  validate');
-      await validate(scenario);
+      const dataDirs = [...scenario.formerLeaderDirs, (await leaderOf(pair, pair.members)).dataDir];
+      await validate(scenario, { dataDirs, hasStaleRead: true });
+      await untilStandbyAgrees(scenario);
     } catch (error) {
       console.error(`the end of etcd-syncer's log:\n${pair.syncer.output.slice(-4_000)}`);
       throw error;
@@ -41,59 +39,11 @@ export const robustness: Drill = {
   },
 };
 
-async function validate({ pair, clients, findings, formerLeaderDirs }: Scenario): Promise<void> {
+async function untilStandbyAgrees({ pair }: Scenario): Promise<void> {
   const endpoints = standbyEndpoints(pair);
-  findings.figure('revisions', await clients.send('stop', { endpoints }));
-  const { successes, failures } = await clients.send('progress', {});
-  const locks = Object.entries(successes).filter(([name]) => name.endsWith('-lock'));
-  findings.figure('locks acquired', listed(Object.fromEntries(locks)));
-  findings.figure('errors seen by clients', listed(failures));
-
-  const dataDirs = [...formerLeaderDirs, (await standbyLeader(pair)).dataDir];
-  const validation = await clients.send('validate', { dataDirs });
-  reportHistory(validation, findings);
-  reportControls(validation, findings);
-
   await until(async () => {
     const hashes = await Promise.all(endpoints.map(url => pair.hashOf(url)));
     if (new Set(hashes.map(hash => JSON.stringify(hash))).size === 1) return true;
     throw new Error(JSON.stringify(hashes));
   }, "equal hashes at the standby's members");
-}
-
-function reportHistory(validation: Validation, findings: Findings): void {
-  const { answered, unacknowledged, watches, events, violations, history } = validation;
-  const isComplete = REQUEST_KINDS.every(kind => kind in answered);
-  findings.check('answered requests of every kind', isComplete, listed(answered));
-  findings.figure('writes with an unknown outcome', unacknowledged);
-  findings.figure('watches, events', `${watches}, ${events}`);
-  // A validator that was skipped reports no error, so each has to report success.
-  for (const [what, result] of [
-    ['assumptions of the model', history.assumptions],
-    ['linearizability', history.linearization],
-    ['watch guarantees', history.watch],
-    ['reads at a revision', history.serializable],
-  ] as const) {
-    findings.check(what, result === 'Success', result || 'skipped');
-  }
-  findings.none('overlapping locks, lost leases, stalled watches', violations);
-  findings.figure('seconds to validate', history.seconds.toFixed(1));
-}
-
-/** Each control has to be rejected for its own defect. A timeout does not count. */
-function reportControls(validation: Validation, findings: Findings): void {
-  const { staleRead, missingEvent, wrongOldRead } = validation;
-  for (const [what, result, expected] of [
-    ['a stale read', staleRead.linearization, 'Failure: illegal'],
-    ['a missing watch event', missingEvent.watch, 'Failure: broke Reliable'],
-    ['a wrong read at a revision', wrongOldRead.serializable, "Failure: response didn't match"],
-  ] as const) {
-    const shown = result.split(' - ')[0] || 'skipped';
-    findings.check(`control: ${what} is rejected`, result.startsWith(expected), shown);
-  }
-}
-
-function listed(counts: Counts): string {
-  const entries = Object.entries(counts).map(([name, count]) => `${name}: ${count}`);
-  return entries.join('; ') || 'none';
 }

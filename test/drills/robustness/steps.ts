@@ -2,15 +2,18 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { EtcdMember } from '../../kit/cluster.ts';
 import { Program } from '../../kit/program.ts';
 import type { ReplicaPair } from '../../kit/replica-pair.ts';
+import { leaderOf } from '../../kit/switchover.ts';
 import { until } from '../../kit/until.ts';
 import type { Findings } from '../findings.ts';
 import type { Clients, Counts } from './clients.ts';
-import { enableAuth, standbyEndpoints, standbyLeader, startSyncer } from './deployment.ts';
+import { enableAuth, standbyEndpoints, startSyncer } from './deployment.ts';
 
 export interface Scenario {
   readonly pair: ReplicaPair;
   readonly clients: Clients;
   readonly findings: Findings;
+  /** The locks for which every group waits. The first is taken at the source. */
+  readonly heldLocks: readonly [string, ...string[]];
   /** The leader's data directory of each cluster that has stopped accepting writes, oldest first. */
   readonly formerLeaderDirs: string[];
 }
@@ -24,8 +27,8 @@ export const STEPS: readonly (readonly [string, (scenario: Scenario) => Promise<
   ["kill the source's leader", async s => killMember(s, await s.pair.source.leader())],
   ["move the source's clients", moveClients],
   ['promote', promote],
-  ["kill the standby's leader", async s => killMember(s, await standbyLeader(s.pair))],
-  ['release the held lock', releaseLock],
+  ["kill the standby's leader", async s => killMember(s, await leaderOf(s.pair, s.pair.members))],
+  ['release the held lock', releaseLocks],
 ];
 
 const RAFT_INDEX = 5_000;
@@ -45,7 +48,7 @@ function clientsOf(...groups: readonly Group[]): string[] {
 }
 
 /** Waits until each named client has made progress. The validators would accept one that hangs. */
-async function progress(
+export async function progress(
   { clients }: Scenario,
   names = clientsOf('source', 'standby'),
 ): Promise<void> {
@@ -64,24 +67,24 @@ async function progress(
   );
 }
 
-async function ageSource(scenario: Scenario): Promise<void> {
-  const { pair, clients, findings } = scenario;
+export async function ageSource(scenario: Scenario): Promise<void> {
+  const { pair, clients, findings, heldLocks } = scenario;
   const { endpoints } = pair.source;
   await enableAuth(pair);
   const index = await clients.send('age', { endpoints, raftIndex: RAFT_INDEX });
   findings.check('raft index of the source before seeding', index > RAFT_INDEX, index);
-  await clients.send('hold-lock', { endpoints });
-  await clients.send('connect', { group: 'source', endpoints });
+  await clients.send('hold-lock', { endpoints, lock: heldLocks[0] });
+  await clients.send('connect', { group: 'source', endpoints, heldLocks });
   await progress(scenario, clientsOf('source'));
 }
 
-async function seedStandby(scenario: Scenario): Promise<void> {
-  const { pair, clients } = scenario;
+export async function seedStandby(scenario: Scenario): Promise<void> {
+  const { pair, clients, heldLocks } = scenario;
   await startSyncer(pair);
   for (const member of pair.members) {
     await until(async () => (await pair.ctl(['get', 'ready'], member)) === '', member.name);
   }
-  await clients.send('connect', { group: 'standby', endpoints: standbyEndpoints(pair) });
+  await clients.send('connect', { group: 'standby', endpoints: standbyEndpoints(pair), heldLocks });
   await progress(scenario);
 }
 
@@ -113,7 +116,7 @@ async function killMember(scenario: Scenario, member: EtcdMember): Promise<void>
 }
 
 async function moveClients(scenario: Scenario): Promise<void> {
-  const { pair, clients, findings } = scenario;
+  const { pair, clients, findings, heldLocks } = scenario;
   const endpoints = standbyEndpoints(pair);
   const answers = await clients.send('try-token', { source: pair.source.endpoints, endpoints });
   // On this error a client logs in again. On a timeout it would keep the token and hang.
@@ -122,8 +125,8 @@ async function moveClients(scenario: Scenario): Promise<void> {
     answers.every(answer => answer === 'etcdserver: invalid auth token'),
     [...new Set(answers)].join('; '),
   );
-  await clients.send('move-lock', { endpoints });
-  await clients.send('connect', { group: 'source', endpoints });
+  await clients.send('move-lock', { endpoints, lock: heldLocks[0] });
+  await clients.send('connect', { group: 'source', endpoints, heldLocks });
   await progress(scenario);
 }
 
@@ -150,13 +153,12 @@ async function promote(scenario: Scenario): Promise<void> {
   await Promise.all(pair.source.members.map(member => member.stop('SIGKILL')));
 }
 
-async function releaseLock(scenario: Scenario): Promise<void> {
-  const wasHeld = await scenario.clients.send('release-lock', {});
-  scenario.findings.check(
-    'a lock taken at the source survives every step',
-    wasHeld,
-    wasHeld ? 'held' : 'lost',
-  );
-  const waiters = ['source/held-lock', 'standby/held-lock'];
+export async function releaseLocks(scenario: Scenario): Promise<void> {
+  const { clients, findings, heldLocks } = scenario;
+  for (const lock of heldLocks) {
+    const wasHeld = await clients.send('release-lock', { lock });
+    findings.check(`${lock} survives every step`, wasHeld, wasHeld ? 'held' : 'lost');
+  }
+  const waiters = heldLocks.flatMap(lock => [`source/${lock}`, `standby/${lock}`]);
   await progress(scenario, [...clientsOf('source', 'standby'), ...waiters]);
 }

@@ -2,6 +2,10 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"os"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -24,12 +28,33 @@ const (
 	stepTimeout    = 60 * time.Second
 )
 
+// clientTLS applies to all connections. It is nil for plain HTTP.
+var clientTLS *tls.Config
+
+func useTLS(caFile, certFile, keyFile string) error {
+	certificate, err := tls.LoadX509KeyPair(certFile, keyFile)
+	if err != nil {
+		return err
+	}
+	ca, err := os.ReadFile(caFile)
+	if err != nil {
+		return err
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(ca) {
+		return fmt.Errorf("%s contains no certificate", caFile)
+	}
+	clientTLS = &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{certificate}}
+	return nil
+}
+
 func clientConfig(endpoints []string) clientv3.Config {
 	// With gRPC's default backoff a client may ignore a restarted member for two minutes.
 	reconnect := backoff.DefaultConfig
 	reconnect.MaxDelay = time.Second
 	return clientv3.Config{
 		Endpoints:   endpoints,
+		TLS:         clientTLS,
 		DialTimeout: stepTimeout,
 		Logger:      zap.NewNop(),
 		DialOptions: []grpc.DialOption{

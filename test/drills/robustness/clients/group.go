@@ -28,7 +28,7 @@ func newGroup(name string, h *history, locks *lockMonitor) *group {
 }
 
 // connect closes the group's connections and continues at endpoints. Watches resume where they were.
-func (g *group) connect(endpoints []string) error {
+func (g *group) connect(endpoints, heldLocks []string) error {
 	errs := []error{g.stop()}
 	ctx, cancel := context.WithCancel(context.Background())
 	g.cancel = cancel
@@ -49,7 +49,7 @@ func (g *group) connect(endpoints []string) error {
 		start(fmt.Sprint("watcher", i), appUser, []string{endpoint}, g.watchers[i].run)
 	}
 	start("compactor", rootUser, endpoints, g.history.runCompactor)
-	for _, lock := range []string{busyLock, heldLock} {
+	for _, lock := range append([]string{busyLock}, heldLocks...) {
 		start(lock, appUser, endpoints, g.locks.contender(lock))
 	}
 	return errors.Join(errs...)

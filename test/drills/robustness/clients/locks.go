@@ -13,9 +13,8 @@ import (
 )
 
 const (
-	// busyLock changes hands all the time. Contenders for heldLock wait for a holder.
+	// busyLock changes hands all the time. Contenders for the other locks wait for a holder.
 	busyLock = "busy-lock"
-	heldLock = "held-lock"
 
 	contenderTTLSeconds = 60
 	// Shorter than the 30 s for which a promotion is refused, so the lock depends on forwarded keepalives.
@@ -93,26 +92,27 @@ func endSession(session *concurrency.Session) error {
 	})
 }
 
-// holder keeps heldLock until it is told to release it.
+// holder keeps a lock until it is told to release it.
 type holder struct {
 	locks   *lockMonitor
 	session *concurrency.Session
+	lock    string
 	key     string
 }
 
-func holdLock(h *history, locks *lockMonitor, endpoints []string) (*holder, error) {
+func holdLock(h *history, locks *lockMonitor, lock string, endpoints []string) (*holder, error) {
 	session, err := holderSession(h, endpoints, clientv3.NoLease)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), stepTimeout)
 	defer cancel()
-	mutex := concurrency.NewMutex(session, prefix+heldLock)
+	mutex := concurrency.NewMutex(session, prefix+lock)
 	if err := mutex.Lock(ctx); err != nil {
 		return nil, err
 	}
-	locks.enter(heldLock, "the holder")
-	return &holder{locks, session, mutex.Key()}, nil
+	locks.enter(lock, "the holder")
+	return &holder{locks, session, lock, mutex.Key()}, nil
 }
 
 func holderSession(h *history, endpoints []string, lease clientv3.LeaseID) (*concurrency.Session, error) {
@@ -144,6 +144,6 @@ func (h *holder) release() (bool, error) {
 		return false, fmt.Errorf("reading the key of the lock: %w", err)
 	}
 	wasHeld := len(read.Kvs) == 1 && h.session.Ctx().Err() == nil
-	h.locks.leave(heldLock, "the holder")
+	h.locks.leave(h.lock, "the holder")
 	return wasHeld, endSession(h.session)
 }

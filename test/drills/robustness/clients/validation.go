@@ -40,7 +40,8 @@ type validation struct {
 }
 
 // validateHistory must not be called before all clients have stopped.
-func validateHistory(h, stale *history, dataDirs []string) (*validation, error) {
+// Without a stale reader, that control is skipped.
+func validateHistory(h *history, stale *staleReader, dataDirs []string) (*validation, error) {
 	persisted, err := persistedRequests(dataDirs)
 	if err != nil {
 		return nil, err
@@ -61,12 +62,16 @@ func validateHistory(h, stale *history, dataDirs []string) (*validation, error) 
 		r := validate.ValidateAndReturnVisualize(logger, validate.Config{}, reports, persisted, linearizationTimeout)
 		return verdict{r.Assumptions.String(), r.Linearization.String(), r.Watch.String(), r.Serializable.String(), time.Since(start).Seconds()}
 	}
+	var staleRead verdict
+	if stale != nil {
+		staleRead = run(zap.NewNop(), slices.Concat(operations, stale.history.operations), h.watches)
+	}
 	v := &validation{
 		Answered:     map[string]int{},
 		Watches:      len(h.watches),
 		Events:       report.ClientReport{Watch: h.watches}.WatchEventCount(),
 		Violations:   h.violations,
-		StaleRead:    run(zap.NewNop(), slices.Concat(operations, stale.operations), h.watches),
+		StaleRead:    staleRead,
 		MissingEvent: run(zap.NewNop(), operations, tamperedWatches),
 		WrongOldRead: run(zap.NewNop(), tamperedReads, h.watches),
 		// Last, so that the end of the log explains a failure of the real history.

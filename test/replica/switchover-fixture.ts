@@ -1,0 +1,112 @@
+import { deepStrictEqual } from 'node:assert/strict';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { SwitchoverProgress } from '../../src/replica/core/switchover.ts';
+import type { EtcdMember } from '../kit/cluster.ts';
+import { freePort } from '../kit/ports.ts';
+import { ReplicaPair, type ReplicaPairOptions } from '../kit/replica-pair.ts';
+import { beginSwitchover, post, untilSwitchable } from '../kit/switchover.ts';
+import { until } from '../kit/until.ts';
+
+export type Step = SwitchoverProgress['step'];
+
+/** Starts a pair that forwards writes, and waits until it could switch over. */
+export async function startSwitchable(options: ReplicaPairOptions): Promise<ReplicaPair> {
+  const syncerArgs = ['--forward-writes', ...(options.syncerArgs ?? [])];
+  const pair = await ReplicaPair.start({ ...options, syncerArgs });
+  try {
+    pair.syncer.start();
+    await pair.syncer.caughtUp();
+    await untilSwitchable(pair);
+  } catch (error) {
+    await pair[Symbol.asyncDispose]();
+    throw error;
+  }
+  return pair;
+}
+
+/** Returns a flag with which a switchover waits in `adopting`, because nothing listens at its URLs. */
+export async function unreachableVirtualMembers(sourceSize: number): Promise<string> {
+  const urls: string[] = [];
+  while (urls.length <= sourceSize) urls.push(`http://127.0.0.1:${await freePort()}`);
+  return `--switchover-advertise-peer-urls=${urls.join()}`;
+}
+
+/** Begins a switchover, and resolves when it logs the step. For `rolling-back`, it aborts it. */
+export async function runUntilStep(pair: ReplicaPair, step: Step): Promise<void> {
+  const logged = pair.syncer.untilLogged(`"step":"${step}"`);
+  const requested = beginSwitchover(pair).then(async () => {
+    if (step === 'rolling-back') await post(pair, '/v1/switchover/abort');
+  });
+  // The first step is logged before the response is sent, which the caller's kill could cut off.
+  await (step === 'adopting' || step === 'rolling-back'
+    ? Promise.all([requested, logged])
+    : Promise.race([requested.then(() => logged), logged]));
+}
+
+/** What the data directory says about the first switchover. */
+export function recordedStep({ syncer }: ReplicaPair): Step | 'completed' | 'none' {
+  const path = join(syncer.dataDir, 'switchover.json');
+  if (!existsSync(path)) return 'none';
+  const { count, pending } = JSON.parse(readFileSync(path, 'utf8'));
+  return pending?.progress.step ?? (count > 0 ? 'completed' : 'none');
+}
+
+/** A step is logged before it is recorded. Waits until the record has left the step before it. */
+export async function untilRecorded(pair: ReplicaPair, step: Step): Promise<void> {
+  const previous = {
+    adopting: 'none',
+    fencing: 'adopting',
+    claiming: 'fencing',
+    promoting: 'claiming',
+    'rolling-back': 'adopting',
+  }[step];
+  while (pair.syncer.isRunning && recordedStep(pair) === previous) await sleep(1);
+}
+
+/** Counts the members that a member lists besides the real ones. Needs no leader. */
+export async function extraMembers({ peerUrl }: EtcdMember) {
+  const response = await fetch(`${peerUrl}/members`, { headers: { connection: 'close' } });
+  const members = (await response.json()) as { name?: string; isLearner?: boolean }[];
+  const extra = members.filter(({ name = '' }) => !/^[ms]\d$/.test(name));
+  const learners = extra.filter(({ isLearner }) => isLearner).length;
+  return { virtual: extra.length - learners, learners };
+}
+
+/** Waits until only the source has the learner, and only the standby has virtual members. */
+export async function untilRoles(pair: ReplicaPair, roles: 'configured' | 'reversed') {
+  const clusters = [pair.source.members, pair.members] as const;
+  const source = clusters[roles === 'configured' ? 0 : 1];
+  await until(async () => {
+    for (const members of clusters) {
+      const expected =
+        members === source
+          ? { virtual: 0, learners: 1 }
+          : { virtual: members.length + 1, learners: 0 };
+      for (const member of members) deepStrictEqual(await extraMembers(member), expected);
+    }
+    return true;
+  }, `the ${roles} roles`);
+  await pair.syncer.until(
+    ({ phase, switchover }) =>
+      phase === 'replicating' && switchover?.reversed === (roles === 'reversed'),
+  );
+}
+
+/** Returns the clusters that commit a write within the time that an election may take. */
+export async function writableClusters(pair: ReplicaPair): Promise<(readonly EtcdMember[])[]> {
+  const clusters = [pair.source.members, pair.members];
+  const accepts = async (member: EtcdMember | undefined): Promise<boolean> => {
+    const put = pair.ctl(['put', 'probe', 'x', '--command-timeout=3s'], member);
+    return await put.then(
+      () => true,
+      () => false,
+    );
+  };
+  // A write that reaches a member before an election is dropped, so each cluster gets two.
+  const results = await Promise.all(
+    clusters.map(async ([member]) => (await accepts(member)) || (await accepts(member))),
+  );
+  return clusters.filter((_, i) => results[i]);
+}
