@@ -33,6 +33,7 @@ interface Attempt {
   readonly switchover: Switchover;
   readonly steps: ClusterSteps;
   readonly startedAt: Date;
+  stepStartedMs: number;
   /** Never rejects. */
   done: Promise<void>;
   outcome?: SwitchoverOutcome;
@@ -208,6 +209,7 @@ export class SwitchoverCoordinator {
       tls,
       record: async progress => {
         logger.info({ step: progress.step }, 'switchover');
+        attempt.stepStartedMs = performance.now();
         await this.#write({ ...this.#record, pending: { plan, progress } });
       },
       finish: async outcome => {
@@ -226,6 +228,7 @@ export class SwitchoverCoordinator {
       switchover,
       steps,
       startedAt: new Date(),
+      stepStartedMs: performance.now(),
       done: Promise.resolve(),
     };
     this.#attempt = attempt;
@@ -272,6 +275,7 @@ function describeAttempt({
   switchover,
   steps,
   startedAt,
+  stepStartedMs,
   outcome,
   error,
   seconds,
@@ -282,6 +286,7 @@ function describeAttempt({
     from: formatId(plan.source.clusterId),
     to: formatId(plan.standby.clusterId),
     started_at: startedAt.toISOString(),
+    ...(outcome === undefined && { step_seconds: (performance.now() - stepStartedMs) / 1_000 }),
     ...(waitingFor !== undefined && { waiting_for: waitingFor }),
     ...(seconds !== undefined && { seconds }),
     ...(error && { error: { code: error.code, message: error.message } }),

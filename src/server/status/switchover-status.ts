@@ -22,6 +22,8 @@ export interface SwitchoverAttempt {
   readonly to: string;
   /** When this process started or resumed it (ISO 8601). */
   readonly started_at: string;
+  /** How long it has been in this step; absent once it has an outcome. */
+  readonly step_seconds?: number;
   /** Completes the sentence "waiting for ...". */
   readonly waiting_for?: string;
   /** How long it took; present once it has an outcome. */
