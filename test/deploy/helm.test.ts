@@ -235,6 +235,34 @@ describe.runIf(HELM !== undefined)('the rendered chart', () => {
     expect(find(all, 'NetworkPolicy').spec.ingress[1].from).toEqual(STANDBY_MEMBERS);
   });
 
+  test('replica mode: each cluster can reach the ports that it needs after a switchover', () => {
+    const all = render({
+      ...CLUSTERS.replicaTls.values,
+      advertise: 'learner.example',
+      switchover: {
+        sourceMembers: 1,
+        advertise: 'syncer.example',
+        loadBalancer: { enabled: true },
+      },
+      tls: { peer: { issuer: { name: 'source' } }, standbyPeer: { issuer: { name: 'standby' } } },
+    });
+    expect(podOf(all).file.join(' ')).toMatch(
+      /switchover-advertise-peer-urls: - https:..syncer.example:2580 - https:..syncer.example:2581 /,
+    );
+    expect(find(all, 'Service', 'east-etcd-syncer-switchover').spec).toMatchObject({
+      type: 'LoadBalancer',
+      ports: [{ port: 2580 }, { port: 2581 }],
+    });
+    const namesOf = (side: string) => find(all, 'Certificate', `east-etcd-syncer-${side}`).spec;
+    expect(namesOf('peer').dnsNames).toContain('syncer.example');
+    expect(namesOf('standby-peer').dnsNames).toContain('learner.example');
+    const { ingress } = find(all, 'NetworkPolicy').spec;
+    expect(ingress.slice(2, 4)).toEqual([
+      { ports: [{ port: 'switchover-0' }, { port: 'switchover-1' }], from: ingress[0].from },
+      { ports: [{ port: 'peer' }], from: STANDBY_MEMBERS },
+    ]);
+  });
+
   test('replica mode: a peer certificate for both clusters names the virtual members', () => {
     const all = render({
       ...CLUSTERS.replica.values,

@@ -32,6 +32,18 @@ standby:
     enabled: false
     annotations: {}
 
+# Replica mode: ports for `etcd-syncer switchover`. See docs/switchover.md.
+switchover:
+  # The number of the source's voting members, n. The pod then has n + 1 more ports, 2580 and up. 0 disables switchovers.
+  sourceMembers: 0
+  # The host name or address at which the source's members reach those ports. Defaults to the Service NAME-switchover, for a
+  # source in this Kubernetes cluster.
+  advertise: ''
+  # Makes that Service a load balancer, for a source outside this Kubernetes cluster. Needs `switchover.advertise`.
+  loadBalancer:
+    enabled: false
+    annotations: {}
+
 # Any other option, by flag name, such as `dest-prefix: copy/`. Overrides what the chart sets. See docs/reference/options.md.
 config: {}
 

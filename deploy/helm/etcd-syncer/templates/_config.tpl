@@ -1,7 +1,7 @@
 {{/*
 The program's configuration, and what the other templates derive from it.
 
-`helm upgrade --reuse-values` does not add the defaults of a newer chart. So sourceKind, mode, zookeeper, standby, tls.standbyPeer,
+`helm upgrade --reuse-values` does not add the defaults of a newer chart. So sourceKind, mode, zookeeper, standby, switchover, tls.standbyPeer,
 networkPolicy.enabled and networkPolicy.standbyMembers may be missing, and every template has to allow for that.
 */}}
 
@@ -78,6 +78,15 @@ standby-listen-peer-urls:
 {{- range until (len $peers | add1 | int) }}
   - {{ ternary "https" "http" (join "," $peers | contains "https://") }}://0.0.0.0:{{ add 2480 . }}
 {{- end }}
+{{- with (.Values.switchover).sourceMembers }}
+{{- $count := add1 . | int }}
+{{- range $flag, $host := dict "listen" "0.0.0.0" "advertise" (include "switchoverHost" $) }}
+switchover-{{ $flag }}-peer-urls:
+{{- range until $count }}
+  - {{ $scheme }}://{{ $host }}:{{ add 2580 . }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- if include "secretOf" (dict "root" . "side" "standbyPeer") }}
 standby-peer-trusted-ca-file: /tls/standby-peer/ca.crt
 standby-peer-cert-file: /tls/standby-peer/tls.crt
@@ -107,6 +116,7 @@ sourceEndpoints: {{ include "items" (get $config "source-endpoints") }}
 clientEndpoints: {{ include "items" (get $config "source-client-endpoints") }}
 destEndpoints: {{ include "items" (get $config "dest-endpoints") }}
 standbyPeers: {{ include "items" (get $config "standby-peers") }}
+switchoverPorts: {{ include "portsOf" (dict "addresses" (ternary (get $config "switchover-listen-peer-urls") "" $isReplicaMode) "default" 80) }}
 virtualMembers:
 {{- if $isReplicaMode }}
 {{- range include "items" (get $config "standby-listen-peer-urls") | fromJsonArray }}

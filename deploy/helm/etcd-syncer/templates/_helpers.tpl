@@ -45,6 +45,13 @@ $(POD_NAME).{{ include "name" . }}-peer.{{ .Release.Namespace }}.svc
 {{- end }}
 {{- end }}
 
+{{/* The host in the peer URLs of the virtual members that a switchover gives the source. Empty if switchovers are disabled. */}}
+{{- define "switchoverHost" -}}
+{{- if (.Values.switchover).sourceMembers }}
+{{- .Values.switchover.advertise | default (printf "%s-switchover.%s.svc" (include "name" .) .Release.Namespace) }}
+{{- end }}
+{{- end }}
+
 {{/* Converts a list option, which may also be a comma-separated string, to a JSON array. */}}
 {{- define "items" -}}
 {{ regexSplit `\s*,\s*` (join "," (. | default list)) -1 | compact | toJson }}

@@ -23,12 +23,18 @@ spec:
   {{- range $i := until (int $.Values.replicas) }}
   {{- $pod := printf "%s-%d" $name $i }}
   {{- $hosts = append $hosts (printf "%s.%s" $pod $service) }}
-  {{- with and (eq $side "peer") $.Values.advertise }}
+  {{- /* After a switchover, the learner presents the standby's certificate. */}}
+  {{- with and (or (eq $side "peer") (include "switchoverHost" $)) $.Values.advertise }}
   {{- $hosts = append $hosts (. | replace "$(POD_NAME)" $pod | trimAll "[]") }}
   {{- end }}
   {{- end }}
   {{- if and $standbyHost (eq $side $standbySide) }}
   {{- $hosts = append $hosts (trimAll "[]" $standbyHost) }}
+  {{- end }}
+  {{- with include "switchoverHost" $ }}
+  {{- if eq $side "peer" }}
+  {{- $hosts = append $hosts (trimAll "[]" .) }}
+  {{- end }}
   {{- end }}
   {{- $addresses := $tls.addresses | default list }}
   usages: [digital signature, key encipherment, server auth, client auth]

@@ -30,6 +30,17 @@ spec:
         {{- end }}
       from: {{- toYaml (.standbyMembers | default .members) | nindent 8 }}
     {{- end }}
+    {{- if $deployment.switchoverPorts }}
+    - ports:
+        {{- range $i, $_ := $deployment.switchoverPorts }}
+        - port: switchover-{{ $i }}
+        {{- end }}
+      from: {{- toYaml .members | nindent 8 }}
+    # After a switchover, the learner is a member of the old standby.
+    - ports:
+        - port: peer
+      from: {{- toYaml (.standbyMembers | default .members) | nindent 8 }}
+    {{- end }}
     - ports:
         - port: http
       from:

@@ -68,6 +68,29 @@ spec:
       targetPort: standby-{{ $i }}
     {{- end }}
 {{- end }}
+{{- if $deployment.switchoverPorts }}
+{{- $loadBalancer := (.Values.switchover).loadBalancer | default dict }}
+---
+# The virtual members that a switchover gives the source. It stores their peer URLs until the switch back.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-switchover
+  labels: {{- include "labels" . | nindent 4 }}
+  {{- with $loadBalancer.annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  type: {{ if $loadBalancer.enabled }}LoadBalancer{{ else }}ClusterIP{{ end }}
+  publishNotReadyAddresses: true
+  selector: {{- include "selector" . | nindent 4 }}
+  ports:
+    {{- range $i, $port := $deployment.switchoverPorts }}
+    - name: switchover-{{ $i }}
+      port: {{ $port }}
+      targetPort: switchover-{{ $i }}
+    {{- end }}
+{{- end }}
 {{- if and .Values.loadBalancer.enabled $deployment.hasLearner }}
 {{- range $i := until (int .Values.replicas) }}
 {{- $pod := printf "%s-%d" $name $i }}

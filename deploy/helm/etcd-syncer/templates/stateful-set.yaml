@@ -109,6 +109,10 @@ spec:
             - name: standby-{{ $i }}
               containerPort: {{ $member.port }}
             {{- end }}
+            {{- range $i, $port := $deployment.switchoverPorts }}
+            - name: switchover-{{ $i }}
+              containerPort: {{ $port }}
+            {{- end }}
             - name: http
               containerPort: 9380
           livenessProbe:

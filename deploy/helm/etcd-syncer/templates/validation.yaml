@@ -2,6 +2,7 @@
 {{- $deployment := include "deployment" . | fromYaml }}
 {{- $config := include "config" . | fromYaml }}
 {{- $standby := .Values.standby | default dict }}
+{{- $switchover := .Values.switchover | default dict }}
 {{- $policy := .Values.networkPolicy | default dict }}
 {{- $standbySecret := include "secretOf" (dict "root" . "side" "standbyPeer") }}
 
@@ -45,8 +46,17 @@
 {{- if and $standbySecret (not $isTls) }}
 {{- fail "tls.standbyPeer is set, but standby.peers are http URLs, so the certificate would not be used" }}
 {{- end }}
+{{- if and (or $switchover.advertise ($switchover.loadBalancer).enabled) (not $deployment.switchoverPorts) }}
+{{- fail "switchover.sourceMembers is required: set it to the number of the source's voting members" }}
+{{- end }}
+{{- if and ($switchover.loadBalancer).enabled $switchover.sourceMembers (not $switchover.advertise) }}
+{{- fail "switchover.advertise is required with a load balancer: set it to a DNS name or address of that load balancer" }}
+{{- end }}
+{{- if and $switchover.sourceMembers (ne $isTls (eq (include "scheme" .) "https")) }}
+{{- fail "switchover: both clusters will use the learner's port, so set tls.peer if and only if standby.peers are https URLs" }}
+{{- end }}
 {{- else }}
-{{- $replicaOnly := dict "standby.peers" $standby.peers "standby.advertise" $standby.advertise "standby.loadBalancer" ($standby.loadBalancer).enabled }}
+{{- $replicaOnly := dict "switchover" (or $switchover.sourceMembers $switchover.advertise ($switchover.loadBalancer).enabled) "standby.peers" $standby.peers "standby.advertise" $standby.advertise "standby.loadBalancer" ($standby.loadBalancer).enabled }}
 {{- range $value, $isSet := merge $replicaOnly (dict "tls.standbyPeer" $standbySecret "networkPolicy.standbyMembers" $policy.standbyMembers) }}
 {{- if $isSet }}{{ fail (printf "%s needs mode: replica" $value) }}{{ end }}
 {{- end }}
