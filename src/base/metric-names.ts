@@ -246,6 +246,19 @@ export const METRICS = {
       "Entries of the standby's log that a member has not acknowledged; absent unless it is following.",
       'member',
     ),
+    etcd_syncer_switchovers_total: counter(
+      'Completed switchovers. The count is stored, so it survives a restart.',
+    ),
+    etcd_syncer_switchover_reversed: gauge(
+      '1 if the cluster that is configured as the standby is now the source.',
+    ),
+    etcd_syncer_switchover_step: gauge(
+      '1 for the current step of a switchover in progress: adopting, fencing, claiming, promoting, rolling-back.',
+      'step',
+    ),
+    etcd_syncer_switchover_step_seconds: gauge(
+      'How long a switchover has been in its current step; 0 if none is in progress.',
+    ),
     etcd_syncer_replica_entries_total: counter(
       'Source entries that a majority of the standby has confirmed, excluding those delivered in snapshots.',
     ),

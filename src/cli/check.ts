@@ -25,6 +25,7 @@ import { interruptSignal, stderrLogger } from './command-io.ts';
 import { addOptions, parseClusterId, parseCount } from './command-options.ts';
 import { openDestination } from './destination.ts';
 import { loadKeyConfig } from './load-config.ts';
+import { inCurrentDirection } from './stored-direction.ts';
 
 /**
  * The most differences that --repair fixes in one run. Beyond that, a new bootstrap is the better
@@ -110,7 +111,7 @@ export function checkCommand(parent: Command): void {
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown> & CheckFlags) => {
-      const config = await loadKeyConfig(options);
+      const config = await inCurrentDirection(await loadKeyConfig(options));
       const { report, repair } = await check(config, options);
       const print = options.json === true ? checkJson : checkText;
       process.stdout.write(print(report, options.limit, repair));

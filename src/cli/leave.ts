@@ -4,6 +4,7 @@ import { contextOf } from '../config/context.ts';
 import { removeStoredLearner } from '../sources/raft/remove-learner.ts';
 import { recordLeft } from '../storage/data-dir/left-learner.ts';
 import { addOptions, configOf } from './command-options.ts';
+import { inCurrentDirection } from './stored-direction.ts';
 
 /*
  * The `leave` command. It removes the learner, and records in the data directory that this was
@@ -18,7 +19,7 @@ export function leaveCommand(parent: Command): void {
       '\nStop the service first (with --ha, every instance), or it may add a new learner.\n\nExample:\n  etcd-syncer leave --source-endpoints=10.0.0.1:2379 --data-dir=/var/lib/etcd-syncer',
     )
     .action(async options => {
-      const config = configOf(options);
+      const config = await inCurrentDirection(configOf(options));
       const logger = createLogger({ level: config.logLevel, format: config.logFormat });
       const { memberId, wasMember } = await removeStoredLearner(contextOf(config, logger));
       await recordLeft(config.dataDir, memberId);

@@ -7,6 +7,7 @@ import type { Entry } from '../etcd/wire/types.ts';
 import { lockDirectory } from '../storage/log/lock.ts';
 import { SegmentedLog } from '../storage/log/segmented-log.ts';
 import { addOptions, configOf, parseCount } from './command-options.ts';
+import { inCurrentDirection } from './stored-direction.ts';
 
 const READ_BYTES = 1024 * 1024;
 
@@ -30,11 +31,12 @@ export function logDumpCommand(parent: Command): void {
         await dumpWal(options.fromWal, options.from, options.to, options.json === true);
         return;
       }
-      const { dataDir } = configOf(options);
+      const config = configOf(options);
+      const { dataDir } = await inCurrentDirection(config);
       const clusterId = await dataDir.clusterId();
       if (clusterId === undefined)
         throw new SyncerError('DATA_DIR', `${dataDir} contains no log: check --data-dir`);
-      await using _ = await lockDirectory(dataDir.path);
+      await using _ = await lockDirectory(config.dataDir.path);
       const localLog = await SegmentedLog.open({ dir: dataDir.log, clusterId });
       await dump(localLog, options.from, options.to, options.json === true);
       await localLog.close();

@@ -16,6 +16,7 @@ import { printResult, stderrLogger } from './command-io.ts';
 import { addOptions } from './command-options.ts';
 import { openDestination } from './destination.ts';
 import { loadKeyConfig } from './load-config.ts';
+import { inCurrentDirection } from './stored-direction.ts';
 
 const PROBE_PREFIX = '__etcd_syncer_probe__/';
 /**
@@ -70,7 +71,8 @@ export function probeCommand(parent: Command): void {
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown> & ProbeFlags) => {
-      const report = await probe(await loadKeyConfig(options), options);
+      const config = await inCurrentDirection(await loadKeyConfig(options));
+      const report = await probe(config, options);
       printResult(options, probeJson(report), () => probeText(report));
       if (report.visible < report.sent) process.exitCode = EXIT_MISSING;
     });

@@ -10,6 +10,7 @@ import { survey } from '../storage/snapshot/survey.ts';
 import { printResult } from './command-io.ts';
 import { acceptOptions, addOptions, configOf } from './command-options.ts';
 import { formatReport, snapshotReport } from './snapshot-report.ts';
+import { inCurrentDirection } from './stored-direction.ts';
 
 const MAX_PREFIX_DEPTH = 16;
 const EXPORT_HINT =
@@ -80,7 +81,8 @@ function addExport(snapshot: Command): void {
  * configuration file, but conflicts with the --data-dir flag.
  */
 async function fileToExport(flags: ExportFlags): Promise<string> {
-  if (flags.snapshot === undefined) return await newestReceived(configOf(flags).dataDir);
+  if (flags.snapshot === undefined)
+    return await newestReceived((await inCurrentDirection(configOf(flags))).dataDir);
   if (flags.dataDir === undefined) return flags.snapshot;
   throw new SyncerError('CONFIG_INVALID', '--snapshot cannot be combined with --data-dir');
 }

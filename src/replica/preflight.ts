@@ -1,8 +1,9 @@
+import { SyncerError } from '../base/errors/errors.ts';
 import { collectFindings, type Finding, ok, unknown, warning } from '../base/errors/finding.ts';
 import type { Member } from '../base/model/changes.ts';
 import { TlsSource } from '../base/tls/tls.ts';
 import { formatBytes } from '../base/util/units.ts';
-import { standbyFilesOf } from '../config/load.ts';
+import { peerFilesOf, standbyFilesOf } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
 import { checkServerCertificates } from '../mirror/preflight/certificate-expiry.ts';
 import { checkMembers } from '../mirror/preflight/members.ts';
@@ -24,7 +25,11 @@ import {
   requireMajority,
   type StandbyCluster,
 } from './cluster.ts';
+import { checkListenUrls } from './peer/listen-check.ts';
 import { readRecordSummary } from './record-file.ts';
+import { directedConfig } from './switchover/direction.ts';
+import { checkSwitchoverOptions } from './switchover/preflight.ts';
+import { NO_SWITCHOVER, switchoverFile } from './switchover/record.ts';
 import { mayDiffer, requireCompatibleVersions } from './versions.ts';
 
 /*
@@ -33,8 +38,20 @@ import { mayDiffer, requireCompatibleVersions } from './versions.ts';
  * virtual members, which etcd-syncer impersonates and the real ones must be able to dial.
  */
 
-export async function* replicaPreflight(options: SourcePreflightOptions): AsyncGenerator<Finding> {
-  yield* hostPreflight(options);
+export async function* replicaPreflight(given: SourcePreflightOptions): AsyncGenerator<Finding> {
+  yield* hostPreflight(given);
+  let record = NO_SWITCHOVER;
+  yield* await collectFindings('direction', async () => {
+    record = (await switchoverFile(given.config.dataDir).read()) ?? NO_SWITCHOVER;
+    if (record.count % 2 === 0) return [];
+    return ok('direction', 'reversed by a switchover: the configured standby is now the source');
+  });
+  if (record.pending !== undefined) {
+    const text = 'a switchover is unfinished, so the clusters were not checked: `run` ends it';
+    yield warning('switchover', 'SWITCHOVER_UNDER_WAY', text);
+    return;
+  }
+  const options = { ...given, config: directedConfig(given.config, record) };
   const identity = yield* raftSource.preflight(options);
   // If `run` is resuming a promotion, skip the standby checks, since some virtual members may have
   // been removed already.
@@ -79,7 +96,8 @@ async function* checkStandby(
       signal.throwIfAborted();
       const releases = await checkVersions(config, source, http, standby, voters);
       signal.throwIfAborted();
-      return [releases, await checkQuota(source, standby, voters)];
+      const quota = await checkQuota(source, standby, voters);
+      return [releases, quota, await checkSwitchover(options, voters.length)];
     });
     if (isStandalone) {
       const dialed = standby.virtual.flatMap(({ peerUrls }) => peerUrls).join(', ');
@@ -91,6 +109,25 @@ async function* checkStandby(
   } finally {
     signal.removeEventListener('abort', close);
     close();
+  }
+}
+
+async function checkSwitchover(
+  { config, logger, isStandalone }: SourcePreflightOptions,
+  voters: number,
+): Promise<Finding> {
+  const finding = checkSwitchoverOptions(config, voters);
+  // Within `run`, binding the ports could get in the way of a switchover.
+  if (finding.state !== 'ok' || !isStandalone) return finding;
+  const tls = await TlsSource.open(peerFilesOf(config), logger);
+  try {
+    await checkListenUrls(config.switchoverListenPeerUrls, tls, logger);
+    return finding;
+  } catch (error) {
+    if (!(error instanceof SyncerError)) throw error;
+    return warning(finding.check, 'SWITCHOVER_PORTS', error.message);
+  } finally {
+    tls.close();
   }
 }
 

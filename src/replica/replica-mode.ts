@@ -1,5 +1,6 @@
 import { SyncerError } from '../base/errors/errors.ts';
 import { untilAborted } from '../base/util/pause.ts';
+import type { Config } from '../config/options.ts';
 import type { Route } from '../server/http/routes.ts';
 import type { Mode, ModeContext } from '../server/mode.ts';
 import type { PromotionRequest } from '../server/promotion/types.ts';
@@ -8,6 +9,7 @@ import { NO_TRAFFIC, type Traffic } from '../server/status/history.ts';
 import { Promoter } from './promote/promoter.ts';
 import { Supervisor } from './supervisor.ts';
 import { SwitchoverCoordinator } from './switchover/coordinator.ts';
+import { withStoredDirection } from './switchover/direction.ts';
 import { switchoverRoutes } from './switchover/routes.ts';
 
 /*
@@ -49,6 +51,10 @@ export class ReplicaMode implements Mode {
   status(): ModeStatus {
     const status = this.#supervisor.current?.status() ?? { phase: 'starting' };
     return { ...status, switchover: this.#switchovers.status };
+  }
+
+  currentConfig(): Promise<Config> {
+    return withStoredDirection(this.#context.config);
   }
 
   collectMetrics(): void {

@@ -1,4 +1,5 @@
 import type { RunContext } from '../config/context.ts';
+import type { Config } from '../config/options.ts';
 import type { Route } from './http/routes.ts';
 import type { PromotionQueue } from './promotion/queue.ts';
 import type { PromotionRequest } from './promotion/types.ts';
@@ -24,6 +25,8 @@ export interface Mode {
   /** Running totals, from which the server derives throughput. */
   readonly traffic: Traffic;
   status(): ModeStatus;
+  /** For a mode that can reverse its direction: the configuration of the current one. */
+  currentConfig?(): Promise<Config>;
   /** Sets the metrics that are not derived from the status. Called for each scrape. */
   collectMetrics(): void;
   /**

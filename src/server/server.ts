@@ -47,7 +47,12 @@ export class Server<M extends Mode = Mode> {
     metrics.collect(() => this.mode.collectMetrics());
     this.#recorder = new Recorder(status, () => this.mode.traffic, logger);
     const members = (): readonly string[] => status().source.peers.map(({ url }) => url);
-    this.#certificates = new CertificateWatch({ config, members, metrics, logger });
+    this.#certificates = new CertificateWatch({
+      config: async () => (await this.mode.currentConfig?.()) ?? config,
+      members,
+      metrics,
+      logger,
+    });
     this.#http = new HttpServer(httpOptionsOf(config), logger, error => errors.record(error));
     this.#http.add(
       ...promotionRoutes(promotions),

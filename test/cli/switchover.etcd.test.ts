@@ -33,7 +33,23 @@ test('`switchover` asks first, and other commands follow the new direction', asy
   await syncer.caughtUp();
   expect((await syncer.status()).source.cluster_id).toBe(to);
 
+  const metrics = await syncer.get('/metrics');
+  expect(metrics).toContain('etcd_syncer_switchovers_total 1');
+  expect(metrics).toContain('etcd_syncer_switchover_reversed 1');
+
+  const options = [...pair.pairArgs, dataDir, `--http-listen=${syncer.httpAddress}`];
+  const checked = await run('check', ...options, '--json');
+  expect(checked.code, checked.output).toBe(0);
+  expect(checked.stdout).toContain(to);
+  const preflight = await run('preflight', ...options, `--listen-peer-urls=${syncer.peerUrl}`);
+  expect(preflight.code, preflight.output).toBe(0);
+  expect(preflight.stdout).toMatch(/ok +direction +reversed.*ok +switchover +during/s);
+
   const promoted = await run('promote', dataDir, destination);
   expect(promoted.code, promoted.output).toBe(0);
   expect(promoted.stdout).toContain(`cluster ${to}`);
+  expect((await run('status', dataDir)).stdout).not.toMatch(/^lag|away|NOT accepting/m);
+  await syncer.kill('SIGTERM');
+  const dump = await run('log', 'dump', dataDir);
+  expect(dump.code, dump.output).toBe(0);
 });

@@ -207,6 +207,13 @@ export const ALERT_CASES: readonly AlertCase[] = [
     change: { [series('etcd_syncer_replica_members_absent')]: '1x180' },
   },
   {
+    alert: 'EtcdSyncerSwitchoverStuck',
+    change: {
+      [series('etcd_syncer_switchover_step', 'step="claiming"')]: '1x180',
+      [series('etcd_syncer_switchover_step_seconds')]: '0+60x180',
+    },
+  },
+  {
     alert: 'EtcdSyncerAskedForVotes',
     // The vote was requested before the first scrape.
     change: { [series('etcd_syncer_votes_total', 'granted="true"')]: '_x110 1x70' },

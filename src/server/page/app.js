@@ -333,6 +333,25 @@ function memberRows({ members, compared_at, last_direct_write_at: written }) {
   ];
 }
 
+/**
+ * @param {Status['switchover']} switchover
+ * @returns {[string, string][]}
+ */
+function switchoverRows(switchover) {
+  if (switchover === undefined) return [];
+  const { count: completed, reversed, attempt } = switchover;
+  /** @type {[string, string][]} */
+  const rows = [];
+  if (attempt !== undefined) rows.push(['latest switchover', attempt.step.replace('-', ' ')]);
+  if (completed > 0) {
+    rows.push(
+      ['switchovers', exact(completed)],
+      ['roles', reversed ? 'reversed' : 'as configured'],
+    );
+  }
+  return rows;
+}
+
 /** @param {Status} status */
 function renderDestination(status) {
   const { phase, destination, check, ha, publish, replica } = status;
@@ -345,7 +364,8 @@ function renderDestination(status) {
   );
   if (replica !== undefined) {
     const leases = row('destination.leases', 'leases', exact(destination.leases));
-    setRows('destination', [...memberRows(replica), ...leases, ...log]);
+    const switchover = switchoverRows(status.switchover);
+    setRows('destination', [...memberRows(replica), ...switchover, ...leases, ...log]);
     return;
   }
   if (phase === 'standby') {

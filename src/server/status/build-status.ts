@@ -31,10 +31,24 @@ export function buildStatus(
     version: VERSION,
     ...EMPTY_STATUS,
     ...modeStatus,
+    ...(phase === 'promoted' && withoutLeadership(modeStatus)),
     phase,
     uptime_seconds: uptimeSeconds,
     throughput,
     last_errors: lastErrors,
+  };
+}
+
+/**
+ * A promoted standby has its own leader, so what etcd-syncer last knew of its members and lag is
+ * outdated.
+ */
+function withoutLeadership({ replica, destination }: Partial<ModeStatus> = {}): Partial<Status> {
+  if (replica === undefined || destination === undefined) return {};
+  return {
+    replica: { ...replica, members: [] },
+    destination: { ...destination, blocked: false },
+    lag: EMPTY_STATUS.lag,
   };
 }
 

@@ -35,7 +35,8 @@ export type CertificateConfig = SourceConfig &
   HttpConfig;
 
 interface CertificateWatchOptions {
-  readonly config: CertificateConfig;
+  /** Returns the configuration in effect, which a switchover changes. */
+  readonly config: () => Promise<CertificateConfig>;
   /** The known peer URLs of the source's members. */
   readonly members: () => readonly string[];
   readonly metrics: Metrics;
@@ -97,7 +98,7 @@ export class CertificateWatch {
 
   async #checkFiles(): Promise<readonly CertificateExpiry[]> {
     try {
-      this.#files = await readFileExpiries(filesInUse(this.#options.config));
+      this.#files = await readFileExpiries(filesInUse(await this.#options.config()));
     } catch (error) {
       this.#logFailure(error);
     }
@@ -105,7 +106,9 @@ export class CertificateWatch {
   }
 
   async #checkServers(nowMs: number): Promise<readonly CertificateExpiry[]> {
-    const { config, members } = this.#options;
+    const { members } = this.#options;
+    const config = await this.#options.config().catch(error => this.#logFailure(error));
+    if (config === undefined) return [];
     const servers = [
       ...serversOfSource(config, members()),
       ...serversOfDestination(config),
@@ -132,7 +135,7 @@ export class CertificateWatch {
   }
 
   /** Logs at debug level only: the code that uses the files reports the same problem as an error. */
-  #logFailure(cause: unknown): void {
+  #logFailure(cause: unknown): undefined {
     const { code, message } = toSyncerError(cause);
     this.#options.logger.debug(
       { code },

@@ -6,6 +6,8 @@ import type { HaStatus } from './ha-status.ts';
 import { ROLES } from './ha-status.ts';
 import { PHASES } from './phase.ts';
 import type { Status } from './status.ts';
+import type { SwitchoverStatus } from './switchover-status.ts';
+import { activeSwitchover, SWITCHOVER_STEPS } from './switchover-text.ts';
 
 const OUTCOMES: readonly Outcome['kind'][] = ['applied', 'refused', 'none', 'ambiguous'];
 
@@ -32,6 +34,7 @@ function exportStatus(metrics: Metrics, current: Status): void {
   metrics.set('etcd_syncer_bootstrap_writes', current.bootstrap?.writes ?? 0);
   exportHa(metrics, current.ha);
   if (current.replica !== undefined) exportReplica(metrics, current.replica);
+  if (current.switchover !== undefined) exportSwitchover(metrics, current.switchover);
   const {
     alive = 0,
     revoked = 0,
@@ -99,6 +102,15 @@ function exportHa(metrics: Metrics, ha: HaStatus | undefined): void {
   metrics.set('etcd_syncer_standby_warm', ha && Number(ha.standby?.warm === true));
   metrics.set('etcd_syncer_standby_lag_entries', ha && (ha.standby?.lag_entries ?? 0));
   metrics.set('etcd_syncer_standbys', ha && (ha.standbys ?? 0));
+}
+
+function exportSwitchover(metrics: Metrics, status: SwitchoverStatus): void {
+  const active = activeSwitchover(status);
+  metrics.setTotal('etcd_syncer_switchovers_total', status.count);
+  metrics.set('etcd_syncer_switchover_reversed', Number(status.reversed));
+  for (const step of Object.keys(SWITCHOVER_STEPS))
+    metrics.set('etcd_syncer_switchover_step', Number(active?.step === step), { step });
+  metrics.set('etcd_syncer_switchover_step_seconds', active?.step_seconds ?? 0);
 }
 
 function exportReplica(

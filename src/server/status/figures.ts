@@ -94,6 +94,7 @@ export function unavailableFigures(status: Status): readonly Figure[] {
   if (positions.source_revision === 0) figures.add('positions.source_revision');
   if (destination.revision === 0) figures.add('destination.revision');
   if (replica !== undefined && replica.leases === undefined) figures.add('destination.leases');
+  if (replica !== undefined && status.phase === 'promoted') figures.add('lag');
   return [...figures];
 }
 

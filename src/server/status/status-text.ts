@@ -5,6 +5,7 @@ import type { HaStatus } from './ha-status.ts';
 import { describeProgress } from './phase.ts';
 import type { PublishStatus, WatchStatus, ZooKeeperStatus } from './source-status.ts';
 import type { CheckStatus, Status } from './status.ts';
+import { describeSwitchovers } from './switchover-text.ts';
 import { describeSnapshot } from './verdict.ts';
 
 /*
@@ -77,6 +78,7 @@ function formatTable(status: Status, { columns }: Terminal): string {
     ['instance', ha && describeInstance(ha)],
     ['bootstrap', bootstrap && describeProgress(bootstrap)],
     ['promotion', promotion && describePromotion(promotion)],
+    ['switchover', status.switchover && describeSwitchovers(status.switchover)],
     ['lag', available('lag', describeLag(status))],
     ['throughput', available('throughput', describeThroughput(status))],
     ...positionRows(status),

@@ -24,3 +24,16 @@ export function describeSwitchoverStep({ step, waiting_for }: ActiveSwitchover):
   const waiting = waiting_for === undefined ? '' : `: waiting for ${waiting_for}`;
   return `${SWITCHOVER_STEPS[step]}${waiting}`;
 }
+
+/** Describes the direction and the latest attempt; undefined if there has been no switchover. */
+export function describeSwitchovers(status: SwitchoverStatus): string | undefined {
+  const { count, reversed, attempt } = status;
+  const active = activeSwitchover(status);
+  const roles = reversed ? 'REVERSED from the configuration' : 'as configured';
+  const parts = [
+    ...(active === undefined ? [] : [describeSwitchoverStep(active)]),
+    ...(attempt?.step === 'rolled-back' ? [`rolled back, started at ${attempt.started_at}`] : []),
+    ...(count === 0 ? [] : [`${count} completed, roles are ${roles}`]),
+  ];
+  return parts.length === 0 ? undefined : parts.join('; ');
+}

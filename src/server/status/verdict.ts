@@ -11,6 +11,8 @@ import { configurationIn, isConnected, isSilent } from './figures.ts';
 import type { Phase } from './phase.ts';
 import { describeStall } from './stall.ts';
 import type { SnapshotProgress, Status, Verdict } from './status.ts';
+import { activeSwitchover } from './switchover-text.ts';
+import { assessSwitchover, recentRollback } from './switchover-verdict.ts';
 
 /*
  * Derives the verdict, the one-line assessment at the top of `status` and the status page. Some
@@ -68,7 +70,7 @@ export class VerdictTracker {
 
   verdictOf(status: Status, nowMs: number): Verdict {
     const isConnecting = this.#isConnecting(status.phase, nowMs);
-    const { kind, seconds = 0, hint, ...assessment } = assess(status, isConnecting);
+    const { kind, seconds = 0, hint, ...assessment } = assess(status, isConnecting, nowMs);
     const { side, code } = assessment;
     if (kind !== this.#kind) {
       this.#kind = kind;
@@ -116,13 +118,15 @@ function canAffect(code: string, side: Side): boolean {
   return side === (about === 'destination' ? 'destination' : 'here');
 }
 
-function assess(status: Status, isConnecting: boolean): Assessment {
+function assess(status: Status, isConnecting: boolean, nowMs: number): Assessment {
   const { phase, lag } = status;
   if (phase === 'bootstrapping') return assessBootstrap(status.bootstrap);
   if (phase === 'stopped') return STOPPED;
   if (phase === 'standby') return assessPassive(status.ha);
   if (phase === 'promoted') return assessPromoted(status.promotion);
   if (phase === 'promoting') return assessPromoting(status.promotion);
+  const switchover = activeSwitchover(status.switchover);
+  if (switchover !== undefined) return assessSwitchover(switchover);
   const fault = REPLICATION_PHASES.includes(phase) && !isConnecting ? findFault(status) : undefined;
   if (fault !== undefined)
     return { ...fault, state: 'bad', detail: `${capitalize(describeBacklog(lag))}.` };
@@ -147,7 +151,7 @@ function assess(status: Status, isConnecting: boolean): Assessment {
       action: 'If the lag is shrinking, wait. Otherwise see EtcdSyncerLagging in docs/runbooks.md.',
     };
   }
-  return assessReplicating(status);
+  return assessReplicating(status, nowMs);
 }
 
 type Fault = Omit<Assessment, 'state' | 'detail'>;
@@ -223,7 +227,7 @@ function blockedFault({ destination, replica }: Status): Fault {
 }
 
 /** Assesses replication that is keeping up, and lists any remaining problems. */
-function assessReplicating(status: Status): Assessment {
+function assessReplicating(status: Status, nowMs: number): Assessment {
   const { lag, destination, auth_held, check, v2_keys, replica } = status;
   const problems: { readonly text: string; readonly action: string }[] = [];
   if (!destination.consistent) {
@@ -245,6 +249,8 @@ function assessReplicating(status: Status): Assessment {
       action: 'Run `etcd-syncer check` to list them, and add `--repair` to fix them.',
     });
   }
+  const rollback = recentRollback(status.switchover, nowMs);
+  if (rollback !== undefined) problems.push(rollback);
   // Changes to users and roles that await an operator come last, because one is routine: with a
   // root user on both sides, its password is never copied automatically.
   if (auth_held.length > 0) {

@@ -49,7 +49,7 @@ test('exports the expiry of the certificates in use, and logs those that expire 
     destEndpoints: 'http://plain:1',
   };
   const watch = new CertificateWatch({
-    config: loadConfig(flags, {}),
+    config: async () => loadConfig(flags, {}),
     members: () => members,
     metrics,
     logger,

@@ -273,6 +273,17 @@ groups:
           summary: '{{ $value }} standby members are down or waiting for a snapshot'
           runbook: docs/runbooks.md#etcdsyncermemberabsent
 
+      - alert: EtcdSyncerSwitchoverStuck
+        # The other steps time out and roll back.
+        expr: |
+          etcd_syncer_switchover_step{job="etcd-syncer",step=~"claiming|promoting|rolling-back"} == 1
+          and on (job, instance) etcd_syncer_switchover_step_seconds{job="etcd-syncer"} > 30
+        labels: { severity: critical }
+        annotations:
+          summary: A switchover is stuck in the step {{ $labels.step }}
+          description: Both clusters may be unable to accept writes. Run etcd-syncer status to see what it is waiting for.
+          runbook: docs/runbooks.md#etcdsyncerswitchoverstuck
+
       - alert: EtcdSyncerAskedForVotes
         expr: |
           sum without (granted) (

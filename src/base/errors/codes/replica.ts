@@ -94,6 +94,14 @@ export const REPLICA_ERRORS = {
     effect: 'reported',
     appliesTo: ['replica'],
   },
+  SWITCHOVER_PORTS: {
+    what: 'The ports for a switchover are not set up. Replication and `promote` do not need them.',
+    why: 'A switchover adds virtual members to the source: one more than it has voting members, each with a port of etcd-syncer that the source can reach.',
+    action:
+      'If you want to use `etcd-syncer switchover`, set --switchover-listen-peer-urls and --switchover-advertise-peer-urls as in docs/switchover.md, and restart etcd-syncer. Otherwise, do nothing.',
+    effect: 'reported',
+    appliesTo: ['replica'],
+  },
   SWITCHOVER_REFUSED: {
     what: 'etcd-syncer refused a `switchover` command, and changed nothing.',
     why: 'A switchover needs two healthy clusters and free ports for the virtual members that it adds to the source. `--abort` and `--force` apply only at certain steps.',

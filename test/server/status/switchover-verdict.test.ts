@@ -1,0 +1,37 @@
+import { expect, test } from 'vitest';
+import { formatStatus } from '../../../src/server/status/status-text.ts';
+import type { SwitchoverAttempt } from '../../../src/server/status/switchover-status.ts';
+import { VerdictTracker } from '../../../src/server/status/verdict.ts';
+import { FOLLOWING } from './example-status.ts';
+
+const STARTED = '2026-01-01T03:00:00.000Z';
+
+function verdictOf(fields: Pick<SwitchoverAttempt, 'step'> & Partial<SwitchoverAttempt>, ms = 0) {
+  const attempt = { from: 'a', to: 'b', started_at: STARTED, ...fields };
+  const status = { ...FOLLOWING, switchover: { count: 0, reversed: false, attempt } };
+  return new VerdictTracker().verdictOf(status, Date.parse(STARTED) + ms);
+}
+
+test('a step is stuck only if it has no timeout and has lasted too long', () => {
+  expect(verdictOf({ step: 'claiming', step_seconds: 1 }).state).toBe('warning');
+  expect(verdictOf({ step: 'adopting', step_seconds: 20 }).state).toBe('warning');
+  expect(verdictOf({ step: 'claiming', step_seconds: 20, waiting_for: 'a quorum' })).toMatchObject({
+    state: 'bad',
+    detail: expect.stringContaining('for a quorum'),
+    action: expect.stringContaining('--force'),
+  });
+});
+
+test('a rollback is a warning for ten minutes, and a completed switchover is none', () => {
+  const error = { code: 'SWITCHOVER_FAILED', message: 'the switchover was rolled back: timeout' };
+  expect(verdictOf({ step: 'rolled-back', error }).text).toBe(`Replicating, but ${error.message}`);
+  expect(verdictOf({ step: 'rolled-back', error }, 601_000).state).toBe('good');
+  expect(verdictOf({ step: 'completed' }).state).toBe('good');
+});
+
+test('`status` shows reversed roles, and no row before the first switchover', () => {
+  const textAt = (count: number) =>
+    formatStatus({ ...FOLLOWING, switchover: { count, reversed: count % 2 === 1 } });
+  expect(textAt(0)).not.toContain('switchover');
+  expect(textAt(1)).toMatch(/switchover +1 completed, roles are REVERSED/);
+});
