@@ -1,8 +1,7 @@
 // Demonstrates replica mode, in which the standby has the source's revisions. Kills the source's
-// leader, etcd-syncer and each standby member in turn, then moves the clients to the standby and
-// promotes it.
+// leader, etcd-syncer and each standby member in turn, then switches over and back with clients
+// writing to both clusters.
 import { setTimeout as sleep } from 'node:timers/promises';
-import { RECENT_WRITE_MS } from '../src/replica/promote/promotion.ts';
 import { binariesFor } from '../test/kit/binaries.ts';
 import { Load } from '../test/kit/load.ts';
 import { Program } from '../test/kit/program.ts';
@@ -58,32 +57,39 @@ export async function demoReplica(print: Print): Promise<number> {
   }
   await pair.syncer.until(({ phase }) => phase === 'replicating');
   await load.stop();
-  const sourceIsQuiet = sleep(RECENT_WRITE_MS + 2_000);
   print(`load stopped: ${load.done} requests`);
   await printHashes(pair, print);
 
-  const url = pair.members[0]?.clientUrl ?? '';
-  print(
-    `waiting: promotion requires ${RECENT_WRITE_MS / 1_000} s without direct writes to the source`,
-  );
-  await sourceIsQuiet;
-  print('moving clients to the standby first: it forwards their writes to the source');
-  await using writers = new Writers(url, 4);
-  await until(() => writers.acknowledged.length > 200, 'some writes');
-  const command = new Program(['promote', ...pair.operatorArgs]);
-  if ((await command.exited()) !== 0)
-    throw new Error(`promote: ${command.stdout}${command.stderr}`);
-  print(`etcd-syncer promote: ${command.stdout.split('\n', 1)[0]}`);
-  const before = writers.acknowledged.length;
-  await until(() => writers.acknowledged.length > before + 200, 'more writes');
-  await writers.stop();
-  const lost = await writers.lost();
-  const pause = (writers.longestPauseMs / 1_000).toFixed(2);
-  print(
-    `${writers.acknowledged.length} writes acknowledged, ${lost.length} lost, longest wait ${pause} s`,
-  );
-  print('standby members after promotion:');
-  for (const line of (await pair.ctl(['member', 'list'])).trim().split('\n'))
-    print(`        ${line}`);
+  print('starting clients at both clusters: the standby forwards its writes to the source');
+  await using atSource = new Writers(pair.source.endpoints[0] ?? '', 2);
+  await using atStandby = new Writers(pair.members[0]?.clientUrl ?? '', 2);
+  const clients = [atSource, atStandby];
+  for (const direction of ['over', 'back']) {
+    await untilWritten(clients);
+    print(`switching ${direction}: etcd-syncer switchover --yes`);
+    await switchOver(pair, print);
+  }
+  await untilWritten(clients);
+  await Promise.all(clients.map(writers => writers.stop()));
+  await printHashes(pair, print);
+  const lost = (await Promise.all(clients.map(writers => writers.lost()))).flat();
+  const written = clients.flatMap(({ acknowledged }) => acknowledged).length;
+  const pause = Math.max(...clients.map(({ longestPauseMs }) => longestPauseMs)) / 1_000;
+  print(`${written} writes acknowledged, ${lost.length} lost, longest wait ${pause.toFixed(2)} s`);
   return lost.length === 0 ? 0 : 1;
+}
+
+async function untilWritten(clients: readonly Writers[]): Promise<void> {
+  for (const writers of clients) {
+    const before = writers.acknowledged.length;
+    await until(() => writers.acknowledged.length > before + 100, 'some writes');
+  }
+}
+
+async function switchOver({ syncer, operatorArgs }: ReplicaPair, print: Print): Promise<void> {
+  await syncer.until(({ verdict }) => verdict?.state === 'good');
+  await using command = new Program(['switchover', '--yes', ...operatorArgs]);
+  if ((await command.exited()) !== 0)
+    throw new Error(`switchover: ${command.stdout}${command.stderr}`);
+  print(`        ${/^Switchover complete.*/m.exec(command.stdout)?.[0]}`);
 }

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Etcd3 } from 'etcd3';
+import { Etcd3, type IOptions } from 'etcd3';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import { Program } from '../kit/program.ts';
@@ -32,8 +32,8 @@ async function failOver(pair: ReplicaPair): Promise<string> {
 }
 
 /** Opens two watches at each member that do not require a leader: a current one, and one from a lost revision. */
-async function watchAll({ members }: ReplicaPair) {
-  const clients = members.map(({ clientUrl }) => new Etcd3({ hosts: clientUrl }));
+async function watchAll({ members }: ReplicaPair, options: Partial<IOptions> = {}) {
+  const clients = members.map(({ clientUrl }) => new Etcd3({ ...options, hosts: clientUrl }));
   let cancelled = 0;
   for (const client of clients) {
     const stream = await client.watchClient.watch();
@@ -97,6 +97,18 @@ test.concurrent.each(['isResetDue', 'resetIndex'])(
     await expectServing(pair);
   },
 );
+
+test.concurrent('watches are cancelled when etcd-syncer logs in with a password', async () => {
+  await using pair = await ReplicaPair.start({ programs, sourceFlags: ['--bcrypt-cost=4'] });
+  for (const command of ['put a 1', 'user add root:secret', 'auth enable'])
+    await pair.source.etcdctl(command.split(' '));
+  pair.source.ctlFlags = ['--user=root:secret'];
+  pair.syncer.start(['--source-user=root:secret']);
+  await until(async () => (await pair.ctl(['get', 'a'])) !== '', 'the member to answer');
+  using watches = await watchAll(pair, { auth: { username: 'root', password: 'secret' } });
+  expect(await failOver(pair)).not.toContain('could not cancel');
+  await watches.cancelled();
+});
 
 test.concurrent('a standby without watches gets no snapshot', async () => {
   await using pair = await startReplicating(1);
