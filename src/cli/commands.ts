@@ -22,6 +22,7 @@ export const COMMANDS: Readonly<Record<string, () => Promise<(parent: Command) =
   auth: async () => (await import('./auth.ts')).authCommand,
   promote: async () => (await import('./promote.ts')).promoteCommand,
   switchover: async () => (await import('./switchover.ts')).switchoverCommand,
+  failback: async () => (await import('./failback.ts')).failbackCommand,
   completion: async () => (await import('./completion.ts')).completionCommand,
   version: async () => (await import('./version.ts')).versionCommand,
 };

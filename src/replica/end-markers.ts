@@ -41,11 +41,13 @@ export async function requireNoEndMarker({
   standbyDiverged,
   standbyPromoted,
 }: DataDir): Promise<void> {
-  for (const [file, code] of [
-    [standbyDiverged, 'STANDBY_DIVERGED'],
-    [standbyPromoted, 'STANDBY_REMOVED'],
+  const failback =
+    '. To make the old source the standby, start etcd-syncer with --after-promote and run `etcd-syncer failback`';
+  for (const [file, code, advice] of [
+    [standbyDiverged, 'STANDBY_DIVERGED', ''],
+    [standbyPromoted, 'STANDBY_REMOVED', failback],
   ] as const) {
     const marker = await file.read();
-    if (marker !== undefined) throw new SyncerError(code, `${file.path}: ${marker}`);
+    if (marker !== undefined) throw new SyncerError(code, `${file.path}: ${marker}${advice}`);
   }
 }

@@ -51,6 +51,11 @@ export async function* replicaPreflight(given: SourcePreflightOptions): AsyncGen
     yield warning('switchover', 'SWITCHOVER_UNDER_WAY', text);
     return;
   }
+  if (record.failback !== undefined) {
+    const text = 'a failback is unfinished, so the clusters were not checked: `run` resumes it';
+    yield warning('failback', 'FAILBACK_UNDER_WAY', text);
+    return;
+  }
   const options = { ...given, config: directedConfig(given.config, record) };
   const identity = yield* raftSource.preflight(options);
   // If `run` is resuming a promotion, skip the standby checks, since some virtual members may have

@@ -103,6 +103,16 @@ export async function readRecord(
   return isUsable && isLeaderRecord(record) ? record : undefined;
 }
 
+/**
+ * Returns the cluster IDs in a record of any release; undefined if it is missing or corrupt. Throws
+ * DATA_DIR if the file cannot be read.
+ */
+export async function readRecordedClusters(
+  path: string,
+): Promise<Pick<RecordScope, 'source' | 'standby'> | undefined> {
+  return z.object({ source: HEX_ID, standby: HEX_ID }).safeParse(await readJson(path)).data;
+}
+
 /** Returns undefined if the file is missing or corrupt. */
 async function readJson(path: string): Promise<Record<string, unknown> | undefined> {
   let text: string | undefined;

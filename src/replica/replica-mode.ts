@@ -6,6 +6,7 @@ import type { Mode, ModeContext } from '../server/mode.ts';
 import type { PromotionRequest } from '../server/promotion/types.ts';
 import type { ModeStatus } from '../server/status/build-status.ts';
 import { NO_TRAFFIC, type Traffic } from '../server/status/history.ts';
+import { failbackRoutes } from './failback/routes.ts';
 import { Promoter } from './promote/promoter.ts';
 import { Supervisor } from './supervisor.ts';
 import { SwitchoverCoordinator } from './switchover/coordinator.ts';
@@ -36,7 +37,10 @@ export class ReplicaMode implements Mode {
     this.#context = context;
     this.#supervisor = new Supervisor(context);
     this.#switchovers = new SwitchoverCoordinator(context, this.#supervisor);
-    this.routes = switchoverRoutes(this.#switchovers);
+    this.routes = [
+      ...switchoverRoutes(this.#switchovers),
+      ...failbackRoutes(this.#switchovers.failback),
+    ];
     context.metrics.set('etcd_syncer_check_interval_seconds', context.config.checkInterval);
   }
 
@@ -62,6 +66,7 @@ export class ReplicaMode implements Mode {
   }
 
   startPromotion(request: PromotionRequest): void {
+    this.#switchovers.failback.requireIdle();
     if (this.#switchovers.blocksPromotion) {
       throw new SyncerError('SWITCHOVER_UNDER_WAY', 'cannot promote during a switchover');
     }

@@ -273,6 +273,7 @@ export class ReplicaSession {
       }),
       isSourceLost: () => this.isSourceLost,
       highestRevision: () => this.hashes.highestRevision(),
+      savedRevision: config.dataDir.standbySaved,
       logger,
       note: error => void errors.record(error),
       report: error => errors.report(error),

@@ -76,6 +76,8 @@ export interface StreamListener {
  * written as DEST_*, and `sideCode` turns them into SOURCE_* for a client of the source.
  */
 export class EtcdConnection {
+  /** Set it to false to call a member that has no leader. Http2Calls and `txn` always require one. */
+  requiresLeader = true;
   readonly #options: EtcdClientOptions;
   readonly #endpoints: Endpoints;
   /** Empty while auth is disabled on the server. */
@@ -211,7 +213,7 @@ export class EtcdConnection {
    * it.
    */
   protected async forStream(): Promise<{ readonly client: Client; readonly metadata: Metadata }> {
-    const metadata = metadataOf(await this.#currentToken());
+    const metadata = metadataOf(await this.#currentToken(), this.requiresLeader);
     return { client: this.#endpoints.client, metadata };
   }
 
@@ -321,7 +323,7 @@ export class EtcdConnection {
         asBuffer,
         (bytes: Buffer) => bytes,
         message,
-        metadataOf(token),
+        metadataOf(token, this.requiresLeader),
         { deadline: Date.now() + timeoutMs },
         callback,
       );
@@ -464,9 +466,9 @@ function headersOf(token: string): Readonly<Record<string, string>> {
   return token === '' ? { hasleader: 'true' } : { hasleader: 'true', token };
 }
 
-function metadataOf(token: string): Metadata {
+function metadataOf(token: string, requiresLeader = true): Metadata {
   const metadata = new Metadata();
-  metadata.set('hasleader', 'true');
+  if (requiresLeader) metadata.set('hasleader', 'true');
   if (token !== '') metadata.set('token', token);
   return metadata;
 }

@@ -14,7 +14,9 @@ import type { SourceLink } from '../../sources/raft/source-link.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import type { StandbyCluster } from '../cluster.ts';
 import { markStandbyPromoted } from '../end-markers.ts';
+import { storePromotionFacts } from '../failback/promotion-facts.ts';
 import type { HashChecker } from '../hash-checker.ts';
+import { READ_INDEX_TIMEOUT_MS } from '../seeding/snapshot-supply.ts';
 import type { StandbyNode } from '../standby-node.ts';
 import { ClientPorts, type ClientPortsOptions, hasCorruptAlarm } from './client-ports.ts';
 import { CLIENT_WRITES, type DirectWrite, type DirectWrites } from './direct-writes.ts';
@@ -62,6 +64,8 @@ export class PromotableStandby implements Promotable {
   readonly #context: Context;
   readonly #parts: SessionParts;
   #revisionAtEnd: number | undefined;
+  /** The last revision read from the source, and a commit index that includes it. */
+  #sourceReading: { revision: number; index: Promise<number | undefined> } | undefined;
   /** True if the learner has no connection to the source, so it cannot propose its own removal. */
   #isDisconnected: boolean;
 
@@ -163,7 +167,11 @@ export class PromotableStandby implements Promotable {
     if (client === undefined)
       throw new SyncerError('INTERNAL', 'no client is configured for the source');
     const readable = utf8ToByteString(this.#context.config.checkpointPrefix);
-    return (await readHeader(client, readable)).revision;
+    const { revision } = await readHeader(client, readable);
+    // It rejects only when the session ends.
+    const index = this.readIndex(READ_INDEX_TIMEOUT_MS, this.#parts.ended).catch(() => undefined);
+    this.#sourceReading = { revision, index };
+    return revision;
   }
 
   async standbyRevision(): Promise<number> {
@@ -193,6 +201,8 @@ export class PromotableStandby implements Promotable {
   ): Promise<LostRevisions | undefined> {
     if (isSourceLost && !this.isLeading) await this.#disconnect();
     const lost = isSourceLost ? await this.#lostRevisions() : undefined;
+    const virtualUrls = this.#parts.cluster.virtual.flatMap(({ peerUrls }) => peerUrls.slice(0, 1));
+    await storePromotionFacts(this.#context, () => ({ virtualUrls }));
     await this.#parts.node.promotion.end(
       lost?.skipped ?? 0,
       AbortSignal.any([signal, this.#parts.ended]),
@@ -229,6 +239,10 @@ export class PromotableStandby implements Promotable {
 
   async removeLearner(timeoutMs: number, signal: AbortSignal): Promise<boolean> {
     const { learner, link, watchReset } = this.#parts;
+    const reading = this.#sourceReading;
+    const isReplicated =
+      ((await reading?.index) ?? Number.POSITIVE_INFINITY) <= (this.endedAt ?? 0);
+    if (reading !== undefined && isReplicated) await this.#storeCommonRevision(reading.revision);
     const isRemoved = this.#isDisconnected
       ? await removeLearner(this.#context, learner).then(
           () => true,
@@ -272,9 +286,18 @@ export class PromotableStandby implements Promotable {
     const { config, logger } = this.#context;
     const revision = await this.standbyRevision();
     this.#revisionAtEnd = revision;
+    await this.#storeCommonRevision(revision);
     logger.info({ revision, count }, 'skipping revisions that the source may have issued');
     const key = Buffer.from(`${config.checkpointPrefix}revision`);
     return skipRevisions({ count, revision, key, ...this.#alarms });
+  }
+
+  /** @param revision one that the standby received from the source */
+  async #storeCommonRevision(revision: number): Promise<void> {
+    await storePromotionFacts(this.#context, stored => ({
+      ...stored,
+      commonRevision: Math.max(revision, stored.commonRevision ?? 0),
+    }));
   }
 
   get #alarms(): SourceAlarms {

@@ -4,6 +4,7 @@ import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
 import type { Condition } from '../../base/util/condition.ts';
+import type { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import type { Leader } from '../core/leader.ts';
 import type { LeaderReady } from '../core/types.ts';
@@ -39,6 +40,8 @@ export interface SnapshotSupplyOptions {
   readonly watchReset: Pick<WatchReset, 'prepare' | 'send'>;
   /** Returns the highest revision among the standby's members. */
   readonly highestRevision: () => Promise<number>;
+  /** The revision up to which a failback has saved the standby's data. It permits one seeding. */
+  readonly savedRevision?: Pick<AtomicFile<number>, 'read' | 'remove'>;
   readonly logger: Logger;
   /** Records an error for `status`. */
   readonly note: (error: SyncerError) => void;
@@ -70,6 +73,7 @@ export class SnapshotSupply {
   readonly #leader: Leader;
   readonly #host: Host;
   #isBusy = false;
+  #isSeeded = false;
   /** The index of the snapshot last sent to each member, kept until that member is following. */
   readonly #sent = new Map<bigint, number>();
   /** Consecutive snapshots that a member received but did not install. */
@@ -108,6 +112,7 @@ export class SnapshotSupply {
       this.#sent.delete(id);
       this.#rejections = 0;
     }
+    if (!this.#isSeeded) this.#checkSeeded();
     if (!this.#isBusy && this.#needsSnapshot) void this.#seed();
     if (!this.suppliesReset) return;
     // Clients are waiting, so send this snapshot to all members in parallel.
@@ -115,6 +120,15 @@ export class SnapshotSupply {
       const position = this.#leader.beginInstall(member.id, this.#leader.endedAt ?? 0);
       if (position !== undefined) void this.#sendReset(member, position);
     }
+  }
+
+  /** Once a majority follows, a standby that is ahead has data that no failback has saved. */
+  #checkSeeded(): void {
+    const { members, savedRevision } = this.#options;
+    const following = members.filter(({ id }) => this.#leader.isFollowing(id));
+    this.#isSeeded = 2 * following.length > members.length;
+    if (this.#isSeeded)
+      savedRevision?.remove().catch(error => this.#host.fail(toSyncerError(error)));
   }
 
   async #sendReset(member: Member, position: Position): Promise<void> {
@@ -243,9 +257,10 @@ export class SnapshotSupply {
    * data.
    */
   async #requireStandbyNotAhead(): Promise<void> {
-    const { seeder, highestRevision } = this.#options;
+    const { seeder, highestRevision, savedRevision } = this.#options;
     const [source, standby] = [await seeder.newestRevision(), await highestRevision()];
     if (standby <= source) return;
+    if (standby <= ((await savedRevision?.read()) ?? 0)) return;
     const text = `the standby is at revision ${standby}, ahead of the source at revision ${source}`;
     throw new SyncerError('STANDBY_AHEAD', text);
   }

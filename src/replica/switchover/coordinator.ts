@@ -13,12 +13,13 @@ import type {
 import type { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 import { formatId, PeerHttp } from '../../transport/peer-http.ts';
 import { Switchover, type SwitchoverOutcome, type SwitchoverProgress } from '../core/switchover.ts';
+import { FailbackCoordinator } from '../failback/coordinator.ts';
 import type { Supervisor } from '../supervisor.ts';
 import { directedConfig } from './direction.ts';
 import { type CheckedPlan, planSwitchover } from './plan.ts';
 import {
+  describeCluster,
   NO_SWITCHOVER,
-  type PlannedCluster,
   type SwitchoverPlan,
   type SwitchoverRecord,
   switchoverFile,
@@ -27,6 +28,8 @@ import { ClusterSteps } from './steps.ts';
 
 /** How long a stopping process keeps completing or rolling back a switchover. */
 const STOP_GRACE_MS = 10_000;
+/** How long a failback waits for a rollback, which ends soon after the old source is back. */
+const ROLLBACK_WAIT_MS = 15_000;
 
 interface Attempt {
   readonly plan: SwitchoverPlan;
@@ -46,6 +49,7 @@ interface Attempt {
  * switchover, and runs one new switchover at a time. Read core/switchover.ts first, then steps.ts.
  */
 export class SwitchoverCoordinator {
+  readonly failback: FailbackCoordinator;
   readonly #context: ModeContext;
   readonly #supervisor: Supervisor;
   readonly #file: AtomicFile<SwitchoverRecord>;
@@ -60,6 +64,12 @@ export class SwitchoverCoordinator {
     this.#context = context;
     this.#supervisor = supervisor;
     this.#file = switchoverFile(context.config.dataDir);
+    this.failback = new FailbackCoordinator(context, {
+      supervisor,
+      record: () => this.#record,
+      write: record => this.#write(record),
+      requireNoSwitchover: () => this.#requireNoSwitchover(),
+    });
   }
 
   /** A rollback does not block a promotion, because it waits for a source that may be dead. */
@@ -71,13 +81,25 @@ export class SwitchoverCoordinator {
   get status(): SwitchoverStatus {
     const { count } = this.#record;
     const attempt = this.#attempt && describeAttempt(this.#attempt);
-    return { count, reversed: count % 2 === 1, ...(attempt && { attempt }) };
+    const failback = this.failback.status;
+    return {
+      count,
+      reversed: count % 2 === 1,
+      ...(attempt && { attempt }),
+      ...(failback && { failback }),
+    };
   }
 
   async start(): Promise<void> {
     const { config, promotions } = this.#context;
     this.#record = (await this.#file.read()) ?? NO_SWITCHOVER;
-    const { count, pending } = this.#record;
+    const { count, pending, failback } = this.#record;
+    if (failback !== undefined) {
+      // A promotion that is waiting for a session would otherwise get that of the new direction.
+      promotions.current?.cancel();
+      this.failback.resume(failback);
+      return;
+    }
     if (pending === undefined) {
       await config.dataDir.removeDirectionsExcept(count);
       this.#supervisor.start(this.#config);
@@ -90,6 +112,7 @@ export class SwitchoverCoordinator {
 
   /** The source has no leader while a switchover is interrupted, so try to end it first. */
   async stop(): Promise<void> {
+    await this.failback.stop();
     const active = this.#active;
     active?.switchover.abort(new SyncerError('SWITCHOVER_FAILED', 'etcd-syncer is stopping'));
     const grace = pause(STOP_GRACE_MS, this.#halt.signal).catch(() => undefined);
@@ -157,7 +180,9 @@ export class SwitchoverCoordinator {
   }
 
   get #config(): Config {
-    return directedConfig(this.#context.config, this.#record);
+    const config = directedConfig(this.#context.config, this.#record);
+    // Even if the standby was promoted meanwhile, a rollback has to release the old source.
+    return this.#record.pending === undefined ? config : { ...config, afterPromote: true };
   }
 
   get #directedContext(): RunContext {
@@ -173,7 +198,17 @@ export class SwitchoverCoordinator {
     return directedConfig(this.#context.config, this.#recordAfter(plan));
   }
 
+  async #requireNoSwitchover(): Promise<void> {
+    if (this.#active?.switchover.step === 'rolling-back')
+      await Promise.race([this.#active.done, pause(ROLLBACK_WAIT_MS, this.#halt.signal)]);
+    if (!this.#isStarting && this.#active === undefined) return;
+    const waitingFor = this.#active?.steps.waitingFor() ?? 'its next step';
+    const text = `a switchover has to end first, and is waiting for ${waitingFor}`;
+    throw new SyncerError('SWITCHOVER_UNDER_WAY', text);
+  }
+
   #requireIdle(): void {
+    this.failback.requireIdle();
     if (this.#isStarting || this.#active !== undefined)
       throw new SyncerError('SWITCHOVER_UNDER_WAY', 'a switchover is already in progress');
   }
@@ -290,15 +325,6 @@ function describeAttempt({
     ...(waitingFor !== undefined && { waiting_for: waitingFor }),
     ...(seconds !== undefined && { seconds }),
     ...(error && { error: { code: error.code, message: error.message } }),
-  };
-}
-
-function describeCluster({ clusterId, real, virtual }: PlannedCluster): SwitchoverCheck['source'] {
-  return {
-    cluster_id: formatId(clusterId),
-    members: real.map(({ name }) => name),
-    client_urls: real.flatMap(({ clientUrls }) => clientUrls),
-    virtual_peer_urls: virtual.flatMap(({ peerUrls }) => peerUrls),
   };
 }
 

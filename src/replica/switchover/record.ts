@@ -1,8 +1,10 @@
 import { z } from 'zod';
 import type { Member } from '../../base/model/changes.ts';
 import { HEX_ID, NATURAL } from '../../base/util/stored-json.ts';
+import type { SavedData, SwitchoverCheck } from '../../server/status/switchover-status.ts';
 import { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
+import { formatId } from '../../transport/peer-http.ts';
 import type { SwitchoverProgress } from '../core/switchover.ts';
 
 /**
@@ -37,6 +39,18 @@ export interface SwitchoverRecord {
   readonly pending?:
     | { readonly plan: SwitchoverPlan; readonly progress: SwitchoverProgress }
     | undefined;
+  readonly failback?: PendingFailback | undefined;
+}
+
+/** An unfinished failback (../failback/coordinator.ts). From `seeding` on, `count` includes it. */
+export interface PendingFailback {
+  /** With the clusters in their roles before the promotion. */
+  readonly plan: SwitchoverPlan;
+  readonly commonRevision: number;
+  /** Unix time. It names the folder for the saved data. */
+  readonly startedMs: number;
+  readonly step: 'adopting' | 'fencing' | 'saving' | 'seeding' | 'rolling-back';
+  readonly saved?: SavedData | undefined;
 }
 
 export const NO_SWITCHOVER: SwitchoverRecord = { count: 0 };
@@ -64,15 +78,47 @@ const PROGRESS = z.union([
     cut: z.object({ source: POSITION, standby: POSITION }),
   }),
 ]);
+const SAVED = z.object({
+  folder: z.string(),
+  common_revision: NATURAL,
+  revision: NATURAL,
+  changes: NATURAL,
+  compacted_revision: NATURAL.optional(),
+  leases: NATURAL,
+  users: NATURAL,
+  roles: NATURAL,
+  cancels_watches: z.boolean(),
+});
+const FAILBACK = z.object({
+  plan: PLAN,
+  commonRevision: NATURAL,
+  startedMs: NATURAL,
+  step: z.enum(['adopting', 'fencing', 'saving', 'seeding', 'rolling-back']),
+  saved: SAVED.optional(),
+});
 const RECORD = z.object({
   count: NATURAL,
   last: PLAN.optional(),
   pending: z.object({ plan: PLAN, progress: PROGRESS }).optional(),
+  failback: FAILBACK.optional(),
 });
 
 /** An unreadable record is an error, because a guess could reverse the direction of replication. */
 export function switchoverFile(dataDir: DataDir): AtomicFile<SwitchoverRecord> {
   return new AtomicFile(dataDir.switchover, { parse, print });
+}
+
+export function describeCluster({
+  clusterId,
+  real,
+  virtual,
+}: PlannedCluster): SwitchoverCheck['source'] {
+  return {
+    cluster_id: formatId(clusterId),
+    members: real.map(({ name }) => name),
+    client_urls: real.flatMap(({ clientUrls }) => clientUrls),
+    virtual_peer_urls: virtual.flatMap(({ peerUrls }) => peerUrls),
+  };
 }
 
 function parse(text: string): SwitchoverRecord {

@@ -90,6 +90,11 @@ export class PromotionQueue {
     return cancelled?.status;
   }
 
+  /** Forgets a promotion that has ended, so that replication in a new direction can have its own. */
+  clear(): void {
+    this.#current = undefined;
+  }
+
   /** Waits for the running promotion. A mode calls it before it closes what the promotion uses. */
   async idle(): Promise<void> {
     await this.#running;

@@ -5,6 +5,8 @@ export interface SwitchoverStatus {
   /** True if the cluster that is configured as the standby is now the source. */
   readonly reversed: boolean;
   readonly attempt?: SwitchoverAttempt;
+  /** This process's latest failback. Once it is `seeding`, it counts as a switchover. */
+  readonly failback?: FailbackStatus;
 }
 
 export interface SwitchoverAttempt {
@@ -47,4 +49,58 @@ interface CheckedCluster {
   readonly client_urls: readonly string[];
   /** The virtual members that the source will get, or that the standby will lose. */
   readonly virtual_peer_urls: readonly string[];
+}
+
+export interface FailbackStatus {
+  /** `seeding` is the point of no return. The last two values are outcomes. */
+  readonly step:
+    | 'adopting'
+    | 'fencing'
+    | 'saving'
+    | 'seeding'
+    | 'rolling-back'
+    | 'completed'
+    | 'rolled-back';
+  /** The cluster IDs of the old source and of the promoted cluster. */
+  readonly from: string;
+  readonly to: string;
+  /** ISO 8601. It stays the same across restarts. */
+  readonly started_at: string;
+  /** Completes the sentence "waiting for ...". */
+  readonly waiting_for?: string;
+  /** Present from `seeding` on. */
+  readonly saved?: SavedData;
+  /** Why it was rolled back. */
+  readonly error?: { readonly code: string; readonly message: string };
+}
+
+/** What a failback saved of the old source, before it overwrote it. */
+export interface SavedData {
+  /** On etcd-syncer's host. It holds snapshot.db, changes.jsonl and summary.json. */
+  readonly folder: string;
+  /** The last revision that both clusters had, and the old source's last one. */
+  readonly common_revision: number;
+  readonly revision: number;
+  /** The number of lines in changes.jsonl. */
+  readonly changes: number;
+  /** Present if the old source had compacted past the common revision, which loses changes. */
+  readonly compacted_revision?: number | undefined;
+  /** The number of leases that only the old source had. */
+  readonly leases: number;
+  /** The numbers of users and roles that differed between the clusters, apart from passwords. */
+  readonly users: number;
+  readonly roles: number;
+  /** False if a watch that was open at the old source may miss events without an error. */
+  readonly cancels_watches: boolean;
+}
+
+/** The plan of a failback. */
+export interface FailbackCheck {
+  readonly old_source: CheckedCluster;
+  readonly promoted: CheckedCluster;
+  /** As in `SavedData`; absent if unknown. */
+  readonly common_revision?: number;
+  readonly revision?: number;
+  /** The reasons why it cannot start; empty if it can. */
+  readonly blockers: readonly string[];
 }

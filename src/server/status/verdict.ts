@@ -7,10 +7,12 @@ import {
 import type { Configuration } from '../../base/model/configuration.ts';
 import { formatBytes, formatCount, formatEntries, formatSeconds } from '../../base/util/units.ts';
 import { describeStep, describeStepProgress } from '../promotion/types.ts';
+import { describeFailbackStep, hasOutcome } from './failback-text.ts';
 import { configurationIn, isConnected, isSilent } from './figures.ts';
 import type { Phase } from './phase.ts';
 import { describeStall } from './stall.ts';
 import type { SnapshotProgress, Status, Verdict } from './status.ts';
+import type { FailbackStatus } from './switchover-status.ts';
 import { activeSwitchover } from './switchover-text.ts';
 import { assessSwitchover, recentRollback } from './switchover-verdict.ts';
 
@@ -123,7 +125,9 @@ function assess(status: Status, isConnecting: boolean, nowMs: number): Assessmen
   if (phase === 'bootstrapping') return assessBootstrap(status.bootstrap);
   if (phase === 'stopped') return STOPPED;
   if (phase === 'standby') return assessPassive(status.ha);
-  if (phase === 'promoted') return assessPromoted(status.promotion);
+  const failback = status.switchover?.failback;
+  if (failback !== undefined && !hasOutcome(failback)) return assessFailback(failback);
+  if (phase === 'promoted') return assessPromoted(status);
   if (phase === 'promoting') return assessPromoting(status.promotion);
   const switchover = activeSwitchover(status.switchover);
   if (switchover !== undefined) return assessSwitchover(switchover);
@@ -378,7 +382,7 @@ function assessPromoting(promotion: Status['promotion']): Assessment {
  * A process that was started to replicate may instead have found the record of an old promotion,
  * which deserves a warning.
  */
-function assessPromoted(promotion: Status['promotion']): Assessment {
+function assessPromoted({ promotion, switchover }: Status): Assessment {
   if (promotion?.promoted_before === true && promotion.step === 'done') {
     return {
       kind: 'promoted before',
@@ -389,14 +393,26 @@ function assessPromoted(promotion: Status['promotion']): Assessment {
     };
   }
   const isSettling = promotion?.step === 'settling leases';
+  const next =
+    switchover === undefined
+      ? 'Stop etcd-syncer and disable it, so that it does not restart.'
+      : 'When the old source is back, run `etcd-syncer failback`. If it is gone for good, stop and disable etcd-syncer.';
   return {
     kind: 'promoted',
     state: 'good',
     text: 'Promotion complete: switch clients to the destination',
     detail: 'Replication has ended permanently.',
-    action: isSettling
-      ? 'Leave etcd-syncer running until the leases are settled.'
-      : 'Stop etcd-syncer and disable it, so that it does not restart.',
+    action: isSettling ? 'Leave etcd-syncer running until the leases are settled.' : next,
+  };
+}
+
+function assessFailback(failback: FailbackStatus): Assessment {
+  return {
+    kind: 'failback',
+    state: 'warning',
+    text: 'A failback is in progress: the promoted cluster has no standby yet',
+    detail: `${capitalize(describeFailbackStep(failback))}.`,
+    action: 'Leave etcd-syncer running, and keep clients away from the old source.',
   };
 }
 

@@ -1,6 +1,7 @@
-import { access } from 'node:fs/promises';
+import { access, rm } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
-import { readIfExists, replaceFile } from '../../base/util/files.ts';
+import { readIfExists, replaceFile, syncDirectory } from '../../base/util/files.ts';
 
 /** Converts between a value and the text of its file. */
 export interface FileFormat<Value> {
@@ -51,6 +52,16 @@ export class AtomicFile<Value> {
       await replaceFile(this.path, this.#format.print(value));
     } catch (cause) {
       throw fileError('write', this.path, cause);
+    }
+  }
+
+  /** Resolves once the file is durably gone. Throws DATA_DIR. */
+  async remove(): Promise<void> {
+    try {
+      await rm(this.path, { force: true });
+      await syncDirectory(dirname(this.path));
+    } catch (cause) {
+      throw fileError('delete', this.path, cause);
     }
   }
 }

@@ -42,6 +42,8 @@ const NAMES = {
   standbySnapshot: 'standby-snapshot.db',
   standbyDiverged: 'standby-diverged',
   standbyPromoted: 'standby-promoted',
+  promotionFacts: 'standby-promotion.json',
+  standbySaved: 'standby-saved',
   ensembleScope: 'ensemble-scope.json',
   sourceVersions: 'source-versions.json',
   settledReadings: 'settled-readings.json',
@@ -71,6 +73,15 @@ const HISTORY_FORMAT: FileFormat<number> = {
     throw new Error('it does not contain a valid history ID');
   },
   print: history => `${history}\n`,
+};
+
+const REVISION_FORMAT: FileFormat<number> = {
+  parse: text => {
+    const { format, revision } = JSON.parse(text);
+    if (format === 1 && Number.isSafeInteger(revision)) return revision;
+    throw new Error('it does not contain a valid revision');
+  },
+  print: revision => `${JSON.stringify({ format: 1, revision })}\n`,
 };
 
 /**
@@ -147,6 +158,11 @@ export class DataDir {
     };
     for (const name of (await readdir(this.#root)).filter(isUnused))
       await rm(join(this.#root, name), { recursive: true, force: true });
+  }
+
+  /** Where a failback saves the old source's data. Once complete, only the operator deletes it. */
+  failbackFolder(startedAt: Date): string {
+    return join(this.#root, `failback-${startedAt.toISOString().replaceAll(/[-:.]/g, '')}`);
   }
 
   /** The raft log: received entries and the hard state. */
@@ -249,6 +265,19 @@ export class DataDir {
   /** With --mode=replica: present once the standby is promoted and elects its own leader. */
   get standbyPromoted(): AtomicFile<string> {
     return this.#file('standbyPromoted', LINE_FORMAT);
+  }
+
+  /** With --mode=replica: what a promotion stores for a later failback. */
+  get promotionFacts(): string {
+    return this.#pathOf('promotionFacts');
+  }
+
+  /**
+   * With --mode=replica: the revision up to which a failback has saved the standby's own data, which
+   * may therefore be overwritten. Present until the standby has been seeded.
+   */
+  get standbySaved(): AtomicFile<number> {
+    return this.#file('standbySaved', REVISION_FORMAT);
   }
 
   /**

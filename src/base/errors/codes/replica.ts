@@ -126,6 +126,30 @@ export const REPLICA_ERRORS = {
     effect: 'reported',
     appliesTo: ['replica'],
   },
+  FAILBACK_REFUSED: {
+    what: 'etcd-syncer refused a `failback` command, and changed nothing.',
+    why: 'A failback needs a finished promotion, every member of both clusters, root access to their client ports, and free ports for the virtual members that it adds to the old source. `--abort` applies only until the data is saved.',
+    action:
+      'Do what the message says for each reason, and repeat the command. `etcd-syncer failback --dry-run` lists the reasons without changing anything. If you restart etcd-syncer to change an option, add --after-promote.',
+    effect: 'reported',
+    appliesTo: ['replica'],
+  },
+  FAILBACK_FAILED: {
+    what: 'A failback was rolled back. The old source has all its data, and accepts writes again.',
+    why: "A member failed, the old source's members could not connect to --switchover-advertise-peer-urls, the disk of --data-dir is too small for their data, or an operator aborted it. The message says which.",
+    action:
+      'Keep clients away from the old source, fix the cause in the message, and run `etcd-syncer failback` again. If you restart etcd-syncer to change an option, add --after-promote.',
+    effect: 'reported',
+    appliesTo: ['replica'],
+  },
+  FAILBACK_UNDER_WAY: {
+    what: 'The command was refused because a failback is in progress.',
+    why: "The old source is being saved or overwritten, so it does not have the promoted cluster's data yet.",
+    action:
+      'Run `etcd-syncer failback` to follow it and see what it is waiting for, and start the members that are down. Until the data is saved, `etcd-syncer failback --abort` rolls it back.',
+    effect: 'reported',
+    appliesTo: ['replica'],
+  },
   STANDBY_NOT_DIALED: {
     what: 'No etcd member of the standby cluster has connected to etcd-syncer.',
     why: "The standby's --initial-cluster lists etcd-syncer's ports as additional (virtual) members. Those URLs do not lead to --standby-listen-peer-urls, a firewall blocks them, the certificate is rejected, or another etcd-syncer is listening there.",
@@ -156,7 +180,7 @@ export const REPLICA_ERRORS = {
     what: 'The standby cluster no longer has etcd-syncer among its members, so replication to it has ended.',
     why: 'A failover or switchover made the standby independent (`etcd-syncer promote` or `etcd --force-new-cluster`), or etcd-syncer was removed there with `etcdctl member remove`.',
     action:
-      'Disable the etcd-syncer service, so that it is not restarted. Do not erase the standby: clients may be using it. If the source still needs a standby, create a new one as in "Set up the standby" in docs/replica-mode.md.',
+      'Do not erase the standby: clients may be using it. After `etcd-syncer promote`, start etcd-syncer with --after-promote, and run `etcd-syncer failback` once the old source is back. Otherwise disable the etcd-syncer service, so that it is not restarted. If the source still needs a standby, create a new one as in "Set up the standby" in docs/replica-mode.md.',
     effect: 'stops',
     appliesTo: ['replica'],
   },

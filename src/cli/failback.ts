@@ -1,0 +1,157 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type Command, Option } from 'commander';
+import { errorText, SyncerError, toSyncerError } from '../base/errors/errors.ts';
+import { printable } from '../base/util/printable.ts';
+import { FAILBACK_PATHS } from '../replica/failback/routes.ts';
+import type { RunningSyncer } from '../server/admin-client.ts';
+import { describeFailbackStep, hasOutcome } from '../server/status/failback-text.ts';
+import type { Status } from '../server/status/status.ts';
+import type { FailbackCheck, FailbackStatus } from '../server/status/switchover-status.ts';
+import { printResult, stderrLogger } from './command-io.ts';
+import { addOptions, configOf, parseCount } from './command-options.ts';
+import { confirm } from './confirm.ts';
+import { endText, planText } from './failback-report.ts';
+import { fetchStatus } from './status.ts';
+import { describeActiveInstance, givenOptions, openTarget, verifyTarget } from './target.ts';
+
+/*
+ * The `failback` command. The running etcd-syncer does the work, so a failback continues if this
+ * command is killed.
+ */
+
+/** Planning contacts every member of both clusters, each with a timeout of its own. */
+const PLAN_TIMEOUT_MS = 120_000;
+const POLL_MS = 200;
+const EXIT_NOT_DONE = 3;
+
+const EXAMPLES = `
+Examples:
+  etcd-syncer failback --dry-run --config=/etc/etcd-syncer/config.yaml    # check, and print the plan
+  etcd-syncer failback --config=/etc/etcd-syncer/config.yaml
+  etcd-syncer failback --abort --config=/etc/etcd-syncer/config.yaml      # roll back the one in progress
+
+Needs the etcd-syncer that promoted the standby. If it has stopped since, start it with --after-promote. If a
+failback is in progress, this command follows it instead of starting another. Ctrl-C does not stop the failback.
+
+Exit code 0: completed, ready in a dry run, or rolled back by --abort; 3: not ready, refused or rolled back, with
+the reason in the output.`;
+
+interface FailbackFlags {
+  readonly dryRun?: boolean;
+  readonly yes?: boolean;
+  readonly abort?: boolean;
+  readonly commonRevision?: number;
+  readonly json?: boolean;
+}
+
+/** The output of --json. */
+interface Result {
+  readonly outcome: 'ready' | 'not-ready' | FailbackStatus['step'];
+  readonly plan?: FailbackCheck;
+  readonly failback?: FailbackStatus;
+}
+
+export function failbackCommand(parent: Command): void {
+  addOptions(parent.command('failback'), 'switchover')
+    .description('after a promotion, save the old source and make it the standby (replica mode)')
+    .option('--dry-run', 'check both clusters and print the plan, without changing anything')
+    .option('--yes', 'do not ask for confirmation')
+    .option(
+      '--common-revision <revision>',
+      'the last revision that the standby received, if the promotion did not store it; later changes are saved as a list',
+      parseCount,
+    )
+    .addOption(
+      new Option('--abort', 'roll back the failback that is in progress').conflicts([
+        'dryRun',
+        'commonRevision',
+      ]),
+    )
+    .option('--json', 'print the result as a JSON object')
+    .addHelpText('after', EXAMPLES)
+    .action(async (flags: Record<string, unknown> & FailbackFlags) => {
+      const config = configOf(flags);
+      const logger = stderrLogger(config);
+      const given = givenOptions(flags);
+      using running = await openTarget(config, given, logger);
+      const status = await verifyTarget(running, config, given, logger).catch(adviseStart);
+      const result = await carryOut(running, requireSupported(status), flags);
+      const { outcome, failback } = result;
+      printResult(flags, { url: running.url, ...result }, () =>
+        failback ? endText(failback) : '',
+      );
+      const wanted = flags.abort === true ? ['rolled-back'] : ['ready', 'completed'];
+      if (!wanted.includes(outcome)) process.exitCode = EXIT_NOT_DONE;
+    });
+}
+
+function adviseStart(error: unknown): never {
+  if (toSyncerError(error).code !== 'STATUS_UNREACHABLE') throw error;
+  const text = `${errorText(error)}. After a promotion, start etcd-syncer with its usual options and --after-promote, then repeat this command`;
+  throw new SyncerError('STATUS_UNREACHABLE', text, {}, { cause: error });
+}
+
+/** Returns the process's latest failback, if it has had one. */
+function requireSupported({ mode, switchover, ha, version }: Status): FailbackStatus | undefined {
+  if (mode !== 'replica')
+    throw refused('this command needs --mode=replica: for mirror mode, see docs/failover.md');
+  if (ha?.role === 'standby') throw refused(describeActiveInstance(ha));
+  if (switchover === undefined)
+    throw refused(
+      `the running etcd-syncer ${version} cannot fail back: upgrade it, and start it with --after-promote`,
+    );
+  return switchover.failback;
+}
+
+async function carryOut(
+  running: RunningSyncer,
+  latest: FailbackStatus | undefined,
+  flags: FailbackFlags,
+): Promise<Result> {
+  const post = (path: string, body: unknown): Promise<unknown> =>
+    running.call({ method: 'POST', path, body, asOperator: true, timeoutMs: PLAN_TIMEOUT_MS });
+  if (flags.abort === true)
+    return await follow(running, (await post(FAILBACK_PATHS.abort, {})) as FailbackStatus);
+  if (latest !== undefined && !hasOutcome(latest) && flags.dryRun !== true) {
+    process.stderr.write('A failback is already in progress: following it.\n');
+    return await follow(running, latest);
+  }
+  const request = { common_revision: flags.commonRevision };
+  const plan = (await post(FAILBACK_PATHS.check, request)) as FailbackCheck;
+  (flags.json === true ? process.stderr : process.stdout).write(planText(plan));
+  if (plan.blockers.length > 0) return { outcome: 'not-ready', plan };
+  if (flags.dryRun === true) return { outcome: 'ready', plan };
+  const overwrite = plan.old_source.cluster_id;
+  await confirm(`Overwrite cluster ${overwrite}?`, flags);
+  const begun = (await post(FAILBACK_PATHS.begin, { ...request, overwrite })) as FailbackStatus;
+  return { ...(await follow(running, begun)), plan };
+}
+
+/** Polls /status and prints each step until the failback ends. */
+async function follow(running: RunningSyncer, first: FailbackStatus): Promise<Result> {
+  let [failback, shown] = [first, ''];
+  while (!hasOutcome(failback)) {
+    const text = `${printable(describeFailbackStep(failback))}\n`;
+    if (text !== shown) process.stderr.write(text);
+    shown = text;
+    await sleep(POLL_MS);
+    const { switchover } = await fetchStatus(running).catch((error: unknown) => {
+      const advice =
+        'the failback resumes when etcd-syncer starts; repeat this command to follow it';
+      throw new SyncerError(
+        toSyncerError(error).code,
+        `${errorText(error)}: ${advice}`,
+        {},
+        { cause: error },
+      );
+    });
+    if (switchover?.failback?.started_at !== first.started_at)
+      throw new SyncerError('INTERRUPTED', 'etcd-syncer was restarted: see `etcd-syncer status`');
+    failback = switchover.failback;
+  }
+  return { outcome: failback.step, failback };
+}
+
+function refused(reason: string): SyncerError {
+  return new SyncerError('FAILBACK_REFUSED', reason);
+}

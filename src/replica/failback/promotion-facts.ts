@@ -1,0 +1,52 @@
+import { z } from 'zod';
+import { errorText } from '../../base/errors/errors.ts';
+import { NATURAL } from '../../base/util/stored-json.ts';
+import type { Context } from '../../config/context.ts';
+import { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
+import type { DataDir } from '../../storage/data-dir/data-dir.ts';
+
+/** What a promotion stores for a later failback. Older releases stored nothing. */
+export interface PromotionFacts {
+  /** The peer URLs that the standby's virtual members had. */
+  readonly virtualUrls?: readonly string[] | undefined;
+  /** The last revision that the standby received from the source. Never too high. */
+  readonly commonRevision?: number | undefined;
+}
+
+const FORMAT = 1;
+const FACTS = z.object({
+  format: z.literal(FORMAT),
+  virtualUrls: z.array(z.string()).optional(),
+  commonRevision: NATURAL.optional(),
+});
+
+/** Throws DATA_DIR if the file exists and cannot be read. */
+export async function readPromotionFacts(dataDir: DataDir): Promise<PromotionFacts> {
+  return (await fileOf(dataDir).read()) ?? {};
+}
+
+/**
+ * Stores the facts that `update` derives from the stored ones. Never rejects: a failure must not
+ * stop a promotion, and `failback` asks for what is missing.
+ */
+export async function storePromotionFacts(
+  { config, logger }: Context,
+  update: (stored: PromotionFacts) => PromotionFacts,
+): Promise<void> {
+  try {
+    await fileOf(config.dataDir).write(update(await readPromotionFacts(config.dataDir)));
+  } catch (error) {
+    logger.warn({ reason: errorText(error) }, 'could not store what a later failback needs');
+  }
+}
+
+function fileOf(dataDir: DataDir): AtomicFile<PromotionFacts> {
+  return new AtomicFile<PromotionFacts>(dataDir.promotionFacts, {
+    parse: text => {
+      const facts = FACTS.safeParse(JSON.parse(text)).data;
+      if (facts === undefined) throw new Error('this release cannot read its format');
+      return facts;
+    },
+    print: facts => `${JSON.stringify({ format: FORMAT, ...facts }, null, 2)}\n`,
+  });
+}
