@@ -99,9 +99,13 @@ export class Followers {
   tick(nowMs: number, withholdHeartbeats: boolean): void {
     for (const member of this.connected) {
       if (!withholdHeartbeats || member.state !== 'following') this.#heartbeat(member);
-      if (member.state !== 'probing' || nowMs - member.probedMs < PROBE_INTERVAL_MS) continue;
+      const isUnacknowledged = member.state === 'following' && member.match < member.next - 1;
+      if (member.state !== 'probing' && !isUnacknowledged) continue;
+      if (nowMs - member.probedMs < PROBE_INTERVAL_MS) continue;
       member.probedMs = nowMs;
-      this.#sendProbe(member);
+      // If the last append or its response was lost, no later entry may come to reveal that.
+      if (isUnacknowledged) this.#options.send(this.#emptyAppend(member, member.next - 1));
+      else this.#sendProbe(member);
     }
   }
 
@@ -216,6 +220,9 @@ export class Followers {
     } else if (!reject && index === member.probe) {
       member.becomeFollowing(index);
       this.#maybeCommit();
+    } else if (!reject && index > member.probe && index <= this.#options.log().lastIndex) {
+      // A member answers a probe below its commit index with that index, so it would never match.
+      this.#startProbe(member, index);
     }
   }
 
