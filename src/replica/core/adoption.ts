@@ -2,6 +2,7 @@ import type { Member } from '../../base/model/changes.ts';
 import { ConfChangeType, encodeConfChange } from '../../etcd/wire/conf-change.ts';
 import { message as raftMessage } from '../../etcd/wire/raft-message.ts';
 import { type Message, MessageType } from '../../etcd/wire/types.ts';
+import { isSyncerTerm } from './terms.ts';
 
 /*
  * To adopt a running cluster of n members is to add n + 1 virtual members to it, after which it
@@ -37,8 +38,9 @@ export function neutralMembers<M>(virtual: readonly M[]): readonly M[] {
  * Returns a neutral member's response to a message, if it needs one.
  *
  * @param termLimit etcd-syncer leads the adopted cluster only in higher terms. A candidate with an
- *   entry from such a term gets no vote, and the real members refuse one without it. Once that entry
- *   is committed, not even a process with an outdated data directory can undo the fence.
+ *   entry of such a leader gets no vote, and the real members refuse one without it. Once that entry
+ *   is committed, not even a process with an outdated data directory can undo the fence. A failed
+ *   claim raises the members' terms too, so the entries of a real leader must not count.
  */
 export function neutralResponse(received: Message, termLimit: number): Message | undefined {
   const { type, from: to, to: from, term, index, entries, context, logTerm } = received;
@@ -55,7 +57,7 @@ export function neutralResponse(received: Message, termLimit: number): Message |
       });
     case MessageType.PreVote:
     case MessageType.Vote: {
-      if (logTerm >= termLimit) return undefined;
+      if (logTerm >= termLimit && isSyncerTerm(logTerm)) return undefined;
       const isPreVote = type === MessageType.PreVote;
       return raftMessage({
         ...reply,

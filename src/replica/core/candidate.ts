@@ -84,8 +84,12 @@ export class Candidate {
     return this.election.dueRequests(nowMs, members, offered, this.isClaiming);
   }
 
-  /** One refusal defeats a claim, because the fence left all members with the same log. */
+  /**
+   * One refusal defeats a claim, because the fence left all members with the same log. A refusal
+   * after the election does not: the claim may be committed by then, and could not be rolled back.
+   */
   recordVote(vote: Message): 'won' | 'refused' | undefined {
-    return vote.reject && this.isClaiming ? 'refused' : this.election.recordVote(vote);
+    const defeatsClaim = vote.reject && this.isClaiming && vote.term === this.election.term;
+    return defeatsClaim ? 'refused' : this.election.recordVote(vote);
   }
 }

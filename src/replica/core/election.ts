@@ -44,6 +44,10 @@ export class Election {
     this.#size = size;
   }
 
+  get term(): number | undefined {
+    return this.#term;
+  }
+
   get isRunning(): boolean {
     return this.#term !== undefined;
   }
@@ -110,6 +114,7 @@ export class Election {
     const term = this.#term;
     const vote = {
       type: MessageType.Vote,
+      term: term ?? 0,
       ...(log ?? { index: MAX_INDEX, logTerm: (term ?? 0) - 1 }),
       ...(isForced && { context: CAMPAIGN_TRANSFER }),
     };

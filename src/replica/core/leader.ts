@@ -479,7 +479,8 @@ export class Leader {
     if (!this.#isLeading) this.#candidate.election.recordTerm(from, term);
     if (type === MessageType.PreVoteResp) return false;
     if (this.#isLeading && term > this.term) {
-      if (this.#isLeaving) this.#relinquish();
+      // Members that lack the removals could not be elected, so this leader must try again.
+      if (this.#isLeaving && this.isMajorityCaughtUp) this.#relinquish();
       else this.#stepDown(term);
       return false;
     }
@@ -518,7 +519,9 @@ export class Leader {
       const term = election.nextTerm(this.#term, this.#options.random());
       this.#requestRecord(term, this.#logMap, () => {
         this.#term = term;
-        election.begin(term, nowMs);
+        // A real member that is elected next must get a term above all of this leadership's.
+        const hasRivals = this.#candidate.isClaiming || this.hasEnded;
+        election.begin(hasRivals ? lastTermOf(term) : term, nowMs);
       });
     }
   }

@@ -12,6 +12,9 @@
  * Two processes cannot win the same term, so they never append in the same term. A term and an
  * index therefore identify one entry and all its predecessors, whichever process sent it, and
  * raft's consistency check on each append covers the whole history.
+ *
+ * etcd-syncer uses only even leaderships. Where real members can be elected, it also campaigns in
+ * the last term of its range, so their terms fall into the odd leadership after it.
  */
 
 export const TERMS_PER_LEADERSHIP = 2 ** 16;
@@ -32,6 +35,11 @@ export function leadershipOf(term: number): number {
   return Math.floor(term / TERMS_PER_LEADERSHIP);
 }
 
+/** False for the terms that real members reach by themselves after a claim or a promotion. */
+export function isSyncerTerm(term: number): boolean {
+  return leadershipOf(term) % 2 === 0;
+}
+
 /** Returns the last term of the leadership that `term` belongs to. */
 export function lastTermOf(term: number): number {
   return (leadershipOf(term) + 1) * TERMS_PER_LEADERSHIP - 1;
@@ -39,13 +47,13 @@ export function lastTermOf(term: number): number {
 
 /**
  * Returns the term to campaign in, given the highest term seen. Throws RangeError when the terms
- * are exhausted, after about two million leaderships.
+ * are exhausted, after about one million leaderships.
  *
  * @param random a random number between 0 and 1
  */
 export function nextLeadership(highestTerm: number, random: number): number {
-  const term =
-    (leadershipOf(highestTerm) + 1 + Math.floor(random * LEADERSHIP_JITTER)) * TERMS_PER_LEADERSHIP;
+  const pair = Math.floor(leadershipOf(highestTerm) / 2) + 1;
+  const term = 2 * (pair + Math.floor(random * LEADERSHIP_JITTER)) * TERMS_PER_LEADERSHIP;
   if (term >= TERM_LIMIT) throw new RangeError(`no raft term is left after ${highestTerm}`);
   return term;
 }
