@@ -1,5 +1,6 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
+import { EMPTY_BYTES } from '../../base/model/bytes.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { Condition } from '../../base/util/condition.ts';
 import { pause } from '../../base/util/pause.ts';
@@ -105,6 +106,12 @@ export class Adopter {
       entries,
     });
     await postMessage(http, cluster.clusterId, member, proposal, logger);
+  }
+
+  /** Proposes through every member, because a proposal may be lost. */
+  proposeEmptyEntry(): void {
+    const entry = { type: EntryType.Normal, term: 0, index: 0, data: EMPTY_BYTES };
+    for (const member of this.#options.cluster.real) void this.propose(member, [entry]);
   }
 
   stop(): void {

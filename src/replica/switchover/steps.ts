@@ -99,8 +99,13 @@ export class ClusterSteps implements SwitchoverSteps {
     this.waitingFor = () => "the source's members to connect to the virtual members";
     await this.#fencer.connect(ADOPT_TIMEOUT_MS, signal);
     // Clients will wait for whatever the standby still lacks at the fence.
-    const index = await this.#session.link.readIndex(ADOPT_TIMEOUT_MS, signal);
-    await this.#catchUp(index ?? Number.POSITIVE_INFINITY, ADOPT_TIMEOUT_MS, signal);
+    const { link, log } = this.#session;
+    const index = await link.readIndex(ADOPT_TIMEOUT_MS, signal);
+    const last = Math.max(index ?? Number.POSITIVE_INFINITY, log.lastIndex);
+    // A member syncs its commit index only with an entry. Without one more, a member that restarts
+    // behind the fence would forget the last virtual member, and could never be led.
+    this.#adopter.proposeEmptyEntry();
+    await this.#catchUp(last + 1, ADOPT_TIMEOUT_MS, signal);
   }
 
   async fence(signal: AbortSignal): Promise<Position> {
