@@ -1,0 +1,298 @@
+import type { Position } from '../../../src/base/model/position.ts';
+import { type Entry, EntryType, type Message, MessageType } from '../../../src/etcd/wire/types.ts';
+import { CAMPAIGN_TRANSFER } from '../../../src/raft/vote.ts';
+import {
+  type AppliedState,
+  applyConfChange,
+  decodeWrite,
+  lists,
+  type Membership,
+} from './applied-state.ts';
+import { MemberLeader } from './member-leader.ts';
+import { type MessageFields, type ModelMessage, modelMessage } from './message.ts';
+import { Host } from './network.ts';
+import type { Port } from './port.ts';
+import { RaftLog } from './raft-log.ts';
+import type { Cluster, World } from './world.ts';
+
+const TICK_MS = 100;
+const ELECTION_TICKS = 10;
+export const ELECTION_TIMEOUT_MS = ELECTION_TICKS * TICK_MS;
+const NONE = 0n;
+const { App, AppResp, Heartbeat, HeartbeatResp, PreVote, PreVoteResp, Prop, Snap, Vote, VoteResp } =
+  MessageType;
+
+/**
+ * An etcd member, with check-quorum on. Comments name the functions of etcd-io/raft 3.6 that are
+ * modelled. Leadership transfers between real members and log compaction are not.
+ */
+export class ModelMember extends Host {
+  readonly id: bigint;
+  readonly cluster: Cluster;
+  /** The process that this member is connected to, for each ID that etcd-syncer plays. */
+  readonly routes = new Map<bigint, Port>();
+  log: RaftLog;
+  term: number;
+  applied: number;
+  membership: Membership;
+  writes: number;
+  leading: MemberLeader | undefined;
+  readonly #world: World;
+  #snapshot: AppliedState;
+  #syncedCommit: number;
+  #vote = NONE;
+  #lead = NONE;
+  /** The type of the responses that a campaign counts; undefined if there is no campaign. */
+  #awaited: number | undefined;
+  readonly #votes = new Map<bigint, boolean>();
+  #elapsed = 0;
+  #timeout = ELECTION_TICKS;
+  #isApplying = false;
+  /** node.run accepts no proposals while there is no leader. */
+  #blocked: Entry[] = [];
+
+  constructor(world: World, cluster: Cluster, id: bigint, base: Position, state: AppliedState) {
+    super(`${cluster.name}${id}`, world.dice);
+    this.#world = world;
+    this.cluster = cluster;
+    this.id = id;
+    this.log = new RaftLog(base);
+    this.term = base.term;
+    this.applied = base.index;
+    this.#syncedCommit = base.index;
+    this.#snapshot = state;
+    this.membership = state.membership;
+    this.writes = state.writes;
+  }
+
+  /** Replays the log up to the commit index that was last synced. */
+  start(): void {
+    this.isUp = true;
+    this.log.commit = this.#syncedCommit;
+    this.#loadSnapshot();
+    this.#becomeFollower(this.term, NONE);
+    this.#apply();
+    const tick = (): void => this.#tick();
+    this.#world.network.every(TICK_MS, this, () => true, tick);
+  }
+
+  crash(): void {
+    this.isUp = false;
+    this.incarnation += 1;
+    this.leading = undefined;
+    this.#isApplying = false;
+    this.#blocked = [];
+    this.routes.clear();
+  }
+
+  /** MustSync in rawnode.go: the commit index is synced only with entries, a term or a vote. */
+  sync(): void {
+    this.#syncedCommit = this.log.commit;
+  }
+
+  /** MsgProp in stepFollower and stepLeader. */
+  propose(entries: readonly Entry[]): void {
+    if (this.leading !== undefined) this.leading.propose(entries);
+    else if (this.#lead === NONE) this.#blocked.push(...entries);
+    else this.send({ type: Prop, to: this.#lead, term: 0, entries });
+  }
+
+  send(fields: MessageFields): void {
+    // The transport has no peer for any other ID.
+    if (!lists(this.membership, fields.to)) return;
+    const host = this.cluster.members.find(({ id }) => id === fields.to);
+    const target = host ?? this.routes.get(fields.to);
+    if (target === undefined) return;
+    this.#world.send(this, target, modelMessage(this.id, this.term, fields));
+  }
+
+  sendSnapshot(to: bigint): void {
+    const { membership, writes, applied: index } = this;
+    const logTerm = this.log.termAt(index) ?? 0;
+    this.#world.invariants.snapshotNeeded(this.name);
+    this.send({ type: Snap, to, index, logTerm, state: { membership, writes } });
+  }
+
+  commitAsLeader(index: number): void {
+    this.log.commitTo(index);
+    this.#world.invariants.committedBy(this);
+    this.#scheduleApply();
+  }
+
+  /** EtcdServer.Process and raft.Step. */
+  receive(received: ModelMessage): void {
+    const { type, from, term } = received;
+    if (this.membership.removed.includes(from)) return;
+    if (type === Prop) {
+      this.propose(received.entries);
+      return;
+    }
+    const isFromLeader = type === App || type === Heartbeat || type === Snap;
+    if (term > this.term) {
+      const isInLease = this.#lead !== NONE && this.#elapsed < ELECTION_TICKS;
+      const isForced = received.context.length === CAMPAIGN_TRANSFER.length;
+      if ((type === Vote || type === PreVote) && isInLease && !isForced) return;
+      const keepsTerm = type === PreVote || (type === PreVoteResp && !received.reject);
+      if (!keepsTerm) this.#becomeFollower(term, isFromLeader ? from : NONE);
+    } else if (term < this.term) {
+      if (type === App || type === Heartbeat) this.send({ type: AppResp, to: from });
+      else if (type === PreVote) this.send({ type: PreVoteResp, to: from, reject: true });
+      return;
+    }
+    if (type === Vote || type === PreVote) this.#handleVoteRequest(received);
+    else if (this.leading !== undefined) {
+      if (type === AppResp || type === HeartbeatResp) this.leading.handleResponse(received);
+    } else if (isFromLeader) this.#follow(received);
+    else if (type === this.#awaited) this.#poll(from, !received.reject);
+    else if (type === MessageType.TimeoutNow && this.#awaited === undefined) this.hup(true);
+  }
+
+  /** raft.hup, with raft.hasUnappliedConfChanges. */
+  hup(isForced: boolean): void {
+    const unapplied = this.log.slice(this.applied, this.log.commit);
+    if (unapplied.some(({ type }) => type === EntryType.ConfChange)) return;
+    this.#campaign(this.cluster.hasPreVote && !isForced, isForced);
+  }
+
+  /** raft.tickElection and raft.tickHeartbeat. */
+  #tick(): void {
+    this.#elapsed += 1;
+    if (this.#elapsed >= (this.leading === undefined ? this.#timeout : ELECTION_TICKS)) {
+      this.#elapsed = 0;
+      if (this.leading === undefined) this.hup(false);
+      else if (!this.leading.checkQuorum()) this.#becomeFollower(this.term, NONE);
+    }
+    this.leading?.heartbeat();
+  }
+
+  /** raft.becomeFollower and raft.reset. */
+  #becomeFollower(term: number, lead: bigint): void {
+    if (term !== this.term) {
+      this.term = term;
+      this.#vote = NONE;
+      this.sync();
+    }
+    this.#lead = lead;
+    this.leading = undefined;
+    this.#awaited = undefined;
+    this.#elapsed = 0;
+    this.#timeout = ELECTION_TICKS + this.#world.dice.roll(ELECTION_TICKS);
+  }
+
+  /** raft.campaign. */
+  #campaign(isPreVote: boolean, isForced: boolean): void {
+    const term = this.term + 1;
+    if (!isPreVote) {
+      this.#becomeFollower(term, NONE);
+      this.#vote = this.id;
+    }
+    this.#lead = NONE;
+    this.#awaited = isPreVote ? PreVoteResp : VoteResp;
+    this.#votes.clear();
+    const { index, term: logTerm } = this.log.last;
+    const request = { term, index, logTerm, ...(isForced && { context: CAMPAIGN_TRANSFER }) };
+    for (const to of this.membership.voters)
+      if (to !== this.id) this.send({ type: isPreVote ? PreVote : Vote, to, ...request });
+    this.#poll(this.id, true);
+  }
+
+  /** raft.poll, and its caller stepCandidate. */
+  #poll(from: bigint, isGranted: boolean): void {
+    if (!this.#votes.has(from)) this.#votes.set(from, isGranted);
+    const { voters } = this.membership;
+    const count = (vote: boolean) => voters.filter(id => this.#votes.get(id) === vote).length;
+    if (count(false) >= voters.length / 2) this.#becomeFollower(this.term, NONE);
+    else if (count(true) <= voters.length / 2) return;
+    else if (this.#awaited === PreVoteResp) this.#campaign(false, false);
+    else {
+      this.#becomeFollower(this.term, this.id);
+      this.leading = new MemberLeader(this);
+      this.#world.elected(this);
+      this.leading.start();
+      this.#unblock();
+    }
+  }
+
+  #handleVoteRequest(request: Message): void {
+    const { type, from, term } = request;
+    const canVote =
+      this.#vote === from ||
+      (this.#vote === NONE && this.#lead === NONE) ||
+      (type === PreVote && term > this.term);
+    const isGranted = canVote && this.log.isUpToDate(request);
+    if (isGranted && type === Vote) {
+      this.#elapsed = 0;
+      this.#vote = from;
+      this.sync();
+    }
+    const response = { to: from, term: isGranted ? term : this.term, reject: !isGranted };
+    this.send({ type: type === Vote ? VoteResp : PreVoteResp, ...response });
+  }
+
+  /** MsgApp, MsgHeartbeat and MsgSnap in stepFollower and stepCandidate. */
+  #follow(received: ModelMessage): void {
+    const { type, from: to, context, entries } = received;
+    if (this.#awaited !== undefined) this.#becomeFollower(this.term, to);
+    this.#lead = to;
+    this.#elapsed = 0;
+    if (type === Heartbeat) {
+      this.log.commitTo(received.commit);
+      this.send({ type: HeartbeatResp, to, context });
+    } else if (type === App) {
+      const response = this.log.handleAppend(received);
+      if (entries.length > 0 && !response.reject) this.sync();
+      this.send(response);
+    } else {
+      this.#restore(received);
+      this.send({ type: AppResp, to, index: this.log.commit });
+    }
+    this.#scheduleApply();
+    this.#unblock();
+  }
+
+  /** raft.restore. */
+  #restore({ index, logTerm: term, state }: ModelMessage): void {
+    if (state === undefined || index <= this.log.commit) return;
+    if (this.log.termAt(index) === term) {
+      this.log.commitTo(index);
+      return;
+    }
+    this.log = new RaftLog({ index, term });
+    this.#snapshot = state;
+    this.#loadSnapshot();
+    this.sync();
+  }
+
+  #loadSnapshot(): void {
+    this.applied = this.log.base.index;
+    this.membership = this.#snapshot.membership;
+    this.writes = this.#snapshot.writes;
+  }
+
+  #unblock(): void {
+    if (this.#blocked.length > 0) this.propose(this.#blocked.splice(0));
+  }
+
+  #scheduleApply(): void {
+    if (this.#isApplying || this.applied >= this.log.commit) return;
+    this.#isApplying = true;
+    const { network, dice } = this.#world;
+    const delayMs = dice.roll(dice.chance(network.faultRate) ? 1_500 : 6);
+    network.after(delayMs, this, () => this.#apply());
+  }
+
+  #apply(): void {
+    this.#isApplying = false;
+    for (const entry of this.log.slice(this.applied, this.log.commit)) {
+      this.applied = entry.index;
+      this.#world.invariants.appliedEntry(this, entry);
+      const write = decodeWrite(entry.data);
+      if (write !== undefined) this.#world.invariants.appliedWrite(this, this.writes++, write);
+      if (entry.type !== EntryType.ConfChange) continue;
+      this.membership = applyConfChange(this.membership, entry.data);
+      this.leading?.switchToConfig();
+      // An excluded case: see "Limits" in README.md.
+      if (this.membership.voters.length === 1) this.sync();
+    }
+  }
+}
