@@ -106,6 +106,20 @@ export const METRICS = {
     etcd_syncer_event_loop_stall_p999_seconds: gauge(
       '99.9th percentile of the event loop delay since the last scrape, sampled every 10 ms.',
     ),
+    etcd_syncer_role: gauge(
+      "1 for this instance's role with --ha: writer (active), standby (passive), or candidate while no instance is active.",
+      'role',
+    ),
+    etcd_syncer_takeovers_total: counter('Times that this instance became active, with --ha.'),
+    etcd_syncer_standby_warm: gauge(
+      '1 while this passive instance follows the active one and has its state, so that it can take over without a snapshot.',
+    ),
+    etcd_syncer_standby_lag_entries: gauge(
+      'Committed entries that the active instance has and this passive instance lacks.',
+    ),
+    etcd_syncer_standbys: gauge(
+      'Passive instances that follow this instance; 0 if each instance follows the source directly.',
+    ),
   }),
   ...appliesTo(APPLIES.mirror, {
     etcd_syncer_entries_total: counter(
@@ -158,20 +172,6 @@ export const METRICS = {
     ),
     etcd_syncer_check_failures_total: counter(
       'Scheduled checks that failed to complete or were inconclusive.',
-    ),
-    etcd_syncer_role: gauge(
-      "1 for this instance's role with --ha: writer (active), standby (passive), or candidate while no instance is active.",
-      'role',
-    ),
-    etcd_syncer_takeovers_total: counter('Times that this instance became active, with --ha.'),
-    etcd_syncer_standby_warm: gauge(
-      '1 while this passive instance follows the active one and has its state, so that it can take over without a snapshot.',
-    ),
-    etcd_syncer_standby_lag_entries: gauge(
-      'Committed entries that the active instance has and this passive instance lacks.',
-    ),
-    etcd_syncer_standbys: gauge(
-      'Passive instances that follow this instance; 0 if each instance follows the source directly.',
     ),
     etcd_syncer_promotion_leases: gauge(
       'Leases that still had a raised TTL after a promotion, by outcome: waiting, alive, revoked, gone, unknown.',

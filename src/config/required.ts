@@ -4,7 +4,7 @@ import { keyFilterOf } from './key-filter.ts';
 import { loadLogin, peerFilesOf, type Side, standbyFilesOf, tlsFilesOf } from './load.ts';
 import type { LearnerConfig } from './options/learner.ts';
 import type { Config } from './options.ts';
-import { instanceUrl, isInstanceReachable } from './own-urls.ts';
+import { instanceUrl, isInstanceReachable, standbyAdvertiseUrls } from './own-urls.ts';
 import { txnLimits } from './txn-limits.ts';
 import { isWildcard } from './values.ts';
 
@@ -76,19 +76,19 @@ export async function requireClientFiles(
 /**
  * Validates the options for replica mode without reading any file. etcd-syncer impersonates one
  * member of the destination cluster per URL in --standby-listen-peer-urls. These must outnumber the
- * real members in --standby-peers, so that it holds the majority.
+ * real members in --standby-peers, so that it holds the majority. Under --ha, the instances divide
+ * them among themselves.
  */
 export function requireReplicaOptions(config: Config): void {
-  const { standbyPeers, standbyListenPeerUrls, source } = config;
+  const { standbyPeers, source } = config;
   if (source !== 'raft')
     throw new SyncerError('CONFIG_INVALID', '--mode=replica needs --source=raft');
   requireEndpoints('source', config);
   const problem =
     findPeerPortProblem(config) ??
     (standbyPeers.length === 0 ? '--mode=replica needs --standby-peers' : undefined) ??
-    (standbyListenPeerUrls.length <= standbyPeers.length
-      ? '--standby-listen-peer-urls needs one more URL than --standby-peers'
-      : undefined);
+    findVirtualMemberProblem(config) ??
+    (config.ha ? findHaProblem(config) : undefined);
   if (problem !== undefined) throw new SyncerError('CONFIG_INVALID', problem);
 }
 
@@ -115,6 +115,21 @@ function requireCertificate(
   if (secure === undefined || cert !== undefined || key !== undefined) return;
   const text = `${secure} in --${flagPrefix}listen-peer-urls needs a certificate: set --${flagPrefix}peer-cert-file and --${flagPrefix}peer-key-file, or use http://`;
   throw new SyncerError('TLS_FILES', text);
+}
+
+function findVirtualMemberProblem(config: Config): string | undefined {
+  const { ha, standbyPeers, standbyListenPeerUrls: listenUrls } = config;
+  if (!ha) {
+    const hasMajority = listenUrls.length > standbyPeers.length;
+    return hasMajority
+      ? undefined
+      : '--standby-listen-peer-urls needs one more URL than --standby-peers';
+  }
+  if (listenUrls.length === 0)
+    return '--ha needs at least one virtual member for this instance in --standby-listen-peer-urls';
+  const wildcard = standbyAdvertiseUrls(config).find(isWildcard);
+  if (wildcard === undefined) return undefined;
+  return `${wildcard} does not identify a virtual member: with --ha, set --standby-advertise-peer-urls to this instance's URLs in the standby's --initial-cluster`;
 }
 
 function findPeerPortProblem(config: Config): string | undefined {

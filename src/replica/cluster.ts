@@ -7,7 +7,9 @@ import type { PeerHttp } from '../transport/peer-http.ts';
  * Matches the name that a virtual member gets when the standby is seeded, that is, when it installs
  * its first snapshot from etcd-syncer. The name contains the source's cluster ID.
  */
-const VIRTUAL_NAME = /^etcd-syncer-of-([0-9a-f]{1,16})-\d+$/;
+const VIRTUAL_NAME = /^etcd-syncer-of-([0-9a-f]{1,16})-\d+(?:-promoting)?$/;
+/** See ha/promotion-mark.ts. */
+export const PROMOTING_SUFFIX = '-promoting';
 
 /**
  * The membership of a standby: its real etcd members, and the virtual members that etcd-syncer

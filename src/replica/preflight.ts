@@ -5,6 +5,7 @@ import { TlsSource } from '../base/tls/tls.ts';
 import { formatBytes } from '../base/util/units.ts';
 import { peerFilesOf, standbyFilesOf } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
+import { standbyAdvertiseUrls } from '../config/own-urls.ts';
 import { checkServerCertificates } from '../mirror/preflight/certificate-expiry.ts';
 import { checkMembers } from '../mirror/preflight/members.ts';
 import { hostPreflight } from '../mirror/preflight/preflight.ts';
@@ -25,6 +26,8 @@ import {
   requireMajority,
   type StandbyCluster,
 } from './cluster.ts';
+import { firstOwnMember, isOwn } from './ha/own-members.ts';
+import { hasPromotionMark } from './ha/promotion-mark.ts';
 import { checkListenUrls } from './peer/listen-check.ts';
 import { readRecordSummary } from './record-file.ts';
 import { directedConfig } from './switchover/direction.ts';
@@ -90,7 +93,10 @@ async function* checkStandby(
     let cluster: StandbyCluster | undefined;
     yield* await collectFindings('standby', async () => {
       cluster = await discoverStandby(http, urls, identity?.clusterId);
+      // Another instance is promoting the standby, and this one will copy its record.
+      if (config.ha && hasPromotionMark(cluster.virtual)) return ok('standby', 'being promoted');
       requireMajority(cluster);
+      if (config.ha) firstOwnMember(cluster, standbyAdvertiseUrls(config));
       return describe(cluster);
     });
     if (cluster === undefined || signal.aborted) return;
@@ -105,7 +111,10 @@ async function* checkStandby(
       return [releases, quota, await checkSwitchover(options, voters.length)];
     });
     if (isStandalone) {
-      const dialed = standby.virtual.flatMap(({ peerUrls }) => peerUrls).join(', ');
+      const own = standby.virtual.filter(
+        member => !config.ha || isOwn(member, standbyAdvertiseUrls(config)),
+      );
+      const dialed = own.flatMap(({ peerUrls }) => peerUrls).join(', ');
       const about = { check: 'standby reaches us', code: 'STANDBY_NOT_DIALED' } as const;
       yield* await collectFindings(about.check, () =>
         checkInbound(config.standbyListenPeerUrls, dialed, true, signal, about),

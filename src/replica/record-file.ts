@@ -50,6 +50,8 @@ export interface RecordScope {
    * The member ID of the learner through which the standby received its entries. Stored as `seat`.
    */
   readonly learner: bigint;
+  /** The virtual member that leads; undefined if no session has led yet. */
+  readonly leader?: bigint;
   /** The IDs of the source's members, for use when the source is unreachable. */
   readonly members: readonly bigint[];
 }
@@ -61,6 +63,10 @@ export interface RecordScope {
 export interface RecordSummary {
   /** The learner's member ID; undefined in a record written by an older release. */
   readonly learner: bigint | undefined;
+  /** The virtual member that led; likewise. */
+  readonly leader: bigint | undefined;
+  /** The term of the log map's last span; 0 if there is no log map. */
+  readonly lastTerm: number;
   readonly members: readonly bigint[];
   /**
    * True if a promotion has ended replication, which cannot be undone. The rest of the promotion
@@ -74,7 +80,7 @@ export interface RecordSummary {
  * read, or describes a promotion that this release cannot finish.
  */
 export async function readRecordSummary(path: string): Promise<RecordSummary | undefined> {
-  const { rules, seat, members, record } = (await readJson(path)) ?? {};
+  const { rules, seat, leader, members, record } = (await readJson(path)) ?? {};
   if (!isLeaderRecord(record)) return undefined;
   if (record.ended !== undefined && rules !== REWRITE_RULES_VERSION) {
     const text = `${path}: a different release of etcd-syncer started to promote the standby; run that release to finish the promotion`;
@@ -82,6 +88,8 @@ export async function readRecordSummary(path: string): Promise<RecordSummary | u
   }
   return {
     learner: HEX_ID.safeParse(seat).data,
+    leader: HEX_ID.safeParse(leader).data,
+    lastTerm: record.places?.spans.at(-1)?.term ?? 0,
     members: MEMBER_IDS.parse(members),
     hasEnded: record.ended !== undefined,
   };
@@ -144,6 +152,7 @@ export async function writeRecord(
       source: scope.source.toString(16),
       standby: scope.standby.toString(16),
       seat: scope.learner.toString(16),
+      leader: scope.leader?.toString(16),
       members: scope.members.map(id => id.toString(16)),
       record,
     },

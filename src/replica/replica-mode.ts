@@ -7,6 +7,7 @@ import type { PromotionRequest } from '../server/promotion/types.ts';
 import type { ModeStatus } from '../server/status/build-status.ts';
 import { NO_TRAFFIC, type Traffic } from '../server/status/history.ts';
 import { failbackRoutes } from './failback/routes.ts';
+import { feedRoute } from './ha/feed.ts';
 import { Promoter } from './promote/promoter.ts';
 import { Supervisor } from './supervisor.ts';
 import { SwitchoverCoordinator } from './switchover/coordinator.ts';
@@ -40,6 +41,7 @@ export class ReplicaMode implements Mode {
     this.routes = [
       ...switchoverRoutes(this.#switchovers),
       ...failbackRoutes(this.#switchovers.failback),
+      ...(context.config.ha ? [feedRoute(() => this.#supervisor.current?.feed)] : []),
     ];
     context.metrics.set('etcd_syncer_check_interval_seconds', context.config.checkInterval);
   }

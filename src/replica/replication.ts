@@ -12,16 +12,17 @@ import { NO_TRAFFIC, type Traffic } from '../server/status/history.ts';
 import type { Phase } from '../server/status/phase.ts';
 import { acquireLearner } from '../sources/raft/acquire-learner.ts';
 import { openLearnerStorage } from '../sources/raft/driver.ts';
-import { verifyFormerLearner } from '../sources/raft/former-learner.ts';
 import type { LearnerMembership } from '../sources/raft/learner-member.ts';
 import { removeStoredLearner } from '../sources/raft/remove-learner.ts';
 import { identifyRaftSource, openSource } from '../sources/raft/source-access.ts';
 import { followUnlessDiverged } from '../storage/data-dir/divergence.ts';
-import type { Identity } from '../storage/data-dir/identity.ts';
 import { closeStorage, runThenClose } from '../storage/data-dir/storage.ts';
 import { PeerHttp } from '../transport/peer-http.ts';
 import { discoverStandby, type StandbyCluster } from './cluster.ts';
 import { markStandbyPromoted, requireNoEndMarker } from './end-markers.ts';
+import { formerMembership, verifySourceHistory } from './former-membership.ts';
+import type { Feed } from './ha/feed.ts';
+import { Instance } from './ha/instance.ts';
 import { checkListenUrls } from './peer/listen-check.ts';
 import { Promoter } from './promote/promoter.ts';
 import type { Promotable } from './promote/promotion.ts';
@@ -44,7 +45,7 @@ const CONNECT_TIMEOUT_MS = 15_000;
 /** The clients, storage and standby membership that are opened before the first session. */
 type Parts = Pick<ReplicaSessionOptions, 'source' | 'standbyTls' | 'storage' | 'cluster'>;
 type SessionParts = Parts &
-  Pick<ReplicaSessionOptions, 'learner' | 'isOffline' | 'signal' | 'handover'>;
+  Pick<ReplicaSessionOptions, 'learner' | 'isOffline' | 'signal' | 'handover' | 'ha'>;
 
 /** The memberships that a switchover has planned, which replace discovery and joining. */
 export interface Arrangement {
@@ -72,6 +73,8 @@ export class Replication {
   #session: ReplicaSession | undefined;
   /** undefined while no session is connected. */
   #promotable: Promotable | undefined;
+  /** undefined without --ha, and until the standby's membership is known. */
+  #instance: Instance | undefined;
 
   constructor(context: ModeContext, arrangement?: Arrangement) {
     this.#context = context;
@@ -95,8 +98,14 @@ export class Replication {
     return this.#session;
   }
 
+  /** What the passive instances copy; undefined unless this is the active instance under --ha. */
+  get feed(): Feed | undefined {
+    return this.#instance?.feed;
+  }
+
   get isReady(): boolean {
-    const { phase, destination } = this.status();
+    const { phase, destination, ha } = this.status();
+    if (ha?.standby?.warm === true) return true;
     const isReplicating = (this.#context.promotions.current?.phase ?? phase) === 'replicating';
     return isReplicating && destination?.blocked === false && this.#session?.isSourceLost === false;
   }
@@ -106,7 +115,9 @@ export class Replication {
   }
 
   status(): ModeStatus {
-    return this.#session === undefined ? { phase: this.#phase } : replicaStatus(this.#session);
+    const ha = this.#instance && { ha: this.#instance.status };
+    if (this.#session !== undefined) return { ...replicaStatus(this.#session), ...ha };
+    return { phase: this.#instance?.isActive === false ? 'standby' : this.#phase, ...ha };
   }
 
   collectMetrics(): void {
@@ -114,6 +125,7 @@ export class Replication {
   }
 
   startPromotion(request: PromotionRequest): void {
+    this.#instance?.requireNoOtherActive();
     this.#promoter.start(request, this.#promotable);
   }
 
@@ -130,19 +142,24 @@ export class Replication {
 
   /** Returns false if replication may start. Throws if an end marker forbids it. */
   async #idleIfPromoted(): Promise<boolean> {
-    const { config, logger, signal } = this.#context;
+    const { config } = this.#context;
     if (!config.afterPromote || (await config.dataDir.standbyPromoted.read()) === undefined) {
       await requireNoEndMarker(config.dataDir);
       return false;
     }
-    // Stay idle instead of exiting, or a supervisor would keep restarting the process.
+    await this.#idle();
+    return true;
+  }
+
+  /** Stays idle instead of exiting, or a supervisor would keep restarting the process. */
+  async #idle(): Promise<void> {
+    const { logger, signal } = this.#context;
     this.#phase = 'promoted';
     this.#promoter.onAlreadyPromoted();
     logger.warn(
       'the standby has already been promoted, so there is nothing to replicate; idling until stopped',
     );
     await untilAborted(signal);
-    return true;
   }
 
   async #replicate(): Promise<void> {
@@ -170,11 +187,12 @@ export class Replication {
         (await this.#discoverStandby(standbyTls, clusterId, summary?.hasEnded === true));
       const storage = await openLearnerStorage(this.#context, clusterId);
       const parts = { source, standbyTls, storage, cluster };
-      await runThenClose(
-        () => (arranged ? this.#runArranged(parts, arranged) : this.#joinAndRun(parts, summary)),
-        () => closeStorage(storage),
-        logger,
-      );
+      const run = (): Promise<void> => {
+        if (arranged !== undefined) return this.#runArranged(parts, arranged);
+        const { ha } = this.#context.config;
+        return ha ? this.#runAsInstance(parts, clusterId) : this.#joinAndRun(parts, summary);
+      };
+      await runThenClose(run, () => closeStorage(storage), logger);
     } finally {
       standbyTls.close();
     }
@@ -188,10 +206,28 @@ export class Replication {
     await this.#runSessions({ ...parts, learner, handover, isOffline: !handover, signal });
   }
 
+  async #runAsInstance(parts: Parts, sourceId: bigint): Promise<void> {
+    this.#instance = new Instance(this.#context, {
+      ...parts,
+      sourceId,
+      promoter: this.#promoter,
+      discoverStandby: hasEnded => this.#discoverStandby(parts.standbyTls, sourceId, hasEnded),
+      session: () => this.#session,
+      runSession: async sessionParts => {
+        try {
+          await this.#runSession({ ...parts, ...sessionParts });
+        } finally {
+          if (!this.#context.signal.aborted) this.#session = undefined;
+        }
+      },
+    });
+    if (!(await this.#instance.run(parts.cluster))) return;
+    this.#instance = undefined;
+    await this.#idle();
+  }
+
   async #joinAndRun(parts: Parts, summary: RecordSummary | undefined): Promise<void> {
     const { signal } = this.#context;
-    const { sourcePeers } = this.#context.config;
-    const { http } = parts.source;
     const identity = await this.#context.config.dataDir.identity.read();
     const former = identity && summary && formerMembership(identity, summary.members);
     if (former !== undefined && summary?.hasEnded === true) {
@@ -202,19 +238,7 @@ export class Replication {
     const learner = await this.#joinSource(parts, former);
     if (learner === undefined) return;
     const formerId = summary?.learner ?? identity?.memberId;
-    if (formerId !== undefined) {
-      // Standby indexes are derived from source indexes, so the source must still have the same
-      // history.
-      await retry(
-        () => verifyFormerLearner({ http, sourcePeers, membership: learner, formerId, signal }),
-        {
-          logger: this.#context.logger,
-          signal,
-          what: 'check whether the source knows the previous learner',
-          onRetry: this.#noteError,
-        },
-      );
-    }
+    await verifySourceHistory(this.#context, { source: parts.source, learner, formerId, signal });
     await this.#runSessions({ ...parts, learner, isOffline: false, signal });
   }
 
@@ -281,30 +305,8 @@ export class Replication {
     const { signal } = parts;
     let next: StandbyCluster | undefined = parts.cluster;
     while (next !== undefined && !signal.aborted) {
-      const session: ReplicaSession = await ReplicaSession.open(this.#context, {
-        ...parts,
-        cluster: next,
-        handover: next === parts.cluster ? parts.handover : undefined,
-      });
-      this.#session = session;
-      this.#sessionOpened.notify();
-      // A promotion that started before the session connected would mistake a live source for a
-      // dead one.
-      const allowPromotions = (): void => {
-        if (signal.aborted || this.#promotable !== undefined) return;
-        this.#promotable = session.promotable;
-        // A switchover finishes its own promotion.
-        if (!(this.#arrangement && parts.isOffline)) this.#promoter.onSession(session.promotable);
-      };
-      const timer = setTimeout(allowPromotions, session.hasEnded ? 0 : CONNECT_TIMEOUT_MS);
-      try {
-        await session.run(allowPromotions);
-      } finally {
-        clearTimeout(timer);
-        this.#promotable = undefined;
-        await this.#context.promotions.idle();
-      }
-      next = session.nextCluster;
+      const handover: Handover | undefined = next === parts.cluster ? parts.handover : undefined;
+      next = await this.#runSession({ ...parts, cluster: next, handover });
       const names = next?.real.map(({ peerUrls }) => peerUrls.join());
       if (names !== undefined)
         this.#context.logger.info(
@@ -312,6 +314,34 @@ export class Replication {
           "the standby's membership has changed; starting a new session",
         );
     }
+  }
+
+  /** Returns the standby's new membership, if a change ended the session. */
+  async #runSession(parts: SessionParts): Promise<StandbyCluster | undefined> {
+    const { signal } = parts;
+    const session = await ReplicaSession.open(this.#context, parts);
+    this.#session = session;
+    this.#sessionOpened.notify();
+    // A promotion that started before the session connected would mistake a live source for a
+    // dead one.
+    const allowPromotions = (): void => {
+      if (signal.aborted || this.#promotable !== undefined) return;
+      this.#promotable = session.promotable;
+      // A switchover finishes its own promotion.
+      if (!(this.#arrangement && parts.isOffline)) this.#promoter.onSession(session.promotable);
+    };
+    const timer = setTimeout(allowPromotions, session.hasEnded ? 0 : CONNECT_TIMEOUT_MS);
+    try {
+      await session.run(allowPromotions);
+    } finally {
+      clearTimeout(timer);
+      this.#promotable = undefined;
+      // A deposed instance cannot complete its promotion, and must not wait for it to time out.
+      if (parts.ha !== undefined && !this.#promoter.isWaiting)
+        this.#context.promotions.current?.cancel();
+      await this.#context.promotions.idle();
+    }
+    return session.nextCluster;
   }
 
   /** Calls `discoverStandby`, retrying for as long as the standby is unreachable. */
@@ -341,19 +371,4 @@ export class Replication {
       http.close();
     }
   }
-}
-
-/** Rebuilds the learner's membership as it was at the last contact with the source. */
-function formerMembership(
-  { clusterId, memberId, peerUrls }: Identity,
-  members: readonly bigint[],
-): LearnerMembership {
-  const others = members.map(id => ({
-    id,
-    name: '',
-    peerUrls: [],
-    clientUrls: [],
-    isLearner: false,
-  }));
-  return { clusterId, memberId, peerUrls, others, isVoter: false };
 }

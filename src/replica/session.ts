@@ -3,6 +3,7 @@ import type { Position } from '../base/model/position.ts';
 import type { TlsSource } from '../base/tls/tls.ts';
 import { retry } from '../base/util/retry.ts';
 import type { RunContext } from '../config/context.ts';
+import { standbyAdvertiseUrls } from '../config/own-urls.ts';
 import { CatchUp } from '../server/status/catch-up.ts';
 import { LagClock } from '../server/status/lag.ts';
 import type { LearnerMembership } from '../sources/raft/learner-member.ts';
@@ -22,6 +23,10 @@ import {
 import { withReadsGuarded } from './core/rewrite.ts';
 import type { Claim, LeaderRecord } from './core/types.ts';
 import { markStandbyDiverged } from './end-markers.ts';
+import type { Feed } from './ha/feed.ts';
+import type { InstanceInfo } from './ha/instance-info.ts';
+import { isOwn } from './ha/own-members.ts';
+import type { TakeoverLink } from './ha/takeover-link.ts';
 import { HashChecker } from './hash-checker.ts';
 import { MembershipPoller } from './membership-poller.ts';
 import { ReplicaMonitor } from './monitor.ts';
@@ -67,6 +72,14 @@ export interface Handover {
   readonly sourceReady: Promise<void>;
 }
 
+/** What the session of an active instance needs under --ha. */
+export interface ActiveInstance {
+  /** The won takeover; undefined if the session only finishes a promotion. */
+  readonly takeover: TakeoverLink | undefined;
+  readonly feed: Feed;
+  readonly describeInstance: () => InstanceInfo;
+}
+
 export interface ReplicaSessionOptions {
   readonly source: SourceAccess;
   /** The TLS identity for the standby, which usually has a different CA than the source. */
@@ -77,6 +90,7 @@ export interface ReplicaSessionOptions {
   /** True to run without a connection to the source, from the local log alone. */
   readonly isOffline: boolean;
   readonly handover?: Handover | undefined;
+  readonly ha?: ActiveInstance | undefined;
   /** Aborted to stop the session. */
   readonly signal: AbortSignal;
 }
@@ -123,7 +137,7 @@ export class ReplicaSession {
     record: LeaderRecord | undefined,
   ) {
     const { config, logger, errors } = context;
-    const { source, storage, learner, cluster, signal } = options;
+    const { source, storage, learner, cluster, ha, signal } = options;
     const { client } = source;
     if (client === undefined)
       throw new SyncerError('INTERNAL', 'no client is configured for the source');
@@ -173,8 +187,12 @@ export class ReplicaSession {
     };
     this.standby =
       options.handover?.fencer.link ??
+      ha?.takeover?.link ??
       new StandbyLink({
         cluster,
+        describeInstance: ha?.describeInstance,
+        isLeaderElsewhere:
+          ha !== undefined && !isOwn(cluster.virtual[0], standbyAdvertiseUrls(config)),
         listenUrls: config.standbyListenPeerUrls,
         http,
         tls: options.standbyTls,
@@ -222,6 +240,7 @@ export class ReplicaSession {
       source: learner.clusterId,
       standby: cluster.clusterId,
       learner: learner.memberId,
+      leader: id,
     };
     const { dir } = storage.snapshots;
     const headers = (): Record<string, string> => peerHeaders(identity, this.#version);
@@ -254,9 +273,13 @@ export class ReplicaSession {
       members: cluster.real,
       record,
       claim: options.handover?.claim,
-      write: next => {
+      holdsTakeover: () => ha?.takeover?.isHeld === true,
+      write: async next => {
         const members = this.link.members.map(member => member.id);
-        return writeRecord(config.dataDir.standby, { ...scope, members }, next);
+        await writeRecord(config.dataDir.standby, { ...scope, members }, next);
+        // A failover may end replication beyond the source's last known commit index.
+        ha?.feed.offer(next.ended ?? 0);
+        await ha?.feed.shareFiles();
       },
       forward: config.forwardWrites ? data => this.#propose(data) : undefined,
       requestId: () => requestId(id),
@@ -304,6 +327,7 @@ export class ReplicaSession {
       forwarders: this.#forwarders,
       ended: this.#end.signal,
       removed: this.#removed.signal,
+      feed: ha?.feed,
     });
   }
 
@@ -379,7 +403,7 @@ export class ReplicaSession {
    */
   async run(onConnected: () => void): Promise<void> {
     const { logger } = this.#context;
-    const { signal, isOffline, handover } = this.#options;
+    const { signal, isOffline, handover, ha } = this.#options;
     let hashChecks: Promise<void> | undefined;
     const versionTimer = setInterval(() => this.#versions.check(), VERSION_CHECK_MS);
     const membershipTimer = setInterval(() => void this.#pollMembership(), FAST_MEMBERSHIP_POLL_MS);
@@ -387,6 +411,7 @@ export class ReplicaSession {
     try {
       const what = "read the standby's etcd version";
       await retry(() => this.standby.start(), { logger, signal, what });
+      if (ha !== undefined) this.#attach(ha);
       if (handover !== undefined) await this.#claim(handover);
       if (!isOffline) {
         await this.link.start(signal);
@@ -418,6 +443,15 @@ export class ReplicaSession {
     await this.link.stop();
   }
 
+  #attach({ takeover, feed }: ActiveInstance): void {
+    takeover?.attach(this.#handlers);
+    feed.onAcknowledged = () => this.#advanceCommit();
+    feed.caughtUp = () => {
+      const { msSinceCaughtUp: agoMs, rate } = this.link.leaderCommit;
+      return agoMs === undefined ? undefined : { agoMs, rate };
+    };
+  }
+
   /** Leads the fenced cluster without a source, until the new source is being promoted. */
   async #claim({ fencer, sourceReady }: Handover): Promise<void> {
     fencer.attach(this.#handlers);
@@ -445,10 +479,14 @@ export class ReplicaSession {
   /**
    * Passes the leader only entries that are both committed and on the local disk. If the members
    * had entries that a crash then removed from the local log, they would not vote for etcd-syncer.
-   * It could then not lead a failover, which has to skip the revisions of lost writes.
+   * It could then not lead a failover, which has to skip the revisions of lost writes. For the
+   * same reason, the entries must be on the passive instances' disks too.
    */
   #advanceCommit(): void {
-    this.node.committed(Math.min(this.link.node.commit, this.log.durableIndex));
+    const index = Math.min(this.link.node.commit, this.log.durableIndex);
+    const feed = this.#options.ha?.feed;
+    feed?.offer(index);
+    this.node.committed(Math.min(index, feed?.acknowledged ?? index));
   }
 
   async #pollMembership(): Promise<void> {

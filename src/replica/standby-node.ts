@@ -1,7 +1,7 @@
 import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import { Condition } from '../base/util/condition.ts';
 import { type Entry, EntryType, type Message } from '../etcd/wire/types.ts';
-import { Leader } from './core/leader.ts';
+import { Leader, type LeaderOptions } from './core/leader.ts';
 import { LeadershipTransfer } from './core/leadership-transfer.ts';
 import { encodeChangeRejection, validateMemberChange } from './core/member-change.ts';
 import { classifyProposal, publishedBy } from './core/proposal.ts';
@@ -45,6 +45,7 @@ export interface MemberTransport {
 
 export interface StandbyNodeOptions
   extends SnapshotSupplyOptions,
+    Pick<LeaderOptions, 'holdsTakeover'>,
     Pick<RunReaderOptions, 'onCompaction' | 'guardsOf'> {
   /**
    * The virtual member that acts as the leader. Virtual members are in the standby's member list,
@@ -124,10 +125,18 @@ export class StandbyNode {
   #leadershipTransfer: LeadershipTransfer | undefined;
 
   constructor(options: StandbyNodeOptions) {
-    const { id, others, members, record, claim, log, guardsOf, onCompaction } = options;
+    const { id, others, members, record, claim, holdsTakeover, log, guardsOf, onCompaction } =
+      options;
     this.#options = options;
     const ids = members.map(member => member.id);
-    this.leader = new Leader({ id, members: ids, record, claim, random: Math.random });
+    this.leader = new Leader({
+      id,
+      members: ids,
+      record,
+      claim,
+      holdsTakeover,
+      random: Math.random,
+    });
     const memberIds = [id, ...others, ...ids];
     this.#runs = new RunReader({ log, memberIds, guardsOf, onCompaction });
     this.#snapshots = new SnapshotSupply(options, this.leader, {

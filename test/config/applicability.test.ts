@@ -97,7 +97,6 @@ test.each<[Configuration, GivenFlags, string]>([
   ['replica', { destPrefix: 'a/' }, '--dest-prefix'],
   ['replica', { noDestPrefix: true }, '--no-dest-prefix'],
   ['replica', { publishName: true }, '--publish-name'],
-  ['replica', { ha: true }, '--ha'],
 ])('%s refuses %j', (configuration, flags, flag) => {
   const refusal = {
     code: 'CONFIG_INVALID',

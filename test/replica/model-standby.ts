@@ -1,11 +1,12 @@
 import { message } from '../../src/etcd/wire/raft-message.ts';
 import { EntryType, type Message, MessageType } from '../../src/etcd/wire/types.ts';
 import { Leader } from '../../src/replica/core/leader.ts';
+import { Takeover } from '../../src/replica/core/takeover.ts';
 import type { LeaderReady, LeaderRecord } from '../../src/replica/core/types.ts';
 import type { Dice } from '../oracle/dice.ts';
 import { INJECTED_MARK, RaftMember, sourceData } from './raft-member.ts';
 
-/** The ID of the virtual member that acts as leader. */
+/** The ID of the virtual member that acts as leader without --ha. */
 const SELF = 100n;
 
 /** A data directory: its current record, and all earlier ones. */
@@ -23,7 +24,12 @@ interface Link {
 
 /** One run of the etcd-syncer process, with its copy of the source's log. */
 export class ModelInstance {
-  readonly leader: Leader;
+  readonly id: bigint;
+  leader: Leader;
+  /** Under --ha, until the leader is elected. */
+  takeover: Takeover | undefined;
+  /** Under --ha, false until the takeover is won. The leader does not run before that. */
+  isActive: boolean;
   readonly links: ReadonlyMap<bigint, Link>;
   readonly directory: Directory;
   readonly events: string[] = [];
@@ -31,19 +37,46 @@ export class ModelInstance {
   trimmed: number;
   held = 0;
   #record: LeaderRecord | undefined;
+  #nowMs = 0;
+  readonly #random: () => number;
 
-  constructor(directory: Directory, members: readonly RaftMember[], dice: Dice, trimmed: number) {
+  /** @param haId the instance's own virtual member under --ha */
+  constructor(
+    directory: Directory,
+    members: readonly RaftMember[],
+    dice: Dice,
+    trimmed: number,
+    haId?: bigint,
+  ) {
+    this.id = haId ?? SELF;
     this.directory = directory;
     this.trimmed = trimmed;
     this.links = new Map(
       members.map(member => [member.id, { member, toMember: [], toLeader: [], isUp: false }]),
     );
-    this.leader = new Leader({
-      id: SELF,
-      members: members.map(({ id }) => id),
-      record: directory.record,
-      random: () => dice.roll(1_000) / 1_000,
-    });
+    this.#random = () => dice.roll(1_000) / 1_000;
+    this.isActive = haId === undefined;
+    if (!this.isActive) this.takeover = new Takeover(this.#coreOptions);
+    this.leader = this.#createLeader();
+  }
+
+  tick(nowMs: number, withholdHeartbeats: boolean): void {
+    this.#nowMs = nowMs;
+    if (this.takeover !== undefined) this.#send(this.takeover.tick(nowMs));
+    if (!this.isActive && this.takeover?.isHeld(nowMs)) {
+      // The session reads the record that the instance has copied meanwhile.
+      this.isActive = true;
+      this.leader = this.#createLeader();
+      for (const [id, { isUp }] of this.links) if (isUp) this.take(this.leader.connected(id));
+      this.hold(this.held);
+    }
+    if (this.isActive) this.take(this.leader.tick(nowMs, withholdHeartbeats));
+  }
+
+  receive(received: Message): void {
+    if (this.takeover !== undefined) this.#send(this.takeover.step(received, this.#nowMs));
+    if (this.isActive) this.take(this.leader.step(received));
+    if (this.leader.isLeading) this.takeover = undefined;
   }
 
   get isRecording(): boolean {
@@ -52,10 +85,7 @@ export class ModelInstance {
 
   take({ record, messages, events }: LeaderReady): void {
     if (record !== undefined) this.#record = record;
-    for (const each of messages) {
-      const link = this.links.get(each.to);
-      if (link?.isUp) link.toMember.push(each);
-    }
+    this.#send(messages);
     for (const event of events) {
       this.events.push(event.kind);
       if (event.kind === 'read-index') {
@@ -150,7 +180,7 @@ export class ModelInstance {
       const { term } = this.leader;
       if (!isLost) {
         link.toMember.push(
-          message({ type: MessageType.Snap, from: SELF, to: id, term, snapshot, context }),
+          message({ type: MessageType.Snap, from: this.id, to: id, term, snapshot, context }),
         );
       }
       this.take(this.leader.finishInstall(id));
@@ -164,6 +194,22 @@ export class ModelInstance {
   /** Ends replication once all members have caught up, as a promotion does. */
   close(): void {
     if (this.leader.areAllCaughtUp) this.take(this.leader.endReplication());
+  }
+
+  get #coreOptions() {
+    return { id: this.id, members: [...this.links.keys()], random: this.#random };
+  }
+
+  #createLeader(): Leader {
+    const holdsTakeover = (): boolean => this.takeover?.isHeld(this.#nowMs) === true;
+    return new Leader({ ...this.#coreOptions, record: this.directory.record, holdsTakeover });
+  }
+
+  #send(messages: readonly Message[]): void {
+    for (const each of messages) {
+      const link = this.links.get(each.to);
+      if (link?.isUp) link.toMember.push(each);
+    }
   }
 
   #link(id: bigint): Link {
@@ -186,6 +232,8 @@ export class ModelStandby {
   instances: ModelInstance[] = [];
   now = 0;
   source = 20;
+  /** The processes that have lost the source, and so withhold their heartbeats. */
+  readonly cutOff = new Set<ModelInstance>();
 
   constructor(size: number, dice: Dice, preVotes: boolean) {
     this.#dice = dice;
@@ -203,9 +251,9 @@ export class ModelStandby {
     this.source += entries;
   }
 
-  start(directory: Directory, trimmed = 0): ModelInstance {
+  start(directory: Directory, trimmed = 0, haId?: bigint): ModelInstance {
     const kept = directory.record?.ended === undefined ? trimmed : 0;
-    const instance = new ModelInstance(directory, this.members, this.#dice, kept);
+    const instance = new ModelInstance(directory, this.members, this.#dice, kept, haId);
     this.instances.push(instance);
     this.#all.push(instance);
     return instance;
@@ -249,11 +297,11 @@ export class ModelStandby {
       const requests = member.tick(this.now, this.#dice.roll(100) / 100);
       for (const instance of this.instances) {
         const link = instance.links.get(member.id);
-        if (link?.isUp) link.toLeader.push(...requests.map(each => ({ ...each, to: SELF })));
+        if (link?.isUp) link.toLeader.push(...requests.map(each => ({ ...each, to: instance.id })));
       }
     }
     for (const instance of this.instances) {
-      instance.take(instance.leader.tick(this.now));
+      instance.tick(this.now, this.cutOff.has(instance));
       if (instance.leader.needsSourceCommit) instance.leader.setSourceCommit(this.source);
     }
   }
@@ -266,7 +314,7 @@ export class ModelStandby {
     const message = isToMember ? link.toMember.shift() : link.toLeader.shift();
     if (message === undefined) return;
     if (isToMember) link.toLeader.push(...link.member.step(message, this.now));
-    else instance.take(instance.leader.step(message));
+    else instance.receive(message);
   }
 
   member(id: bigint): RaftMember {

@@ -24,6 +24,7 @@ test('a record is read back after a restart', async () => {
   expect(await readRecord(path, { ...of, standby: 9n })).toBeUndefined();
   expect(await readRecordSummary(path)).toEqual({
     learner: 3n,
+    lastTerm: 5,
     members: of.members,
     hasEnded: true,
   });
@@ -52,6 +53,7 @@ test('reads a record in the older format, which has no learner ID', async () => 
   expect(await readRecord(path, of)).toEqual(before.record);
   expect(await readRecordSummary(path)).toEqual({
     learner: undefined,
+    lastTerm: 5,
     members: [],
     hasEnded: false,
   });

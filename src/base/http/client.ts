@@ -1,4 +1,4 @@
-import { type IncomingMessage, request as plainRequest } from 'node:http';
+import { type Agent, type IncomingMessage, request as plainRequest } from 'node:http';
 import { request as secureRequest } from 'node:https';
 import { isErrorCode } from '../errors/error-codes.ts';
 import { errorText, SyncerError } from '../errors/errors.ts';
@@ -23,6 +23,8 @@ export interface CallOptions {
   readonly socketPath?: string;
   /** Timeout for the response headers, and between two chunks of the body. Defaults to 5 s. */
   readonly timeoutMs?: number;
+  /** Reuses connections. By default each request has its own. */
+  readonly agent?: Agent;
   readonly signal?: AbortSignal;
 }
 
@@ -66,7 +68,8 @@ function send(url: string, options: CallOptions): Promise<IncomingMessage> {
       ? {}
       : { 'Content-Type': 'application/json', 'Content-Length': Buffer.byteLength(body) }),
   };
-  const common = { method, headers, agent: false, ...(signal === undefined ? {} : { signal }) };
+  const { agent = false } = options;
+  const common = { method, headers, agent, ...(signal === undefined ? {} : { signal }) };
   return new Promise((resolve, reject) => {
     const request =
       target.protocol === 'https:'

@@ -12,11 +12,7 @@ export const HA_OPTIONS = {
     default: false,
     help: 'run as one of several instances, one active and the others passive; needs --source-endpoints, and --join with --source=raft',
     commands: ['run', 'promote'],
-    appliesTo: APPLIES.mirror,
-    refusedIn: {
-      replica:
-        'only one process can lead the standby; give its virtual members host names that another host can take over',
-    },
+    appliesTo: APPLIES.always,
   },
   instanceName: {
     alias: 'replica-name',
@@ -24,7 +20,7 @@ export const HA_OPTIONS = {
     placeholder: '<name>',
     help: 'name of this instance with --ha (default: the host name)',
     commands: ['run', 'promote'],
-    appliesTo: APPLIES.mirror,
+    appliesTo: APPLIES.always,
     needs: { option: 'ha' },
   },
   instanceUrl: {
@@ -33,7 +29,7 @@ export const HA_OPTIONS = {
     placeholder: '<url>',
     help: "URL at which other instances reach this instance's HTTP port with --ha (default: --http-listen)",
     commands: ['run', 'promote'],
-    appliesTo: APPLIES.mirror,
+    appliesTo: APPLIES.always,
     needs: { option: 'ha' },
   },
   haLeaseTtl: {

@@ -79,9 +79,15 @@ export class Candidate {
     return sourceIndex >= Math.max(this.#sourceCommit ?? Number.POSITIVE_INFINITY, required);
   }
 
-  dueRequests(nowMs: number, members: readonly bigint[], log: LogEnd): [bigint, CampaignRequest][] {
+  /** @param isForced true to ask the members to vote even if they have a leader */
+  dueRequests(
+    nowMs: number,
+    members: readonly bigint[],
+    log: LogEnd,
+    isForced: boolean,
+  ): [bigint, CampaignRequest][] {
     const offered = this.mustReplaceLog ? undefined : log;
-    return this.election.dueRequests(nowMs, members, offered, this.isClaiming);
+    return this.election.dueRequests(nowMs, members, offered, isForced || this.isClaiming);
   }
 
   /**

@@ -14,7 +14,7 @@ const VOTE_TIMEOUT_MS = 10_000;
  * An index beyond the end of any log. A candidate that will replace the members' logs claims it as
  * its last index, so that no member refuses its vote for being ahead.
  */
-const MAX_INDEX = 2 ** 47;
+export const MAX_INDEX = 2 ** 47;
 
 /**
  * The candidate's last entry; undefined if it campaigns to replace the members' logs with a new

@@ -42,6 +42,8 @@ export interface LeaderOptions {
   readonly members: readonly bigint[];
   readonly record: LeaderRecord | undefined;
   readonly claim?: Claim | undefined;
+  /** Returns true while the members follow this instance's `Takeover`, which they may abandon. */
+  readonly holdsTakeover?: (() => boolean) | undefined;
   /** Returns a random number between 0 and 1. */
   readonly random: () => number;
 }
@@ -506,7 +508,8 @@ export class Leader {
     if (hasWithdrawn) return;
     const connected = this.#followers.connected.map(({ id }) => id);
     const log = this.#logMap && { index: this.lastIndex, logTerm: this.#logMap.lastTerm };
-    for (const [to, request] of this.#candidate.dueRequests(nowMs, connected, log)) {
+    const isForced = this.#options.holdsTakeover?.() === true;
+    for (const [to, request] of this.#candidate.dueRequests(nowMs, connected, log, isForced)) {
       const from = this.#options.id;
       this.#messages.push(raftMessage({ from, to, term: this.#term, ...request }));
     }

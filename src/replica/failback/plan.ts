@@ -101,6 +101,7 @@ export async function planFailback(
     };
     const commonRevision = givenRevision ?? facts.commonRevision;
     const problems = [
+      config.ha && 'a failback is not supported with --ha: run a single instance without --ha',
       ...source.problems,
       ...membershipProblems(source, standby, clusters.standby),
       ...planProblems(config, draft, source.members),

@@ -6,6 +6,7 @@ import { pathOf } from '../../base/http/requests.ts';
 import type { Logger } from '../../base/logger.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import type { StreamKind } from '../../transport/types.ts';
+import { INSTANCE_PATH, type InstanceInfo } from '../ha/instance-info.ts';
 
 const STREAM_PATH = /^\/raft\/stream\/(msgapp|message)\/([0-9a-f]{1,16})$/;
 const PROMOTE_PATH = /^\/members\/promote\/(\d{1,20})$/;
@@ -35,6 +36,8 @@ export interface VirtualMemberRoutesOptions {
    * forwarding is not allowed.
    */
   readonly forwardLeaseRequest: (path: string, requestBody: Uint8Array) => Promise<LeaseResponse>;
+  /** undefined without --ha. */
+  readonly describeInstance?: (() => InstanceInfo) | undefined;
   readonly logger: Logger;
   /** Called when a member's request starts. The returned function is called when it ends. */
   readonly serveMember: (socket: Socket) => () => void;
@@ -71,6 +74,7 @@ export class VirtualMemberRoutes {
     else if (LEASE_PATHS.has(path)) void this.#leases(path, request, response);
     else if (promoted !== undefined) this.#promote(BigInt(promoted), response);
     else if (request.method !== 'GET') replyError(response, 405, 'Method Not Allowed');
+    else if (path === INSTANCE_PATH) this.#instance(request, response);
     else this.#get(path, response);
   }
 
@@ -82,6 +86,13 @@ export class VirtualMemberRoutes {
     const { virtual, isMember } = this.#options;
     if (!(virtual.has(id) || isMember(id))) replyError(response, 404, 'membership: ID not found');
     else replyError(response, 412, 'membership: can only promote a learner member');
+  }
+
+  #instance(request: IncomingMessage, response: ServerResponse): void {
+    const { describeInstance } = this.#options;
+    if (describeInstance === undefined) replyError(response, 404, '404 page not found');
+    else if (!this.#isSameCluster(request)) replyError(response, 412, 'cluster ID mismatch');
+    else replyJson(response, JSON.stringify(describeInstance()));
   }
 
   #get(path: string, response: ServerResponse): void {

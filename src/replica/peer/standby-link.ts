@@ -12,6 +12,7 @@ import { newTransportStats } from '../../transport/types.ts';
 import { VersionCache } from '../../transport/version-cache.ts';
 import type { StandbyCluster } from '../cluster.ts';
 import { MemberLink } from './member-link.ts';
+import { PostingLink } from './posting-link.ts';
 import { VirtualMemberRoutes, type VirtualMemberRoutesOptions } from './routes.ts';
 
 /** How long to wait for the first member to connect. Members dial ten times per second. */
@@ -33,9 +34,13 @@ export interface StandbyHandlers {
   readonly events: StandbyLinkEvents;
 }
 
-export interface StandbyLinkOptions extends StandbyHandlers {
+export interface StandbyLinkOptions
+  extends StandbyHandlers,
+    Pick<VirtualMemberRoutesOptions, 'describeInstance'> {
   readonly cluster: StandbyCluster;
   readonly listenUrls: readonly string[];
+  /** True if the leading virtual member's address belongs to another instance. */
+  readonly isLeaderElsewhere?: boolean;
   readonly http: PeerHttp;
   readonly tls: TlsSource;
   readonly allowed: AllowedPeers;
@@ -49,7 +54,7 @@ export interface StandbyLinkOptions extends StandbyHandlers {
  */
 export class StandbyLink {
   readonly stats = newTransportStats();
-  readonly links: ReadonlyMap<bigint, MemberLink>;
+  readonly links: ReadonlyMap<bigint, MemberLink | PostingLink>;
   readonly versions: VersionCache;
   readonly #options: StandbyLinkOptions;
   readonly #server: PeerServer;
@@ -73,6 +78,7 @@ export class StandbyLink {
         return server === undefined || body === undefined ? undefined : { server, body };
       },
       forwardLeaseRequest: options.forwardLeaseRequest,
+      describeInstance: options.describeInstance,
       logger,
       serveMember: socket => connections.protect(socket),
       onStream: (from, to, kind, response) => {
@@ -80,7 +86,8 @@ export class StandbyLink {
         // How entries are rewritten depends on the member's etcd version, which may have changed
         // since the last poll.
         this.versions.learnVersion(from, response.req.headers['x-server-version']);
-        if (to === leader.id) this.links.get(from)?.attach(kind, response);
+        const link = this.links.get(from);
+        if (to === leader.id && link instanceof MemberLink) link.attach(kind, response);
         // The other virtual members exist only to form the majority. Their streams carry nothing
         // but link heartbeats.
         else new ServedStream(kind, response, () => undefined);
@@ -107,7 +114,7 @@ export class StandbyLink {
     void this.versions.run();
     for (const link of this.links.values()) link.start();
     this.#dialTimer = setTimeout(() => {
-      if (!this.#isDialed) this.#options.events.onNotDialed();
+      if (!(this.#isDialed || this.#options.isLeaderElsewhere)) this.#options.events.onNotDialed();
     }, FIRST_DIAL_TIMEOUT_MS);
   }
 
@@ -118,10 +125,10 @@ export class StandbyLink {
     await this.#server.close();
   }
 
-  #createLink(member: Member): MemberLink {
-    const { cluster, http, logger, events } = this.#options;
+  #createLink(member: Member): MemberLink | PostingLink {
+    const { cluster, http, logger, events, isLeaderElsewhere } = this.#options;
     const [{ id: memberId, peerUrls }] = cluster.virtual;
-    return new MemberLink({
+    return new (isLeaderElsewhere ? PostingLink : MemberLink)({
       member,
       identity: { clusterId: cluster.clusterId, memberId, peerUrls },
       http,

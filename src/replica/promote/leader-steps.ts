@@ -63,6 +63,18 @@ export class LeaderSteps {
   }
 
   /**
+   * Commits an entry before any other step has an effect (ha/promotion-mark.ts). Client writes are
+   * queued from now on.
+   */
+  async commitFirst(encode: () => Uint8Array, signal: AbortSignal): Promise<void> {
+    this.#host.holdWrites();
+    await this.#oncePerLeadership(
+      () => this.#host.handleReady(this.#leader.add([encode()])),
+      signal,
+    );
+  }
+
+  /**
    * Raises the standby's revision past those that the source may have issued but never replicated.
    * Client writes are queued until this is done.
    */
@@ -115,21 +127,29 @@ export class LeaderSteps {
     // The members would never catch up under continuous writes. Held writes are proposed to the
     // next leader.
     this.#host.holdWrites();
+    await this.#oncePerLeadership(() => {
+      this.#host.handleReady(this.#leader.add(lastRequests()));
+      const removals = others.map(id => encodeRemoval(id, requestId()));
+      this.#host.handleReady(this.#leader.removeVirtualMembers([...additions(), ...removals]));
+    }, signal);
+    const { members, lastIndex } = this.#leader;
+    this.#host.startLeadershipTransfer(members.find(({ match }) => match === lastIndex)?.id);
+  }
+
+  /**
+   * Proposes entries, and waits until the members have them. Proposes them again in each new
+   * leadership, because those of an earlier one may not have reached the members.
+   */
+  async #oncePerLeadership(propose: () => void, signal: AbortSignal): Promise<void> {
     let proposedIn: number | undefined;
     while (!this.#host.isTransferringLeadership()) {
       await this.#waitUntilCaughtUp(signal);
       const { isLeading, term } = this.#leader;
       if (!isLeading) continue;
-      if (proposedIn === leadershipOf(term)) break;
-      // Propose the removals once per leadership: those of an earlier leadership may not have
-      // reached the members.
+      if (proposedIn === leadershipOf(term)) return;
       proposedIn = leadershipOf(term);
-      this.#host.handleReady(this.#leader.add(lastRequests()));
-      const removals = others.map(id => encodeRemoval(id, requestId()));
-      this.#host.handleReady(this.#leader.removeVirtualMembers([...additions(), ...removals]));
+      propose();
     }
-    const { members, lastIndex } = this.#leader;
-    this.#host.startLeadershipTransfer(members.find(({ match }) => match === lastIndex)?.id);
   }
 
   /**

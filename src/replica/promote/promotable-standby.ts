@@ -15,6 +15,8 @@ import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import type { StandbyCluster } from '../cluster.ts';
 import { markStandbyPromoted } from '../end-markers.ts';
 import { storePromotionFacts } from '../failback/promotion-facts.ts';
+import type { Feed } from '../ha/feed.ts';
+import { encodePromotionMark } from '../ha/promotion-mark.ts';
 import type { HashChecker } from '../hash-checker.ts';
 import { READ_INDEX_TIMEOUT_MS } from '../seeding/snapshot-supply.ts';
 import type { StandbyNode } from '../standby-node.ts';
@@ -53,6 +55,8 @@ interface SessionParts {
    * virtual members), which completes the leadership transfer.
    */
   readonly removed: AbortSignal;
+  /** undefined without --ha. */
+  readonly feed: Feed | undefined;
 }
 
 /**
@@ -215,7 +219,7 @@ export class PromotableStandby implements Promotable {
     signal: AbortSignal,
     additions?: () => readonly Uint8Array[],
   ): Promise<void> {
-    const { node, ended, removed } = this.#parts;
+    const { node, ended, removed, feed, cluster, learner } = this.#parts;
     // If the session fails, the remaining steps are abandoned. The next process resumes them from
     // the leader's record on disk.
     const running = AbortSignal.any([signal, ended]);
@@ -225,6 +229,11 @@ export class PromotableStandby implements Promotable {
       const what = 'skip revisions';
       const skip = (count: number): Promise<readonly Uint8Array[]> =>
         retry(() => this.#skipRevisions(count), { logger, signal: until, what });
+      if (feed !== undefined)
+        await node.promotion.commitFirst(
+          () => encodePromotionMark(cluster, learner.clusterId),
+          until,
+        );
       await node.promotion.skipRevisions(skip, until);
       await node.promotion.resetWatches(until);
       await node.promotion.transferLeadership(() => clearNoSpace(this.#alarms), until, additions);
@@ -252,6 +261,7 @@ export class PromotableStandby implements Promotable {
     await watchReset.clear();
     // Write the marker last: until it exists, a restart repeats every unfinished step.
     await markStandbyPromoted(this.#context.config.dataDir);
+    await this.#parts.feed?.shareFiles();
     return isRemoved;
   }
 

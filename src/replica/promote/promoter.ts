@@ -25,6 +25,18 @@ export class Promoter {
     this.#context = context;
   }
 
+  /** True while a request is waiting for a session. */
+  get isWaiting(): boolean {
+    const { current } = this.#context.promotions;
+    return current instanceof WaitingPromotion && !current.hasEnded;
+  }
+
+  /** Refuses the request that is waiting for a session, if there is one. */
+  refuseWaiting(error: () => SyncerError): void {
+    const { current } = this.#context.promotions;
+    if (current instanceof WaitingPromotion && !current.hasEnded) current.refuse(error());
+  }
+
   /**
    * See Mode.startPromotion.
    *
@@ -45,7 +57,7 @@ export class Promoter {
    */
   onSession(standby: Promotable): void {
     const { current } = this.#context.promotions;
-    if (current !== undefined && !(current instanceof WaitingPromotion)) return;
+    if (current?.hasEnded === false && !(current instanceof WaitingPromotion)) return;
     if (standby.hasEnded) this.#run(FINISH_REQUEST, standby);
     else if (current?.hasEnded === false) this.#run(current.request, standby);
   }
@@ -55,9 +67,8 @@ export class Promoter {
    * opened.
    */
   onAlreadyPromoted(): void {
-    const { current } = this.#context.promotions;
     this.#wasPromoted = true;
-    if (current instanceof WaitingPromotion) current.refuse(alreadyPromoted());
+    this.refuseWaiting(alreadyPromoted);
   }
 
   #run(request: PromotionRequest, standby: Promotable): void {

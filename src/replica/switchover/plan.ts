@@ -57,6 +57,8 @@ export async function planSwitchover(
     ]);
     const plan = planOf(config, session, source.members, standby.members);
     const problems = [
+      config.ha &&
+        'a switchover is not supported with --ha: run a single instance without --ha, or use `etcd-syncer promote`',
       !isSourceLive &&
         'the source has no leader: if it is down, use `etcd-syncer promote --accept-loss`',
       ...source.problems,

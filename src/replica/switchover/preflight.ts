@@ -14,6 +14,7 @@ export function checkSwitchoverOptions(config: Config, voters: number): Finding 
   const { switchoverListenPeerUrls: listen, switchoverAdvertisePeerUrls: advertised } = config;
   const urls = advertised.length > 0 ? advertised : listen;
   const needed = voters + 1;
+  if (config.ha) return notice(CHECK, 'SWITCHOVER_PORTS', 'not supported with --ha');
   if (listen.length === 0) {
     const text = `not set up: to allow \`etcd-syncer switchover\`, set --switchover-listen-peer-urls to ${needed} free ports`;
     return notice(CHECK, 'SWITCHOVER_PORTS', text);

@@ -8,6 +8,7 @@ import { PendingSnapshots } from '../snapshot/pending-snapshots.ts';
 import { AtomicFile, type FileFormat, LearnerMarkers, LINE_FORMAT } from './atomic-file.ts';
 import { IDENTITY_FORMAT, type Identity } from './identity.ts';
 import { type KnownVersions, VERSIONS_FORMAT } from './known-versions.ts';
+import { LEARNER_URLS_FORMAT } from './learner-urls.ts';
 import { SETTLED_FORMAT, type SettledEntries } from './settled-readings.ts';
 import { TimestampFile } from './timestamp-file.ts';
 
@@ -38,6 +39,7 @@ const NAMES = {
   history: 'history',
   replicaId: 'replica-id',
   sourceDiverged: 'source-diverged',
+  learnerUrls: 'learner-urls.json',
   standby: 'standby.json',
   standbySnapshot: 'standby-snapshot.db',
   standbyDiverged: 'standby-diverged',
@@ -242,6 +244,11 @@ export class DataDir {
   /** Present if replication stopped because the source lost committed entries. Holds the reason. */
   get sourceDiverged(): AtomicFile<string> {
     return this.#file('sourceDiverged', LINE_FORMAT);
+  }
+
+  /** With --mode=replica and --ha: the URLs by which other instances' learners are recognized. */
+  get learnerUrls(): AtomicFile<readonly string[]> {
+    return this.#file('learnerUrls', LEARNER_URLS_FORMAT);
   }
 
   /** With --mode=replica: the mapping from source entries to positions in the standby's log. */

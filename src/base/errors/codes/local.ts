@@ -147,7 +147,7 @@ export const LOCAL_ERRORS = {
     action:
       "If the message mentions disk space, free some in the passive instance's --data-dir. If it mentions a format version, finish upgrading all instances. For any other cause, look for errors in `etcd-syncer status` on the active instance. The passive instance retries by itself.",
     effect: 'retried',
-    appliesTo: ['raft'],
+    appliesTo: APPLIES.learner,
   },
   STANDBY_EARLY: {
     what: 'A passive instance (a spare etcd-syncer process under --ha) cannot get data from the active instance at the moment.',
@@ -155,7 +155,7 @@ export const LOCAL_ERRORS = {
     action:
       "If the message mentions disk space, free some in the active instance's --data-dir. For any other cause, wait: the passive instance retries by itself. If the error still repeats once `etcd-syncer status` on the active instance shows `replicating`, make sure that each --instance-url reaches its own instance, and not a load balancer.",
     effect: 'retried',
-    appliesTo: APPLIES.mirror,
+    appliesTo: APPLIES.always,
   },
   STANDBY_STREAM: {
     what: 'A passive instance (a spare etcd-syncer process under --ha) received invalid data from the active instance.',
@@ -163,7 +163,7 @@ export const LOCAL_ERRORS = {
     action:
       "Compare `etcd-syncer --version` on all instances. If the versions differ, install the same one everywhere and restart the instances that changed. If they match, let the instances reach each other's --instance-url without a proxy. The passive instance retries by itself.",
     effect: 'retried',
-    appliesTo: ['raft'],
+    appliesTo: APPLIES.learner,
   },
   LISTEN_FAILED: {
     what: 'etcd-syncer cannot open its peer port, on which etcd members connect to it.',

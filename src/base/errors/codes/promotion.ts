@@ -81,6 +81,6 @@ export const PROMOTION_ERRORS = {
     action:
       'Repeat the command on the host of the active instance, which the message and `etcd-syncer status` name. From another host, point --http-url to that instance and pass its --http-token-file.',
     effect: 'stops',
-    appliesTo: APPLIES.mirror,
+    appliesTo: APPLIES.always,
   },
 } as const satisfies ErrorSection;

@@ -160,7 +160,7 @@ export const REPLICA_ERRORS = {
   },
   STANDBY_LED: {
     what: 'The members of the standby cluster follow another leader, so this etcd-syncer is not replicating.',
-    why: 'A second etcd-syncer is leading the standby, or was until a moment ago.',
+    why: 'A second etcd-syncer is leading the standby, or was until a moment ago. Under --ha, the message may instead say that another instance has started a promotion: start that instance to finish it.',
     action:
       'Look for a second etcd-syncer with the same --standby-peers (`pgrep -af etcd-syncer` on each host where it is installed), and run `etcd-syncer status` there. If that one is `replicating` from the right source, disable this one. Otherwise, stop that one. Once the other process is gone, this one takes over by itself.',
     effect: 'reported',

@@ -18,6 +18,8 @@ export interface LearnerFacts {
   readonly instanceId: string;
   /** This instance's peer URLs. */
   readonly peerUrls: readonly string[];
+  /** The other instances' peer URLs in replica mode, which has no learner record. */
+  readonly otherUrls?: readonly string[];
   /** Returns true if the local log contains this entry. */
   readonly hasEntry: (index: number, term: number) => boolean;
   /**
@@ -58,7 +60,7 @@ const MAX_DELAY_MS = 60_000;
  */
 export function planLearner(facts: LearnerFacts): LearnerPlan {
   const { record, members, peerUrls } = facts;
-  const pairUrls = [...(record?.peerUrls ?? []), ...peerUrls];
+  const pairUrls = [...(record?.peerUrls ?? facts.otherUrls ?? []), ...peerUrls];
   const pairMembers = members.filter(
     member => member.peerUrls.length > 0 && member.peerUrls.every(url => hasUrl(pairUrls, url)),
   );

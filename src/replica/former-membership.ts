@@ -1,0 +1,46 @@
+import { retry } from '../base/util/retry.ts';
+import type { RunContext } from '../config/context.ts';
+import { verifyFormerLearner } from '../sources/raft/former-learner.ts';
+import type { LearnerMembership } from '../sources/raft/learner-member.ts';
+import type { SourceAccess } from '../sources/raft/source-access.ts';
+import type { Identity } from '../storage/data-dir/identity.ts';
+
+/** Rebuilds the learner's membership as it was at the last contact with the source. */
+export function formerMembership(
+  { clusterId, memberId, peerUrls }: Identity,
+  members: readonly bigint[],
+): LearnerMembership {
+  const others = members.map(id => ({
+    id,
+    name: '',
+    peerUrls: [],
+    clientUrls: [],
+    isLearner: false,
+  }));
+  return { clusterId, memberId, peerUrls, others, isVoter: false };
+}
+
+interface HistoryCheck {
+  readonly source: SourceAccess;
+  readonly learner: LearnerMembership;
+  /** The learner through which the standby received its entries, if any. */
+  readonly formerId: bigint | undefined;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Standby indexes are derived from source indexes, so the source must still have the same history.
+ * Retries while the source is unreachable. Throws SOURCE_HISTORY_DIVERGED.
+ */
+export async function verifySourceHistory(
+  { config: { sourcePeers }, logger, errors }: RunContext,
+  { source: { http }, learner: membership, formerId, signal }: HistoryCheck,
+): Promise<void> {
+  if (formerId === undefined) return;
+  await retry(() => verifyFormerLearner({ http, sourcePeers, membership, formerId, signal }), {
+    logger,
+    signal,
+    what: 'check whether the source knows the previous learner',
+    onRetry: error => void errors.record(error),
+  });
+}

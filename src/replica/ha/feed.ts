@@ -1,0 +1,210 @@
+import { randomUUID } from 'node:crypto';
+import { SyncerError } from '../../base/errors/errors.ts';
+import { RequestError, readJson } from '../../base/http/reply.ts';
+import type { Logger } from '../../base/logger.ts';
+import { Condition } from '../../base/util/condition.ts';
+import type { Route } from '../../server/http/routes.ts';
+import type { DataDir } from '../../storage/data-dir/data-dir.ts';
+import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
+import {
+  encodeUpdate,
+  FEED_PATH,
+  POLL,
+  POLL_MS,
+  type Poll,
+  type Update,
+  type UpdateHeader,
+} from './feed-format.ts';
+import { readSharedFiles, type SharedFiles } from './shared-files.ts';
+
+const READ_BYTES = 4 * 1024 * 1024;
+/** How long a passive instance may take to acknowledge an update before it is left behind. */
+const ACK_TIMEOUT_MS = 1_000;
+/** After that, it is not waited for during this time, so that a slow one causes few pauses. */
+const PENALTY_MS = 10_000;
+const MAX_FOLLOWERS = 16;
+
+interface FeedOptions {
+  readonly log: SegmentedLog;
+  readonly dataDir: DataDir;
+  readonly logger: Logger;
+}
+
+interface Follower {
+  /** What it has acknowledged. */
+  index: number;
+  version: number;
+  /** True if entries and files wait for it. */
+  isSynchronous: boolean;
+  penaltyUntilMs: number;
+  /** Runs between a response and the next request. */
+  timer?: NodeJS.Timeout;
+}
+
+/**
+ * The active instance's side of the feed (feed-format.ts): serves the log and the shared files.
+ * Replication is semi-synchronous. A passive instance that has caught up gets each entry and each
+ * file before it takes effect, unless it needs more than ACK_TIMEOUT_MS. It then has everything
+ * that the standby's members have, and can take over even if the source is dead.
+ */
+export class Feed {
+  readonly #options: FeedOptions;
+  /** Tells this feed's file versions from those of an earlier one. */
+  readonly #id = randomUUID();
+  readonly #followers = new Map<string, Follower>();
+  readonly #changed = new Condition();
+  #commit = 0;
+  #files: SharedFiles = {};
+  #version = 0;
+  #reading: Promise<unknown> = Promise.resolve();
+  #isClosed = false;
+  /** Called when `acknowledged` may have advanced. */
+  onAcknowledged: () => void = () => undefined;
+  caughtUp: () => UpdateHeader['caughtUp'] = () => undefined;
+
+  constructor(options: FeedOptions) {
+    this.#options = options;
+  }
+
+  get followerCount(): number {
+    return [...this.#followers.values()].filter(({ isSynchronous }) => isSynchronous).length;
+  }
+
+  /** The last offered entry that no passive instance is waited for. */
+  get acknowledged(): number {
+    let lowest = this.#commit;
+    for (const { isSynchronous, index } of this.#followers.values())
+      if (isSynchronous) lowest = Math.min(lowest, index);
+    return lowest;
+  }
+
+  /** Makes the entries up to `index` available. They must be committed and on disk. */
+  offer(index: number): void {
+    if (index <= this.#commit) return;
+    this.#commit = index;
+    this.#changed.notify();
+  }
+
+  /**
+   * Call this after writing or deleting a shared file (shared-files.ts), and before acting on it.
+   * Resolves once the passive instances have stored the files and all offered entries, or have been
+   * left behind. Throws DATA_DIR.
+   */
+  async shareFiles(): Promise<void> {
+    // One read at a time, so that a higher version never has older contents.
+    const reading = this.#reading.then(async () => {
+      this.#files = await readSharedFiles(this.#options.dataDir);
+      return ++this.#version;
+    });
+    // The caller gets the error below.
+    this.#reading = reading.catch(() => undefined);
+    const version = await reading;
+    this.#changed.notify();
+    const hasFiles = (each: Follower): boolean => !each.isSynchronous || each.version >= version;
+    const isShared = (): boolean => [...this.#followers.values()].every(hasFiles);
+    // Files follow the entries, so a passive instance with a backlog needs several updates.
+    await this.#changed.until(isShared, { timeoutMs: 2 * ACK_TIMEOUT_MS });
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const { timer } of this.#followers.values()) clearTimeout(timer);
+    this.#followers.clear();
+    this.#changed.notify();
+  }
+
+  /** Waits up to POLL_MS for something new. Throws STANDBY_EARLY if it cannot serve the request. */
+  async poll(request: Poll): Promise<Update> {
+    const { log } = this.#options;
+    const follower = this.#follower(request.follower);
+    clearTimeout(follower.timer);
+    try {
+      // A passive instance may be ahead after a takeover. Its log is checked once this one is not.
+      const isReset = (): boolean =>
+        request.index <= this.#commit && log.termAt(request.index) !== request.term;
+      const [id, version] = request.version.split('/');
+      follower.version = id === this.#id ? Number(version) : -1;
+      follower.index = isReset() ? 0 : request.index;
+      this.#acknowledge();
+      const hasNews = (): boolean =>
+        this.#isClosed || this.#commit > request.index || this.#version !== follower.version;
+      await this.#changed.until(hasNews, { timeoutMs: POLL_MS });
+      if (this.#isClosed) throw notActive();
+      return await this.#update(follower, request, isReset());
+    } finally {
+      clearTimeout(follower.timer);
+      const leaveBehind = (): void => this.#leaveBehind(request.follower, follower);
+      if (!this.#isClosed) follower.timer = setTimeout(leaveBehind, ACK_TIMEOUT_MS).unref();
+    }
+  }
+
+  async #update(follower: Follower, request: Poll, isReset: boolean): Promise<Update> {
+    const { log, logger } = this.#options;
+    const [commit, files, version, { base }] = [this.#commit, this.#files, this.#version, log];
+    const from = isReset ? base.index : request.index;
+    const entries = from < commit ? await log.read(from + 1, commit, READ_BYTES) : [];
+    // The record refers to entries, so files are sent only with the end of the log.
+    const isComplete = from + entries.length >= commit;
+    if (isComplete && !follower.isSynchronous && performance.now() >= follower.penaltyUntilMs) {
+      follower.isSynchronous = true;
+      logger.info({ index: commit }, 'a passive instance has caught up');
+    }
+    const caughtUp = this.caughtUp();
+    return {
+      format: 1,
+      base,
+      isReset,
+      commit,
+      entries,
+      files: isComplete && version !== follower.version ? files : {},
+      version: isComplete ? `${this.#id}/${version}` : request.version,
+      ...(isComplete && caughtUp && { caughtUp }),
+    };
+  }
+
+  #follower(id: string): Follower {
+    if (this.#isClosed) throw notActive();
+    const known = this.#followers.get(id);
+    if (known !== undefined) return known;
+    if (this.#followers.size >= MAX_FOLLOWERS)
+      throw new SyncerError('STANDBY_EARLY', 'the active instance has too many passive instances');
+    const follower = { index: 0, version: -1, isSynchronous: false, penaltyUntilMs: 0 };
+    this.#followers.set(id, follower);
+    return follower;
+  }
+
+  #leaveBehind(id: string, follower: Follower): void {
+    if (follower.isSynchronous)
+      this.#options.logger.warn('a passive instance is not responding; continuing without it');
+    follower.isSynchronous = false;
+    follower.penaltyUntilMs = performance.now() + PENALTY_MS;
+    follower.timer = setTimeout(() => this.#followers.delete(id), PENALTY_MS).unref();
+    this.#acknowledge();
+  }
+
+  #acknowledge(): void {
+    this.#changed.notify();
+    this.onAcknowledged();
+  }
+}
+
+/** @param feed returns undefined while this instance is not active */
+export function feedRoute(feed: () => Feed | undefined): Route {
+  return {
+    method: 'POST',
+    path: FEED_PATH,
+    access: 'operator',
+    handle: async (request, response) => {
+      const poll = POLL.safeParse(await readJson(request)).data;
+      if (poll === undefined) throw new RequestError(400, 'the request is not a valid poll');
+      const update = await feed()?.poll(poll);
+      if (update === undefined) throw notActive();
+      response.writeHead(200, { 'Content-Type': 'application/octet-stream' });
+      response.end(encodeUpdate(update));
+    },
+  };
+}
+
+function notActive(): SyncerError {
+  return new SyncerError('STANDBY_EARLY', 'this instance is not active');
+}

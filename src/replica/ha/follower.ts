@@ -1,0 +1,137 @@
+import { randomUUID } from 'node:crypto';
+import { Agent as HttpAgent } from 'node:http';
+import { Agent as HttpsAgent } from 'node:https';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import type { Position } from '../../base/model/position.ts';
+import type { RunContext } from '../../config/context.ts';
+import { openRemote, type RunningSyncer } from '../../server/admin-client.ts';
+import type { PassiveStatus } from '../../server/status/ha-status.ts';
+import { withoutFatalErrors } from '../../sources/raft/ha/feed-client.ts';
+import { corruptFeed } from '../../sources/raft/ha/feed-frames.ts';
+import type { Storage } from '../../storage/data-dir/storage.ts';
+import type { TimestampFile } from '../../storage/data-dir/timestamp-file.ts';
+import { decodeUpdate, FEED_PATH, type Update } from './feed-format.ts';
+import { storeSharedFiles } from './shared-files.ts';
+
+/** The active instance counts as lost after this long without a response. */
+const SILENT_MS = 1_500;
+
+/** A passive instance's side of the feed: copies the active instance's log and shared files. */
+export class FeedFollower {
+  readonly #context: RunContext;
+  readonly #storage: Storage;
+  readonly #id = randomUUID();
+  readonly #lastCaughtUp: TimestampFile;
+  #version = '';
+  /** The active instance's commit index; undefined while it is not followed. */
+  #commit: number | undefined;
+  #isWarm = false;
+
+  constructor(context: RunContext, storage: Storage) {
+    this.#context = context;
+    this.#storage = storage;
+    this.#lastCaughtUp = context.config.dataDir.lastCaughtUp;
+  }
+
+  /** True while the active instance responds. */
+  get isFollowing(): boolean {
+    return this.#commit !== undefined;
+  }
+
+  get status(): PassiveStatus {
+    const { index } = this.#position;
+    return {
+      warm: this.#isWarm,
+      durable: this.#storage.log.durableIndex,
+      confirmed: index,
+      lag_entries: Math.max(0, (this.#commit ?? 0) - index),
+    };
+  }
+
+  /**
+   * Follows the instance at `url` until the signal is aborted or an error occurs. Only a failure of
+   * the local disk has a fatal error code.
+   *
+   * @param onFiles called after shared files have been stored
+   */
+  async follow(url: string, signal: AbortSignal, onFiles: () => Promise<void>): Promise<void> {
+    const { config, logger } = this.#context;
+    const agent = new (url.startsWith('https:') ? HttpsAgent : HttpAgent)({ keepAlive: true });
+    using active = await openRemote(config, logger, url);
+    try {
+      while (!signal.aborted) {
+        const update = await withoutFatalErrors("the active instance's log", () =>
+          this.#poll(active, agent, signal),
+        );
+        if (!this.isFollowing) logger.info({ url }, 'following the active instance');
+        await this.#store(update);
+        if (Object.keys(update.files).length > 0) await onFiles();
+      }
+    } finally {
+      this.#commit = undefined;
+      this.#isWarm = false;
+      agent.destroy();
+    }
+  }
+
+  /** Later entries date from a time as the active instance, and may never have been committed. */
+  get #position(): Position {
+    const { log } = this.#storage;
+    const index = Math.max(Math.min(log.hardState.commit, log.lastIndex), log.base.index);
+    return { index, term: log.termAt(index) ?? 0 };
+  }
+
+  async #poll(active: RunningSyncer, agent: HttpAgent, signal: AbortSignal): Promise<Update> {
+    const response = await active.stream({
+      method: 'POST',
+      path: FEED_PATH,
+      body: { follower: this.#id, ...this.#position, version: this.#version },
+      asOperator: true,
+      timeoutMs: SILENT_MS,
+      agent,
+      signal,
+    });
+    try {
+      return await decodeUpdate(response);
+    } catch (error) {
+      if (error instanceof SyncerError) throw error;
+      const text = `${active.url}: the response was interrupted: ${errorText(error)}`;
+      throw new SyncerError('STATUS_UNREACHABLE', text, {}, { cause: error });
+    }
+  }
+
+  async #store({
+    base,
+    isReset,
+    entries,
+    commit,
+    files,
+    version,
+    caughtUp,
+  }: Update): Promise<void> {
+    const { log, snapshots } = this.#storage;
+    const from = isReset ? base.index : this.#position.index;
+    if (entries.some(({ index }, i) => index !== from + 1 + i))
+      throw corruptFeed(`the entries do not follow entry ${from}`);
+    // A snapshot from a time as the active instance would reset the log at the next start.
+    if (snapshots.find() !== undefined) await snapshots.removeUpTo(Number.POSITIVE_INFINITY);
+    if (isReset) await log.reset(base);
+    log.append(entries);
+    if (isReset || entries.length > 0) {
+      const { term, vote } = log.hardState;
+      const newTerm = Math.max(term, log.lastTerm);
+      log.setHardState({
+        term: newTerm,
+        vote: newTerm === term ? vote : 0n,
+        commit: log.lastIndex,
+      });
+      await log.sync();
+    }
+    await storeSharedFiles(this.#context.config.dataDir, files);
+    await log.trim(Math.min(base.index, this.#position.index));
+    if (caughtUp !== undefined) this.#lastCaughtUp.record(caughtUp.agoMs, caughtUp.rate);
+    this.#version = version;
+    this.#commit = commit;
+    this.#isWarm = (this.#isWarm && !isReset) || this.#position.index >= commit;
+  }
+}

@@ -1,0 +1,61 @@
+import { errorText } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import type { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
+import { formatId, type PeerHttp, peerUrl } from '../../transport/peer-http.ts';
+import { INSTANCE_INFO, INSTANCE_PATH, type InstanceInfo } from './instance-info.ts';
+
+const TIMEOUT_MS = 1_000;
+const MAX_LEARNER_URLS = 64;
+
+interface InstanceFinderOptions {
+  /** A client for the standby's peer ports. */
+  readonly http: PeerHttp;
+  /** The learner URLs of the instances seen so far, oldest first. */
+  readonly file: AtomicFile<readonly string[]>;
+  readonly logger: Logger;
+}
+
+/** Finds the other instances at the peer URLs of their virtual members. */
+export class InstanceFinder {
+  readonly #options: InstanceFinderOptions;
+  /** The latest response from each URL. */
+  readonly #found = new Map<string, InstanceInfo>();
+  #saving: Promise<void> = Promise.resolve();
+
+  constructor(options: InstanceFinderOptions) {
+    this.#options = options;
+  }
+
+  get others(): readonly InstanceInfo[] {
+    return [...new Map([...this.#found.values()].map(info => [info.url, info])).values()];
+  }
+
+  /** Asks all URLs at once. Throws DATA_DIR. */
+  async poll(urls: readonly string[], clusterId: bigint, signal: AbortSignal): Promise<void> {
+    for (const url of this.#found.keys()) if (!urls.includes(url)) this.#found.delete(url);
+    await Promise.all(urls.map(url => this.#ask(url, clusterId, signal)));
+    this.#saving = this.#saving.then(() => this.#saveLearnerUrls());
+    await this.#saving;
+  }
+
+  async #ask(url: string, clusterId: bigint, signal: AbortSignal): Promise<void> {
+    const { http, logger } = this.#options;
+    try {
+      const headers = { 'X-Etcd-Cluster-ID': formatId(clusterId) };
+      const timeout = { limitMs: TIMEOUT_MS, signal };
+      const { body } = await http.get(peerUrl(url, INSTANCE_PATH), headers, undefined, timeout);
+      this.#found.set(url, INSTANCE_INFO.parse(JSON.parse(body.toString('utf8'))));
+    } catch (error) {
+      this.#found.delete(url);
+      logger.debug({ url, reason: errorText(error) }, 'no instance responds at a virtual member');
+    }
+  }
+
+  /** An instance may have to remove another's learner after both have been restarted. */
+  async #saveLearnerUrls(): Promise<void> {
+    const { file } = this.#options;
+    const known = (await file.read()) ?? [];
+    const all = new Set([...known, ...this.others.flatMap(({ learnerUrls }) => learnerUrls)]);
+    if (all.size > known.length) await file.write([...all].slice(-MAX_LEARNER_URLS));
+  }
+}

@@ -1,0 +1,287 @@
+import { hostname } from 'node:os';
+import { toSyncerError } from '../../base/errors/errors.ts';
+import type { TlsSource } from '../../base/tls/tls.ts';
+import { repeat } from '../../base/util/pause.ts';
+import { retry } from '../../base/util/retry.ts';
+import { advertiseUrls, instanceUrl, standbyAdvertiseUrls } from '../../config/own-urls.ts';
+import type { ModeContext } from '../../server/mode.ts';
+import type { HaStatus } from '../../server/status/ha-status.ts';
+import type { LearnerMembership } from '../../sources/raft/learner-member.ts';
+import type { SourceAccess } from '../../sources/raft/source-access.ts';
+import { followUnlessDiverged } from '../../storage/data-dir/divergence.ts';
+import type { Storage } from '../../storage/data-dir/storage.ts';
+import { PeerHttp } from '../../transport/peer-http.ts';
+import { requireMajority, type StandbyCluster } from '../cluster.ts';
+import { formerMembership, verifySourceHistory } from '../former-membership.ts';
+import type { Promoter } from '../promote/promoter.ts';
+import { type RecordSummary, readRecordSummary } from '../record-file.ts';
+import type { ReplicaSession, ReplicaSessionOptions } from '../session.ts';
+import { ActivePeriod } from './active-period.ts';
+import { Feed } from './feed.ts';
+import { FeedFollower } from './follower.ts';
+import { InstanceFinder } from './instance-finder.ts';
+import { activeAmong, type InstanceInfo } from './instance-info.ts';
+import { firstOwnMember, isOwn, ledBy, otherUrls } from './own-members.ts';
+import { notActive, type PassiveOutcome, PassivePeriod } from './passive-period.ts';
+import { hasPromotionMark, requireNoPromotion } from './promotion-mark.ts';
+import { replaceLearner } from './replace-learner.ts';
+import { TakeoverLink } from './takeover-link.ts';
+
+const FIND_MS = 200;
+/** The backoff after takeovers that never caught up, each of which changes the source's members. */
+const FIRST_BACKOFF_MS = 1_000;
+const MAX_BACKOFF_MS = 30_000;
+
+/** What an instance uses of its `Replication`. */
+export interface InstanceHost {
+  readonly source: SourceAccess;
+  readonly sourceId: bigint;
+  readonly standbyTls: TlsSource;
+  readonly storage: Storage;
+  readonly promoter: Promoter;
+  /** Reads the standby's membership. Throws STANDBY_REMOVED after a complete promotion. */
+  readonly discoverStandby: (hasEnded: boolean) => Promise<StandbyCluster>;
+  /** Runs one session, which `session` returns meanwhile. */
+  readonly runSession: (
+    parts: Pick<ReplicaSessionOptions, 'cluster' | 'learner' | 'isOffline' | 'signal' | 'ha'>,
+  ) => Promise<void>;
+  readonly session: () => ReplicaSession | undefined;
+}
+
+/**
+ * One instance under --ha. It alternates between a `PassivePeriod` and an `ActivePeriod`. Read
+ * core/takeover.ts for the election, and feed.ts for what the passive instances copy.
+ */
+export class Instance {
+  readonly #context: ModeContext;
+  readonly #host: InstanceHost;
+  readonly #http: PeerHttp;
+  readonly #finder: InstanceFinder;
+  readonly #follower: FeedFollower;
+  #summary: RecordSummary | undefined;
+  #active: ActivePeriod | undefined;
+  #feed: Feed | undefined;
+  #takeovers = 0;
+  #failedTakeovers = 0;
+
+  constructor(context: ModeContext, host: InstanceHost) {
+    const { config, logger } = context;
+    this.#context = context;
+    this.#host = host;
+    this.#http = new PeerHttp(host.standbyTls);
+    const file = config.dataDir.learnerUrls;
+    this.#finder = new InstanceFinder({ http: this.#http, file, logger });
+    this.#follower = new FeedFollower(context, host.storage);
+  }
+
+  get isActive(): boolean {
+    return this.#active !== undefined;
+  }
+
+  /** undefined unless this instance is active and has its learner. */
+  get feed(): Feed | undefined {
+    return this.#feed;
+  }
+
+  get status(): HaStatus {
+    const own = this.#info;
+    const active = this.isActive ? own : activeAmong(this.#finder.others);
+    const common = {
+      replica: own.name,
+      takeovers: this.#takeovers,
+      ...(active && { writer: { name: active.name, url: active.url } }),
+    };
+    if (this.isActive)
+      return { role: 'writer', ...common, standbys: this.#feed?.followerCount ?? 0 };
+    return { role: active ? 'standby' : 'candidate', ...common, standby: this.#follower.status };
+  }
+
+  /** Throws PROMOTE_STANDBY if another instance is active. If none is, this one will take over. */
+  requireNoOtherActive(): void {
+    const other = this.isActive ? undefined : activeAmong(this.#finder.others);
+    if (other !== undefined) throw notActive(other);
+  }
+
+  /** Returns true if the standby was promoted by another instance, and false on a normal stop. */
+  async run(first: StandbyCluster): Promise<boolean> {
+    const { config, signal } = this.#context;
+    try {
+      for (let cluster = first; ; ) {
+        const outcome = await this.#runPeriods(cluster);
+        if (outcome === 'promoted' || signal.aborted) return outcome === 'promoted';
+        const summary = await readRecordSummary(config.dataDir.standby);
+        const isPromoting = summary?.hasEnded === true || hasPromotionMark(cluster.virtual);
+        cluster = await this.#host.discoverStandby(isPromoting);
+      }
+    } catch (error) {
+      const isPromoted = (await config.dataDir.standbyPromoted.read()) !== undefined;
+      if (isPromoted && toSyncerError(error).code === 'STANDBY_REMOVED') return true;
+      throw error;
+    } finally {
+      this.#http.close();
+    }
+  }
+
+  get #info(): InstanceInfo {
+    const { config } = this.#context;
+    const { lastTerm = 0, hasEnded = false } = this.#summary ?? {};
+    return {
+      name: config.instanceName ?? hostname(),
+      url: instanceUrl(config),
+      learnerUrls: [...advertiseUrls(config)],
+      rank: 2 * lastTerm + Number(hasEnded),
+      ...(this.#active && { active: this.#active.info }),
+    };
+  }
+
+  /** Runs a passive period and the active one that may follow it. */
+  async #runPeriods(cluster: StandbyCluster): Promise<PassiveOutcome | undefined> {
+    const { config, logger } = this.#context;
+    const end = new AbortController();
+    const signal = AbortSignal.any([this.#context.signal, end.signal]);
+    const context = { ...this.#context, signal };
+    const urls = otherUrls(cluster, standbyAdvertiseUrls(config));
+    const find = (): Promise<void> => this.#finder.poll(urls, cluster.clusterId, signal);
+    this.#summary = await readRecordSummary(config.dataDir.standby);
+    const takeover = this.#createLink(cluster);
+    let finding: Promise<void> = Promise.resolve();
+    let outcome: PassiveOutcome | undefined;
+    try {
+      const what = "read the standby's etcd version";
+      await retry(async () => await takeover?.link.start(), { logger, signal, what });
+      await find();
+      finding = repeat(find, FIND_MS, signal);
+      // The error is thrown below.
+      finding.catch(() => end.abort());
+      outcome = await this.#runPassive(context, cluster, takeover);
+      if (outcome === 'resume-promotion') {
+        await takeover?.stop();
+        await this.#resumePromotion(context);
+      } else if (takeover !== undefined && (outcome === 'elected' || outcome === 'offline'))
+        await this.#takeOver(context, takeover, outcome === 'offline');
+    } finally {
+      end.abort();
+      await takeover?.stop();
+    }
+    await finding;
+    return outcome;
+  }
+
+  /** Returns undefined if a promotion has removed this instance's virtual members. */
+  #createLink(cluster: StandbyCluster): TakeoverLink | undefined {
+    const { config, logger, errors } = this.#context;
+    const ownUrls = standbyAdvertiseUrls(config);
+    const isPromoting = this.#summary?.hasEnded === true || hasPromotionMark(cluster.virtual);
+    if (!isPromoting) requireMajority(cluster);
+    else if (!cluster.virtual.some(member => isOwn(member, ownUrls))) return undefined;
+    return new TakeoverLink({
+      cluster: ledBy(cluster, firstOwnMember(cluster, ownUrls)),
+      listenUrls: config.standbyListenPeerUrls,
+      http: this.#http,
+      tls: this.#host.standbyTls,
+      allowed: { commonNames: config.peerCertAllowedCn, hostnames: config.peerCertAllowedHostname },
+      logger,
+      describeInstance: () => this.#info,
+      onStranger: error => void errors.record(error),
+    });
+  }
+
+  #runPassive(
+    context: ModeContext,
+    cluster: StandbyCluster,
+    takeover: TakeoverLink | undefined,
+  ): Promise<PassiveOutcome | undefined> {
+    const { sourceId, promoter } = this.#host;
+    const failures = this.#failedTakeovers;
+    return new PassivePeriod(context, {
+      sourceId,
+      cluster,
+      http: this.#http,
+      takeover,
+      follower: this.#follower,
+      promoter,
+      summary: this.#summary,
+      onRecord: summary => {
+        this.#summary = summary;
+      },
+      own: () => this.#info,
+      others: () => this.#finder.others,
+      backoffMs: failures && Math.min(MAX_BACKOFF_MS, FIRST_BACKOFF_MS * 2 ** (failures - 1)),
+    }).run();
+  }
+
+  async #takeOver(context: ModeContext, takeover: TakeoverLink, isOffline: boolean): Promise<void> {
+    const { source, sourceId: clusterId } = this.#host;
+    const { cluster } = takeover;
+    await this.#runActive(context, takeover, isOffline, async signal => {
+      await requireNoPromotion(this.#http, cluster);
+      if (isOffline) return { cluster, learner: this.#formerLearner };
+      const learner = await replaceLearner(context, { source, clusterId, signal });
+      await verifySourceHistory(context, {
+        source,
+        learner,
+        formerId: this.#summary?.learner,
+        signal,
+      });
+      return { cluster, learner };
+    });
+  }
+
+  /**
+   * A promotion removes all virtual members but the one that led when it began. Its successor
+   * therefore leads as that member too, whichever instance owns it.
+   */
+  async #resumePromotion(context: ModeContext): Promise<void> {
+    await this.#runActive(context, undefined, true, async () => {
+      const found = await this.#host.discoverStandby(true);
+      const leader = found.virtual.find(({ id }) => id === this.#summary?.leader);
+      return { cluster: ledBy(found, leader ?? found.virtual[0]), learner: this.#formerLearner };
+    });
+  }
+
+  /** The learner through which the standby received its entries, whichever instance ran it. */
+  get #formerLearner(): LearnerMembership {
+    const { learner: memberId = 0n, members = [] } = this.#summary ?? {};
+    const peerUrls = advertiseUrls(this.#context.config);
+    return formerMembership({ clusterId: this.#host.sourceId, memberId, peerUrls }, members);
+  }
+
+  async #runActive(
+    context: ModeContext,
+    takeover: TakeoverLink | undefined,
+    isOffline: boolean,
+    prepare: (signal: AbortSignal) => Promise<Pick<ReplicaSessionOptions, 'cluster' | 'learner'>>,
+  ): Promise<void> {
+    const { config, logger } = context;
+    const { dataDir } = config;
+    const { storage, session, runSession } = this.#host;
+    const others = (): readonly InstanceInfo[] => this.#finder.others;
+    const period = new ActivePeriod(context, { takeover, isOffline, session, others });
+    const { signal } = period;
+    const feed = new Feed({ log: storage.log, dataDir, logger });
+    const replicate = async (): Promise<void> => {
+      const parts = await prepare(signal);
+      await feed.shareFiles();
+      this.#feed = feed;
+      const ha = { takeover, feed, describeInstance: () => this.#info };
+      await runSession({ ...parts, isOffline, signal, ha });
+    };
+    this.#active = period;
+    this.#takeovers += 1;
+    logger.info({ offline: isOffline }, 'this instance is now active');
+    try {
+      await period.run(() => followUnlessDiverged(dataDir, replicate, async () => undefined));
+    } catch (error) {
+      // If the failure left a marker, the passive instances must stop too, and not take over.
+      await feed
+        .shareFiles()
+        .catch((cause: unknown) => context.errors.report(toSyncerError(cause)));
+      throw error;
+    } finally {
+      feed.close();
+      this.#feed = undefined;
+      this.#active = undefined;
+    }
+    if (!isOffline) this.#failedTakeovers = period.hasCaughtUp ? 0 : this.#failedTakeovers + 1;
+  }
+}

@@ -1,0 +1,197 @@
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { pause, repeat } from '../../base/util/pause.ts';
+import type { ModeContext } from '../../server/mode.ts';
+import { isFatal } from '../../sources/raft/ha/feed-client.ts';
+import { requireSourceLeader } from '../../sources/raft/source-access.ts';
+import { readDivergence } from '../../storage/data-dir/divergence.ts';
+import type { PeerHttp } from '../../transport/peer-http.ts';
+import { discoverStandby, hasSameMembers, type StandbyCluster } from '../cluster.ts';
+import { requireNoEndMarker } from '../end-markers.ts';
+import type { Promoter } from '../promote/promoter.ts';
+import { type RecordSummary, readRecordSummary } from '../record-file.ts';
+import type { FeedFollower } from './follower.ts';
+import { activeAmong, campaignDelayMs, type InstanceInfo } from './instance-info.ts';
+import { hasPromotionMark, promotedElsewhere } from './promotion-mark.ts';
+import type { TakeoverLink } from './takeover-link.ts';
+
+const TICK_MS = 25;
+const FOLLOW_RETRY_MS = 100;
+const PROBE_RETRY_MS = 500;
+const MEMBERSHIP_POLL_MS = 5_000;
+/** A promotion is resumed without a takeover election, so give the active instance more time. */
+const RESUME_DELAY_MS = 1_000;
+
+/** Why a passive period has ended. */
+export type PassiveOutcome =
+  /** The members elected this instance. `offline` means for a failover, without the source. */
+  | 'elected'
+  | 'offline'
+  /** No instance is active, and the record has an unfinished promotion. */
+  | 'resume-promotion'
+  | 'promoted'
+  | 'membership-changed';
+
+interface PassivePeriodOptions {
+  readonly sourceId: bigint;
+  readonly cluster: StandbyCluster;
+  /** A client for the standby's peer ports. */
+  readonly http: PeerHttp;
+  /** undefined if a promotion has removed this instance's virtual members. */
+  readonly takeover: TakeoverLink | undefined;
+  readonly follower: FeedFollower;
+  readonly promoter: Promoter;
+  readonly summary: RecordSummary | undefined;
+  readonly onRecord: (summary: RecordSummary | undefined) => void;
+  readonly own: () => InstanceInfo;
+  readonly others: () => readonly InstanceInfo[];
+  /** How long to refrain from campaigning, after takeovers that failed. */
+  readonly backoffMs: number;
+}
+
+/**
+ * One period as a passive instance. It follows the active instance, and campaigns while there is
+ * none or that one is impaired. It campaigns only if it can reach the source itself, or has been
+ * asked for a failover, so instances do not take turns while the source is down.
+ */
+export class PassivePeriod {
+  readonly #context: ModeContext;
+  readonly #options: PassivePeriodOptions;
+  readonly #end = new AbortController();
+  readonly #signal: AbortSignal;
+  readonly #startedMs = performance.now();
+  #summary: RecordSummary | undefined;
+  #outcome: PassiveOutcome | undefined;
+  /** Since when a takeover has been needed; undefined while the active instance is working. */
+  #neededSinceMs: number | undefined;
+  /** undefined until the source has been probed for this takeover. */
+  #hasSource: boolean | undefined;
+  #lastError = '';
+
+  constructor(context: ModeContext, options: PassivePeriodOptions) {
+    this.#context = context;
+    this.#options = options;
+    this.#summary = options.summary;
+    this.#signal = AbortSignal.any([context.signal, this.#end.signal]);
+  }
+
+  /** Returns undefined if the process is stopping. Throws if an end marker arrives. */
+  async run(): Promise<PassiveOutcome | undefined> {
+    const loop = (work: () => Promise<void>, delayMs: number): Promise<void> =>
+      repeat(work, delayMs, this.#signal).finally(() => this.#end.abort());
+    // These two only read, and may wait long for a dead host, so a takeover does not wait for them.
+    void loop(() => this.#probeSource(), TICK_MS);
+    void loop(() => this.#checkMembership(), MEMBERSHIP_POLL_MS);
+    await Promise.all([
+      loop(() => this.#follow(), FOLLOW_RETRY_MS),
+      loop(async () => this.#decide(performance.now()), TICK_MS),
+    ]);
+    return this.#context.signal.aborted ? undefined : this.#outcome;
+  }
+
+  #decide(nowMs: number): void {
+    const { takeover, promoter, own, others, backoffMs, cluster } = this.#options;
+    const active = activeAmong(others());
+    if (active !== undefined) promoter.refuseWaiting(() => notActive(active));
+    const hasEnded = this.#summary?.hasEnded === true;
+    if (active !== undefined && (hasEnded || active.active?.isImpaired === false)) {
+      this.#neededSinceMs = undefined;
+      this.#hasSource = undefined;
+      takeover?.withdraw();
+      return;
+    }
+    this.#neededSinceMs ??= nowMs;
+    const waitedMs = nowMs - this.#neededSinceMs - campaignDelayMs(own(), others());
+    if (hasEnded) {
+      if (waitedMs >= RESUME_DELAY_MS) this.#finish('resume-promotion');
+      return;
+    }
+    if (takeover === undefined || hasPromotionMark(cluster.virtual)) {
+      this.#note(promotedElsewhere());
+      return;
+    }
+    const isFailover = promoter.isWaiting && this.#summary?.learner !== undefined;
+    const isRested = promoter.isWaiting || nowMs - this.#startedMs >= backoffMs;
+    const isAble = this.#hasSource === true || (this.#hasSource === false && isFailover);
+    if (!(isAble && isRested && waitedMs >= 0)) takeover.withdraw();
+    else if (takeover.isHeld) this.#finish(this.#hasSource ? 'elected' : 'offline');
+    else takeover.campaign();
+  }
+
+  async #follow(): Promise<void> {
+    const { follower, others } = this.#options;
+    const url = activeAmong(others())?.url;
+    if (url === undefined) return;
+    // A deposed instance may still be serving its feed.
+    const replaced = new AbortController();
+    const timer = setInterval(() => {
+      if ((activeAmong(others())?.url ?? url) !== url) replaced.abort();
+    }, FOLLOW_RETRY_MS);
+    const signal = AbortSignal.any([this.#signal, replaced.signal]);
+    try {
+      await follower.follow(url, signal, () => this.#readFiles());
+    } catch (thrown) {
+      if (thrown === signal.reason) return;
+      const error = toSyncerError(thrown);
+      if (isFatal(error.code) || error.code === 'STANDBY_DIVERGED') throw error;
+      // A new active instance serves its feed only once it has a learner.
+      if (!signal.aborted && error.code !== 'STANDBY_EARLY') this.#note(error);
+    } finally {
+      clearInterval(timer);
+    }
+  }
+
+  async #readFiles(): Promise<void> {
+    const { dataDir } = this.#context.config;
+    if ((await dataDir.standbyPromoted.read()) !== undefined) return this.#finish('promoted');
+    await requireNoEndMarker(dataDir);
+    const divergence = await readDivergence(dataDir);
+    if (divergence !== undefined) throw divergence;
+    this.#summary = await readRecordSummary(dataDir.standby);
+    this.#options.onRecord(this.#summary);
+  }
+
+  /** Never rejects. */
+  async #probeSource(): Promise<void> {
+    const sinceMs = this.#neededSinceMs;
+    if (sinceMs === undefined) return;
+    const failure = await requireSourceLeader(this.#context).then(() => undefined, toSyncerError);
+    if (sinceMs !== this.#neededSinceMs || this.#signal.aborted) return;
+    this.#hasSource = failure === undefined;
+    if (failure !== undefined) this.#note(failure);
+    // The pause rejects only when the period ends.
+    await pause(PROBE_RETRY_MS, this.#signal).catch(() => undefined);
+  }
+
+  /** Never rejects. */
+  async #checkMembership(): Promise<void> {
+    const { http, sourceId, cluster } = this.#options;
+    try {
+      const found = await discoverStandby(http, this.#context.config.standbyPeers, sourceId, true);
+      const isSame =
+        hasSameMembers([...found.real, ...found.virtual], [...cluster.real, ...cluster.virtual]) &&
+        hasPromotionMark(found.virtual) === hasPromotionMark(cluster.virtual);
+      if (!isSame) this.#finish('membership-changed');
+    } catch (thrown) {
+      const error = toSyncerError(thrown);
+      if (error.code === 'STANDBY_REMOVED') this.#finish('membership-changed');
+      else if (!this.#signal.aborted) this.#note(error);
+    }
+  }
+
+  #finish(outcome: PassiveOutcome): void {
+    if (outcome === 'promoted') this.#outcome = outcome;
+    this.#outcome ??= outcome;
+    this.#end.abort();
+  }
+
+  /** Reports an error, unless it is the same as the last one. */
+  #note(error: SyncerError): void {
+    if (error.message !== this.#lastError) this.#context.errors.report(error);
+    this.#lastError = error.message;
+  }
+}
+
+export function notActive({ name, url }: InstanceInfo): SyncerError {
+  const text = `this instance is passive; the active instance is ${name} at ${url}`;
+  return new SyncerError('PROMOTE_STANDBY', text);
+}

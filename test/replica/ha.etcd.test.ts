@@ -1,0 +1,158 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { binariesFor } from '../kit/binaries.ts';
+import { FaultLink } from '../kit/fault-link.ts';
+import { Program } from '../kit/program.ts';
+import type { Syncer } from '../kit/syncer.ts';
+import { until } from '../kit/until.ts';
+import { HaInstances } from './ha-instances.ts';
+
+const programs = await binariesFor('3.5');
+
+async function run(ha: HaInstances, instance: Syncer, args: readonly string[]) {
+  await using command = new Program([...args, ...ha.operatorArgs(instance)]);
+  return { code: await command.exited(), output: command.stdout + command.stderr };
+}
+
+async function untilWritable({ pair }: HaInstances, value: string): Promise<void> {
+  const put = ['put', 'a', value, '--command-timeout=2s'];
+  await until(async () => (await pair.ctl(put)) === 'OK\n', 'a write at the standby');
+}
+
+async function expectPromoted(ha: HaInstances): Promise<void> {
+  const { pair } = ha;
+  await untilWritable(ha, 'promoted');
+  const count = async (): Promise<number> =>
+    (await pair.ctl(['member', 'list'])).trim().split('\n').length;
+  await until(async () => (await count()) === pair.members.length, 'only real members');
+}
+
+async function learnerCount({ pair }: HaInstances): Promise<number> {
+  return (await pair.source.etcdctl(['member', 'list'])).split(', true').length - 1;
+}
+
+test('instances take over from each other without a snapshot, and both see the promotion', async () => {
+  await using ha = await HaInstances.create({ programs, size: 3 });
+  const { pair } = ha;
+  let { active, passive } = await ha.settle();
+  await pair.untilEqual();
+  const seeded = ha.snapshotsSent;
+
+  expect(await passive.status()).toMatchObject({ phase: 'standby', ha: { role: 'standby' } });
+  expect(await passive.code('/readyz')).toBe(200);
+  expect(await passive.get('/metrics')).toContain('etcd_syncer_standby_warm 1');
+  const refused = await run(ha, passive, ['promote']);
+  expect(refused.output).toContain('PROMOTE_STANDBY');
+  expect(refused.output).toContain(active.httpAddress);
+  expect((await run(ha, active, ['switchover', '--dry-run'])).output).toContain('with --ha');
+
+  for (const value of ['1', '2']) {
+    // This request goes through the log as an injected entry, which only the record describes.
+    await pair.ctl(['alarm', 'list']);
+    await active.kill();
+    await untilWritable(ha, value);
+    expect(await pair.source.etcdctl(['get', 'a'])).toBe(`a\n${value}\n`);
+    const successor = passive;
+    ({ active, passive } = await ha.settle());
+    expect(active).toBe(successor);
+  }
+
+  // A frozen instance is replaced, and follows its successor once it runs again.
+  active.signal('SIGSTOP');
+  await passive.until(({ phase }) => phase === 'replicating');
+  active.signal('SIGCONT');
+  await active.until(status => status.ha?.role === 'standby');
+  ({ active, passive } = await ha.settle());
+  await untilWritable(ha, '3');
+  await pair.untilEqual();
+  expect(ha.snapshotsSent).toBe(seeded);
+  expect(await learnerCount(ha)).toBe(1);
+
+  expect(await run(ha, active, ['promote'])).toMatchObject({ code: 0 });
+  await expectPromoted(ha);
+  await passive.until(({ phase }) => phase === 'promoted');
+  expect(existsSync(join(passive.dataDir, 'standby-promoted'))).toBe(true);
+});
+
+test('an instance that loses the source yields to one that has it', async () => {
+  await using ha = await HaInstances.create({ programs });
+  const [first, second] = ha.instances;
+  await using outbound = await FaultLink.start(ha.pair.source.members[0]?.peerUrl);
+  await using inbound = await FaultLink.start(first.peerUrl);
+  ha.start(first, [
+    `--source-peers=${outbound.url}`,
+    `--initial-advertise-peer-urls=${inbound.url}`,
+    '--source-election-timeout=500ms',
+  ]);
+  await first.caughtUp();
+  expect((await ha.settle()).active).toBe(first);
+
+  for (const link of [outbound, inbound]) link.set({ holds: 'both' });
+  await second.until(({ phase }) => phase === 'replicating');
+  await untilWritable(ha, '1');
+  expect((await ha.settle()).passive).toBe(first);
+  expect(await learnerCount(ha)).toBe(1);
+  expect(ha.snapshotsSent).toBe(1);
+});
+
+test('the surviving instance fails over when the source dies together with the active one', async () => {
+  await using ha = await HaInstances.create({ programs });
+  const { active, passive } = await ha.settle();
+  await untilWritable(ha, '1');
+  await Promise.all([active.kill(), ha.pair.source.members[0]?.stop('SIGKILL')]);
+  await passive.until(status => status.ha?.role === 'candidate');
+  expect((await passive.status()).ha?.takeovers).toBe(0);
+
+  expect(await run(ha, passive, ['promote', '--accept-loss'])).toMatchObject({ code: 0 });
+  expect(await ha.pair.ctl(['get', 'a'])).toBe('a\n1\n');
+  expect((await ha.pair.hashOf(ha.pair.members[0]?.clientUrl ?? '')).revision).toBeGreaterThan(
+    1_000,
+  );
+  await expectPromoted(ha);
+});
+
+/**
+ * Kills the active instance after it has marked a promotion at the standby. A frozen member makes
+ * the promotion wait between its steps.
+ */
+async function killWhilePromoting(ha: HaInstances, active: Syncer): Promise<void> {
+  const [first, , frozen] = ha.pair.members;
+  frozen?.signal('SIGSTOP');
+  await using command = new Program(['promote', ...ha.operatorArgs(active)]);
+  await until(async () => {
+    const members = await (await fetch(`${first?.peerUrl}/members`)).text();
+    return members.includes('-promoting');
+  }, "the promotion's mark");
+  await active.kill();
+  await command.kill();
+  frozen?.signal('SIGCONT');
+}
+
+test("a successor finishes a promotion as the dead instance's virtual member", async () => {
+  await using ha = await HaInstances.create({ programs, size: 3 });
+  const { active, passive } = await ha.settle();
+  await untilWritable(ha, '1');
+  await killWhilePromoting(ha, active);
+
+  await passive.until(({ promotion }) => promotion?.step === 'done');
+  await expectPromoted(ha);
+  expect(await ha.pair.source.etcdctl(['get', 'a'])).toBe('a\n1\n');
+  expect(await learnerCount(ha)).toBe(0);
+});
+
+test('an instance that missed the start of a promotion leaves the standby alone', async () => {
+  await using ha = await HaInstances.create({ programs, size: 3 });
+  const { active, passive } = await ha.settle();
+  await untilWritable(ha, '1');
+  await passive.kill();
+  await killWhilePromoting(ha, active);
+  await ha.pair.source.etcdctl(['put', 'late', '1']);
+
+  ha.start(passive);
+  await until(() => passive.output.includes('has no record of it'), 'the refusal');
+  expect((await passive.status()).ha).toMatchObject({ role: 'candidate', takeovers: 0 });
+  ha.start(active);
+  await expectPromoted(ha);
+  expect(await ha.pair.ctl(['get', 'late'])).toBe('');
+});
