@@ -77,7 +77,9 @@ export class LeadershipTransfer {
       const data = encodeRemoval(next, requestId());
       return [this.#propose([{ type: EntryType.ConfChange, term: 0, index: 0, data }])];
     }
-    return successor === undefined
+    // After a first leader, the successor's log may be behind, and its forced campaigns would keep
+    // the other members from ever timing out.
+    return successor === undefined || Number.isFinite(this.#leaderContactMs)
       ? []
       : [this.#messageTo(successor, { type: MessageType.TimeoutNow })];
   }
