@@ -8,6 +8,8 @@ import { ageSource, progress, releaseLocks, type Scenario, seedStandby } from '.
 import { validate } from './validate.ts';
 
 const MAX_MEDIAN_PAUSE_MS = 1_000;
+/** After a longer pause, the drill prints what etcd-syncer logged meanwhile. */
+const EXPLAINED_PAUSE_MS = 5_000;
 
 /** Each is named after the cluster at which its holder stays. */
 const HELD_LOCKS = ['source-lock', 'standby-lock'] as const;
@@ -56,10 +58,13 @@ async function switchBackAndForth(scenario: Scenario, count: number): Promise<vo
   for (let i = 1; i <= count; i += 1) {
     // Discards the pauses between two switchovers.
     await clients.send('longest-pause', {});
+    const logged = pair.syncer.output.length;
     await switchOver(pair);
     await progress(scenario);
-    pauses.push(await clients.send('longest-pause', {}));
-    console.error(`  switchover ${i} of ${count}: longest write pause ${pauses.at(-1)} ms`);
+    const pauseMs = await clients.send('longest-pause', {});
+    pauses.push(pauseMs);
+    console.error(`  switchover ${i} of ${count}: longest write pause ${pauseMs} ms`);
+    if (pauseMs > EXPLAINED_PAUSE_MS) console.error(pair.syncer.output.slice(logged));
   }
   await clients.send('stop-measuring', {});
   findings.figure('longest write pause of each switchover in ms', pauses.join(', '));
