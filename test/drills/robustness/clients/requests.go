@@ -45,6 +45,11 @@ func modelOperations(ops ...*pb.RequestOp) (operations []model.EtcdOperation) {
 				options := model.RangeOptions{Start: string(read.Key), End: string(read.RangeEnd)}
 				operations = append(operations, model.EtcdOperation{Type: model.RangeOperation, Range: options})
 			}
+		case *pb.RequestOp_RequestTxn:
+			// etcd-syncer adds one without any effect to replicated transactions, as a permission check.
+			if len(r.RequestTxn.Compare)+len(r.RequestTxn.Success) > 0 {
+				panic(fmt.Sprintf("the model does not support the nested transaction %v", op))
+			}
 		default:
 			panic(fmt.Sprintf("the model does not support the operation %v", op))
 		}
