@@ -127,6 +127,7 @@ export class ReplicaSession {
   readonly #versions: VersionChecker;
   #polledMs = performance.now();
   #isPolling = false;
+  #isClaiming: boolean;
   #nextCluster: StandbyCluster | undefined;
   /** The error that ended the session; undefined after a normal stop. */
   #failure: SyncerError | undefined;
@@ -143,6 +144,7 @@ export class ReplicaSession {
       throw new SyncerError('INTERNAL', 'no client is configured for the source');
     this.#context = context;
     this.#options = options;
+    this.#isClaiming = options.handover !== undefined;
     const until = AbortSignal.any([signal, this.#end.signal]);
     const fail = (error: SyncerError): void => this.#fail(error);
     this.#catchUp = new CatchUp(logger, () => undefined);
@@ -460,6 +462,7 @@ export class ReplicaSession {
     await Promise.race([sourceReady, this.#untilStopped]);
     if (this.#failure !== undefined) throw this.#failure;
     this.#options.signal.throwIfAborted();
+    this.#isClaiming = false;
     this.node.leader.endClaim();
     fencer.releaseProposals();
   }
@@ -517,6 +520,8 @@ export class ReplicaSession {
 
   #onRemoved(): void {
     if (this.hasEnded) this.#removed.abort();
+    // Another process has rolled the switchover back.
+    else if (this.#isClaiming) this.node.refuseClaim();
     else
       this.#fail(
         new SyncerError('STANDBY_REMOVED', "the standby has removed etcd-syncer's virtual members"),

@@ -195,6 +195,11 @@ export class StandbyNode {
     return this.#isClaimRefused;
   }
 
+  /** Call this when the claimed cluster has removed the virtual members. */
+  refuseClaim(): void {
+    this.#isClaimRefused = true;
+  }
+
   /** True while a membership change may be in progress. */
   get isChangingMembers(): boolean {
     return performance.now() - this.#changedMs < MEMBER_CHANGE_MS;

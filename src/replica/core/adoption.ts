@@ -1,7 +1,7 @@
 import type { Member } from '../../base/model/changes.ts';
-import { ConfChangeType, encodeConfChange } from '../../etcd/wire/conf-change.ts';
+import { ConfChangeType, decodeConfChange, encodeConfChange } from '../../etcd/wire/conf-change.ts';
 import { message as raftMessage } from '../../etcd/wire/raft-message.ts';
-import { type Message, MessageType } from '../../etcd/wire/types.ts';
+import { type Entry, EntryType, type Message, MessageType } from '../../etcd/wire/types.ts';
 import { isSyncerTerm } from './terms.ts';
 
 /*
@@ -109,6 +109,17 @@ export function isAdopted(total: number, views: readonly AdoptionView[]): boolea
 export function isReleased(total: number, views: readonly AdoptionView[]): boolean {
   const isMajority = views.length > (total - 1) / 2;
   return isMajority && views.every(({ isReleasing, listed }) => isReleasing && listed === 0);
+}
+
+/**
+ * True for any membership change but the adoption's own. The members may not have applied it yet,
+ * and a claim that committed the removal of its own leader would leave them without one.
+ */
+export function isForeignChange({ type, data }: Entry, virtual: readonly bigint[]): boolean {
+  if (type === EntryType.Normal) return false;
+  if (type !== EntryType.ConfChange) return true;
+  const change = decodeConfChange(data);
+  return change.type !== ConfChangeType.AddNode || !virtual.includes(change.nodeId);
 }
 
 /** Encodes the ConfChange that adds a voter or a learner. `requestId` must not be zero. */

@@ -64,7 +64,7 @@ export class Adopter {
   get summary(): string {
     const describe = (member: Member): string => {
       const view = this.#views.get(member);
-      return `${member.name} ${view === undefined ? 'is unreachable' : `lists ${view.listed} of ${this.#virtual.length} virtual members`}`;
+      return `${member.name} ${view === undefined ? 'has not responded' : `lists ${view.listed} of ${this.#virtual.length} virtual members`}`;
     };
     return this.#options.cluster.real.map(describe).join(', ');
   }

@@ -9,7 +9,7 @@ import type { LearnerMembership } from '../../sources/raft/learner-member.ts';
 import { requestId } from '../../sources/raft/request-id.ts';
 import { identityOf } from '../../storage/data-dir/identity.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
-import { encodeAddition } from '../core/adoption.ts';
+import { encodeAddition, isForeignChange } from '../core/adoption.ts';
 import { claimOf, claimRecord } from '../core/claim.ts';
 import type {
   Cut,
@@ -34,6 +34,7 @@ const ADOPT_TIMEOUT_MS = 15_000;
  */
 const FENCE_TIMEOUT_MS = 2_000;
 const DRAIN_TIMEOUT_MS = 3_000;
+const READ_BYTES = 1024 * 1024;
 
 export interface StepsOptions {
   readonly plan: SwitchoverPlan;
@@ -66,6 +67,8 @@ export class ClusterSteps implements SwitchoverSteps {
   readonly #sourceReady = new AbortController();
   #outgoing: Replication | undefined;
   #incoming: Replication | undefined;
+  /** The last source entry that has been checked for other membership changes. */
+  #checkedIndex = 0;
   #hasLeftSource = false;
   #isForced = false;
 
@@ -92,6 +95,7 @@ export class ClusterSteps implements SwitchoverSteps {
 
   async adopt(until: AbortSignal): Promise<void> {
     const signal = AbortSignal.any([until, this.#options.signal]);
+    this.#checkedIndex = this.#session.link.node.commit;
     this.waitingFor = () => `the source to add the virtual members: ${this.#adopter.summary}`;
     await this.#adopter.reach('adopt', withTimeout(signal, ADOPT_TIMEOUT_MS)).catch(error => {
       throw error instanceof SyncerError || signal.aborted ? error : this.#timeout();
@@ -106,6 +110,7 @@ export class ClusterSteps implements SwitchoverSteps {
     // behind the fence would forget the last virtual member, and could never be led.
     this.#adopter.proposeEmptyEntry();
     await this.#catchUp(last + 1, ADOPT_TIMEOUT_MS, signal);
+    await this.#requireNoForeignChange(last + 1);
   }
 
   async fence(signal: AbortSignal): Promise<Position> {
@@ -119,7 +124,7 @@ export class ClusterSteps implements SwitchoverSteps {
 
   async drain({ index }: Position, signal: AbortSignal): Promise<Position> {
     const { node, log } = this.#session;
-    await log.sync();
+    await Promise.all([log.sync(), this.#requireNoForeignChange(index)]);
     node.committed(index);
     await this.#catchUp(index, DRAIN_TIMEOUT_MS, signal);
     const position = node.leader.positionOf(index);
@@ -230,6 +235,16 @@ export class ClusterSteps implements SwitchoverSteps {
     this.waitingFor = () => 'the standby to catch up';
     const hasCaughtUp = (): boolean => leader.confirmed >= index && leader.confirmedByAll >= index;
     if (!(await stepped.until(hasCaughtUp, { timeoutMs, signal }))) throw this.#timeout();
+  }
+
+  async #requireNoForeignChange(last: number): Promise<void> {
+    const virtual = this.#options.plan.source.virtual.map(({ id }) => id);
+    while (this.#checkedIndex < last) {
+      const entries = await this.#session.log.read(this.#checkedIndex + 1, last, READ_BYTES);
+      if (entries.some(entry => isForeignChange(entry, virtual)))
+        throw new SyncerError('SWITCHOVER_FAILED', "the source's members have changed");
+      this.#checkedIndex += entries.length;
+    }
   }
 
   #timeout(): SyncerError {

@@ -39,6 +39,7 @@ export class ModelSession {
     onDisconnected: member => this.leader.disconnected(member),
     onRemoved: () => {
       if (this.leader.hasEnded) this.#isRemoved = true;
+      else if (this.options.handover && this.learner === undefined) this.isClaimRefused = true;
       else this.#process.crash('exit with STANDBY_REMOVED');
     },
   };

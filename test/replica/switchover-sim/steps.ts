@@ -1,5 +1,5 @@
 import type { Position } from '../../../src/base/model/position.ts';
-import { encodeAddition } from '../../../src/replica/core/adoption.ts';
+import { encodeAddition, isForeignChange } from '../../../src/replica/core/adoption.ts';
 import { claimOf, claimRecord } from '../../../src/replica/core/claim.ts';
 import type {
   Cut,
@@ -31,6 +31,7 @@ export class ModelSteps implements SwitchoverSteps {
   readonly #fencer: ModelFencer;
   #adopter: ModelAdopter;
   #incoming: ModelSession | undefined;
+  #checkedIndex = 0;
 
   constructor(process: ModelProcess, plan: Plan) {
     this.#process = process;
@@ -47,6 +48,7 @@ export class ModelSteps implements SwitchoverSteps {
   }
 
   async adopt(signal: AbortSignal): Promise<void> {
+    this.#checkedIndex = this.#outgoing.options.direction.log.commit;
     if (!(await this.#adopter.reach('adopt', ADOPT_TIMEOUT_MS, signal)))
       throw new StepFailure('the adoption failed');
     const { connected } = this.#fencer.port;
@@ -74,6 +76,9 @@ export class ModelSteps implements SwitchoverSteps {
 
   async drain({ index }: Position, signal: AbortSignal): Promise<Position> {
     this.#process.world.note('draining', this.#process, `to ${index}`);
+    const entries = this.#outgoing.options.direction.log.slice(this.#checkedIndex, index);
+    if (entries.some(entry => isForeignChange(entry, this.#plan.sourceVirtual)))
+      throw new StepFailure("the source's members have changed");
     this.#outgoing.committed(index);
     await this.#require(() => this.#hasCaughtUp(index), signal, DRAIN_TIMEOUT_MS);
     const position = this.#outgoing.leader.positionOf(index);
