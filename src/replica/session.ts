@@ -12,7 +12,7 @@ import type { SourceAccess } from '../sources/raft/source-access.ts';
 import { SourceLink } from '../sources/raft/source-link.ts';
 import type { Storage } from '../storage/data-dir/storage.ts';
 import type { SegmentedLog } from '../storage/log/segmented-log.ts';
-import { PeerHttp, peerHeaders, peerUrl } from '../transport/peer-http.ts';
+import { PeerHttp, peerHeaders } from '../transport/peer-http.ts';
 import {
   isVirtual,
   requireDistinctIdSuffixes,
@@ -20,9 +20,9 @@ import {
   type StandbyCluster,
   snapshotMembers,
 } from './cluster.ts';
-import { withReadsGuarded } from './core/rewrite.ts';
 import type { Claim, LeaderRecord } from './core/types.ts';
 import { markStandbyDiverged } from './end-markers.ts';
+import { forwardLeaseRequest, forwardWrite, TIME_TO_LIVE_PATH } from './forwarding.ts';
 import type { Feed } from './ha/feed.ts';
 import type { InstanceInfo } from './ha/instance-info.ts';
 import { isOwn } from './ha/own-members.ts';
@@ -41,7 +41,7 @@ import { SnapshotSender } from './seeding/snapshot-sender.ts';
 import { StandbyNode } from './standby-node.ts';
 import type { Fencer } from './switchover/fencer.ts';
 import { VersionChecker } from './version-checker.ts';
-import { allAuthorizeNestedTxns, clusterVersionRequest } from './versions.ts';
+import { clusterVersionRequest } from './versions.ts';
 
 /** Interval between version checks. Members of either cluster may be upgraded at any time. */
 const VERSION_CHECK_MS = 5_000;
@@ -56,11 +56,6 @@ const WRITE_SCAN_MS = 1_000;
  * takes one or two.
  */
 const LOST_ELECTION_TIMEOUTS = 5;
-/**
- * The path at which members query their leader for a lease's TTL. Unlike a keepalive at /leases, it
- * is read-only.
- */
-const TIME_TO_LIVE_PATH = '/leases/internal';
 
 /** Starts a session at a cluster that a switchover has just fenced, before it has a source. */
 export interface Handover {
@@ -529,31 +524,13 @@ export class ReplicaSession {
   }
 
   #propose(data: Uint8Array): boolean {
-    const { node, learner, hasLeaderContact } = this.link;
-    if (!hasLeaderContact || learner.leader === 0n || this.#sourceLeft.signal.aborted) return false;
-    // No source member has a client waiting for this request, so they would all drop its reads, and
-    // could apply a transaction that fails at the standby. `withReadsGuarded` prevents that.
-    const voters = this.link.members.filter(({ isLearner }) => !isLearner).length;
-    const target = {
-      checksNested: allAuthorizeNestedTxns(this.link.versions, voters),
-      isAwaited: () => true,
-    };
-    node.propose(learner.proposals.propose(withReadsGuarded(data, target)));
-    return true;
+    return !this.#sourceLeft.signal.aborted && forwardWrite(this.link, data);
   }
 
-  /** Forwards a lease request to the source's leader, which manages the leases of both clusters. */
   async #forwardLeaseRequest(path: string, requestBody: Uint8Array): Promise<LeaseResponse> {
-    const { learner, dialedMembers } = this.link;
-    const leader = dialedMembers.find(({ id }) => id === learner.leader);
     const hasSource = !this.hasEnded && !this.#sourceLeft.signal.aborted;
-    const mayForward = (this.forwardsWrites || path === TIME_TO_LIVE_PATH) && hasSource;
-    if (leader === undefined || !mayForward) return undefined;
-    const url = peerUrl(leader.peerUrls[0] ?? '', path);
-    const { status, body } = await this.#options.source.http.post(url, {}, requestBody);
-    if (status === 200) return body;
-    // Check the body, because a proxy or another server may also respond with 404.
-    return status === 404 && body.includes('lease not found') ? 'not found' : undefined;
+    if (!(hasSource && (this.forwardsWrites || path === TIME_TO_LIVE_PATH))) return undefined;
+    return await forwardLeaseRequest(this.link, this.#options.source.http, path, requestBody);
   }
 
   #fail(error: SyncerError): void {

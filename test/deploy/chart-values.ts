@@ -93,6 +93,21 @@ export const CLUSTERS = {
     values: { mode: 'replica', source: 'http://a:2379', standby: { peers: ['http://s0:2380'] } },
     secrets: [],
   },
+  replicaHa: {
+    values: {
+      mode: 'replica',
+      source: 'http://a:2379',
+      replicas: 2,
+      standby: {
+        peers: ['https://s0:2380', 'https://s1:2380', 'https://s2:2380'],
+        advertise: '$(POD_NAME).standby.example',
+      },
+      loadBalancer: { enabled: true },
+      tls: { standbyPeer: { issuer: { name: 'standby' } } },
+      networkPolicy: { members: MEMBERS },
+    },
+    secrets: [],
+  },
   replicaTls: {
     values: {
       mode: 'replica',

@@ -176,6 +176,8 @@ describe.runIf(HELM !== undefined)('the rendered chart', () => {
         config.sourceClientEndpoints,
         config.destEndpoints,
         config.standbyPeers,
+        // The other pods have the same virtual member ports.
+        config.ha ? config.standbyListenPeerUrls : [],
       ].flat();
       expect(new Set(egressPorts(all))).toEqual(new Set([2379, 2380, ...dialed.map(portOf)]));
     },
@@ -214,6 +216,26 @@ describe.runIf(HELM !== undefined)('the rendered chart', () => {
     expect(notesOf(unknown)).toMatch(
       /syncer0=http:\/\/ADDRESS:2480.*get service \S+-standby-peer/s,
     );
+  });
+
+  test('replica mode: several pods divide the virtual members, and can reach each other', () => {
+    const { values } = CLUSTERS.replicaHa;
+    const urlsOf = (pod: number): string[] =>
+      [2480, 2481].map(port => `https://east-etcd-syncer-${pod}.standby.example:${port}`);
+    const members = [...urlsOf(0), ...urlsOf(1)].map((url, i) => `syncer${i}=${url}`);
+    expect(notesOf(values)).toContain(`  ${members.join()}\n`);
+    const all = render(values);
+    expect(loadPod(podOf(all)).config).toMatchObject({
+      ha: true,
+      standbyAdvertisePeerUrls: urlsOf(0),
+    });
+    expect(find(all, 'Service', 'east-etcd-syncer-1').spec).toMatchObject({
+      ports: [{ port: 2390 }, { port: 2480 }, { port: 2481 }],
+    });
+    expect(find(all, 'Certificate', 'east-etcd-syncer-standby-peer').spec).toMatchObject({
+      dnsNames: expect.arrayContaining(['east-etcd-syncer-1.standby.example']),
+    });
+    expect(egressPorts(all)).toEqual(expect.arrayContaining([2480, 2481]));
   });
 
   test('replica mode: the standby has its own certificate and ingress rule', () => {
@@ -451,8 +473,10 @@ describe.runIf(HELM !== undefined)('the rendered chart', () => {
   });
 
   test.each([
-    ['replica', { replicas: 2 }, /replica mode runs one pod/],
-    ['replica', { config: { ha: true } }, /replica mode runs one pod/],
+    ['replica', { replicas: 2, config: { ha: false } }, /several pods need ha/],
+    ['replicaTls', { replicas: 2 }, /Use `loadBalancer`/],
+    ['replicaHa', { standby: { peers: ['http://s0:2380'], advertise: 'a' } }, /Put \$\(POD_NAME\)/],
+    ['replicaHa', { switchover: { sourceMembers: 3 } }, /not supported with several pods/],
     ['replica', { sourceKind: 'watch' }, /needs sourceKind: raft/],
     ['replica', { standby: { peers: [] } }, /standby.peers: replica mode needs/],
     ['replica', { standby: { peers: ['s0:2380'] } }, /standby.peers/],

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -81,6 +82,13 @@ test('only the shared files are stored', async () => {
   await storeSharedFiles(dataDir, { 'standby.json': 'record', 'identity.json': 'other' });
   expect(await readFile(dataDir.standby, 'utf8')).toBe('record');
   expect(await dataDir.identity.read()).toBeUndefined();
+});
+
+test("only the leader's record is deleted if the active instance lacks it", async () => {
+  const { dataDir } = await openFeed();
+  await storeSharedFiles(dataDir, { 'standby.json': 'record', 'switchover.json': 'direction' });
+  await storeSharedFiles(dataDir, { 'standby.json': null, 'switchover.json': null });
+  expect([existsSync(dataDir.standby), existsSync(dataDir.switchover)]).toEqual([false, true]);
 });
 
 test('the instance with the newest record campaigns first', () => {

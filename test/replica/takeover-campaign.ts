@@ -69,8 +69,9 @@ async function campaign(): Promise<boolean> {
   const { ID } = await client.leaseClient.leaseGrant({ TTL: LEASE_SECONDS });
   await client.kv.put({ key: Buffer.from('leased'), lease: ID });
   const keepalives = await client.leaseClient.leaseKeepAlive();
-  let keepaliveError: unknown;
-  keepalives.on('error', error => (keepaliveError = error)).on('data', () => undefined);
+  const keepalivesEnded = new Promise<void>(resolve =>
+    keepalives.on('data', () => undefined).on('end', resolve),
+  );
   const renewal = setInterval(() => keepalives.write({ ID }), (LEASE_SECONDS * 1_000) / 3);
   const stop = new AbortController();
   const writing = writeSteadily(client, stop.signal);
@@ -102,13 +103,15 @@ async function campaign(): Promise<boolean> {
       snapshots: ha.snapshotsSent - seeded,
       hashes: 'equal',
     };
-    print({ ...summary, keepalive_error: keepaliveError && String(keepaliveError) });
+    print(summary);
     const isInTime = summary.max_ms <= Number(values['limit-ms']);
     return isInTime && summary.is_lease_alive && summary.lost_writes + summary.snapshots === 0;
   } finally {
     stop.abort();
     clearInterval(renewal);
-    keepalives.cancel();
+    // Closing the client under an open stream would throw from an event handler.
+    keepalives.end();
+    await Promise.race([keepalivesEnded, sleep(LEASE_SECONDS * 1_000, undefined, { ref: false })]);
     client.close();
   }
 }

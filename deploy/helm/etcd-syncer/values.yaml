@@ -22,12 +22,13 @@ zookeeper:
 
 # Replica mode.
 standby:
-  # Peer URLs of the standby's n real members. The pod serves n + 1 virtual members, on ports 2480 and up.
+  # Peer URLs of the standby's n real members. The pods share at least n + 1 virtual members, on ports 2480 and up.
   peers: []
   # The host name or address at which the real members reach those ports. It becomes part of their --initial-cluster and cannot
-  # be changed later. Defaults to the Service NAME-standby-peer, for a standby in this Kubernetes cluster.
+  # be changed later. Defaults to the Service NAME-standby-peer, for a standby in this Kubernetes cluster. With several pods, it
+  # must contain $(POD_NAME), and defaults to each pod's own name.
   advertise: ''
-  # Makes that Service a load balancer, for a standby outside this Kubernetes cluster.
+  # Makes that Service a load balancer, for a standby outside this Kubernetes cluster. With several pods, use `loadBalancer`.
   loadBalancer:
     enabled: false
     annotations: {}
@@ -55,8 +56,8 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# The number of pods. One is active, and another takes over if it fails. Must be at most 1 in replica mode, or if ZooKeeper is
-# read through its client ports.
+# The number of pods. One is active, and another takes over if it fails. Must be at most 1 if ZooKeeper is read through its
+# client ports. In replica mode, choose it before you create the standby, which stores each pod's address.
 replicas: 1
 
 # Memory limit. The Node.js heap gets five eighths of it. The memory-mapped state file does not have to fit. See docs/sizing.md.

@@ -30,12 +30,16 @@ export async function readSharedFiles(dataDir: DataDir): Promise<SharedFiles> {
   return Object.fromEntries(await Promise.all(sharedFilesOf(dataDir).map(read)));
 }
 
-/** Stores the files durably, and ignores any name that is not a shared file's. Throws DATA_DIR. */
+/**
+ * Stores the files durably, and ignores any name that is not a shared file's. Only the leader's
+ * record is ever deleted: an active instance with a new data directory just lacks the others.
+ * Throws DATA_DIR.
+ */
 export async function storeSharedFiles(dataDir: DataDir, files: SharedFiles): Promise<void> {
   for (const file of sharedFilesOf(dataDir)) {
     const text = files[basename(file.path)];
     if (typeof text === 'string') await file.writeIfChanged(text);
-    if (text !== null) continue;
+    if (text !== null || file.path !== dataDir.standby) continue;
     await rm(file.path, { force: true }).catch((cause: unknown) => {
       const message = `could not delete ${file.path}: ${errorText(cause)}`;
       throw new SyncerError('DATA_DIR', message, {}, { cause });

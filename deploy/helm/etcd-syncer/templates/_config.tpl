@@ -73,9 +73,13 @@ ha: true
 mode: replica
 {{- $peers := include "items" (get $given "standby-peers" | default (.Values.standby).peers) | fromJsonArray }}
 standby-peers: {{ toJson $peers }}
-# One virtual member more than there are real ones, so that the virtual members are the majority.
+{{- $pods := max 1 .Values.replicas }}
+{{- if gt $pods 1 }}
+ha: true
+{{- end }}
+# Together, the pods have more virtual members than there are real ones, so that the virtual members are the majority.
 standby-listen-peer-urls:
-{{- range until (len $peers | add1 | int) }}
+{{- range until (div (add (len $peers) $pods) $pods | int) }}
   - {{ ternary "https" "http" (join "," $peers | contains "https://") }}://0.0.0.0:{{ add 2480 . }}
 {{- end }}
 {{- with (.Values.switchover).sourceMembers }}

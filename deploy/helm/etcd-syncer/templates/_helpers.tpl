@@ -37,10 +37,12 @@ $(POD_NAME).{{ include "name" . }}-peer.{{ .Release.Namespace }}.svc
 {{ .Values.advertise | default (include "podHost" .) }}
 {{- end }}
 
-{{/* The host in the virtual members' peer URLs. Empty for a load balancer whose address is not known yet. */}}
+{{/* The host in the virtual members' peer URLs. Empty for a load balancer whose address is not known yet. With several
+pods, each has its own, so it contains $(POD_NAME). */}}
 {{- define "standbyHost" -}}
 {{- $standby := .Values.standby | default dict }}
 {{- if $standby.advertise }}{{ $standby.advertise }}
+{{- else if (include "deployment" . | fromYaml).isHa }}{{ include "podHost" . }}
 {{- else if not ($standby.loadBalancer).enabled }}{{ include "name" . }}-standby-peer.{{ .Release.Namespace }}.svc
 {{- end }}
 {{- end }}

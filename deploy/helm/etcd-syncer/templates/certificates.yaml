@@ -29,7 +29,9 @@ spec:
   {{- end }}
   {{- end }}
   {{- if and $standbyHost (eq $side $standbySide) }}
-  {{- $hosts = append $hosts (trimAll "[]" $standbyHost) }}
+  {{- range $i := until (max 1 $.Values.replicas | int) }}
+  {{- $hosts = append $hosts ($standbyHost | replace "$(POD_NAME)" (printf "%s-%d" $name $i) | trimAll "[]") }}
+  {{- end }}
   {{- end }}
   {{- with include "switchoverHost" $ }}
   {{- if eq $side "peer" }}

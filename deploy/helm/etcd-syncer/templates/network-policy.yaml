@@ -7,6 +7,9 @@
 {{- $ports = concat $ports (include "portsOf" (dict "addresses" $deployment.clientEndpoints "default" 2181 "isClient" true) | fromJsonArray) }}
 {{- else if $deployment.isReplicaMode }}
 {{- $ports = concat $ports (include "portsOf" (dict "addresses" $deployment.standbyPeers "default" 2380) | fromJsonArray) }}
+{{- if $deployment.isHa }}
+{{- range $deployment.virtualMembers }}{{ $ports = append $ports (int .port) }}{{ end }}
+{{- end }}
 {{- end }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -29,6 +32,11 @@ spec:
         - port: standby-{{ $i }}
         {{- end }}
       from: {{- toYaml (.standbyMembers | default .members) | nindent 8 }}
+        {{- if $deployment.isHa }}
+        # The pods find each other at these ports.
+        - podSelector:
+            matchLabels: {{- include "selector" $ | nindent 14 }}
+        {{- end }}
     {{- end }}
     {{- if $deployment.switchoverPorts }}
     - ports:

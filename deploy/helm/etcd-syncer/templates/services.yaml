@@ -44,7 +44,7 @@ spec:
     - name: http
       port: 9380
       targetPort: http
-{{- if $deployment.isReplicaMode }}
+{{- if and $deployment.isReplicaMode (not $deployment.isHa) }}
 {{- $loadBalancer := (.Values.standby).loadBalancer | default dict }}
 ---
 # The virtual members. Their peer URLs are stored in the standby, so they need an address that outlives the pod.
@@ -113,5 +113,12 @@ spec:
     - name: peer
       port: 2390
       targetPort: peer
+    {{- if $deployment.isHa }}
+    {{- range $j, $member := $deployment.virtualMembers }}
+    - name: standby-{{ $j }}
+      port: {{ $member.port }}
+      targetPort: standby-{{ $j }}
+    {{- end }}
+    {{- end }}
 {{- end }}
 {{- end }}

@@ -83,6 +83,14 @@ spec:
               value: {{ include "scheme" . }}://{{ include "podHost" . }}:9380
             - name: ETCD_SYNCER_HTTP_URL
               value: $(ETCD_SYNCER_REPLICA_URL)
+            {{- if $deployment.isReplicaMode }}
+            {{- $urls := list }}
+            {{- range $deployment.virtualMembers }}
+            {{- $urls = append $urls (printf "%s://%s:%v" .scheme (include "standbyHost" $) .port) }}
+            {{- end }}
+            - name: ETCD_SYNCER_STANDBY_ADVERTISE_PEER_URLS
+              value: {{ join "," $urls }}
+            {{- end }}
             {{- else }}
             - name: ETCD_SYNCER_HTTP_URL
               value: {{ include "scheme" . }}://{{ include "podHost" . }}:9380

@@ -30,13 +30,23 @@
 {{- if not $deployment.hasLearner }}
 {{- fail (printf "replica mode needs sourceKind: raft, not %s" $deployment.sourceKind) }}
 {{- end }}
-{{- if or $deployment.isHa (gt (int .Values.replicas) 1) }}
-{{- fail "replicas: replica mode runs one pod, because only one process can lead the standby. Set replicas to 1 and remove config.ha" }}
+{{- if $deployment.isHa }}
+{{- if ($standby.loadBalancer).enabled }}
+{{- fail "standby.loadBalancer: with several pods (ha), each needs its own address. Use `loadBalancer`, which then serves the virtual members too" }}
+{{- end }}
+{{- if and (gt (int .Values.replicas) 1) (not (contains "$(POD_NAME)" (include "standbyHost" .))) }}
+{{- fail "standby.advertise: with several pods, each needs its own address. Put $(POD_NAME) in it" }}
+{{- end }}
+{{- if $deployment.switchoverPorts }}
+{{- fail "switchover: a switchover is not supported with several pods (ha)" }}
+{{- end }}
+{{- else if gt (int .Values.replicas) 1 }}
+{{- fail "replicas: several pods need ha. Remove config.ha" }}
 {{- end }}
 {{- if not $deployment.standbyPeers }}
 {{- fail "standby.peers: replica mode needs the peer URLs of the standby's real members" }}
 {{- end }}
-{{- if le (len $deployment.virtualMembers) (len $deployment.standbyPeers) }}
+{{- if le (mul (len $deployment.virtualMembers) (max 1 .Values.replicas)) (len $deployment.standbyPeers) }}
 {{- fail "config.standby-listen-peer-urls: replica mode needs one URL more than the standby has real members. Remove it to let the chart choose them" }}
 {{- end }}
 {{- $isTls := eq (first $deployment.virtualMembers).scheme "https" }}
