@@ -22,6 +22,7 @@ const EXPECTED = {
   zookeeperQuorum: { source: 'zookeeper', ensemble: ['zk1:2888', 'zk2:2889'], ha: true },
   zookeeperClient: { source: 'zookeeper', ensemble: [], ha: false },
   replica: { source: 'raft', mode: 'replica', ha: false },
+  replicaHa: { source: 'raft', mode: 'replica', ha: true },
   replicaTls: { source: 'raft', mode: 'replica', ha: false, forwardWrites: true },
 } satisfies Record<keyof typeof CLUSTERS, unknown>;
 

@@ -1,5 +1,5 @@
 import { ReplicaPair, type ReplicaPairOptions } from '../kit/replica-pair.ts';
-import type { Syncer } from '../kit/syncer.ts';
+import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
 
 const LISTEN_FLAG = '--standby-listen-peer-urls=';
@@ -18,7 +18,7 @@ export class HaInstances {
   static async create(options: ReplicaPairOptions): Promise<HaInstances> {
     const syncerArgs = ['--ha', '--forward-writes', ...(options.syncerArgs ?? [])];
     const pair = await ReplicaPair.start({ ...options, syncerArgs });
-    return new HaInstances(pair, await pair.createSyncer());
+    return new HaInstances(pair, await Syncer.create(pair.pairArgs, options.syncerOptions));
   }
 
   start(instance: Syncer, extraArgs: readonly string[] = []): void {

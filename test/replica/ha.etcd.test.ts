@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
+import { Authority, CertificateFolder } from '../kit/certs.ts';
 import { FaultLink } from '../kit/fault-link.ts';
 import { Program } from '../kit/program.ts';
 import type { Syncer } from '../kit/syncer.ts';
@@ -73,6 +74,39 @@ test('instances take over from each other without a snapshot, and both see the p
   await expectPromoted(ha);
   await passive.until(({ phase }) => phase === 'promoted');
   expect(existsSync(join(passive.dataDir, 'standby-promoted'))).toBe(true);
+});
+
+test('instances find and follow each other with TLS on the peer and HTTP ports', async () => {
+  using certs = new CertificateFolder();
+  const authority = await Authority.create('the authority');
+  const ca = certs.write('ca.crt', authority.pem);
+  const { cert, key } = await certs.issue(authority, 'server', { name: 'server' });
+  const peer = [
+    `--peer-trusted-ca-file=${ca}`,
+    `--peer-cert-file=${cert}`,
+    `--peer-key-file=${key}`,
+  ];
+  const http = [
+    `--http-server-ca-file=${ca}`,
+    `--http-cert-file=${cert}`,
+    `--http-key-file=${key}`,
+  ];
+  await using ha = await HaInstances.create({
+    programs,
+    tls: { peer: ['--peer-client-cert-auth', ...peer] },
+    syncerOptions: { scheme: 'https' },
+    syncerArgs: [...peer, ...http],
+  });
+  const [first, second] = ha.instances;
+  ha.start(first);
+  await untilWritable(ha, '1');
+  ha.start(second);
+  await until(() => second.output.includes('following the active instance'), 'the feed');
+  await untilWritable(ha, '2');
+  await first.kill();
+  await untilWritable(ha, '3');
+  await ha.pair.untilEqual();
+  expect(ha.snapshotsSent).toBe(1);
 });
 
 test('an instance that loses the source yields to one that has it', async () => {
