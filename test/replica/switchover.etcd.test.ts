@@ -62,8 +62,9 @@ async function thereAndBack(version: string, size: number): Promise<void> {
 }
 
 const THERE_AND_BACK = 'clients on both sides work through a switchover and back: etcd %s, size %i';
-test.concurrent.each([['3.7', 3]])(THERE_AND_BACK, thereAndBack);
-longTest.concurrent.each([
+// Not concurrent: on an overloaded machine, the pause exceeds etcd's request timeout.
+test.each([['3.7', 3]])(THERE_AND_BACK, thereAndBack);
+longTest.each([
   ['3.5', 3],
   ['3.6', 3],
   ['3.6', 1],
