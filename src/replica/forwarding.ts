@@ -12,10 +12,12 @@ import { allAuthorizeNestedTxns } from './versions.ts';
  */
 export const TIME_TO_LIVE_PATH = '/leases/internal';
 
-/** Proposes a write through the learner. Returns false if the source has no leader. */
+/** Proposes a write through the learner. Returns false if it cannot be sent yet. */
 export function forwardWrite(link: SourceLink, data: Uint8Array): boolean {
   const { node, learner, hasLeaderContact } = link;
   if (!hasLeaderContact || learner.leader === 0n) return false;
+  // Held writes are released all at once, and the transport drops what it cannot buffer.
+  if (!link.transport.hasRoomFor(learner.leader)) return false;
   // No source member has a client waiting for this request, so they would all drop its reads, and
   // could apply a transaction that fails at the standby. `withReadsGuarded` prevents that.
   const voters = link.members.filter(({ isLearner }) => !isLearner).length;

@@ -122,7 +122,8 @@ export class ReplicaSession {
   readonly #versions: VersionChecker;
   #polledMs = performance.now();
   #isPolling = false;
-  #isClaiming: boolean;
+  /** When the claim ended, before which the source cannot be lost; Infinity during the claim. */
+  #claimEndedMs: number;
   #nextCluster: StandbyCluster | undefined;
   /** The error that ended the session; undefined after a normal stop. */
   #failure: SyncerError | undefined;
@@ -139,7 +140,7 @@ export class ReplicaSession {
       throw new SyncerError('INTERNAL', 'no client is configured for the source');
     this.#context = context;
     this.#options = options;
-    this.#isClaiming = options.handover !== undefined;
+    this.#claimEndedMs = options.handover ? Number.POSITIVE_INFINITY : Number.NEGATIVE_INFINITY;
     const until = AbortSignal.any([signal, this.#end.signal]);
     const fail = (error: SyncerError): void => this.#fail(error);
     this.#catchUp = new CatchUp(logger, () => undefined);
@@ -339,7 +340,11 @@ export class ReplicaSession {
     const record = await readRecord(config.dataDir.standby, scope);
     // During a promotion, some virtual members may have been removed already.
     if (record?.ended === undefined) requireMajority(cluster);
-    if (config.forwardWrites) requireDistinctIdSuffixes(cluster, learner.others);
+    if (config.forwardWrites)
+      requireDistinctIdSuffixes(
+        cluster,
+        learner.others.filter(member => !isVirtual(member)),
+      );
     return new ReplicaSession(context, options, record);
   }
 
@@ -374,7 +379,8 @@ export class ReplicaSession {
 
   get isSourceLost(): boolean {
     const timeoutMs = this.#context.config.sourceElectionTimeout * 1_000;
-    return this.link.waitingMs > LOST_ELECTION_TIMEOUTS * timeoutMs;
+    const waitingMs = Math.min(this.link.waitingMs, performance.now() - this.#claimEndedMs);
+    return waitingMs > LOST_ELECTION_TIMEOUTS * timeoutMs;
   }
 
   get forwardsWrites(): boolean {
@@ -457,7 +463,7 @@ export class ReplicaSession {
     await Promise.race([sourceReady, this.#untilStopped]);
     if (this.#failure !== undefined) throw this.#failure;
     this.#options.signal.throwIfAborted();
-    this.#isClaiming = false;
+    this.#claimEndedMs = performance.now();
     this.node.leader.endClaim();
     fencer.releaseProposals();
   }
@@ -516,7 +522,7 @@ export class ReplicaSession {
   #onRemoved(): void {
     if (this.hasEnded) this.#removed.abort();
     // Another process has rolled the switchover back.
-    else if (this.#isClaiming) this.node.refuseClaim();
+    else if (this.#claimEndedMs === Number.POSITIVE_INFINITY) this.node.refuseClaim();
     else
       this.#fail(
         new SyncerError('STANDBY_REMOVED', "the standby has removed etcd-syncer's virtual members"),

@@ -27,7 +27,7 @@ const MAX_READS_IN_FLIGHT = 8;
  * timeout, after which no client is waiting.
  */
 const LEADERLESS_TIMEOUT_MS = 7_000;
-const MAX_LEADERLESS_BYTES = 16 * 1024 * 1024;
+export const MAX_LEADERLESS_BYTES = 64 * 1024 * 1024;
 /** How long the members may take to apply a membership change. */
 const MEMBER_CHANGE_MS = 10_000;
 /**
@@ -59,7 +59,7 @@ export interface StandbyNodeOptions
   readonly write: (record: LeaderRecord) => Promise<void>;
   readonly transports: ReadonlyMap<bigint, MemberTransport>;
   /**
-   * Proposes a client's write to the source, or returns false if the source has no leader.
+   * Proposes a client's write to the source, or returns false if that is not possible yet.
    * undefined if writes are rejected.
    */
   readonly forward: ((data: Uint8Array) => boolean) | undefined;

@@ -89,6 +89,11 @@ export class Peer {
     if (!this.#posting) void this.#postQueue();
   }
 
+  /** True while the buffer that `send` would use is at most half full. */
+  get hasRoom(): boolean {
+    return this.#served.message?.hasRoom ?? this.#queue.length < MAX_QUEUED / 2;
+  }
+
   /** Handles a message from this member, received by stream or POST. */
   receive(message: Message): void {
     if (this.#acks.received(message, performance.now())) this.#onResponsesLost();

@@ -37,6 +37,10 @@ export class ServedStream {
     response.on('error', () => undefined);
   }
 
+  get hasRoom(): boolean {
+    return this.#response.writableLength < MAX_BUFFERED_BYTES / 2;
+  }
+
   /** Writes a message. Returns false if this stream cannot carry it. */
   send(message: Message): boolean {
     if (this.#kind !== 'message' || this.#response.destroyed) return false;

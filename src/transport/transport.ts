@@ -196,6 +196,11 @@ export class Transport {
     }
   }
 
+  /** True if a further message to the member would not displace others. */
+  hasRoomFor(id: bigint): boolean {
+    return this.#peers.get(id)?.hasRoom === true;
+  }
+
   peers(): PeerStatus[] {
     return [...this.#peers.values()].map(peer =>
       peer.status(this.#versions.versionOf(peer.member.id)),

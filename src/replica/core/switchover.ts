@@ -83,7 +83,12 @@ export class Switchover {
       await this.#enter({ step: 'promoting', cut });
       await this.#steps.promote(cut);
     } else {
-      await this.#enter({ step: 'rolling-back' });
+      await this.#enter({ step: 'rolling-back' }).catch((error: unknown) => {
+        // Before the claim, the stored step already means a rollback. A full disk must not keep the
+        // source fenced, and `finish` fails on it afterwards.
+        if (cut !== undefined) throw error;
+        this.#failure ??= error;
+      });
       await this.#steps.release();
     }
     const outcome = isClaimed ? 'completed' : 'rolled-back';

@@ -20,6 +20,13 @@ export interface LeaderStepsOptions {
   readonly logger: Logger;
 }
 
+export interface TransferOptions {
+  /** Returns membership changes to make before the removals. They may be applied more than once. */
+  readonly additions?: () => readonly Uint8Array[];
+  /** Overrides STRAGGLER_MS. */
+  readonly stragglerMs?: number;
+}
+
 /** The node that drives the leader. */
 interface Host {
   /** Notified after each step of the leader, and at least once per tick. */
@@ -116,22 +123,25 @@ export class LeaderSteps {
    *
    * @param lastRequests returns requests for the members to apply first. They may be applied more
    *   than once.
-   * @param additions returns membership changes to make before the removals, likewise
    */
   async transferLeadership(
     lastRequests: () => readonly Uint8Array[],
     signal: AbortSignal,
-    additions: () => readonly Uint8Array[] = () => [],
+    { additions = () => [], stragglerMs }: TransferOptions = {},
   ): Promise<void> {
     const { requestId, others } = this.#options;
     // The members would never catch up under continuous writes. Held writes are proposed to the
     // next leader.
     this.#host.holdWrites();
-    await this.#oncePerLeadership(() => {
-      this.#host.handleReady(this.#leader.add(lastRequests()));
-      const removals = others.map(id => encodeRemoval(id, requestId()));
-      this.#host.handleReady(this.#leader.removeVirtualMembers([...additions(), ...removals]));
-    }, signal);
+    await this.#oncePerLeadership(
+      () => {
+        this.#host.handleReady(this.#leader.add(lastRequests()));
+        const removals = others.map(id => encodeRemoval(id, requestId()));
+        this.#host.handleReady(this.#leader.removeVirtualMembers([...additions(), ...removals]));
+      },
+      signal,
+      stragglerMs,
+    );
     const { members, lastIndex } = this.#leader;
     this.#host.startLeadershipTransfer(members.find(({ match }) => match === lastIndex)?.id);
   }
@@ -140,10 +150,14 @@ export class LeaderSteps {
    * Proposes entries, and waits until the members have them. Proposes them again in each new
    * leadership, because those of an earlier one may not have reached the members.
    */
-  async #oncePerLeadership(propose: () => void, signal: AbortSignal): Promise<void> {
+  async #oncePerLeadership(
+    propose: () => void,
+    signal: AbortSignal,
+    stragglerMs?: number,
+  ): Promise<void> {
     let proposedIn: number | undefined;
     while (!this.#host.isTransferringLeadership()) {
-      await this.#waitUntilCaughtUp(signal);
+      await this.#waitUntilCaughtUp(signal, stragglerMs);
       const { isLeading, term } = this.#leader;
       if (!isLeading) continue;
       if (proposedIn === leadershipOf(term)) return;
@@ -154,15 +168,15 @@ export class LeaderSteps {
 
   /**
    * Waits until all members have all entries. Once a majority has them, the others get only
-   * STRAGGLER_MS: their disks may hang, or they may need a snapshot that is no longer available.
+   * `stragglerMs`: their disks may hang, or they may need a snapshot that is no longer available.
    */
-  async #waitUntilCaughtUp(signal: AbortSignal): Promise<void> {
+  async #waitUntilCaughtUp(signal: AbortSignal, stragglerMs = STRAGGLER_MS): Promise<void> {
     for (let majoritySinceMs: number | undefined; !this.#host.isTransferringLeadership(); ) {
       if (this.#leader.areAllCaughtUp) return;
       this.#requireRecoverableMajority();
       const nowMs = performance.now();
       majoritySinceMs = this.#leader.isMajorityCaughtUp ? (majoritySinceMs ?? nowMs) : undefined;
-      if (majoritySinceMs !== undefined && nowMs - majoritySinceMs >= STRAGGLER_MS) return;
+      if (majoritySinceMs !== undefined && nowMs - majoritySinceMs >= stragglerMs) return;
       await this.#host.stepped.next(signal);
     }
   }

@@ -22,6 +22,7 @@ import { READ_INDEX_TIMEOUT_MS } from '../seeding/snapshot-supply.ts';
 import type { StandbyNode } from '../standby-node.ts';
 import { ClientPorts, type ClientPortsOptions, hasCorruptAlarm } from './client-ports.ts';
 import { CLIENT_WRITES, type DirectWrite, type DirectWrites } from './direct-writes.ts';
+import type { TransferOptions } from './leader-steps.ts';
 import type { Promotable } from './promotion.ts';
 import {
   clearNoSpace,
@@ -214,11 +215,7 @@ export class PromotableStandby implements Promotable {
     return lost;
   }
 
-  /** @param additions see `LeaderSteps.transferLeadership` */
-  async transferLeadership(
-    signal: AbortSignal,
-    additions?: () => readonly Uint8Array[],
-  ): Promise<void> {
+  async transferLeadership(signal: AbortSignal, options?: TransferOptions): Promise<void> {
     const { node, ended, removed, feed, cluster, learner } = this.#parts;
     // If the session fails, the remaining steps are abandoned. The next process resumes them from
     // the leader's record on disk.
@@ -236,7 +233,7 @@ export class PromotableStandby implements Promotable {
         );
       await node.promotion.skipRevisions(skip, until);
       await node.promotion.resetWatches(until);
-      await node.promotion.transferLeadership(() => clearNoSpace(this.#alarms), until, additions);
+      await node.promotion.transferLeadership(() => clearNoSpace(this.#alarms), until, options);
       await untilAborted(until);
       if (!removed.aborted) running.throwIfAborted();
     } catch (error) {

@@ -1,4 +1,4 @@
-import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { RunContext } from '../../config/context.ts';
@@ -91,9 +91,9 @@ export class SwitchoverCoordinator {
   }
 
   async start(): Promise<void> {
-    const { config, promotions } = this.#context;
+    const { promotions } = this.#context;
     this.#record = (await this.#file.read()) ?? NO_SWITCHOVER;
-    const { count, pending, failback } = this.#record;
+    const { pending, failback } = this.#record;
     if (failback !== undefined) {
       // A promotion that is waiting for a session would otherwise get that of the new direction.
       promotions.current?.cancel();
@@ -101,13 +101,16 @@ export class SwitchoverCoordinator {
       return;
     }
     if (pending === undefined) {
-      await config.dataDir.removeDirectionsExcept(count);
       this.#supervisor.start(this.#config);
+      // Without a record, nothing says which direction is in use.
+      if (this.#record !== NO_SWITCHOVER) await this.#removeOldDirections();
       return;
     }
     // A promotion that is waiting for a session would otherwise get that of the new direction.
     if ('cut' in pending.progress) promotions.current?.cancel();
+    this.#isStarting = true;
     await this.#run(pending.plan, pending.progress);
+    this.#isStarting = false;
   }
 
   /** The source has no leader while a switchover is interrupted, so try to end it first. */
@@ -253,7 +256,7 @@ export class SwitchoverCoordinator {
         // Keep only what the current session uses: this switchover's, or an earlier one's.
         const unused = outcome === 'completed' ? this.#opened.splice(2) : this.#opened.splice(0, 2);
         for (const opened of unused) opened.close();
-        await this.#context.config.dataDir.removeDirectionsExcept(this.#record.count);
+        await this.#removeOldDirections();
       },
       signal: this.#halt.signal,
     });
@@ -297,6 +300,14 @@ export class SwitchoverCoordinator {
       `the switchover was rolled back: ${cause}`,
     );
     errors.report(attempt.error);
+  }
+
+  /** A failure only wastes disk space, so it must not stop replication. */
+  async #removeOldDirections(): Promise<void> {
+    const { config, logger } = this.#context;
+    await config.dataDir.removeDirectionsExcept(this.#record.count).catch((error: unknown) => {
+      logger.warn({ reason: errorText(error) }, 'could not delete the files of an old direction');
+    });
   }
 
   async #write(record: SwitchoverRecord): Promise<void> {

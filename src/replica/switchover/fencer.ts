@@ -7,10 +7,10 @@ import { type Message, MessageType } from '../../etcd/wire/types.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { Fence } from '../core/fence.ts';
 import { type StandbyHandlers, StandbyLink } from '../peer/standby-link.ts';
+import { MAX_LEADERLESS_BYTES } from '../standby-node.ts';
 import type { PlannedCluster } from './record.ts';
 
 const TICK_MS = 5;
-const MAX_HELD_BYTES = 64 * 1024 * 1024;
 
 export interface FencerOptions {
   /** The cluster to fence, with the virtual members that it has been given. */
@@ -149,7 +149,7 @@ export class Fencer {
   /** Beyond the limit a proposal is dropped, and its client times out. */
   readonly #hold = (proposal: Message): void => {
     for (const { data } of proposal.entries) this.#heldBytes += data.length;
-    if (this.#heldBytes > MAX_HELD_BYTES) return;
+    if (this.#heldBytes > MAX_LEADERLESS_BYTES) return;
     // Copy the data, which is a view into the stream's read buffer.
     const entries = proposal.entries.map(entry => ({
       ...entry,

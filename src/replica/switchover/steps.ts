@@ -34,6 +34,8 @@ const ADOPT_TIMEOUT_MS = 15_000;
  */
 const FENCE_TIMEOUT_MS = 2_000;
 const DRAIN_TIMEOUT_MS = 3_000;
+/** Short, because the clients of both clusters are waiting. The next leader catches a member up. */
+const STRAGGLER_MS = 200;
 const READ_BYTES = 1024 * 1024;
 
 export interface StepsOptions {
@@ -173,9 +175,10 @@ export class ClusterSteps implements SwitchoverSteps {
     node.committed(cut.source.index);
     if (!promotable.hasEnded) await promotable.endReplication(false, signal);
     const { learner, virtual } = plan.standby;
-    await promotable.transferLeadership(signal, () => [
-      encodeAddition(learner, requestId(virtual[0].id)),
-    ]);
+    await promotable.transferLeadership(signal, {
+      additions: () => [encodeAddition(learner, requestId(virtual[0].id))],
+      stragglerMs: STRAGGLER_MS,
+    });
     await markStandbyPromoted(config.dataDir);
   }
 
