@@ -30,12 +30,14 @@ export interface StandbyCluster {
  * @param peers the peer URLs of the real members (--standby-peers)
  * @param hasEnded true if a promotion has passed the point of no return, so the standby may have
  *   its own leader already
+ * @param knownId the standby's cluster ID, if another process may have promoted it unnoticed
  */
 export async function discoverStandby(
   http: PeerHttp,
   peers: readonly string[],
   source: bigint | undefined,
   hasEnded = false,
+  knownId?: bigint,
 ): Promise<StandbyCluster> {
   const results = await Promise.allSettled(peers.map(url => fetchStandbyMembers(http, url)));
   const views = results.flatMap(result => (result.status === 'fulfilled' ? [result.value] : []));
@@ -53,7 +55,7 @@ export async function discoverStandby(
   if (views.some(({ clusterId }) => clusterId !== view.clusterId)) {
     throw membershipError('--standby-peers lists members of different clusters');
   }
-  return classifyMembers(view, peers, source, hasEnded);
+  return classifyMembers(view, peers, source, hasEnded || view.clusterId === knownId);
 }
 
 /**

@@ -3,6 +3,7 @@ import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { readIfExists, replaceFile } from '../base/util/files.ts';
 import { HEX_ID, NATURAL, validItems } from '../base/util/stored-json.ts';
 import { decodePayload } from '../etcd/wire/internal-raft-request.ts';
+import type { Span } from './core/log-map.ts';
 import { REWRITE_RULES_VERSION } from './core/rewrite.ts';
 import type { LeaderRecord } from './core/types.ts';
 
@@ -121,6 +122,31 @@ export async function readRecordedClusters(
   return z.object({ source: HEX_ID, standby: HEX_ID }).safeParse(await readJson(path)).data;
 }
 
+/** Returns true if `text` is the contents of a file whose record has ended replication. */
+export function isEndedRecord(text: string | null | undefined): boolean {
+  const record = parseJson(text ?? '')?.record;
+  return isLeaderRecord(record) && record.ended !== undefined;
+}
+
+/**
+ * Takes a promotion that has had no effect out of the record, together with the entries that it
+ * injected. What remains is an outdated record, which is always safe. Throws DATA_DIR.
+ */
+export async function dropPromotion(path: string): Promise<void> {
+  const clusters = await readRecordedClusters(path);
+  const summary = await readRecordSummary(path);
+  const record = clusters && (await readRecord(path, clusters));
+  if (clusters === undefined || summary === undefined || record?.ended === undefined) return;
+  const { term, places, ended } = record;
+  const { learner = 0n, leader, members } = summary;
+  const isEarlier = ({ source }: Span, i: number): boolean => i === 0 || source < ended;
+  await writeRecord(
+    path,
+    { ...clusters, learner, members, ...(leader !== undefined && { leader }) },
+    { term, places: places && { ...places, spans: places.spans.filter(isEarlier) } },
+  );
+}
+
 /** Returns undefined if the file is missing or corrupt. */
 async function readJson(path: string): Promise<Record<string, unknown> | undefined> {
   let text: string | undefined;
@@ -129,7 +155,10 @@ async function readJson(path: string): Promise<Record<string, unknown> | undefin
   } catch (error) {
     throw dataDirError(path, error);
   }
-  if (text === undefined) return undefined;
+  return text === undefined ? undefined : parseJson(text);
+}
+
+function parseJson(text: string): Record<string, unknown> | undefined {
   try {
     return JSON.parse(text, (key, value) =>
       key === 'own' ? value.map((data: string) => Buffer.from(data, 'base64')) : value,

@@ -1,8 +1,7 @@
-import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
+import { SyncerError } from '../base/errors/errors.ts';
 import { TlsSource } from '../base/tls/tls.ts';
 import { Condition } from '../base/util/condition.ts';
 import { untilAborted } from '../base/util/pause.ts';
-import { retry } from '../base/util/retry.ts';
 import { standbyFilesOf } from '../config/load.ts';
 import { findClusterId } from '../mirror/source/find-cluster-id.ts';
 import type { ModeContext } from '../server/mode.ts';
@@ -13,13 +12,12 @@ import type { Phase } from '../server/status/phase.ts';
 import { acquireLearner } from '../sources/raft/acquire-learner.ts';
 import { openLearnerStorage } from '../sources/raft/driver.ts';
 import type { LearnerMembership } from '../sources/raft/learner-member.ts';
-import { removeStoredLearner } from '../sources/raft/remove-learner.ts';
 import { identifyRaftSource, openSource } from '../sources/raft/source-access.ts';
 import { followUnlessDiverged } from '../storage/data-dir/divergence.ts';
 import { closeStorage, runThenClose } from '../storage/data-dir/storage.ts';
-import { PeerHttp } from '../transport/peer-http.ts';
-import { discoverStandby, type StandbyCluster } from './cluster.ts';
-import { markStandbyPromoted, requireNoEndMarker } from './end-markers.ts';
+import type { StandbyCluster } from './cluster.ts';
+import { requireNoEndMarker } from './end-markers.ts';
+import { findStandby } from './find-standby.ts';
 import { formerMembership, verifySourceHistory } from './former-membership.ts';
 import type { Feed } from './ha/feed.ts';
 import { Instance } from './ha/instance.ts';
@@ -30,7 +28,6 @@ import { type RecordSummary, readRecordSummary } from './record-file.ts';
 import { type Handover, ReplicaSession, type ReplicaSessionOptions } from './session.ts';
 import { exportCounters, replicaStatus } from './status.ts';
 
-const MAX_DELAY_MS = 2_000;
 /**
  * How long to wait for the source before starting an offline session. Its members may just be
  * electing a leader.
@@ -211,7 +208,8 @@ export class Replication {
       ...parts,
       sourceId,
       promoter: this.#promoter,
-      discoverStandby: hasEnded => this.#discoverStandby(parts.standbyTls, sourceId, hasEnded),
+      discoverStandby: hasEnded =>
+        this.#discoverStandby(parts.standbyTls, sourceId, hasEnded, parts.cluster.clusterId),
       session: () => this.#session,
       runSession: async sessionParts => {
         try {
@@ -344,31 +342,13 @@ export class Replication {
     return session.nextCluster;
   }
 
-  /** Calls `discoverStandby`, retrying for as long as the standby is unreachable. */
-  async #discoverStandby(
+  #discoverStandby(
     tls: TlsSource,
-    clusterId: bigint,
+    sourceId: bigint,
     hasEnded: boolean,
+    seenId?: bigint,
   ): Promise<StandbyCluster> {
-    const http = new PeerHttp(tls);
-    const { standbyPeers, dataDir } = this.#context.config;
-    try {
-      return await retry(() => discoverStandby(http, standbyPeers, clusterId, hasEnded), {
-        logger: this.#context.logger,
-        signal: this.#context.signal,
-        what: "read the standby's member list",
-        maxDelayMs: MAX_DELAY_MS,
-        onRetry: this.#noteError,
-      });
-    } catch (error) {
-      if (hasEnded && toSyncerError(error).code === 'STANDBY_REMOVED') {
-        // A promotion was interrupted just before its last steps. Finish them.
-        await removeStoredLearner(this.#context).catch(() => undefined);
-        await markStandbyPromoted(dataDir);
-      }
-      throw error;
-    } finally {
-      http.close();
-    }
+    const { signal } = this.#context;
+    return findStandby(this.#context, { tls, sourceId, hasEnded, seenId, signal });
   }
 }

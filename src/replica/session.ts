@@ -73,6 +73,8 @@ export interface ActiveInstance {
   readonly takeover: TakeoverLink | undefined;
   readonly feed: Feed;
   readonly describeInstance: () => InstanceInfo;
+  /** See `ActivePeriod.confirmYield`. */
+  readonly confirmYield: () => boolean;
 }
 
 export interface ReplicaSessionOptions {
@@ -272,9 +274,12 @@ export class ReplicaSession {
       record,
       claim: options.handover?.claim,
       holdsTakeover: () => ha?.takeover?.isHeld === true,
+      confirmYield: ha && (() => this.promotable.hasMarked || ha.confirmYield()),
       write: async next => {
         const members = this.link.members.map(member => member.id);
         await writeRecord(config.dataDir.standby, { ...scope, members }, next);
+        const hasJustEnded = next.ended !== undefined && record?.ended === undefined;
+        if (this.node.leader.isLeading || hasJustEnded) ha?.feed.includeRecord();
         // A failover may end replication beyond the source's last known commit index.
         ha?.feed.offer(next.ended ?? 0);
         await ha?.feed.shareFiles();

@@ -68,6 +68,11 @@ export interface StandbyNodeOptions
    * leader.
    */
   readonly isSourceLost: () => boolean;
+  /**
+   * Called when the members reject a leader that has ended replication. Returns false if they must
+   * not be helped to elect their own.
+   */
+  readonly confirmYield?: (() => boolean) | undefined;
   /** Returns a new ID for each injected request. */
   readonly requestId: () => bigint;
   /** Reports a non-fatal error to the operator. */
@@ -267,6 +272,10 @@ export class StandbyNode {
     this.#tick();
   }
 
+  #yieldLeadership(): void {
+    if (this.#options.confirmYield?.() !== false) this.#startLeadershipTransfer(undefined);
+  }
+
   /** Takes an election's next step without waiting for a tick, since clients are waiting too. */
   #continueCampaign(): void {
     const isCampaigning = !this.leader.isLeading && this.#leadershipTransfer === undefined;
@@ -339,7 +348,7 @@ export class StandbyNode {
         'a standby member has a higher term; stepping down and campaigning again',
       );
     } else if (event.kind === 'led-elsewhere') {
-      if (this.leader.hasEnded) this.#startLeadershipTransfer(undefined);
+      if (this.leader.hasEnded) this.#yieldLeadership();
       else
         report(
           new SyncerError('STANDBY_LED', "the standby's members are following another leader"),
@@ -352,7 +361,7 @@ export class StandbyNode {
     } else if (event.kind === 'read-index') {
       this.#pendingReads.push(event);
       void this.#answerReads();
-    } else if (event.kind === 'given-away') this.#startLeadershipTransfer(undefined);
+    } else if (event.kind === 'given-away') this.#yieldLeadership();
     else if (event.kind === 'claim-refused') this.#isClaimRefused = true;
     else this.#handleProposals(event.member, event.entries);
   }

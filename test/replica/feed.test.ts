@@ -13,15 +13,18 @@ import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { SegmentedLog } from '../../src/storage/log/segmented-log.ts';
 import { until } from '../kit/until.ts';
 
+const unmarked = async (): Promise<boolean> => true;
+const marked = async (): Promise<boolean> => false;
+
 /** Returns a feed whose log has the entries 11 to 13 in term 2, of which 11 has been offered. */
-async function openFeed() {
+async function openFeed(offered = 11) {
   const dataDir = new DataDir(await mkdtemp(join(tmpdir(), 'etcd-syncer-feed-')));
   const log = await SegmentedLog.open({ dir: dataDir.log, clusterId: 1n, segmentBytes: 1 << 20 });
   await log.reset({ index: 10, term: 2 });
   log.append([11, 12, 13].map(index => ({ index, term: 2, type: 0, data: Uint8Array.of(index) })));
   await log.sync();
   const feed = new Feed({ log, dataDir, logger: pino({ level: 'silent' }) });
-  feed.offer(11);
+  feed.offer(offered);
   await feed.shareFiles();
   onTestFinished(async () => {
     feed.close();
@@ -51,6 +54,7 @@ test('a file is shared only once the passive instance has acknowledged it', asyn
   const { feed, dataDir, poll } = await openFeed();
   const before = await poll(11);
   await writeFile(dataDir.standby, 'record');
+  feed.includeRecord();
   let isShared = false;
   const sharing = feed.shareFiles().then(() => (isShared = true));
   let update = before;
@@ -79,16 +83,59 @@ test('a truncated update is rejected', async () => {
 
 test('only the shared files are stored', async () => {
   const { dataDir } = await openFeed();
-  await storeSharedFiles(dataDir, { 'standby.json': 'record', 'identity.json': 'other' });
+  await storeSharedFiles(
+    dataDir,
+    { 'standby.json': 'record', 'identity.json': 'other', 'switchover.json': '' },
+    unmarked,
+  );
   expect(await readFile(dataDir.standby, 'utf8')).toBe('record');
   expect(await dataDir.identity.read()).toBeUndefined();
+  expect(existsSync(dataDir.switchover)).toBe(false);
 });
 
 test("only the leader's record is deleted if the active instance lacks it", async () => {
   const { dataDir } = await openFeed();
-  await storeSharedFiles(dataDir, { 'standby.json': 'record', 'switchover.json': 'direction' });
-  await storeSharedFiles(dataDir, { 'standby.json': null, 'switchover.json': null });
-  expect([existsSync(dataDir.standby), existsSync(dataDir.switchover)]).toEqual([false, true]);
+  await storeSharedFiles(
+    dataDir,
+    { 'standby.json': 'record', 'standby-promoted': 'marker' },
+    unmarked,
+  );
+  await storeSharedFiles(dataDir, { 'standby.json': null, 'standby-promoted': null }, unmarked);
+  expect([existsSync(dataDir.standby), existsSync(dataDir.standbyPromoted.path)]).toEqual([
+    false,
+    true,
+  ]);
+});
+
+test('a passive instance is not served before the first entry is offered', async () => {
+  const { feed, poll } = await openFeed(0);
+  await expect(poll(0)).rejects.toMatchObject({ code: 'STANDBY_EARLY' });
+  feed.offer(13);
+  expect([feed.followerCount, feed.acknowledged]).toEqual([0, 13]);
+});
+
+test("a new active instance leaves the others' records alone, unless the standby has diverged", async () => {
+  const { feed, dataDir, poll } = await openFeed();
+  await dataDir.standbyDiverged.write('different hashes');
+  expect((await poll(11)).files).not.toHaveProperty(['standby.json']);
+  const sharing = feed.shareFiles();
+  await until(async () => (await poll(11)).files['standby.json'] === null, 'the deletion');
+  feed.close();
+  await sharing;
+});
+
+test('a record with a marked promotion is replaced only by a later one of that promotion', async () => {
+  const { dataDir } = await openFeed();
+  const record = (term: number, ended?: number) => JSON.stringify({ record: { term, ended } });
+  const store = async (text: string | null, mayDrop: () => Promise<boolean>): Promise<string> => {
+    await storeSharedFiles(dataDir, { 'standby.json': text }, mayDrop);
+    return await readFile(dataDir.standby, 'utf8');
+  };
+  expect(await store(record(1, 13), marked)).toBe(record(1, 13));
+  expect(await store(record(2), marked)).toBe(record(1, 13));
+  expect(await store(null, marked)).toBe(record(1, 13));
+  expect(await store(record(2, 13), marked)).toBe(record(2, 13));
+  expect(await store(record(3), unmarked)).toBe(record(3));
 });
 
 test('the instance with the newest record campaigns first', () => {

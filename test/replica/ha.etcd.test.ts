@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
@@ -189,4 +189,29 @@ test('an instance that missed the start of a promotion leaves the standby alone'
   ha.start(active);
   await expectPromoted(ha);
   expect(await ha.pair.ctl(['get', 'late'])).toBe('');
+});
+
+test('a promotion that never reached the standby is dropped once another instance has led', async () => {
+  await using ha = await HaInstances.create({ programs });
+  const { pair } = ha;
+  const { active, passive } = await ha.settle();
+  await untilWritable(ha, '1');
+  await active.kill();
+  // The record as a crash leaves it right after the end of replication was written.
+  const path = join(active.dataDir, 'standby.json');
+  const stored = JSON.parse(readFileSync(path, 'utf8'));
+  const ended = stored.record.places.spans.at(-1).source + 1;
+  writeFileSync(path, JSON.stringify({ ...stored, record: { ...stored.record, ended } }));
+  await untilWritable(ha, '2');
+  await passive.kill();
+
+  ha.start(active);
+  await active.until(({ promotion }) => ['refused', 'done'].includes(promotion?.step ?? ''));
+  expect((await active.status()).promotion?.error?.code).toBe('PROMOTE_CALLED_OFF');
+  await untilWritable(ha, '3');
+  expect(await pair.source.etcdctl(['get', 'a'])).toBe('a\n3\n');
+  await pair.untilEqual();
+
+  expect(await run(ha, active, ['promote'])).toMatchObject({ code: 0 });
+  await expectPromoted(ha);
 });

@@ -4,7 +4,12 @@ import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { Writer } from '../../src/etcd/wire/cursor.ts';
 import { REWRITE_RULES_VERSION } from '../../src/replica/core/rewrite.ts';
-import { readRecord, readRecordSummary, writeRecord } from '../../src/replica/record-file.ts';
+import {
+  dropPromotion,
+  readRecord,
+  readRecordSummary,
+  writeRecord,
+} from '../../src/replica/record-file.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'standby-record-'));
 const path = join(dir, 'standby.json');
@@ -28,6 +33,16 @@ test('a record is read back after a restart', async () => {
     members: of.members,
     hasEnded: true,
   });
+});
+
+test('a dropped promotion leaves neither its progress nor its entries in the record', async () => {
+  const before = recordWith(Buffer.from('entry'));
+  const mark = { term: 6, first: 14, own: [Buffer.from('mark')], type: 0, source: 25 };
+  const places = { ...before.places, spans: [...before.places.spans, mark] };
+  await writeRecord(path, of, { term: 6, places, ended: 25, owed: 1_000, isResetDue: true });
+  await dropPromotion(path);
+  expect(await readRecord(path, of)).toEqual({ ...before, term: 6 });
+  expect(await readRecordSummary(path)).toMatchObject({ learner: 3n, members: of.members });
 });
 
 test('login tokens are not stored', async () => {

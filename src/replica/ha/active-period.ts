@@ -36,6 +36,7 @@ export class ActivePeriod {
   #heldMs = this.#startedMs;
   #hasLed = false;
   #hasCaughtUp = false;
+  #isPromotionRejected = false;
 
   constructor(context: ModeContext, options: ActivePeriodOptions) {
     this.#context = context;
@@ -46,6 +47,11 @@ export class ActivePeriod {
   /** True if the standby has caught up with the source during this period. */
   get hasCaughtUp(): boolean {
     return this.#hasCaughtUp;
+  }
+
+  /** True if `confirmYield` has ended this period. */
+  get isPromotionRejected(): boolean {
+    return this.#isPromotionRejected;
   }
 
   get info(): NonNullable<InstanceInfo['active']> {
@@ -73,6 +79,26 @@ export class ActivePeriod {
     } finally {
       clearInterval(timer);
     }
+  }
+
+  /**
+   * Decides whether the members may elect their own leader, after they have rejected a session that
+   * has ended replication but not committed the mark. Another instance may have continued to
+   * replicate since, and the standby would become writable next to a live source. Ends this period
+   * if the result is false.
+   *
+   * @param isListed true if the member list showed a promotion when the session started
+   */
+  confirmYield(isListed: boolean): boolean {
+    // A failover that was just requested at an instance whose log or record is outdated.
+    const isJustElected =
+      this.#options.takeover !== undefined &&
+      !this.#hasLed &&
+      performance.now() - this.#heldMs <= ELECTION_MS;
+    if (isListed || isJustElected) return true;
+    this.#isPromotionRejected = true;
+    this.#depose('another instance has led the standby since the promotion began');
+    return false;
   }
 
   get #leaderTerm(): number {

@@ -57,6 +57,7 @@ export class Feed {
   #files: SharedFiles = {};
   #version = 0;
   #reading: Promise<unknown> = Promise.resolve();
+  #includesRecord = false;
   #isClosed = false;
   /** Called when `acknowledged` may have advanced. */
   onAcknowledged: () => void = () => undefined;
@@ -86,6 +87,14 @@ export class Feed {
   }
 
   /**
+   * Makes `shareFiles` send the leader's record too. Call this once the session leads or has ended
+   * replication. Until then, the passive instances' records may be better than this one's.
+   */
+  includeRecord(): void {
+    this.#includesRecord = true;
+  }
+
+  /**
    * Call this after writing or deleting a shared file (shared-files.ts), and before acting on it.
    * Resolves once the passive instances have stored the files and all offered entries, or have been
    * left behind. Throws DATA_DIR.
@@ -93,7 +102,7 @@ export class Feed {
   async shareFiles(): Promise<void> {
     // One read at a time, so that a higher version never has older contents.
     const reading = this.#reading.then(async () => {
-      this.#files = await readSharedFiles(this.#options.dataDir);
+      this.#files = await readSharedFiles(this.#options.dataDir, this.#includesRecord);
       return ++this.#version;
     });
     // The caller gets the error below.
@@ -116,6 +125,9 @@ export class Feed {
   /** Waits up to POLL_MS for something new. Throws STANDBY_EARLY if it cannot serve the request. */
   async poll(request: Poll): Promise<Update> {
     const { log } = this.#options;
+    // Any passive instance would count as caught up, and entries would then wait for a cold one.
+    if (this.#commit === 0)
+      throw new SyncerError('STANDBY_EARLY', 'the active instance has no entries to send yet');
     const follower = this.#follower(request.follower);
     clearTimeout(follower.timer);
     try {

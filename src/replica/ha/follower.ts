@@ -16,6 +16,13 @@ import { storeSharedFiles } from './shared-files.ts';
 /** The active instance counts as lost after this long without a response. */
 const SILENT_MS = 1_500;
 
+interface FollowHooks {
+  /** Called after shared files have been stored. */
+  readonly onFiles: () => Promise<void>;
+  /** See `storeSharedFiles`. */
+  readonly mayDropPromotion: () => Promise<boolean>;
+}
+
 /** A passive instance's side of the feed: copies the active instance's log and shared files. */
 export class FeedFollower {
   readonly #context: RunContext;
@@ -51,10 +58,8 @@ export class FeedFollower {
   /**
    * Follows the instance at `url` until the signal is aborted or an error occurs. Only a failure of
    * the local disk has a fatal error code.
-   *
-   * @param onFiles called after shared files have been stored
    */
-  async follow(url: string, signal: AbortSignal, onFiles: () => Promise<void>): Promise<void> {
+  async follow(url: string, signal: AbortSignal, hooks: FollowHooks): Promise<void> {
     const { config, logger } = this.#context;
     const agent = new (url.startsWith('https:') ? HttpsAgent : HttpAgent)({ keepAlive: true });
     using active = await openRemote(config, logger, url);
@@ -64,8 +69,8 @@ export class FeedFollower {
           this.#poll(active, agent, signal),
         );
         if (!this.isFollowing) logger.info({ url }, 'following the active instance');
-        await this.#store(update);
-        if (Object.keys(update.files).length > 0) await onFiles();
+        await this.#store(update, hooks);
+        if (Object.keys(update.files).length > 0) await hooks.onFiles();
       }
     } finally {
       this.#commit = undefined;
@@ -100,15 +105,10 @@ export class FeedFollower {
     }
   }
 
-  async #store({
-    base,
-    isReset,
-    entries,
-    commit,
-    files,
-    version,
-    caughtUp,
-  }: Update): Promise<void> {
+  async #store(
+    { base, isReset, entries, commit, files, version, caughtUp }: Update,
+    { mayDropPromotion }: FollowHooks,
+  ): Promise<void> {
     const { log, snapshots } = this.#storage;
     const from = isReset ? base.index : this.#position.index;
     if (entries.some(({ index }, i) => index !== from + 1 + i))
@@ -127,7 +127,7 @@ export class FeedFollower {
       });
       await log.sync();
     }
-    await storeSharedFiles(this.#context.config.dataDir, files);
+    await storeSharedFiles(this.#context.config.dataDir, files, mayDropPromotion);
     await log.trim(Math.min(base.index, this.#position.index));
     if (caughtUp !== undefined) this.#lastCaughtUp.record(caughtUp.agoMs, caughtUp.rate);
     this.#version = version;

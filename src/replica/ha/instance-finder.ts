@@ -1,17 +1,16 @@
 import { errorText } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
+import type { LearnerUrls } from '../../storage/data-dir/learner-urls.ts';
 import { formatId, type PeerHttp, peerUrl } from '../../transport/peer-http.ts';
 import { INSTANCE_INFO, INSTANCE_PATH, type InstanceInfo } from './instance-info.ts';
 
 const TIMEOUT_MS = 1_000;
-const MAX_LEARNER_URLS = 64;
 
 interface InstanceFinderOptions {
   /** A client for the standby's peer ports. */
   readonly http: PeerHttp;
-  /** The learner URLs of the instances seen so far, oldest first. */
-  readonly file: AtomicFile<readonly string[]>;
+  readonly file: AtomicFile<LearnerUrls>;
   readonly logger: Logger;
 }
 
@@ -34,7 +33,7 @@ export class InstanceFinder {
   async poll(urls: readonly string[], clusterId: bigint, signal: AbortSignal): Promise<void> {
     for (const url of this.#found.keys()) if (!urls.includes(url)) this.#found.delete(url);
     await Promise.all(urls.map(url => this.#ask(url, clusterId, signal)));
-    this.#saving = this.#saving.then(() => this.#saveLearnerUrls());
+    this.#saving = this.#saving.then(() => this.#saveLearnerUrls(urls));
     await this.#saving;
   }
 
@@ -52,10 +51,10 @@ export class InstanceFinder {
   }
 
   /** An instance may have to remove another's learner after both have been restarted. */
-  async #saveLearnerUrls(): Promise<void> {
+  async #saveLearnerUrls(urls: readonly string[]): Promise<void> {
     const { file } = this.#options;
-    const known = (await file.read()) ?? [];
-    const all = new Set([...known, ...this.others.flatMap(({ learnerUrls }) => learnerUrls)]);
-    if (all.size > known.length) await file.write([...all].slice(-MAX_LEARNER_URLS));
+    const known = (await file.read()) ?? {};
+    const latest = urls.map(url => [url, this.#found.get(url)?.learnerUrls ?? known[url] ?? []]);
+    await file.writeIfChanged(Object.fromEntries(latest));
   }
 }

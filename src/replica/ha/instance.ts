@@ -1,5 +1,5 @@
 import { hostname } from 'node:os';
-import { toSyncerError } from '../../base/errors/errors.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import { repeat } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
@@ -14,7 +14,7 @@ import { PeerHttp } from '../../transport/peer-http.ts';
 import { requireMajority, type StandbyCluster } from '../cluster.ts';
 import { formerMembership, verifySourceHistory } from '../former-membership.ts';
 import type { Promoter } from '../promote/promoter.ts';
-import { type RecordSummary, readRecordSummary } from '../record-file.ts';
+import { dropPromotion, type RecordSummary, readRecordSummary } from '../record-file.ts';
 import type { ReplicaSession, ReplicaSessionOptions } from '../session.ts';
 import { ActivePeriod } from './active-period.ts';
 import { Feed } from './feed.ts';
@@ -23,7 +23,7 @@ import { InstanceFinder } from './instance-finder.ts';
 import { activeAmong, type InstanceInfo } from './instance-info.ts';
 import { firstOwnMember, isOwn, ledBy, otherUrls } from './own-members.ts';
 import { notActive, type PassiveOutcome, PassivePeriod } from './passive-period.ts';
-import { hasPromotionMark, requireNoPromotion } from './promotion-mark.ts';
+import { isBeingPromoted, isUnmarked, requireNoPromotion } from './promotion-mark.ts';
 import { replaceLearner } from './replace-learner.ts';
 import { TakeoverLink } from './takeover-link.ts';
 
@@ -110,7 +110,7 @@ export class Instance {
         const outcome = await this.#runPeriods(cluster);
         if (outcome === 'promoted' || signal.aborted) return outcome === 'promoted';
         const summary = await readRecordSummary(config.dataDir.standby);
-        const isPromoting = summary?.hasEnded === true || hasPromotionMark(cluster.virtual);
+        const isPromoting = summary?.hasEnded === true || isBeingPromoted(cluster);
         cluster = await this.#host.discoverStandby(isPromoting);
       }
     } catch (error) {
@@ -171,7 +171,7 @@ export class Instance {
   #createLink(cluster: StandbyCluster): TakeoverLink | undefined {
     const { config, logger, errors } = this.#context;
     const ownUrls = standbyAdvertiseUrls(config);
-    const isPromoting = this.#summary?.hasEnded === true || hasPromotionMark(cluster.virtual);
+    const isPromoting = this.#summary?.hasEnded === true || isBeingPromoted(cluster);
     if (!isPromoting) requireMajority(cluster);
     else if (!cluster.virtual.some(member => isOwn(member, ownUrls))) return undefined;
     return new TakeoverLink({
@@ -216,13 +216,9 @@ export class Instance {
     await this.#runActive(context, takeover, isOffline, async signal => {
       await requireNoPromotion(this.#http, cluster);
       if (isOffline) return { cluster, learner: this.#formerLearner };
-      const learner = await replaceLearner(context, { source, clusterId, signal });
-      await verifySourceHistory(context, {
-        source,
-        learner,
-        formerId: this.#summary?.learner,
-        signal,
-      });
+      const formerId = this.#summary?.learner;
+      const learner = await replaceLearner(context, { source, clusterId, formerId, signal });
+      await verifySourceHistory(context, { source, learner, formerId, signal });
       return { cluster, learner };
     });
   }
@@ -263,8 +259,10 @@ export class Instance {
       const parts = await prepare(signal);
       await feed.shareFiles();
       this.#feed = feed;
-      const ha = { takeover, feed, describeInstance: () => this.#info };
+      const confirmYield = (): boolean => period.confirmYield(isBeingPromoted(parts.cluster));
+      const ha = { takeover, feed, describeInstance: () => this.#info, confirmYield };
       await runSession({ ...parts, isOffline, signal, ha });
+      if (period.isPromotionRejected) await this.#abandonPromotion(parts.cluster);
     };
     this.#active = period;
     this.#takeovers += 1;
@@ -283,5 +281,20 @@ export class Instance {
       this.#active = undefined;
     }
     if (!isOffline) this.#failedTakeovers = period.hasCaughtUp ? 0 : this.#failedTakeovers + 1;
+  }
+
+  /** Drops the recorded promotion, unless it may have been marked. It is then resumed again. */
+  async #abandonPromotion(cluster: StandbyCluster): Promise<void> {
+    const { config, errors, promotions } = this.#context;
+    const request = promotions.current?.request;
+    const isAbandoned = await isUnmarked(this.#http, cluster);
+    if (isAbandoned) await dropPromotion(config.dataDir.standby);
+    promotions.clear();
+    if (!isAbandoned) return;
+    const text =
+      'an interrupted promotion was abandoned, because another instance has led the standby since: the standby is not promoted, so run `etcd-syncer promote` again if it should be';
+    const error = new SyncerError('PROMOTE_CALLED_OFF', text);
+    errors.report(error);
+    if (request !== undefined) this.#host.promoter.onAbandoned(request, error);
   }
 }

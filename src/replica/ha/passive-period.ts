@@ -11,7 +11,7 @@ import type { Promoter } from '../promote/promoter.ts';
 import { type RecordSummary, readRecordSummary } from '../record-file.ts';
 import type { FeedFollower } from './follower.ts';
 import { activeAmong, campaignDelayMs, type InstanceInfo } from './instance-info.ts';
-import { hasPromotionMark, promotedElsewhere } from './promotion-mark.ts';
+import { isBeingPromoted, isUnmarked, promotedElsewhere } from './promotion-mark.ts';
 import type { TakeoverLink } from './takeover-link.ts';
 
 const TICK_MS = 25;
@@ -105,7 +105,7 @@ export class PassivePeriod {
       if (waitedMs >= RESUME_DELAY_MS) this.#finish('resume-promotion');
       return;
     }
-    if (takeover === undefined || hasPromotionMark(cluster.virtual)) {
+    if (takeover === undefined || isBeingPromoted(cluster)) {
       this.#note(promotedElsewhere());
       return;
     }
@@ -118,7 +118,7 @@ export class PassivePeriod {
   }
 
   async #follow(): Promise<void> {
-    const { follower, others } = this.#options;
+    const { follower, others, http, cluster } = this.#options;
     const url = activeAmong(others())?.url;
     if (url === undefined) return;
     // A deposed instance may still be serving its feed.
@@ -128,7 +128,10 @@ export class PassivePeriod {
     }, FOLLOW_RETRY_MS);
     const signal = AbortSignal.any([this.#signal, replaced.signal]);
     try {
-      await follower.follow(url, signal, () => this.#readFiles());
+      await follower.follow(url, signal, {
+        onFiles: () => this.#readFiles(),
+        mayDropPromotion: () => isUnmarked(http, cluster),
+      });
     } catch (thrown) {
       if (thrown === signal.reason) return;
       const error = toSyncerError(thrown);
@@ -169,7 +172,7 @@ export class PassivePeriod {
       const found = await discoverStandby(http, this.#context.config.standbyPeers, sourceId, true);
       const isSame =
         hasSameMembers([...found.real, ...found.virtual], [...cluster.real, ...cluster.virtual]) &&
-        hasPromotionMark(found.virtual) === hasPromotionMark(cluster.virtual);
+        isBeingPromoted(found) === isBeingPromoted(cluster);
       if (!isSame) this.#finish('membership-changed');
     } catch (thrown) {
       const error = toSyncerError(thrown);

@@ -5,6 +5,7 @@ import { requestId } from '../../sources/raft/request-id.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import {
   fetchStandbyMembers,
+  isSeeded,
   PROMOTING_SUFFIX,
   type StandbyCluster,
   virtualName,
@@ -24,8 +25,14 @@ export function encodePromotionMark(
   return encodeMemberAttrSet({ requestId: requestId(id), memberId: id, name, clientUrls: [] });
 }
 
-export function hasPromotionMark(members: readonly Member[]): boolean {
+function hasPromotionMark(members: readonly Member[]): boolean {
   return members.some(({ name }) => name.endsWith(PROMOTING_SUFFIX));
+}
+
+/** True if the mark is listed, or so many virtual members are missing that a real one can lead. */
+export function isBeingPromoted(cluster: StandbyCluster): boolean {
+  const { real, virtual } = cluster;
+  return hasPromotionMark(virtual) || (isSeeded(cluster) && virtual.length <= real.length);
 }
 
 export function promotedElsewhere(): SyncerError {
@@ -57,4 +64,12 @@ export function requireNoPromotion(
     for (const { peerUrls } of real)
       fetchStandbyMembers(http, peerUrls[0] ?? '').then(onMembers, onError);
   });
+}
+
+/** Like `requireNoPromotion`, but returns false if a promotion is listed or cannot be ruled out. */
+export function isUnmarked(http: PeerHttp, cluster: StandbyCluster): Promise<boolean> {
+  return requireNoPromotion(http, cluster).then(
+    () => true,
+    () => false,
+  );
 }

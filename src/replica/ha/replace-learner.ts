@@ -16,6 +16,8 @@ import { listMembers, ownMember, removeMember } from '../../sources/raft/source-
 interface ReplaceLearnerOptions {
   readonly source: SourceAccess;
   readonly clusterId: bigint;
+  /** The learner in the leader's record. Its instance may have other URLs by now. */
+  readonly formerId: bigint | undefined;
   /** Aborted when this instance is no longer active. */
   readonly signal: AbortSignal;
 }
@@ -45,7 +47,7 @@ export async function replaceLearner(
 async function removeOtherLearners(
   { config, logger }: RunContext,
   client: EtcdClient,
-  { clusterId, signal }: ReplaceLearnerOptions,
+  { clusterId, formerId, signal }: ReplaceLearnerOptions,
 ): Promise<void> {
   await untilMembersAreCurrent({ source: client, clusterId, signal });
   const listed = await listMembers(client);
@@ -54,9 +56,11 @@ async function removeOtherLearners(
   // A learner at this instance's URL may also be from a lost data directory.
   const atOwnUrl = ownMember(listed.members, peerUrls)?.id;
   const identity = await config.dataDir.identity.read();
+  const reported = Object.values((await config.dataDir.learnerUrls.read()) ?? {}).flat();
+  const formerUrls = listed.members.find(({ id }) => id === formerId)?.peerUrls ?? [];
   const { remove } = planLearner({
     record: undefined,
-    otherUrls: (await config.dataDir.learnerUrls.read()) ?? [],
+    otherUrls: [...reported, ...formerUrls],
     members: listed.members,
     instanceId: '',
     peerUrls,

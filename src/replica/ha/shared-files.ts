@@ -3,6 +3,7 @@ import { basename } from 'node:path';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { AtomicFile, type FileFormat } from '../../storage/data-dir/atomic-file.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
+import { isEndedRecord } from '../record-file.ts';
 
 const TEXT: FileFormat<string> = { parse: text => text, print: text => text };
 
@@ -14,32 +15,49 @@ export type SharedFiles = Readonly<Record<string, string | null>>;
  * so that a marker is on disk before the record that it overrides is deleted.
  */
 function sharedFilesOf(dataDir: DataDir): readonly AtomicFile<string>[] {
-  const { sourceDiverged, standbyDiverged, standbyPromoted, standby, switchover } = dataDir;
+  const { sourceDiverged, standbyDiverged, standbyPromoted, standby } = dataDir;
   const markers = [sourceDiverged, standbyDiverged, standbyPromoted].map(({ path }) => path);
-  return [...markers, dataDir.promotionFacts, standby, switchover].map(
-    path => new AtomicFile(path, TEXT),
-  );
+  return [...markers, dataDir.promotionFacts, standby].map(path => new AtomicFile(path, TEXT));
 }
 
-/** Throws DATA_DIR. */
-export async function readSharedFiles(dataDir: DataDir): Promise<SharedFiles> {
+/**
+ * Throws DATA_DIR.
+ *
+ * @param withRecord false to leave out the leader's record, unless a divergence has invalidated it
+ */
+export async function readSharedFiles(dataDir: DataDir, withRecord: boolean): Promise<SharedFiles> {
   const read = async (file: AtomicFile<string>): Promise<[string, string | null]> => [
     basename(file.path),
     (await file.read()) ?? null,
   ];
-  return Object.fromEntries(await Promise.all(sharedFilesOf(dataDir).map(read)));
+  const isRecordShared = withRecord || (await dataDir.standbyDiverged.read()) !== undefined;
+  const files = sharedFilesOf(dataDir).filter(
+    ({ path }) => isRecordShared || path !== dataDir.standby,
+  );
+  return Object.fromEntries(await Promise.all(files.map(read)));
 }
 
 /**
  * Stores the files durably, and ignores any name that is not a shared file's. Only the leader's
  * record is ever deleted: an active instance with a new data directory just lacks the others.
  * Throws DATA_DIR.
+ *
+ * @param mayDropPromotion asked before a record with a promotion is replaced by one without. A
+ *   marked promotion can be finished only with its record.
  */
-export async function storeSharedFiles(dataDir: DataDir, files: SharedFiles): Promise<void> {
+export async function storeSharedFiles(
+  dataDir: DataDir,
+  files: SharedFiles,
+  mayDropPromotion: () => Promise<boolean>,
+): Promise<void> {
   for (const file of sharedFilesOf(dataDir)) {
     const text = files[basename(file.path)];
-    if (typeof text === 'string') await file.writeIfChanged(text);
-    if (text !== null || file.path !== dataDir.standby) continue;
+    if (text === undefined) continue;
+    const isRecord = file.path === dataDir.standby;
+    const dropsPromotion = isRecord && !isEndedRecord(text) && isEndedRecord(await file.read());
+    if (dropsPromotion && !(await mayDropPromotion())) continue;
+    if (text !== null) await file.writeIfChanged(text);
+    if (text !== null || !isRecord) continue;
     await rm(file.path, { force: true }).catch((cause: unknown) => {
       const message = `could not delete ${file.path}: ${errorText(cause)}`;
       throw new SyncerError('DATA_DIR', message, {}, { cause });

@@ -73,6 +73,7 @@ export class PromotableStandby implements Promotable {
   #sourceReading: { revision: number; index: Promise<number | undefined> } | undefined;
   /** True if the learner has no connection to the source, so it cannot propose its own removal. */
   #isDisconnected: boolean;
+  #hasMarked = false;
 
   constructor(context: Context, parts: SessionParts) {
     this.#context = context;
@@ -139,6 +140,11 @@ export class PromotableStandby implements Promotable {
 
   get endedAt(): number | undefined {
     return this.#parts.node.leader.endedAt;
+  }
+
+  /** True once this session has committed the promotion's mark (ha/promotion-mark.ts). */
+  get hasMarked(): boolean {
+    return this.#hasMarked;
   }
 
   get watchResetFailure(): string | undefined {
@@ -226,11 +232,13 @@ export class PromotableStandby implements Promotable {
       const what = 'skip revisions';
       const skip = (count: number): Promise<readonly Uint8Array[]> =>
         retry(() => this.#skipRevisions(count), { logger, signal: until, what });
-      if (feed !== undefined)
+      if (feed !== undefined) {
         await node.promotion.commitFirst(
           () => encodePromotionMark(cluster, learner.clusterId),
           until,
         );
+        this.#hasMarked = true;
+      }
       await node.promotion.skipRevisions(skip, until);
       await node.promotion.resetWatches(until);
       await node.promotion.transferLeadership(() => clearNoSpace(this.#alarms), until, options);

@@ -37,6 +37,13 @@ export class Promoter {
     if (current instanceof WaitingPromotion && !current.hasEnded) current.refuse(error());
   }
 
+  /** Reports a promotion as refused after all, because its record has been dropped. */
+  onAbandoned(request: PromotionRequest, error: SyncerError): void {
+    const refused = new WaitingPromotion(request);
+    refused.refuse(error);
+    this.#context.promotions.add(refused);
+  }
+
   /**
    * See Mode.startPromotion.
    *

@@ -15,7 +15,7 @@ import { formatId, PeerHttp } from '../../transport/peer-http.ts';
 import { Switchover, type SwitchoverOutcome, type SwitchoverProgress } from '../core/switchover.ts';
 import { FailbackCoordinator } from '../failback/coordinator.ts';
 import type { Supervisor } from '../supervisor.ts';
-import { directedConfig } from './direction.ts';
+import { directedConfig, refuseSwitchoverUnderHa } from './direction.ts';
 import { type CheckedPlan, planSwitchover } from './plan.ts';
 import {
   describeCluster,
@@ -93,6 +93,7 @@ export class SwitchoverCoordinator {
   async start(): Promise<void> {
     const { promotions } = this.#context;
     this.#record = (await this.#file.read()) ?? NO_SWITCHOVER;
+    refuseSwitchoverUnderHa(this.#context.config, this.#record);
     const { pending, failback } = this.#record;
     if (failback !== undefined) {
       // A promotion that is waiting for a session would otherwise get that of the new direction.

@@ -1,3 +1,4 @@
+import { SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { peerFilesOf, standbyFilesOf, tlsFilesOf } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
@@ -17,6 +18,15 @@ import {
 export async function withStoredDirection(config: Config): Promise<Config> {
   const record = await switchoverFile(config.dataDir).read();
   return directedConfig(config, record ?? NO_SWITCHOVER);
+}
+
+/** Throws CONFIG_INVALID under --ha, whose instances all replicate in the configured direction. */
+export function refuseSwitchoverUnderHa(config: Config, record: SwitchoverRecord): void {
+  const isUnfinished = record.pending !== undefined || record.failback !== undefined;
+  if (!config.ha || (record.count === 0 && !isUnfinished)) return;
+  const first = isUnfinished ? 'run this instance without --ha until that has ended, then ' : '';
+  const text = `--ha cannot use ${config.dataDir}, which records a switchover or failback: ${first}swap the options by hand if the roles are reversed, and give every instance a new data directory (see docs/switchover.md)`;
+  throw new SyncerError('CONFIG_INVALID', text);
 }
 
 /** @param config the configuration as the operator wrote it */

@@ -8,7 +8,7 @@ import { PendingSnapshots } from '../snapshot/pending-snapshots.ts';
 import { AtomicFile, type FileFormat, LearnerMarkers, LINE_FORMAT } from './atomic-file.ts';
 import { IDENTITY_FORMAT, type Identity } from './identity.ts';
 import { type KnownVersions, VERSIONS_FORMAT } from './known-versions.ts';
-import { LEARNER_URLS_FORMAT } from './learner-urls.ts';
+import { LEARNER_URLS_FORMAT, type LearnerUrls } from './learner-urls.ts';
 import { SETTLED_FORMAT, type SettledEntries } from './settled-readings.ts';
 import { TimestampFile } from './timestamp-file.ts';
 
@@ -247,7 +247,7 @@ export class DataDir {
   }
 
   /** With --mode=replica and --ha: the URLs by which other instances' learners are recognized. */
-  get learnerUrls(): AtomicFile<readonly string[]> {
+  get learnerUrls(): AtomicFile<LearnerUrls> {
     return this.#file('learnerUrls', LEARNER_URLS_FORMAT);
   }
 

@@ -1,14 +1,22 @@
 import { z } from 'zod';
 import type { FileFormat } from './atomic-file.ts';
 
-const STORED = z.object({ format: z.literal(1), peer_urls: z.array(z.string()) });
+/**
+ * Under --ha in replica mode: for the peer URL of each of the other instances' virtual members, the
+ * learner's peer URLs that the instance there reported last.
+ */
+export type LearnerUrls = Readonly<Record<string, readonly string[]>>;
 
-/** The peer URLs of the other instances' learners, under --ha in replica mode. */
-export const LEARNER_URLS_FORMAT: FileFormat<readonly string[]> = {
+const STORED = z.object({
+  format: z.literal(1),
+  learners: z.record(z.string(), z.array(z.string())),
+});
+
+export const LEARNER_URLS_FORMAT: FileFormat<LearnerUrls> = {
   parse: text => {
     const fields = STORED.safeParse(JSON.parse(text)).data;
-    if (fields === undefined) throw new Error('it does not contain a valid list of peer URLs');
-    return fields.peer_urls;
+    if (fields === undefined) throw new Error('it does not contain valid lists of peer URLs');
+    return fields.learners;
   },
-  print: urls => `${JSON.stringify({ format: 1, peer_urls: urls }, null, 2)}\n`,
+  print: learners => `${JSON.stringify({ format: 1, learners }, null, 2)}\n`,
 };

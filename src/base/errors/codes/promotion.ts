@@ -61,7 +61,7 @@ export const PROMOTION_ERRORS = {
   },
   PROMOTE_CALLED_OFF: {
     what: 'The promotion was cancelled. The destination is not promoted, and a running etcd-syncer continues to replicate.',
-    why: '`etcd-syncer promote` was interrupted (Ctrl-C or SIGTERM) before it ended replication.',
+    why: '`etcd-syncer promote` was interrupted (Ctrl-C or SIGTERM) before it ended replication. Under --ha in replica mode, the promoting instance may instead have failed before the promotion reached the standby.',
     action:
       'To promote after all, repeat the command. To go on replicating, keep clients on the source, and start the etcd-syncer service if you had stopped it.',
     effect: 'stops',
