@@ -32,6 +32,8 @@ export interface HashedCluster {
 export interface HashCheckerOptions {
   readonly source: HashedCluster;
   readonly standby: HashedCluster;
+  /** True if a standby member follows the source's log. Until it is seeded, it may have other data. */
+  readonly isFollowing: (member: bigint) => boolean;
   /** Interval between full comparisons; 0 to compare only after compactions. */
   readonly intervalSeconds: number;
   readonly logger: Logger;
@@ -136,15 +138,19 @@ export class HashChecker {
 
   /** Compares hashes until the signal is aborted. */
   async run(): Promise<void> {
-    const { signal, intervalSeconds } = this.#options;
+    const { standby, isFollowing, signal, intervalSeconds } = this.#options;
     while (!signal.aborted) {
       try {
+        // A member acknowledges a snapshot before it has opened it, so it must follow for a whole poll.
+        const before = standby.members().filter(({ id }) => isFollowing(id));
         await pause(POLL_MS, signal);
-        await this.#compareDueCompaction();
+        const members = before.filter(({ id }) => isFollowing(id));
+        if (members.length === 0) continue;
+        await this.#compareDueCompaction(members);
         const sinceMs = performance.now() - this.#comparedMs;
         if (intervalSeconds > 0 && sinceMs >= intervalSeconds * 1_000) {
           this.#comparedMs = performance.now();
-          await this.#compareAll();
+          await this.#compareAll(members);
         }
       } catch (error) {
         if (!signal.aborted) this.#recordFailure(errorText(error));
@@ -165,22 +171,22 @@ export class HashChecker {
    * Compares the oldest compaction if it is due. Only the latest compaction is retried when no
    * member has its hash.
    */
-  async #compareDueCompaction(): Promise<void> {
+  async #compareDueCompaction(members: readonly Member[]): Promise<void> {
     const [compaction] = this.#compactions;
     const [waitMs = 0, ...waitsMs] = compaction?.waitsMs ?? [];
     if (compaction === undefined || performance.now() < compaction.atMs + waitMs) return;
     this.#compactions.shift();
-    const isDone = await this.#compareCompacted(compaction.revision);
+    const isDone = await this.#compareCompacted(members, compaction.revision);
     if (isDone || waitsMs.length === 0 || this.#compactions.length > 0) return;
     this.#compactions.push({ ...compaction, waitsMs });
   }
 
   /** Returns false if no standby member has cached the hash. */
-  async #compareCompacted(revision: number): Promise<boolean> {
+  async #compareCompacted(members: readonly Member[], revision: number): Promise<boolean> {
     const { source, standby } = this.#options;
     const isCached = ({ compacted }: Hash): boolean => compacted < revision;
     const hashes: (readonly [Member, Hash])[] = [];
-    for (const member of standby.members()) {
+    for (const member of members) {
       const hash = await this.#fetchHash(standby, member, revision).catch(() => undefined);
       // A member without the cached hash has restarted since, or is still compacting.
       if (hash !== undefined && isCached(hash)) hashes.push([member, hash]);
@@ -193,11 +199,11 @@ export class HashChecker {
     return true;
   }
 
-  async #compareAll(): Promise<void> {
+  async #compareAll(members: readonly Member[]): Promise<void> {
     const { source, standby, signal } = this.#options;
     const expected = await this.#fetchFromAny(source, 0);
     const hashes: (readonly [Member, Hash])[] = [];
-    for (const member of standby.members()) {
+    for (const member of members) {
       const untilMs = performance.now() + CATCH_UP_TIMEOUT_MS;
       for (;;) {
         try {

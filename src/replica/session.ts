@@ -210,6 +210,7 @@ export class ReplicaSession {
         members: () => this.link.dialedMembers,
       },
       standby: { clusterId: cluster.clusterId, http, members: () => cluster.real },
+      isFollowing: member => this.node.leader.isFollowing(member),
       intervalSeconds: config.checkInterval,
       logger,
       report: error => errors.report(error),
