@@ -253,11 +253,11 @@ export const METRICS = {
       '1 if the cluster that is configured as the standby is now the source.',
     ),
     etcd_syncer_switchover_step: gauge(
-      '1 for the current step of a switchover in progress: adopting, fencing, claiming, promoting, rolling-back.',
+      '1 for the current step of a switchover or failback in progress: adopting, fencing, claiming, promoting, saving, seeding, rolling-back.',
       'step',
     ),
     etcd_syncer_switchover_step_seconds: gauge(
-      'How long a switchover has been in its current step; 0 if none is in progress.',
+      'How long a switchover or failback has been in its current step; 0 if none is in progress.',
     ),
     etcd_syncer_replica_entries_total: counter(
       'Source entries that a majority of the standby has confirmed, excluding those delivered in snapshots.',

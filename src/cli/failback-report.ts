@@ -11,7 +11,7 @@ export function planText(plan: FailbackCheck): string {
   const { old_source: old, promoted, common_revision, revision, blockers } = plan;
   return textOf([
     `Old source: cluster ${old.cluster_id} (${old.client_urls.join(', ')}), at revision ${revision ?? 'unknown'}`,
-    `Promoted:   cluster ${promoted.cluster_id} (${promoted.client_urls.join(', ')})`,
+    `Promoted:   cluster ${promoted.cluster_id} (${promoted.client_urls.join(', ')}), at revision ${plan.promoted_revision ?? 'unknown'}`,
     `Last common revision: ${common_revision ?? 'unknown'}`,
     '',
     'A failback will:',

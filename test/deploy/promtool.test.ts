@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { ALERT_CASES, HEALTHY, QUIET, type Series } from './alert-cases.ts';
+import { ALERT_CASES, HEALTHY, QUIET, type Series, series } from './alert-cases.ts';
 import { ALERTS, expandVariables, ROOT, readDashboard, readYaml } from './files.ts';
 
 const RULES = join(ROOT, ALERTS);
@@ -99,6 +99,19 @@ if (isInstalled) {
         // After promotion, a silent source is expected.
         unitTest('promoted', change('EtcdSyncerPromoted'), shown(1, 0, 0)),
         unitTest('gone', change('EtcdSyncerDown'), shown(1, 0, 1)),
+      ]),
+    ).toContain('SUCCESS');
+  });
+
+  test('a failback may seed for 30 minutes before it counts as stuck', () => {
+    const seedingFor = (seconds: number): Series => ({
+      [series('etcd_syncer_switchover_step', 'step="seeding"')]: '1x180',
+      [series('etcd_syncer_switchover_step_seconds')]: `${seconds}x180`,
+    });
+    expect(
+      runTests([
+        alertTest('slow', seedingFor(1_700), []),
+        alertTest('stuck', seedingFor(1_900), ['EtcdSyncerSwitchoverStuck']),
       ]),
     ).toContain('SUCCESS');
   });

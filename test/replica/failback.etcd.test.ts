@@ -2,7 +2,9 @@ import { existsSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs
 import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
+import { switchoverFile } from '../../src/replica/switchover/record.ts';
 import type { FailbackStatus, SavedData } from '../../src/server/status/switchover-status.ts';
+import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { SnapshotFile } from '../../src/storage/snapshot/snapshot-file.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { Program } from '../kit/program.ts';
@@ -102,7 +104,9 @@ test.concurrent('saves the writes that only A has, and allows a switchover back'
   await until(() => responses.length > 0, 'the watch');
 
   const unconfirmed = await command(pair, 'failback');
-  expect(unconfirmed.output).toMatch(/Last common revision: 3\n.*Ready\..*add --yes/s);
+  expect(unconfirmed.output).toMatch(
+    /Promoted: .*at revision \d+\nLast common revision: 3\n.*Ready\..*add --yes/s,
+  );
   const saved = await failBack(pair);
   expect(changesOf(saved)).toEqual([
     {
@@ -205,6 +209,9 @@ test.concurrent('--abort releases A, and an older promotion needs --common-revis
   await begin(pair);
   pair.source.members[0]?.signal('SIGSTOP');
   expect(await post(pair, 'switchover/check')).toMatchObject({ code: 'FAILBACK_UNDER_WAY' });
+  const metrics = await (await fetch(`http://${pair.syncer.httpAddress}/metrics`)).text();
+  expect(metrics).toMatch(/^etcd_syncer_switchover_step\{step="(adopting|fencing)"\} 1$/m);
+  expect(metrics).not.toMatch(/^etcd_syncer_switchover_step_seconds 0$/m);
   const aborting = succeed(pair, 'failback', '--abort');
   await untilStep(pair, 'rolling-back');
   pair.source.members[0]?.signal('SIGCONT');
@@ -215,7 +222,7 @@ test.concurrent('--abort releases A, and an older promotion needs --common-revis
   await untilStep(pair, 'fencing');
   pair.members[0]?.signal('SIGSTOP');
   await untilStep(pair, 'saving');
-  await post(pair, 'failback/abort');
+  expect(await post(pair, 'failback/abort')).toMatchObject({ step: 'rolling-back' });
   pair.members[0]?.signal('SIGCONT');
   await expectReleased();
 
@@ -228,8 +235,27 @@ test.concurrent('--abort releases A, and an older promotion needs --common-revis
   await pair.syncer.until(({ phase }) => phase === 'promoted');
   const { code, output } = await command(pair, 'failback', '--dry-run');
   expect([code, output]).toEqual([3, expect.stringContaining('pass --common-revision')]);
+  const tooHigh = await post(pair, 'failback/check', { common_revision: 2 ** 40 });
+  expect(tooHigh.blockers).toEqual([expect.stringContaining('below the common revision')]);
   expect(changesOf(await failBack(pair, '--common-revision=3'))).toMatchObject([{ key: 'only-a' }]);
   await expectFollowing(pair);
+});
+
+test.concurrent('a resumed failback rolls back if B is below the common revision', async () => {
+  await using pair = await startPair();
+  await replicate(pair);
+  await failOver(pair);
+  await begin(pair);
+  await pair.syncer.kill();
+  // To the resumed failback, this looks like a B that has been restored from an old backup.
+  const file = switchoverFile(new DataDir(pair.syncer.dataDir));
+  const { failback } = (await file.read()) ?? {};
+  await file.write({ count: 0, failback: failback && { ...failback, commonRevision: 2 ** 40 } });
+  pair.syncer.start();
+  await untilStep(pair, 'rolled-back');
+  const { switchover } = await pair.syncer.status();
+  expect(switchover?.failback?.error?.message).toContain('below the common revision');
+  expect(await pair.source.etcdctl(['get', 'only-', '--prefix'])).toBe('only-a\na\n');
 });
 
 test.concurrent('first finishes the rollback of a switchover during which A died', async () => {

@@ -61,6 +61,10 @@ class CaughtUpStandby implements Promotable {
   sourceRevision = async () => 20;
   standbyRevision = async () => this.revision;
 
+  async prepareFailback(): Promise<void> {
+    this.done.push('prepare');
+  }
+
   holdWrites(): void {
     this.done.push('hold');
   }
@@ -104,7 +108,7 @@ test.each([1, 2])('a source that dies after %i answers counts as lost', async an
   const refused = new CaughtUpStandby(answers);
   const status = await promote(refused);
   expect(status).toMatchObject({ step: 'refused', error: { code: 'PROMOTE_SOURCE_SILENT' } });
-  expect(refused.done).toEqual(['hold', 'release']);
+  expect(refused.done).toEqual(['prepare', 'hold', 'release']);
   const lost = new CaughtUpStandby(answers);
   expect(await promote(lost, true)).toMatchObject({ complete: false, source_answers: false });
   expect(lost.done).toContain('end without a source');

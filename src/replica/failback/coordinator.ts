@@ -1,5 +1,5 @@
 import { mkdir, rm } from 'node:fs/promises';
-import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { RunContext } from '../../config/context.ts';
@@ -39,6 +39,7 @@ interface Attempt {
   pending: PendingFailback;
   readonly cancellation: AbortController;
   readonly startedAt: Date;
+  stepStartedMs: number;
   waitingFor: () => string | undefined;
   outcome?: 'completed' | 'rolled-back';
   error?: SyncerError;
@@ -59,6 +60,8 @@ export class FailbackCoordinator {
   #attempt: Attempt | undefined;
   /** Never rejects. */
   #done = Promise.resolve();
+  /** The last queued change of the record. Never rejects. */
+  #recorded = Promise.resolve();
   #isStarting = false;
 
   constructor(context: ModeContext, host: FailbackHost) {
@@ -68,13 +71,14 @@ export class FailbackCoordinator {
 
   get status(): FailbackStatus | undefined {
     if (this.#attempt === undefined) return undefined;
-    const { pending, startedAt, outcome, error } = this.#attempt;
+    const { pending, startedAt, stepStartedMs, outcome, error } = this.#attempt;
     const waitingFor = this.#active?.waitingFor();
     return {
       step: outcome ?? pending.step,
       from: formatId(pending.plan.source.clusterId),
       to: formatId(pending.plan.standby.clusterId),
       started_at: startedAt.toISOString(),
+      ...(outcome === undefined && { step_seconds: (performance.now() - stepStartedMs) / 1_000 }),
       ...(waitingFor !== undefined && { waiting_for: waitingFor }),
       ...(pending.saved && { saved: pending.saved }),
       ...(error && { error: { code: error.code, message: error.message } }),
@@ -96,6 +100,7 @@ export class FailbackCoordinator {
       promoted: describeCluster(plan.standby),
       ...(found.commonRevision !== undefined && { common_revision: found.commonRevision }),
       ...(found.revision !== undefined && { revision: found.revision }),
+      ...(found.promotedRevision !== undefined && { promoted_revision: found.promotedRevision }),
       blockers,
     };
   }
@@ -131,6 +136,7 @@ export class FailbackCoordinator {
       pending,
       cancellation: new AbortController(),
       startedAt: new Date(pending.startedMs),
+      stepStartedMs: performance.now(),
       waitingFor: () => undefined,
     };
     this.#attempt = attempt;
@@ -140,19 +146,26 @@ export class FailbackCoordinator {
     });
   }
 
-  /** Releases the old source. Throws FAILBACK_REFUSED if that is impossible. */
-  abort(): void {
-    if (this.#active === undefined) throw refused('no failback is in progress');
-    if (this.#active.pending.step === 'seeding')
+  /**
+   * Starts releasing the old source, and resolves once a restart would continue with that. Throws
+   * FAILBACK_REFUSED if it is too late, and DATA_DIR if the rollback has started but is not recorded.
+   */
+  async abort(): Promise<void> {
+    const attempt = this.#active;
+    if (attempt === undefined) throw refused('no failback is in progress');
+    if (attempt.pending.step === 'seeding')
       throw refused(
         'the old source has been saved, and is being overwritten: let the failback finish',
       );
-    this.#active.cancellation.abort(new SyncerError('FAILBACK_FAILED', 'it was aborted'));
+    attempt.error ??= rolledBack('it was aborted');
+    attempt.cancellation.abort(attempt.error);
+    await this.#enter(attempt, 'rolling-back');
   }
 
   async stop(): Promise<void> {
     this.#halt.abort();
     await this.#done;
+    await this.#recorded;
   }
 
   get #active(): Attempt | undefined {
@@ -196,7 +209,7 @@ export class FailbackCoordinator {
     }
     const isSaved = attempt.pending.step === 'seeding';
     if (isSaved) await this.#seed(attempt);
-    await this.#host.write({ ...this.#host.record(), failback: undefined });
+    await this.#inTurn(() => this.#host.write({ ...this.#host.record(), failback: undefined }));
     attempt.outcome = isSaved ? 'completed' : 'rolled-back';
     if (isSaved) {
       logger.info(attempt.pending.saved, "failback complete; restart the old source's clients");
@@ -218,8 +231,7 @@ export class FailbackCoordinator {
       attempt.waitingFor = () => source.waitingFor();
       const saved = await this.#save(attempt, source, folder).catch((error: unknown) => {
         halt.throwIfAborted();
-        const { signal } = attempt.cancellation;
-        attempt.error = rolledBack(toSyncerError(signal.aborted ? signal.reason : error).message);
+        attempt.error ??= rolledBack(toSyncerError(error).message);
         return undefined;
       });
       if (saved !== undefined && !attempt.cancellation.signal.aborted) {
@@ -247,7 +259,8 @@ export class FailbackCoordinator {
     const from = await source.fence(signal);
     await this.#enter(attempt, 'saving');
     const next = this.#contextWith(this.#configAfter(plan));
-    const saved = await saveOldSource(next, { from, folder, commonRevision, signal });
+    const promotedId = plan.standby.clusterId;
+    const saved = await saveOldSource(next, { from, folder, commonRevision, promotedId, signal });
     const { dataDir } = next.config;
     await rm(dataDir.path, { recursive: true, force: true });
     await mkdir(dataDir.path, { mode: 0o700 });
@@ -259,28 +272,47 @@ export class FailbackCoordinator {
   async #reverse(attempt: Attempt, saved: SavedData): Promise<void> {
     // Set before the write, so that no abort is accepted meanwhile.
     attempt.pending = { ...attempt.pending, step: 'seeding', saved };
+    attempt.stepStartedMs = performance.now();
     const { pending } = attempt;
     const count = this.#host.record().count + 1;
-    await this.#host.write({ count, last: pending.plan, failback: pending });
+    await this.#inTurn(() => this.#host.write({ count, last: pending.plan, failback: pending }));
     this.#context.logger.info({ step: pending.step }, 'failback');
   }
 
   async #seed(attempt: Attempt): Promise<void> {
+    const { config, logger } = this.#context;
     const { supervisor, record } = this.#host;
     attempt.waitingFor = () => "a majority of the old source's members to install a snapshot";
     await supervisor.stopAll();
-    await this.#context.config.dataDir.removeDirectionsExcept(record().count);
+    await config.dataDir.removeDirectionsExcept(record().count).catch((error: unknown) => {
+      logger.warn({ reason: errorText(error) }, "could not delete the previous direction's files");
+    });
     supervisor.start(this.#config);
     // seeding/snapshot-supply.ts deletes the file.
     const { standbySaved } = this.#config.dataDir;
     while ((await standbySaved.read()) !== undefined) await pause(POLL_MS, this.#halt.signal);
   }
 
+  /** Records a step. After an abort, throws for every step but `rolling-back`. */
   async #enter(attempt: Attempt, step: PendingFailback['step']): Promise<void> {
-    const pending = { ...attempt.pending, step };
-    await this.#host.write({ ...this.#host.record(), failback: pending });
-    attempt.pending = pending;
-    this.#context.logger.info({ step }, 'failback');
+    await this.#inTurn(async () => {
+      if (step !== 'rolling-back') attempt.cancellation.signal.throwIfAborted();
+      // A repeated abort must not restore the record that the finished rollback has cleared.
+      if (attempt.pending.step === 'rolling-back') return;
+      const pending = { ...attempt.pending, step };
+      await this.#host.write({ ...this.#host.record(), failback: pending });
+      attempt.pending = pending;
+      attempt.stepStartedMs = performance.now();
+      this.#context.logger.info({ step }, 'failback');
+    });
+  }
+
+  /** Serializes the changes of the record, because an abort can arrive during any of them. */
+  async #inTurn(change: () => Promise<void>): Promise<void> {
+    const result = this.#recorded.then(change);
+    // The caller gets the error.
+    this.#recorded = result.catch(() => undefined);
+    await result;
   }
 }
 

@@ -1,5 +1,4 @@
 import { SyncerError } from '../../base/errors/errors.ts';
-import { utf8ToByteString } from '../../base/model/bytes.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
 import type { Context } from '../../config/context.ts';
@@ -7,9 +6,7 @@ import { peerFilesOf, standbyFilesOf } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
 import { advertiseUrls, standbyAdvertiseUrls } from '../../config/own-urls.ts';
 import { openSourceClient } from '../../config/source-client.ts';
-import { readHeader } from '../../etcd/client/header.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
-import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { findCluster } from '../../sources/raft/learner-member.ts';
 import { ownMember } from '../../sources/raft/source-members.ts';
 import { type ClusterView, discover } from '../../transport/discovery.ts';
@@ -28,6 +25,7 @@ import {
 import type { PlannedCluster, SwitchoverPlan } from '../switchover/record.ts';
 import { requireCompatibleVersions } from '../versions.ts';
 import { MemberClients } from './member-clients.ts';
+import { type PromotedState, readPromoted, seedingProblems } from './promoted.ts';
 import { readPromotionFacts } from './promotion-facts.ts';
 
 /*
@@ -41,6 +39,8 @@ export interface CheckedFailback {
   readonly commonRevision: number | undefined;
   /** The old source's current revision; undefined if it could not be read. */
   readonly revision: number | undefined;
+  /** Likewise for the promoted cluster. */
+  readonly promotedRevision: number | undefined;
   /** The reasons why the failback must not start, each with its remedy. */
   readonly blockers: readonly string[];
 }
@@ -89,15 +89,31 @@ export async function planFailback(
     };
     const draft = { ...clusters, termLimit: 0 };
     const members = { members: source.real, http: sourceHttp, peerTls: sourceTls };
-    const found = { revision: undefined as number | undefined, term: 0, versions: [] as string[] };
+    const found = {
+      revision: undefined as number | undefined,
+      term: 0,
+      databaseBytes: 0,
+      versions: [] as string[],
+      promoted: undefined as PromotedState | undefined,
+    };
     const readOldSource = async (): Promise<void> => {
       using clients = await MemberClients.open(context, members);
       for (const { client } of clients.all) {
-        const { header, version } = await client.status();
+        const { header, version, dbSize } = await client.status();
         found.revision = Math.max(found.revision ?? 0, toNumber(header?.revision));
         found.term = Math.max(found.term, toNumber(header?.raft_term));
+        found.databaseBytes = Math.max(found.databaseBytes, toNumber(dbSize));
         found.versions.push(version);
       }
+    };
+    // Uses the client API as replication will.
+    const checkPromoted = async (): Promise<void> => {
+      const next = configAfter(draft);
+      using client = await openSourceClient({ ...context, config: next });
+      found.promoted = await readPromoted(client, next);
+      await client.userNames();
+      if (found.versions.length > 0)
+        requireCompatibleVersions([found.promoted.version], found.versions);
     };
     const commonRevision = givenRevision ?? facts.commonRevision;
     const problems = [
@@ -109,15 +125,22 @@ export async function planFailback(
       await problemOf(() => requireDistinctIdSuffixes(clusters.source, standby.real)),
       await problemOf(() => checkListenUrls(config.switchoverListenPeerUrls, sourceTls, logger)),
       await problemOf(readOldSource),
-      await problemOf(
-        () => checkPromoted({ ...context, config: configAfter(draft) }, draft, found.versions),
-        'the promoted cluster cannot become the source: ',
-      ),
+      await problemOf(checkPromoted, 'the promoted cluster cannot become the source: '),
     ];
+    if (found.promoted !== undefined) {
+      const needs = {
+        clusterId: standby.clusterId,
+        commonRevision: commonRevision ?? 0,
+        dir: dataDir.path,
+        unsavedBytes: found.databaseBytes,
+      };
+      problems.push(...(await seedingProblems(found.promoted, needs)));
+    }
     return {
       plan: { ...clusters, termLimit: termLimitAfter(found.term) },
       commonRevision,
       revision: found.revision,
+      promotedRevision: found.promoted?.revision,
       blockers: problems.filter(problem => typeof problem === 'string'),
     };
   } finally {
@@ -207,22 +230,6 @@ function revisionProblems(
     given !== undefined &&
       stored !== undefined &&
       given > stored &&
-      `--common-revision=${given} would omit changes, because the standby received only revision ${stored}`,
+      `--common-revision=${given} could omit changes, because the clusters are known to agree only up to revision ${stored}`,
   ];
-}
-
-/** Checks the client API that replication will use. The linearizable read needs a leader. */
-async function checkPromoted(
-  context: Context,
-  { standby }: SwitchoverPlan,
-  oldSourceVersions: readonly string[],
-): Promise<void> {
-  using client = await openSourceClient(context);
-  const key = utf8ToByteString(context.config.checkpointPrefix);
-  const { clusterId } = await tryEachEndpoint(client.endpoints, () => readHeader(client, key));
-  if (clusterId !== standby.clusterId)
-    throw refused(`${client.endpoint} belongs to cluster ${formatId(clusterId)}`);
-  await client.userNames();
-  if (oldSourceVersions.length > 0)
-    requireCompatibleVersions([(await client.status()).version], oldSourceVersions);
 }

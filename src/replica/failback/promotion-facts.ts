@@ -9,7 +9,12 @@ import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 export interface PromotionFacts {
   /** The peer URLs that the standby's virtual members had. */
   readonly virtualUrls?: readonly string[] | undefined;
-  /** The last revision that the standby received from the source. Never too high. */
+  /**
+   * How many entries the standby received that the source was not known to have committed. The
+   * source may have dropped them, and reused their revisions. Each entry uses at most one revision.
+   */
+  readonly uncommittedEntries?: number | undefined;
+  /** A revision up to which both clusters have the same history. Never too high. */
   readonly commonRevision?: number | undefined;
 }
 
@@ -17,6 +22,7 @@ const FORMAT = 1;
 const FACTS = z.object({
   format: z.literal(FORMAT),
   virtualUrls: z.array(z.string()).optional(),
+  uncommittedEntries: NATURAL.optional(),
   commonRevision: NATURAL.optional(),
 });
 

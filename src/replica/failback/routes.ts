@@ -33,8 +33,8 @@ export function failbackRoutes(coordinator: FailbackCoordinator): readonly Route
       await coordinator.begin(body.overwrite, body.common_revision);
       replyJson(response, coordinator.status, 202);
     }),
-    route(FAILBACK_PATHS.abort, (_, response) => {
-      coordinator.abort();
+    route(FAILBACK_PATHS.abort, async (_, response) => {
+      await coordinator.abort();
       replyJson(response, coordinator.status, 202);
     }),
   ];

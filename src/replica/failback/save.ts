@@ -12,6 +12,7 @@ import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { writeChanges } from './changes.ts';
 import { compareWithPromoted } from './differences.ts';
 import type { FencedMember } from './old-source.ts';
+import { readPromoted, seedingProblems } from './promoted.ts';
 
 /** The format of summary.json and changes.jsonl. */
 const FORMAT = 1;
@@ -22,17 +23,20 @@ export interface SaveOptions {
   /** Replaced if it exists. */
   readonly folder: string;
   readonly commonRevision: number;
+  /** The cluster ID that the promoted cluster had in the plan. */
+  readonly promotedId: bigint;
   readonly signal: AbortSignal;
 }
 
 /**
  * Saves the fenced cluster's data for the operator: a snapshot, the changes after the common
- * revision, and a summary. Resolves once all three are durable.
+ * revision, and a summary. Resolves once all three are durable. Throws FAILBACK_FAILED if the old
+ * source could not be seeded afterwards.
  *
  * @param context its source is the promoted cluster
  */
 export async function saveOldSource(context: Context, options: SaveOptions): Promise<SavedData> {
-  const { from, folder, commonRevision, signal } = options;
+  const { from, folder, commonRevision, promotedId, signal } = options;
   await rm(folder, { recursive: true, force: true });
   await mkdir(folder, { mode: 0o700 });
   const path = join(folder, 'snapshot.db');
@@ -60,6 +64,10 @@ export async function saveOldSource(context: Context, options: SaveOptions): Pro
   // This also syncs the folder.
   await replaceFile(join(folder, 'summary.json'), `${summary}\n`);
   await syncDirectory(dirname(folder));
+  const state = await orAborted(readPromoted(promoted, context.config), signal);
+  const needs = { clusterId: promotedId, commonRevision, dir: folder, unsavedBytes: 0 };
+  const problems = await seedingProblems(state, needs);
+  if (problems.length > 0) throw new SyncerError('FAILBACK_FAILED', problems.join('; '));
   return saved;
 }
 

@@ -14,7 +14,7 @@ import type { SourceLink } from '../../sources/raft/source-link.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import type { StandbyCluster } from '../cluster.ts';
 import { markStandbyPromoted } from '../end-markers.ts';
-import { storePromotionFacts } from '../failback/promotion-facts.ts';
+import { type PromotionFacts, storePromotionFacts } from '../failback/promotion-facts.ts';
 import type { Feed } from '../ha/feed.ts';
 import { encodePromotionMark } from '../ha/promotion-mark.ts';
 import type { HashChecker } from '../hash-checker.ts';
@@ -74,6 +74,8 @@ export class PromotableStandby implements Promotable {
   /** True if the learner has no connection to the source, so it cannot propose its own removal. */
   #isDisconnected: boolean;
   #hasMarked = false;
+  /** See `PromotionFacts`. Kept here too, in case it could not be stored. */
+  #uncommittedEntries = 0;
 
   constructor(context: Context, parts: SessionParts) {
     this.#context = context;
@@ -151,6 +153,15 @@ export class PromotableStandby implements Promotable {
     return this.#parts.watchReset.failure;
   }
 
+  async prepareFailback(): Promise<void> {
+    const virtualUrls = this.#parts.cluster.virtual.flatMap(({ peerUrls }) => peerUrls.slice(0, 1));
+    // An attempt that crashed may already have sent its uncommitted entries to the members.
+    await storePromotionFacts(this.#context, ({ uncommittedEntries }) => ({
+      virtualUrls,
+      uncommittedEntries,
+    }));
+  }
+
   async readIndex(timeoutMs: number, signal: AbortSignal): Promise<number | undefined> {
     return await this.#parts.link.readIndex(timeoutMs, signal);
   }
@@ -212,8 +223,6 @@ export class PromotableStandby implements Promotable {
   ): Promise<LostRevisions | undefined> {
     if (isSourceLost && !this.isLeading) await this.#disconnect();
     const lost = isSourceLost ? await this.#lostRevisions() : undefined;
-    const virtualUrls = this.#parts.cluster.virtual.flatMap(({ peerUrls }) => peerUrls.slice(0, 1));
-    await storePromotionFacts(this.#context, () => ({ virtualUrls }));
     await this.#parts.node.promotion.end(
       lost?.skipped ?? 0,
       AbortSignal.any([signal, this.#parts.ended]),
@@ -256,7 +265,8 @@ export class PromotableStandby implements Promotable {
     const reading = this.#sourceReading;
     const isReplicated =
       ((await reading?.index) ?? Number.POSITIVE_INFINITY) <= (this.endedAt ?? 0);
-    if (reading !== undefined && isReplicated) await this.#storeCommonRevision(reading.revision);
+    if (reading !== undefined && isReplicated)
+      await this.#storeCommonRevision(() => reading.revision);
     const isRemoved = this.#isDisconnected
       ? await removeLearner(this.#context, learner).then(
           () => true,
@@ -282,6 +292,12 @@ export class PromotableStandby implements Promotable {
       await link.transport.stop();
       await link.node.stop();
     }
+    this.#uncommittedEntries = Math.max(0, log.lastIndex - link.node.commit);
+    if (this.#uncommittedEntries > 0)
+      await storePromotionFacts(this.#context, stored => ({
+        ...stored,
+        uncommittedEntries: this.#countUncommitted(stored),
+      }));
     node.committed(log.lastIndex);
   }
 
@@ -301,17 +317,21 @@ export class PromotableStandby implements Promotable {
     const { config, logger } = this.#context;
     const revision = await this.standbyRevision();
     this.#revisionAtEnd = revision;
-    await this.#storeCommonRevision(revision);
+    await this.#storeCommonRevision(stored => revision - this.#countUncommitted(stored));
     logger.info({ revision, count }, 'skipping revisions that the source may have issued');
     const key = Buffer.from(`${config.checkpointPrefix}revision`);
     return skipRevisions({ count, revision, key, ...this.#alarms });
   }
 
-  /** @param revision one that the standby received from the source */
-  async #storeCommonRevision(revision: number): Promise<void> {
+  #countUncommitted(stored: PromotionFacts): number {
+    return Math.max(this.#uncommittedEntries, stored.uncommittedEntries ?? 0);
+  }
+
+  /** @param revisionOf returns a revision that the source committed and the standby received */
+  async #storeCommonRevision(revisionOf: (stored: PromotionFacts) => number): Promise<void> {
     await storePromotionFacts(this.#context, stored => ({
       ...stored,
-      commonRevision: Math.max(revision, stored.commonRevision ?? 0),
+      commonRevision: Math.max(revisionOf(stored), stored.commonRevision ?? 0),
     }));
   }
 

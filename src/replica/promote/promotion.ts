@@ -83,6 +83,8 @@ export interface Promotable {
   readonly endedAt: number | undefined;
   /** Why the watches that were open at the standby could not be cancelled during a failover. */
   readonly watchResetFailure: string | undefined;
+  /** Stores what a later failback needs, as far as it is known already. Never rejects. */
+  prepareFailback(): Promise<void>;
   readIndex(timeoutMs: number, signal: AbortSignal): Promise<number | undefined>;
   /** Counts the direct writes to the source after `index`; undefined if they cannot be counted. */
   writesAfter(index: number): Promise<number | undefined>;
@@ -246,6 +248,7 @@ export class ReplicaPromotion implements Promotion {
     try {
       let removalTimeoutMs = REMOVAL_TIMEOUT_MS;
       if (!standby.hasEnded) {
+        if (!this.request.dryRun) await standby.prepareFailback();
         await this.#drain(signal);
         if (!this.#isSourceReachable) removalTimeoutMs = OFFLINE_REMOVAL_TIMEOUT_MS;
         if (this.request.dryRun) {

@@ -1,6 +1,7 @@
 import type { Metrics } from '../../base/metrics.ts';
 import type { Outcome } from '../../base/model/changes.ts';
 import { VERSION } from '../../base/version.ts';
+import { hasOutcome } from './failback-text.ts';
 import { figureFilter, isConnected, POSITIONS } from './figures.ts';
 import type { HaStatus } from './ha-status.ts';
 import { ROLES } from './ha-status.ts';
@@ -105,10 +106,12 @@ function exportHa(metrics: Metrics, ha: HaStatus | undefined): void {
 }
 
 function exportSwitchover(metrics: Metrics, status: SwitchoverStatus): void {
-  const active = activeSwitchover(status);
+  const { failback } = status;
+  const active =
+    failback === undefined || hasOutcome(failback) ? activeSwitchover(status) : failback;
   metrics.setTotal('etcd_syncer_switchovers_total', status.count);
   metrics.set('etcd_syncer_switchover_reversed', Number(status.reversed));
-  for (const step of Object.keys(SWITCHOVER_STEPS))
+  for (const step of [...Object.keys(SWITCHOVER_STEPS), 'saving', 'seeding'])
     metrics.set('etcd_syncer_switchover_step', Number(active?.step === step), { step });
   metrics.set('etcd_syncer_switchover_step_seconds', active?.step_seconds ?? 0);
 }

@@ -66,6 +66,8 @@ export interface FailbackStatus {
   readonly to: string;
   /** ISO 8601. It stays the same across restarts. */
   readonly started_at: string;
+  /** How long this process has been in this step; absent once it has an outcome. */
+  readonly step_seconds?: number;
   /** Completes the sentence "waiting for ...". */
   readonly waiting_for?: string;
   /** Present from `seeding` on. */
@@ -101,6 +103,8 @@ export interface FailbackCheck {
   /** As in `SavedData`; absent if unknown. */
   readonly common_revision?: number;
   readonly revision?: number;
+  /** The promoted cluster's current revision; absent if unknown. */
+  readonly promoted_revision?: number;
   /** The reasons why it cannot start; empty if it can. */
   readonly blockers: readonly string[];
 }

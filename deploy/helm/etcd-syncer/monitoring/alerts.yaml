@@ -274,14 +274,16 @@ groups:
           runbook: docs/runbooks.md#etcdsyncermemberabsent
 
       - alert: EtcdSyncerSwitchoverStuck
-        # The other steps time out and roll back.
+        # The other steps time out and roll back. A failback copies a database in saving and seeding.
         expr: |
           etcd_syncer_switchover_step{job="etcd-syncer",step=~"claiming|promoting|rolling-back"} == 1
           and on (job, instance) etcd_syncer_switchover_step_seconds{job="etcd-syncer"} > 30
+          or etcd_syncer_switchover_step{job="etcd-syncer",step=~"saving|seeding"} == 1
+          and on (job, instance) etcd_syncer_switchover_step_seconds{job="etcd-syncer"} > 1800
         labels: { severity: critical }
         annotations:
-          summary: A switchover is stuck in the step {{ $labels.step }}
-          description: Both clusters may be unable to accept writes. Run etcd-syncer status to see what it is waiting for.
+          summary: A switchover or failback is stuck in the step {{ $labels.step }}
+          description: In a switchover, both clusters may be unable to accept writes. In a failback, the primary has no standby. Run etcd-syncer status to see what it is waiting for.
           runbook: docs/runbooks.md#etcdsyncerswitchoverstuck
 
       - alert: EtcdSyncerAskedForVotes

@@ -136,7 +136,7 @@ export const REPLICA_ERRORS = {
   },
   FAILBACK_FAILED: {
     what: 'A failback was rolled back. The old source has all its data, and accepts writes again.',
-    why: "A member failed, the old source's members could not connect to --switchover-advertise-peer-urls, the disk of --data-dir is too small for their data, or an operator aborted it. The message says which.",
+    why: "A member failed, the old source's members could not connect to --switchover-advertise-peer-urls, the disk of --data-dir is too small, the promoted cluster has lost data, or an operator aborted it. The message says which.",
     action:
       'Keep clients away from the old source, fix the cause in the message, and run `etcd-syncer failback` again. If you restart etcd-syncer to change an option, add --after-promote.',
     effect: 'reported',
@@ -146,7 +146,7 @@ export const REPLICA_ERRORS = {
     what: 'The command was refused because a failback is in progress.',
     why: "The old source is being saved or overwritten, so it does not have the promoted cluster's data yet.",
     action:
-      'Run `etcd-syncer failback` to follow it and see what it is waiting for, and start the members that are down. Until the data is saved, `etcd-syncer failback --abort` rolls it back.',
+      'Run `etcd-syncer failback` to follow it and see what it is waiting for, and start the members that are down. Until the data is saved, `etcd-syncer failback --abort` rolls it back. If the promoted cluster is lost for good after that, stop etcd-syncer. Then start a member of the old source that has not been seeded with `etcd --force-new-cluster`, or restore snapshot.db from the failback folder in --data-dir: see "If NEW is lost during seeding" in docs/failover.md.',
     effect: 'reported',
     appliesTo: ['replica'],
   },

@@ -1,0 +1,58 @@
+import { utf8ToByteString } from '../../base/model/bytes.ts';
+import { diskSpaceShortage } from '../../base/util/files.ts';
+import type { Config } from '../../config/options.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { readHeader } from '../../etcd/client/header.ts';
+import { toNumber } from '../../etcd/client/int64.ts';
+import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
+import { formatId } from '../../transport/peer-http.ts';
+
+/*
+ * Checks that the old source can be seeded from the promoted cluster. They run in the plan, and
+ * again before the point of no return, because a resumed failback is not planned again.
+ */
+
+export interface PromotedState {
+  readonly clusterId: bigint;
+  readonly revision: number;
+  readonly databaseBytes: number;
+  readonly version: string;
+}
+
+export interface SeedingNeeds {
+  readonly clusterId: bigint;
+  readonly commonRevision: number;
+  /** A directory on the disk of --data-dir. */
+  readonly dir: string;
+  /** The size of the old source's data that is still to be saved there. */
+  readonly unsavedBytes: number;
+}
+
+/** The linearizable read needs a leader. */
+export async function readPromoted(client: EtcdClient, config: Config): Promise<PromotedState> {
+  const key = utf8ToByteString(config.checkpointPrefix);
+  return await tryEachEndpoint(client.endpoints, async () => {
+    const { clusterId, revision } = await readHeader(client, key);
+    const { dbSize, version } = await client.status();
+    return { clusterId, revision, databaseBytes: toNumber(dbSize), version };
+  });
+}
+
+/** Returns the reasons why the old source must not be overwritten, each with its remedy. */
+export async function seedingProblems(
+  { clusterId, revision, databaseBytes }: PromotedState,
+  needs: SeedingNeeds,
+): Promise<readonly string[]> {
+  if (clusterId !== needs.clusterId)
+    return [
+      `the promoted cluster was cluster ${formatId(needs.clusterId)}, but its client URLs now lead to cluster ${formatId(clusterId)}: check them`,
+    ];
+  // Seeding keeps the downloaded snapshot and a rewritten copy (seeding/seeder.ts).
+  const shortage = await diskSpaceShortage(needs.dir, needs.unsavedBytes + 2 * databaseBytes);
+  return [
+    revision < needs.commonRevision &&
+      `the promoted cluster is at revision ${revision}, below the common revision ${needs.commonRevision}, so it has lost data and the old source may have the only copy: to overwrite the old source anyway, pass the last revision that both still share as --common-revision`,
+    shortage !== undefined &&
+      `the data directory has no room for the old source's data plus twice the promoted cluster's database (${shortage}): free up space or enlarge the disk`,
+  ].filter(problem => problem !== false);
+}
