@@ -62,8 +62,8 @@ const ABSENT: Readonly<Record<Configuration, { figures: readonly Figure[]; words
 /** The advice explains how to check the source, then how to fail over. */
 const DEAD_SOURCE_ADVICE: Readonly<Record<Configuration, RegExp>> = {
   raft: /endpoint status.*promote --accept-loss --dry-run/,
-  watch: /client URLs.*promote --accept-loss --dry-run/,
-  zookeeper: /quorum ports.*promote --accept-loss --dry-run/,
+  watch: /--source-endpoints.*promote --accept-loss --dry-run/,
+  zookeeper: /echo srvr.*promote --accept-loss --dry-run/,
   replica: /endpoint status.*promote --accept-loss --dry-run/,
 };
 
