@@ -29,8 +29,11 @@ export interface ClientNode {
 }
 
 /** Reads all nodes one by one with the Java client. */
-export async function readNodes(ensemble: Ensemble): Promise<Map<string, ClientNode>> {
-  const lines = await runCommand(JAVA ?? 'java', argsOf(ensemble, ['tree', ensemble.clients]));
+export async function readNodes(
+  ensemble: Ensemble,
+  servers = ensemble.clients,
+): Promise<Map<string, ClientNode>> {
+  const lines = await runCommand(JAVA ?? 'java', argsOf(ensemble, ['tree', servers]));
   return new Map(
     lines
       .split('\n')

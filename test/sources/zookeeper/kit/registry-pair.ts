@@ -85,11 +85,13 @@ export class RegistryPair {
    * idle.
    *
    * @param target maps a node's path to its key, or to undefined if the node is not replicated
+   * @param servers the client addresses of the servers that may be read
    */
   async differences(
     target: (path: string) => string | undefined = path => path,
+    servers = this.ensemble.clients,
   ): Promise<string[]> {
-    const nodes = await readNodes(this.ensemble);
+    const nodes = await readNodes(this.ensemble, servers);
     const found = await this.keys();
     const differences: string[] = [];
     for (const [path, node] of nodes) {
@@ -107,14 +109,19 @@ export class RegistryPair {
   }
 
   /**
-   * Waits until there are no differences. One comparison is not enough, because the server may
-   * delete empty containers between the two reads.
+   * Waits until the destination equals one server's tree. One comparison is not enough, because the
+   * server may delete empty containers between the two reads. The servers are read in turn, because
+   * one may keep a stale ephemeral node after a crash (ZOOKEEPER-2355).
    */
   async waitUntilEqual(): Promise<void> {
     await until(async () => {
-      const found = await this.differences();
-      if (found.length > 0) throw new Error(found.join('\n'));
-      return true;
+      const report: string[] = [];
+      for (const { clientPort } of this.ensemble.servers.filter(({ isRunning }) => isRunning)) {
+        const found = await this.differences(undefined, `127.0.0.1:${clientPort}`);
+        if (found.length === 0) return true;
+        report.push(`compared with the server at port ${clientPort}:`, ...found);
+      }
+      throw new Error(report.join('\n'));
     }, 'both sides to be equal');
   }
 
