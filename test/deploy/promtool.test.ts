@@ -116,6 +116,29 @@ if (isInstalled) {
     ).toContain('SUCCESS');
   });
 
+  test('with two instances, a stuck switchover fires, and its panels show each value once', () => {
+    const ofOther = (metric: string): string => `${metric}{job="etcd-syncer",instance="b"}`;
+    const change: Series = {
+      [series('etcd_syncer_switchovers_total')]: '3x180',
+      [ofOther('etcd_syncer_switchovers_total')]: '3x180',
+      [series('etcd_syncer_switchover_reversed')]: '1x180',
+      [ofOther('etcd_syncer_switchover_reversed')]: '1x180',
+      [series('etcd_syncer_switchover_step', 'step="claiming"')]: '1x180',
+      [series('etcd_syncer_switchover_step_seconds')]: '40x180',
+      [ofOther('etcd_syncer_switchover_step_seconds')]: '0x180',
+    };
+    const queries = readDashboard()
+      .panels.flatMap(({ targets }) => targets.map(({ expr }) => expandVariables(expr)))
+      .filter(query => query.includes('etcd_syncer_switchover'));
+    const shown = [3, 1, 40].map((value, i) => [queries[i], [{ labels: '{}', value }]]);
+    expect(
+      runTests([
+        unitTest('panels', change, Object.fromEntries(shown)),
+        alertTest('stuck', change, ['EtcdSyncerSwitchoverStuck']),
+      ]),
+    ).toContain('SUCCESS');
+  });
+
   test('a wrong expectation fails', () => {
     expect(() => runTests([alertTest('wrong', {}, ['EtcdSyncerDown'])])).toThrow('FAILED');
   });
