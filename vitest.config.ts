@@ -29,7 +29,7 @@ const QUICK = [
 
 /** The files without servers that `npm test` leaves to `test:rest`: each needs over five seconds of CPU. */
 const SLOW = [
-  'deploy/{package,promtool}',
+  'deploy/{helm-switchover,package,promtool}',
   'etcd/wire/{captured,redact-passwords}',
   'replication/tls',
   'sources/raft/password-memory',

@@ -7,7 +7,7 @@ export interface ClusterKind {
 }
 
 const HTTPS = { source: ['https://a:2379', 'https://b:2379'], destination: 'https://c:2379' };
-const MEMBERS = [{ ipBlock: { cidr: '10.0.0.0/24' } }];
+export const MEMBERS = [{ ipBlock: { cidr: '10.0.0.0/24' } }];
 export const STANDBY_MEMBERS = [{ ipBlock: { cidr: '10.1.0.0/24' } }];
 
 /** The kinds of clusters that the chart is rendered for. */
@@ -105,6 +105,20 @@ export const CLUSTERS = {
       loadBalancer: { enabled: true },
       tls: { standbyPeer: { issuer: { name: 'standby' } } },
       networkPolicy: { members: MEMBERS },
+    },
+    secrets: [],
+  },
+  replicaHaSwitchover: {
+    values: {
+      mode: 'replica',
+      source: 'https://a:2379',
+      replicas: 2,
+      advertise: '$(POD_NAME).learner.example',
+      standby: { peers: ['https://s0:2380', 'https://s1:2380', 'https://s2:2380'] },
+      switchover: { sourceMembers: 3, advertise: '$(POD_NAME).switchover.example' },
+      loadBalancer: { enabled: true },
+      tls: { peer: { issuer: { name: 'source' } }, standbyPeer: { issuer: { name: 'standby' } } },
+      networkPolicy: { members: MEMBERS, standbyMembers: STANDBY_MEMBERS },
     },
     secrets: [],
   },

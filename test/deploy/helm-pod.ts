@@ -4,21 +4,22 @@ import { expect } from 'vitest';
 import { type LoadedConfig, loadSettings } from '../../src/config/load.ts';
 import { containerOf, find, type Resource, temporaryFolder } from './helm.ts';
 
-/** The configuration that the first pod of a release receives. */
+/** The configuration that one pod of a release receives. */
 export interface Pod {
   /** The lines of the configuration file. */
   readonly file: readonly string[];
   readonly variables: Readonly<Record<string, string>>;
 }
 
-export function podOf(all: readonly Resource[]): Pod {
+export function podOf(all: readonly Resource[], ordinal = 0): Pod {
   const text = find(all, 'ConfigMap').data?.['config.yaml'] ?? '';
   const variables: Record<string, string> = {};
   for (const { name, value } of containerOf(all).env) {
     // The keys of passwordsSecret are optional, and a correct secret has one for each side with a user.
     const side = /_(SOURCE|DEST)_PASSWORD$/.exec(name)?.[1];
     if (side !== undefined && !text.includes(`${side.toLowerCase()}-user:`)) continue;
-    const resolved = name === 'POD_NAME' ? 'east-etcd-syncer-0' : (value ?? 'from-a-secret');
+    const resolved =
+      name === 'POD_NAME' ? `east-etcd-syncer-${ordinal}` : (value ?? 'from-a-secret');
     // The kubelet expands only variables that are defined earlier.
     variables[name] = resolved.replaceAll(
       /\$\((\w+)\)/g,

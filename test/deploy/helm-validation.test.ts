@@ -23,6 +23,7 @@ const EXPECTED = {
   zookeeperClient: { source: 'zookeeper', ensemble: [], ha: false },
   replica: { source: 'raft', mode: 'replica', ha: false },
   replicaHa: { source: 'raft', mode: 'replica', ha: true },
+  replicaHaSwitchover: { source: 'raft', mode: 'replica', ha: true },
   replicaTls: { source: 'raft', mode: 'replica', ha: false, forwardWrites: true },
 } satisfies Record<keyof typeof CLUSTERS, unknown>;
 

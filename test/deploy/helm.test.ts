@@ -143,7 +143,12 @@ describe.runIf(HELM !== undefined)('the rendered chart', () => {
       const { ports, livenessProbe, readinessProbe } = containerOf(all);
       const learner = config.source === 'raft' ? config.listenPeerUrls : [];
       expect(ports.map(({ containerPort }) => containerPort)).toEqual(
-        [...learner, ...config.standbyListenPeerUrls, config.httpListen].map(portOf),
+        [
+          ...learner,
+          ...config.standbyListenPeerUrls,
+          ...config.switchoverListenPeerUrls,
+          config.httpListen,
+        ].map(portOf),
       );
 
       const services = all.filter(({ kind }) => kind === 'Service').map(({ spec }) => spec);
@@ -165,8 +170,8 @@ describe.runIf(HELM !== undefined)('the rendered chart', () => {
     (_, { values }) => {
       const all = render(values);
       const ingress: PolicyRule[] = find(all, 'NetworkPolicy').spec.ingress;
-      expect(ingress.flatMap(({ ports }) => ports.map(({ port }) => port))).toEqual(
-        containerOf(all).ports.map(({ name }) => name),
+      expect(new Set(ingress.flatMap(({ ports }) => ports.map(({ port }) => port)))).toEqual(
+        new Set(containerOf(all).ports.map(({ name }) => name)),
       );
       for (const { from } of ingress) expect(from?.length).toBeGreaterThan(0);
       const { config } = loadPod(podOf(all));
@@ -177,7 +182,7 @@ describe.runIf(HELM !== undefined)('the rendered chart', () => {
         config.destEndpoints,
         config.standbyPeers,
         // The other pods have the same virtual member ports.
-        config.ha ? config.standbyListenPeerUrls : [],
+        config.ha ? [...config.standbyListenPeerUrls, ...config.switchoverListenPeerUrls] : [],
       ].flat();
       expect(new Set(egressPorts(all))).toEqual(new Set([2379, 2380, ...dialed.map(portOf)]));
     },
@@ -476,7 +481,6 @@ describe.runIf(HELM !== undefined)('the rendered chart', () => {
     ['replica', { replicas: 2, config: { ha: false } }, /several pods need ha/],
     ['replicaTls', { replicas: 2 }, /Use `loadBalancer`/],
     ['replicaHa', { standby: { peers: ['http://s0:2380'], advertise: 'a' } }, /Put \$\(POD_NAME\)/],
-    ['replicaHa', { switchover: { sourceMembers: 3 } }, /not supported with several pods/],
     ['replica', { sourceKind: 'watch' }, /needs sourceKind: raft/],
     ['replica', { standby: { peers: [] } }, /standby.peers: replica mode needs/],
     ['replica', { standby: { peers: ['s0:2380'] } }, /standby.peers/],

@@ -33,14 +33,16 @@ standby:
     enabled: false
     annotations: {}
 
-# Replica mode: ports for `etcd-syncer switchover`. See docs/switchover.md.
+# Replica mode: ports for `etcd-syncer switchover` and `failback`. See docs/switchover.md.
 switchover:
-  # The number of the source's voting members, n. The pod then has n + 1 more ports, 2580 and up. 0 disables switchovers.
+  # The number of the source's voting members, n. The pods then share at least n + 1 more ports, 2580 and up, and there can be at
+  # most n + 1 pods. 0 disables switchovers.
   sourceMembers: 0
   # The host name or address at which the source's members reach those ports. Defaults to the Service NAME-switchover, for a
-  # source in this Kubernetes cluster.
+  # source in this Kubernetes cluster. With several pods, it must contain $(POD_NAME), and defaults to `advertise`.
   advertise: ''
-  # Makes that Service a load balancer, for a source outside this Kubernetes cluster. Needs `switchover.advertise`.
+  # Makes that Service a load balancer, for a source outside this Kubernetes cluster. Needs `switchover.advertise`. With several
+  # pods, use `loadBalancer`.
   loadBalancer:
     enabled: false
     annotations: {}

@@ -13,6 +13,11 @@ networkPolicy.enabled and networkPolicy.standbyMembers may be missing, and every
 {{ .Values.mode | default (.Values.config).mode | default "mirror" | lower }}
 {{- end }}
 
+{{/* Not empty if replica mode runs with ha. For use by "options", which cannot depend on "deployment". */}}
+{{- define "wantsHa" -}}
+{{ if or (gt (int .Values.replicas) 1) (include "isTrue" (.Values.config).ha | eq "true") }}true{{ end }}
+{{- end }}
+
 {{/* The options that the chart sets, by flag. Each is set only where it has an effect. */}}
 {{- define "options" -}}
 {{- $given := .Values.config | default dict }}
@@ -83,8 +88,13 @@ standby-listen-peer-urls:
   - {{ ternary "https" "http" (join "," $peers | contains "https://") }}://0.0.0.0:{{ add 2480 . }}
 {{- end }}
 {{- with (.Values.switchover).sourceMembers }}
-{{- $count := add1 . | int }}
-{{- range $flag, $host := dict "listen" "0.0.0.0" "advertise" (include "switchoverHost" $) }}
+{{- $count := div (add . $pods) $pods | int }}
+{{- $hosts := dict "listen" "0.0.0.0" }}
+{{- /* With ha, each pod gets its own advertised URLs in a variable. */}}
+{{- if not (include "wantsHa" $) }}
+{{- $_ := set $hosts "advertise" (include "switchoverHost" $ | replace "$(POD_NAME)" (printf "%s-0" (include "name" $))) }}
+{{- end }}
+{{- range $flag, $host := $hosts }}
 switchover-{{ $flag }}-peer-urls:
 {{- range until $count }}
   - {{ $scheme }}://{{ $host }}:{{ add 2580 . }}
@@ -115,12 +125,13 @@ on ports, Services and notes as the chart's own value for it.
 sourceKind: {{ $kind }}
 isReplicaMode: {{ $isReplicaMode }}
 hasLearner: {{ eq $kind "raft" }}
-isHa: {{ has ($config.ha | toString | lower) (list "true" "t" "1") }}
+isHa: {{ include "isTrue" $config.ha }}
 sourceEndpoints: {{ include "items" (get $config "source-endpoints") }}
 clientEndpoints: {{ include "items" (get $config "source-client-endpoints") }}
 destEndpoints: {{ include "items" (get $config "dest-endpoints") }}
 standbyPeers: {{ include "items" (get $config "standby-peers") }}
 switchoverPorts: {{ include "portsOf" (dict "addresses" (ternary (get $config "switchover-listen-peer-urls") "" $isReplicaMode) "default" 80) }}
+switchoverScheme: {{ ternary "https" "http" (include "items" (get $config "switchover-listen-peer-urls") | contains "https://") }}
 virtualMembers:
 {{- if $isReplicaMode }}
 {{- range include "items" (get $config "standby-listen-peer-urls") | fromJsonArray }}

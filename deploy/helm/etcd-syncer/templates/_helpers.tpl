@@ -47,11 +47,22 @@ pods, each has its own, so it contains $(POD_NAME). */}}
 {{- end }}
 {{- end }}
 
-{{/* The host in the peer URLs of the virtual members that a switchover gives the source. Empty if switchovers are disabled. */}}
+{{/* The host in the peer URLs of the virtual members that a switchover gives the source. Empty if the chart does not set those URLs.
+With several pods, each has its own, so it contains $(POD_NAME). */}}
 {{- define "switchoverHost" -}}
-{{- if (.Values.switchover).sourceMembers }}
-{{- .Values.switchover.advertise | default (printf "%s-switchover.%s.svc" (include "name" .) .Release.Namespace) }}
+{{- $switchover := .Values.switchover | default dict }}
+{{- if include "wantsHa" . }}
+{{- if or $switchover.sourceMembers (get (.Values.config | default dict) "switchover-listen-peer-urls") }}
+{{- $switchover.advertise | default (include "advertised" .) }}
 {{- end }}
+{{- else if $switchover.sourceMembers }}
+{{- $switchover.advertise | default (printf "%s-switchover.%s.svc" (include "name" .) .Release.Namespace) }}
+{{- end }}
+{{- end }}
+
+{{/* Reads a boolean option, which may also be a string. */}}
+{{- define "isTrue" -}}
+{{ has (toString . | lower) (list "true" "t" "1") }}
 {{- end }}
 
 {{/* Converts a list option, which may also be a comma-separated string, to a JSON array. */}}

@@ -1,6 +1,7 @@
 {{- $name := include "name" . }}
 {{- $service := printf "%s-peer.%s.svc" $name .Release.Namespace }}
 {{- $standbyHost := ternary (include "standbyHost" .) "" (eq (include "mode" .) "replica") }}
+{{- $switchoverHost := ternary (include "switchoverHost" .) "" (eq (include "mode" .) "replica") }}
 {{- /* Without a certificate of their own, the virtual members present the learner's. */}}
 {{- $standbySide := ternary "peer" "standbyPeer" (empty (include "secretOf" (dict "root" . "side" "standbyPeer"))) }}
 {{- range $side, $tls := .Values.tls }}
@@ -24,7 +25,7 @@ spec:
   {{- $pod := printf "%s-%d" $name $i }}
   {{- $hosts = append $hosts (printf "%s.%s" $pod $service) }}
   {{- /* After a switchover, the learner presents the standby's certificate. */}}
-  {{- with and (or (eq $side "peer") (include "switchoverHost" $)) $.Values.advertise }}
+  {{- with and (or (eq $side "peer") $switchoverHost) $.Values.advertise }}
   {{- $hosts = append $hosts (. | replace "$(POD_NAME)" $pod | trimAll "[]") }}
   {{- end }}
   {{- end }}
@@ -33,9 +34,9 @@ spec:
   {{- $hosts = append $hosts ($standbyHost | replace "$(POD_NAME)" (printf "%s-%d" $name $i) | trimAll "[]") }}
   {{- end }}
   {{- end }}
-  {{- with include "switchoverHost" $ }}
-  {{- if eq $side "peer" }}
-  {{- $hosts = append $hosts (trimAll "[]" .) }}
+  {{- if and $switchoverHost (eq $side "peer") }}
+  {{- range $i := until (max 1 $.Values.replicas | int) }}
+  {{- $hosts = append $hosts ($switchoverHost | replace "$(POD_NAME)" (printf "%s-%d" $name $i) | trimAll "[]") }}
   {{- end }}
   {{- end }}
   {{- $addresses := $tls.addresses | default list }}

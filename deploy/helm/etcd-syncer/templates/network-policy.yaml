@@ -9,6 +9,7 @@
 {{- $ports = concat $ports (include "portsOf" (dict "addresses" $deployment.standbyPeers "default" 2380) | fromJsonArray) }}
 {{- if $deployment.isHa }}
 {{- range $deployment.virtualMembers }}{{ $ports = append $ports (int .port) }}{{ end }}
+{{- $ports = concat $ports $deployment.switchoverPorts }}
 {{- end }}
 {{- end }}
 apiVersion: networking.k8s.io/v1
@@ -44,6 +45,11 @@ spec:
         - port: switchover-{{ $i }}
         {{- end }}
       from: {{- toYaml .members | nindent 8 }}
+        {{- if $deployment.isHa }}
+        # After a switchover, the pods find each other at these ports.
+        - podSelector:
+            matchLabels: {{- include "selector" $ | nindent 14 }}
+        {{- end }}
     # After a switchover, the learner is a member of the old standby.
     - ports:
         - port: peer

@@ -68,7 +68,7 @@ spec:
       targetPort: standby-{{ $i }}
     {{- end }}
 {{- end }}
-{{- if $deployment.switchoverPorts }}
+{{- if and $deployment.switchoverPorts (not $deployment.isHa) }}
 {{- $loadBalancer := (.Values.switchover).loadBalancer | default dict }}
 ---
 # The virtual members that a switchover gives the source. It stores their peer URLs until the switch back.
@@ -118,6 +118,11 @@ spec:
     - name: standby-{{ $j }}
       port: {{ $member.port }}
       targetPort: standby-{{ $j }}
+    {{- end }}
+    {{- range $j, $port := $deployment.switchoverPorts }}
+    - name: switchover-{{ $j }}
+      port: {{ $port }}
+      targetPort: switchover-{{ $j }}
     {{- end }}
     {{- end }}
 {{- end }}

@@ -90,6 +90,14 @@ spec:
             {{- end }}
             - name: ETCD_SYNCER_STANDBY_ADVERTISE_PEER_URLS
               value: {{ join "," $urls }}
+            {{- $switchoverUrls := list }}
+            {{- range $deployment.switchoverPorts }}
+            {{- $switchoverUrls = append $switchoverUrls (printf "%s://%s:%v" $deployment.switchoverScheme (include "switchoverHost" $) .) }}
+            {{- end }}
+            {{- with $switchoverUrls }}
+            - name: ETCD_SYNCER_SWITCHOVER_ADVERTISE_PEER_URLS
+              value: {{ join "," . }}
+            {{- end }}
             {{- end }}
             {{- else }}
             - name: ETCD_SYNCER_HTTP_URL

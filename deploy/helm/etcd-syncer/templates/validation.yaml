@@ -37,8 +37,26 @@
 {{- if and (gt (int .Values.replicas) 1) (not (contains "$(POD_NAME)" (include "standbyHost" .))) }}
 {{- fail "standby.advertise: with several pods, each needs its own address. Put $(POD_NAME) in it" }}
 {{- end }}
+{{- if ($switchover.loadBalancer).enabled }}
+{{- fail "switchover.loadBalancer: with several pods (ha), each needs its own address. Use `loadBalancer`, which then serves the switchover ports too" }}
+{{- end }}
+{{- if get $config "switchover-advertise-peer-urls" }}
+{{- fail "config.switchover-advertise-peer-urls: with several pods (ha), each needs its own URLs. Use switchover.advertise instead" }}
+{{- end }}
 {{- if $deployment.switchoverPorts }}
-{{- fail "switchover: a switchover is not supported with several pods (ha)" }}
+{{- $pods := max 1 .Values.replicas }}
+{{- if and (gt $pods 1) (not (contains "$(POD_NAME)" (include "switchoverHost" .))) }}
+{{- fail "switchover.advertise: with several pods, each needs its own address. Put $(POD_NAME) in it, or in `advertise`, its default" }}
+{{- end }}
+{{- /* Each pod serves at least one of the n + 1 virtual members. The switch back adds them to the standby. */}}
+{{- range $cluster, $members := dict "source" (int $switchover.sourceMembers) "standby" (len $deployment.standbyPeers) }}
+{{- if and $members (gt $pods (add1 $members)) }}
+{{- fail (printf "replicas: switchovers allow at most %d pods, one more than the %s has voting members" (add1 $members) $cluster) }}
+{{- end }}
+{{- end }}
+{{- if le (mul (len $deployment.switchoverPorts) $pods) (int $switchover.sourceMembers) }}
+{{- fail "config.switchover-listen-peer-urls: together, the pods need one URL more than the source has voting members. Remove it to let the chart choose them" }}
+{{- end }}
 {{- end }}
 {{- else if gt (int .Values.replicas) 1 }}
 {{- fail "replicas: several pods need ha. Remove config.ha" }}
