@@ -67,6 +67,8 @@ export class Learner {
   #commit: number;
   #leader = NO_NODE;
   #leaderHeardMs = Number.NEGATIVE_INFINITY;
+  /** True from `expectProbe` until the log has matched a leader's. */
+  #isProbed = false;
   #installing = false;
   #lostLogAt = NO_INDEX;
   /**
@@ -170,6 +172,14 @@ export class Learner {
     this.#isPromoted = true;
   }
 
+  /**
+   * Records that this node has just been added, so that its leader starts by probing. An append
+   * beyond the end of the log is then rejected at once, instead of being buffered.
+   */
+  expectProbe(): void {
+    this.#isProbed = true;
+  }
+
   /** Call just before starting an fsync, and pass the token to `synced` when it completes. */
   syncToken(): number {
     return this.#responses.syncToken();
@@ -194,6 +204,7 @@ export class Learner {
   /** Reports that the caller has installed the snapshot. The log is empty after it. */
   snapshotInstalled(terms: LogTerms): Ready {
     this.#installing = false;
+    this.#isProbed = false;
     this.#historyCheck = undefined;
     this.#terms = terms.clone();
     this.#commit = Math.max(this.#commit, terms.base.index);
@@ -330,6 +341,11 @@ export class Learner {
     )
       return;
     if (received.index > this.#terms.lastIndex) {
+      if (this.#isProbed) {
+        // A probing leader sends nothing that could fill the gap.
+        this.#reject(received, nowMs);
+        return;
+      }
       // Appends can arrive out of order. Buffer this one until the preceding entries arrive.
       this.#reorderBuffer.hold(received, nowMs);
       this.#heartbeatThrottle.markAppendInFlight(nowMs);
@@ -404,6 +420,7 @@ export class Learner {
         this.#entries.push(entry);
       }
     }
+    this.#isProbed = false;
     this.#rejectThrottle.reset();
     const last = prev + entries.length;
     this.#commitTo(Math.min(received.commit, last));

@@ -471,6 +471,7 @@ export class ReplicaSession {
     this.#options.signal.throwIfAborted();
     this.#claimEndedMs = performance.now();
     this.node.leader.endClaim();
+    this.link.learner.expectProbe();
     fencer.releaseProposals();
   }
 

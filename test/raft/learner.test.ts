@@ -124,6 +124,22 @@ describe('append', () => {
     expect(shell.sync()).toMatchObject([{ index: 3, reject: false }]);
   });
 
+  test('is rejected without delay if a probe is expected', () => {
+    const shell = new Shell({ index: 5, term: 2 });
+    shell.learner.expectProbe();
+    shell.step(append(9, 2, entries(10, 3), 9));
+    expect(shell.sync()).toMatchObject([{ index: 9, reject: true, rejectHint: 5, logTerm: 2 }]);
+  });
+
+  test('is buffered once the leader has stopped probing', () => {
+    const shell = new Shell({ index: 5, term: 2 });
+    shell.learner.expectProbe();
+    shell.step(append(5, 2, entries(6, 2), 5, 3));
+    shell.step(append(7, 2, entries(8, 3), 5));
+    shell.step(append(6, 2, entries(7, 2), 5, 3));
+    expect(shell.sync()).toMatchObject([{ index: 8, reject: false }]);
+  });
+
   test('is rejected with a hint, at a limited rate, if the gap before it stays open', () => {
     const shell = new Shell({ index: 5, term: 2 });
     shell.step(append(9, 3, entries(10, 3), 0));
