@@ -2,7 +2,7 @@ import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import { Condition } from '../base/util/condition.ts';
 import { type Entry, EntryType, type Message } from '../etcd/wire/types.ts';
 import { Leader, type LeaderOptions } from './core/leader.ts';
-import { LeadershipTransfer } from './core/leadership-transfer.ts';
+import { FIRST_RETRY_MS, LeadershipTransfer } from './core/leadership-transfer.ts';
 import { encodeChangeRejection, validateMemberChange } from './core/member-change.ts';
 import { classifyProposal, publishedBy } from './core/proposal.ts';
 import type { Claim, LeaderEvent, LeaderReady, LeaderRecord } from './core/types.ts';
@@ -169,6 +169,7 @@ export class StandbyNode {
   stop(): void {
     clearInterval(this.#timer);
     clearInterval(this.#cleanupTimer);
+    this.#timer = undefined;
   }
 
   /** Call this when source entries up to `index` are committed and stored locally. */
@@ -269,6 +270,10 @@ export class StandbyNode {
       { successor: successor?.toString(16) },
       'transferring leadership to a standby member',
     );
+    if (this.#timer !== undefined) {
+      clearInterval(this.#timer);
+      this.#timer = setInterval(() => this.#tick(), FIRST_RETRY_MS);
+    }
     this.#tick();
   }
 

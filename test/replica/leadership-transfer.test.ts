@@ -62,6 +62,21 @@ describe('the last virtual member during a promotion', () => {
     expect(decodeConfChange(nextProposal())).toMatchObject({ nodeId: SELF });
   });
 
+  test('repeats its request quickly at first, and then backs off', () => {
+    const last = newTransfer();
+    const times = Array.from({ length: 300 }, (_, i) => 10 * i);
+    const requested = times.filter(nowMs => last.tick(nowMs).length > 0);
+    expect(requested.slice(0, 3)).toEqual([0, 10, 20]);
+    expect(requested.filter(nowMs => nowMs >= 2_000)).toHaveLength(5);
+  });
+
+  test('does not hurry a successor that has begun to campaign', () => {
+    const last = newTransfer();
+    last.tick(0);
+    last.step(from(1n, { type: MessageType.Vote, ...upToDate }), 5);
+    expect(last.tick(190)).toEqual([]);
+  });
+
   test('votes once per term', () => {
     const last = newTransfer();
     last.step(from(1n, { type: MessageType.Vote, ...upToDate }), 0);

@@ -5,6 +5,11 @@ import { type Entry, EntryType, type Message, MessageType } from '../../etcd/wir
 
 const NONE = 0n;
 const RETRY_MS = 200;
+/**
+ * The first interval between requests to campaign. The successor ignores them until it has applied
+ * the latest membership changes, and clients are waiting meanwhile.
+ */
+export const FIRST_RETRY_MS = 10;
 /** The leader counts as lost after this long without a message, as it does for a real member. */
 const LEADER_TIMEOUT_MS = 1_000;
 
@@ -49,6 +54,7 @@ export class LeadershipTransfer {
   #leader = NONE;
   #leaderContactMs = Number.NEGATIVE_INFINITY;
   #requestedMs = Number.NEGATIVE_INFINITY;
+  #startedMs: number | undefined;
   /** Client writes that arrived while there was no leader. */
   #held: Entry[] = [];
   readonly #others: Set<bigint>;
@@ -69,7 +75,8 @@ export class LeadershipTransfer {
 
   tick(nowMs: number): readonly Message[] {
     if (nowMs - this.#leaderContactMs >= LEADER_TIMEOUT_MS) this.#leader = NONE;
-    if (nowMs - this.#requestedMs < RETRY_MS) return [];
+    this.#startedMs ??= nowMs;
+    if (nowMs - this.#requestedMs < this.#retryMs(nowMs - this.#startedMs)) return [];
     this.#requestedMs = nowMs;
     const { id, successor, requestId } = this.#options;
     if (this.#leader !== NONE) {
@@ -120,6 +127,12 @@ export class LeadershipTransfer {
       this.#messageTo(from, { type: MessageType.AppResp, index: index + entries.length }),
       ...writes,
     ];
+  }
+
+  /** Requests in the first term are safe to repeat, because a member that has campaigned drops them. */
+  #retryMs(elapsedMs: number): number {
+    if (this.#term !== this.#options.term) return RETRY_MS;
+    return Math.min(RETRY_MS, Math.max(FIRST_RETRY_MS, elapsedMs / 8));
   }
 
   /**
