@@ -6,6 +6,7 @@ import {
 } from 'node:http';
 import { Agent as HttpsAgent, request as httpsRequest } from 'node:https';
 import { pipeline } from 'node:stream/promises';
+import { type ConnectionOptions, createSecureContext } from 'node:tls';
 import type { ErrorCode } from '../base/errors/error-codes.ts';
 import { errorText, SyncerError, systemCode } from '../base/errors/errors.ts';
 import type { TlsSource } from '../base/tls/tls.ts';
@@ -37,20 +38,21 @@ export function formatId(id: bigint): string {
 export class PeerHttp {
   readonly #tls: TlsSource;
   #http = new HttpAgent({ keepAlive: true, timeout: IDLE_MS });
-  #https: HttpsAgent;
+  #https: HttpsAgent | undefined;
+  #tlsOptions: ConnectionOptions | undefined;
 
   constructor(tls: TlsSource) {
     this.#tls = tls;
-    this.#https = this.#newHttpsAgent();
     tls.onChange(() => {
-      this.#https.destroy();
-      this.#https = this.#newHttpsAgent();
+      this.#https?.destroy();
+      this.#https = undefined;
+      this.#tlsOptions = undefined;
     });
   }
 
   close(): void {
     this.#http.destroy();
-    this.#https.destroy();
+    this.#https?.destroy();
   }
 
   /**
@@ -102,8 +104,9 @@ export class PeerHttp {
   }
 
   /**
-   * Dials a stream on a dedicated connection, and resolves once the response headers arrive.
-   * Aborting `signal` also closes the stream.
+   * Dials a stream, and resolves once the response headers arrive. Aborting `signal` also closes
+   * the stream. Its connection leaves the pool only if the member accepts it, so that a refused
+   * stream is dialed again without another TLS handshake.
    */
   stream(
     url: string,
@@ -111,10 +114,11 @@ export class PeerHttp {
     signal: AbortSignal,
   ): Promise<IncomingMessage> {
     return new Promise((resolve, reject) => {
-      const request = this.#request('GET', url, headers, { pooled: false, signal });
+      const request = this.#request('GET', url, headers, { pooled: true, signal });
       const timer = startDeadline(request);
       request.once('response', response => {
         clearTimeout(timer);
+        if (response.statusCode === 200) dedicateConnection(response);
         resolve(response);
       });
       request.on('error', error => {
@@ -186,18 +190,22 @@ export class PeerHttp {
   ): ClientRequest {
     const options = { method, headers, ...(signal === undefined ? {} : { signal }) };
     if (url.startsWith('https:')) {
-      return httpsRequest(
-        url,
-        pooled
-          ? { ...options, agent: this.#https }
-          : { ...options, agent: false, ...this.#tls.material },
-      );
+      const tlsOptions = this.#currentTlsOptions();
+      if (!pooled) return httpsRequest(url, { ...options, agent: false, ...tlsOptions });
+      this.#https ??= new HttpsAgent({ keepAlive: true, timeout: IDLE_MS, ...tlsOptions });
+      return httpsRequest(url, { ...options, agent: this.#https });
     }
     return httpRequest(url, { ...options, agent: pooled ? this.#http : false });
   }
 
-  #newHttpsAgent(): HttpsAgent {
-    return new HttpsAgent({ keepAlive: true, timeout: IDLE_MS, ...this.#tls.material });
+  /** Without a shared context, Node.js parses the certificates and the key for each connection. */
+  #currentTlsOptions(): ConnectionOptions {
+    const { material } = this.#tls;
+    this.#tlsOptions ??= {
+      secureContext: createSecureContext(material),
+      checkServerIdentity: material.checkServerIdentity,
+    };
+    return this.#tlsOptions;
   }
 }
 
@@ -209,6 +217,14 @@ interface RequestTimeout {
 
 /** The peer closed a keep-alive connection before it accepted the request. */
 class StaleConnectionError extends Error {}
+
+/** Takes a response's connection out of the pool, and closes it with the response. */
+function dedicateConnection(response: IncomingMessage): void {
+  const { socket } = response;
+  socket.emit('agentRemove');
+  socket.setTimeout(0);
+  response.once('close', () => socket.destroy());
+}
 
 function startDeadline(request: ClientRequest, limitMs = DIAL_TIMEOUT_MS): NodeJS.Timeout {
   return setTimeout(() => request.destroy(new Error('the request timed out')), limitMs);

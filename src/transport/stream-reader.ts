@@ -3,7 +3,7 @@ import { finished } from 'node:stream/promises';
 import type { ErrorCode } from '../base/errors/error-codes.ts';
 import { errorText, toSyncerError } from '../base/errors/errors.ts';
 import type { Logger } from '../base/logger.ts';
-import { repeat } from '../base/util/pause.ts';
+import { pause } from '../base/util/pause.ts';
 import { MessageParser } from '../etcd/wire/message-stream.ts';
 import { MsgAppParser, type StreamSink } from '../etcd/wire/msgapp-stream.ts';
 import type { Message } from '../etcd/wire/types.ts';
@@ -12,6 +12,12 @@ import type { PeerMember, StreamKind, TransportIdentity, TransportStats } from '
 
 /** The same redial interval as rafthttp. */
 const REDIAL_MS = 100;
+/**
+ * A member responds with 404 until it has applied the addition of the local member. In a switchover
+ * clients are waiting for that, so the first such refusals are retried sooner.
+ */
+const QUICK_REDIAL_MS = 20;
+const MAX_QUICK_REDIALS = 15;
 /** rafthttp ConnReadTimeout, which spans three link heartbeats. */
 const READ_TIMEOUT_MS = 5_000;
 /**
@@ -63,6 +69,7 @@ export class StreamReader {
   readonly #reported = new Set<string>();
   #isOpen = false;
   #urlIndex = 0;
+  #quickRedials = 0;
   #lastError: string | undefined;
   #heardMs: number | undefined;
 
@@ -85,14 +92,20 @@ export class StreamReader {
 
   async run(): Promise<void> {
     const { signal } = this.#abort;
-    await repeat(() => this.#dial(signal), REDIAL_MS, signal);
+    while (!signal.aborted) {
+      const isQuick = (await this.#dial(signal)) === 404 && this.#quickRedials < MAX_QUICK_REDIALS;
+      if (isQuick) this.#quickRedials += 1;
+      // `pause` rejects only on abort, which the loop checks.
+      await pause(isQuick ? QUICK_REDIAL_MS : REDIAL_MS, signal).catch(() => undefined);
+    }
   }
 
   stop(): void {
     this.#abort.abort();
   }
 
-  async #dial(signal: AbortSignal): Promise<void> {
+  /** Returns the response's status once it has ended; undefined if there was no response. */
+  async #dial(signal: AbortSignal): Promise<number | undefined> {
     const { http, identity, kind, member, version, stats } = this.#options;
     const base = member.peerUrls[this.#urlIndex % member.peerUrls.length] ?? '';
     const url = peerUrl(base, `/raft/stream/${kind}/${formatId(identity.memberId)}`);
@@ -102,10 +115,12 @@ export class StreamReader {
       const response = await http.stream(url, headers, signal);
       if (response.statusCode === 200) await this.#read(response);
       else this.#onRefused(response.statusCode ?? 0, await readErrorBody(response));
+      return response.statusCode;
     } catch (cause) {
       const { code, message } = toSyncerError(cause);
       this.#reportFailure(code, message);
       this.#urlIndex += 1;
+      return undefined;
     }
   }
 
