@@ -17,6 +17,14 @@ export function standbyAdvertiseUrls(config: ReplicaModeConfig): readonly string
   return standbyAdvertisePeerUrls.length > 0 ? standbyAdvertisePeerUrls : standbyListenPeerUrls;
 }
 
+/** The peer URLs that this process offers for the virtual members of the next switchover. */
+export function switchoverAdvertiseUrls(config: ReplicaModeConfig): readonly string[] {
+  const { switchoverAdvertisePeerUrls, switchoverListenPeerUrls } = config;
+  return switchoverAdvertisePeerUrls.length > 0
+    ? switchoverAdvertisePeerUrls
+    : switchoverListenPeerUrls;
+}
+
 /**
  * The URL of this process's HTTP port for the other instances under --ha. While it is the active
  * instance, the passive ones copy its data from there.

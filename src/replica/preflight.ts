@@ -30,7 +30,7 @@ import { firstOwnMember, isOwn } from './ha/own-members.ts';
 import { isBeingPromoted } from './ha/promotion-mark.ts';
 import { checkListenUrls } from './peer/listen-check.ts';
 import { readRecordSummary } from './record-file.ts';
-import { directedConfig, refuseSwitchoverUnderHa } from './switchover/direction.ts';
+import { directedConfig } from './switchover/direction.ts';
 import { checkSwitchoverOptions } from './switchover/preflight.ts';
 import { NO_SWITCHOVER, switchoverFile } from './switchover/record.ts';
 import { mayDiffer, requireCompatibleVersions } from './versions.ts';
@@ -46,11 +46,9 @@ export async function* replicaPreflight(given: SourcePreflightOptions): AsyncGen
   let record = NO_SWITCHOVER;
   yield* await collectFindings('direction', async () => {
     record = (await switchoverFile(given.config.dataDir).read()) ?? NO_SWITCHOVER;
-    refuseSwitchoverUnderHa(given.config, record);
     if (record.count % 2 === 0) return [];
     return ok('direction', 'reversed by a switchover: the configured standby is now the source');
   });
-  if (given.config.ha && (record.last ?? record.pending ?? record.failback) !== undefined) return;
   if (record.pending !== undefined) {
     const text = 'a switchover is unfinished, so the clusters were not checked: `run` ends it';
     yield warning('switchover', 'SWITCHOVER_UNDER_WAY', text);

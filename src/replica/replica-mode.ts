@@ -8,6 +8,7 @@ import type { ModeStatus } from '../server/status/build-status.ts';
 import { NO_TRAFFIC, type Traffic } from '../server/status/history.ts';
 import { failbackRoutes } from './failback/routes.ts';
 import { feedRoute } from './ha/feed.ts';
+import { InstanceList } from './ha/instance-list.ts';
 import { Promoter } from './promote/promoter.ts';
 import { Supervisor } from './supervisor.ts';
 import { SwitchoverCoordinator } from './switchover/coordinator.ts';
@@ -36,12 +37,15 @@ export class ReplicaMode implements Mode {
 
   constructor(context: ModeContext) {
     this.#context = context;
-    this.#supervisor = new Supervisor(context);
-    this.#switchovers = new SwitchoverCoordinator(context, this.#supervisor);
+    const instances = new InstanceList(context.config.dataDir);
+    const isSwitchingOver = (): boolean => this.#switchovers.blocksPromotion;
+    this.#supervisor = new Supervisor(context, { instances, isSwitchingOver });
+    this.#switchovers = new SwitchoverCoordinator(context, this.#supervisor, instances);
+    const { sync } = this.#switchovers;
     this.routes = [
       ...switchoverRoutes(this.#switchovers),
       ...failbackRoutes(this.#switchovers.failback),
-      ...(context.config.ha ? [feedRoute(() => this.#supervisor.current?.feed)] : []),
+      ...(sync === undefined ? [] : [sync.route, feedRoute(id => this.#supervisor.feedOf(id))]),
     ];
     context.metrics.set('etcd_syncer_check_interval_seconds', context.config.checkInterval);
   }

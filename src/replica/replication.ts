@@ -1,4 +1,5 @@
 import { SyncerError } from '../base/errors/errors.ts';
+import type { Position } from '../base/model/position.ts';
 import { TlsSource } from '../base/tls/tls.ts';
 import { Condition } from '../base/util/condition.ts';
 import { untilAborted } from '../base/util/pause.ts';
@@ -20,7 +21,7 @@ import { requireNoEndMarker } from './end-markers.ts';
 import { findStandby } from './find-standby.ts';
 import { formerMembership, verifySourceHistory } from './former-membership.ts';
 import type { Feed } from './ha/feed.ts';
-import { Instance } from './ha/instance.ts';
+import { Instance, type InstanceGroup } from './ha/instance.ts';
 import { checkListenUrls } from './peer/listen-check.ts';
 import { Promoter } from './promote/promoter.ts';
 import type { Promotable } from './promote/promotion.ts';
@@ -52,6 +53,15 @@ export interface Arrangement {
   readonly handover?: Handover;
 }
 
+export interface ReplicationStart {
+  readonly arrangement?: Arrangement;
+  /**
+   * After a switchover: the last source entry that the standby already has. An empty log starts
+   * there, so that neither the learner nor the members need a snapshot.
+   */
+  readonly logStart?: Position | undefined;
+}
+
 /**
  * Replicates in one direction: joins the source as a learner, then runs one `ReplicaSession` for
  * each membership of the standby. An offline session runs without the source, from the local log
@@ -62,6 +72,8 @@ export interface Arrangement {
  */
 export class Replication {
   readonly #arrangement: Arrangement | undefined;
+  readonly #logStart: Position | undefined;
+  readonly #group: InstanceGroup;
   readonly #sessionOpened = new Condition();
   readonly #context: ModeContext;
   readonly #promoter: Promoter;
@@ -73,9 +85,11 @@ export class Replication {
   /** undefined without --ha, and until the standby's membership is known. */
   #instance: Instance | undefined;
 
-  constructor(context: ModeContext, arrangement?: Arrangement) {
+  constructor(context: ModeContext, group: InstanceGroup, start: ReplicationStart) {
     this.#context = context;
-    this.#arrangement = arrangement;
+    this.#group = group;
+    this.#arrangement = start.arrangement;
+    this.#logStart = start.logStart;
     this.#promoter = new Promoter(context);
   }
 
@@ -95,9 +109,14 @@ export class Replication {
     return this.#session;
   }
 
-  /** What the passive instances copy; undefined unless this is the active instance under --ha. */
-  get feed(): Feed | undefined {
-    return this.#instance?.feed;
+  /** See `Instance.feedOf`. */
+  feedOf(sourceId: bigint): Feed | undefined {
+    return this.#instance?.feedOf(sourceId);
+  }
+
+  /** Throws PROMOTE_STANDBY if another instance is active under --ha. */
+  requireNoOtherActive(): void {
+    this.#instance?.requireNoOtherActive();
   }
 
   get isReady(): boolean {
@@ -122,7 +141,7 @@ export class Replication {
   }
 
   startPromotion(request: PromotionRequest): void {
-    this.#instance?.requireNoOtherActive();
+    this.requireNoOtherActive();
     this.#promoter.start(request, this.#promotable);
   }
 
@@ -184,10 +203,15 @@ export class Replication {
         (await this.#discoverStandby(standbyTls, clusterId, summary?.hasEnded === true));
       const storage = await openLearnerStorage(this.#context, clusterId);
       const parts = { source, standbyTls, storage, cluster };
-      const run = (): Promise<void> => {
-        if (arranged !== undefined) return this.#runArranged(parts, arranged);
+      const run = async (): Promise<void> => {
+        const { log } = storage;
+        if (this.#logStart !== undefined && log.lastIndex === 0) await log.reset(this.#logStart);
         const { ha } = this.#context.config;
-        return ha ? this.#runAsInstance(parts, clusterId) : this.#joinAndRun(parts, summary);
+        // Any other arranged session ends with its switchover, and needs no successor.
+        const isLasting = arranged === undefined || arranged.handover?.sourceReady !== undefined;
+        if (ha && isLasting) await this.#runAsInstance(parts, clusterId);
+        else if (arranged !== undefined) await this.#runArranged(parts, arranged);
+        else await this.#joinAndRun(parts, summary);
       };
       await runThenClose(run, () => closeStorage(storage), logger);
     } finally {
@@ -196,9 +220,6 @@ export class Replication {
   }
 
   async #runArranged(parts: Parts, { learner, handover }: Arrangement): Promise<void> {
-    const { log } = parts.storage;
-    // The new learner continues from the cut, so it needs no snapshot.
-    if (handover !== undefined && log.lastIndex === 0) await log.reset(handover.logStart);
     const { signal } = this.#context;
     await this.#runSessions({ ...parts, learner, handover, isOffline: !handover, signal });
   }
@@ -207,6 +228,7 @@ export class Replication {
     this.#instance = new Instance(this.#context, {
       ...parts,
       sourceId,
+      group: this.#group,
       promoter: this.#promoter,
       discoverStandby: hasEnded =>
         this.#discoverStandby(parts.standbyTls, sourceId, hasEnded, parts.cluster.clusterId),
@@ -219,7 +241,7 @@ export class Replication {
         }
       },
     });
-    if (!(await this.#instance.run(parts.cluster))) return;
+    if (!(await this.#instance.run(parts.cluster, this.#arrangement))) return;
     this.#instance = undefined;
     await this.#idle();
   }

@@ -1,5 +1,4 @@
 import { errorText, SyncerError } from '../base/errors/errors.ts';
-import type { Position } from '../base/model/position.ts';
 import type { TlsSource } from '../base/tls/tls.ts';
 import { retry } from '../base/util/retry.ts';
 import type { RunContext } from '../config/context.ts';
@@ -60,16 +59,19 @@ const LOST_ELECTION_TIMEOUTS = 5;
 /** Starts a session at a cluster that a switchover has just fenced, before it has a source. */
 export interface Handover {
   readonly claim: Claim;
-  /** The last entry of the new source that the fenced cluster already has. */
-  readonly logStart: Position;
   readonly fencer: Fencer;
-  /** Resolves once the new source is being promoted. */
-  readonly sourceReady: Promise<void>;
+  /**
+   * Resolves once the new source is being promoted. undefined if the session only claims, and is
+   * then stopped.
+   */
+  readonly sourceReady: Promise<void> | undefined;
+  /** Called after each write of the leader's record, before it takes effect. */
+  readonly onRecord: () => Promise<void>;
 }
 
 /** What the session of an active instance needs under --ha. */
 export interface ActiveInstance {
-  /** The won takeover; undefined if the session only finishes a promotion. */
+  /** The won takeover; undefined if the session finishes a promotion, or has a `Handover`. */
   readonly takeover: TakeoverLink | undefined;
   readonly feed: Feed;
   readonly describeInstance: () => InstanceInfo;
@@ -191,8 +193,7 @@ export class ReplicaSession {
       new StandbyLink({
         cluster,
         describeInstance: ha?.describeInstance,
-        isLeaderElsewhere:
-          ha !== undefined && !isOwn(cluster.virtual[0], standbyAdvertiseUrls(config)),
+        isLeaderElsewhere: config.ha && !isOwn(cluster.virtual[0], standbyAdvertiseUrls(config)),
         listenUrls: config.standbyListenPeerUrls,
         http,
         tls: options.standbyTls,
@@ -283,7 +284,7 @@ export class ReplicaSession {
         if (this.node.leader.isLeading || hasJustEnded) ha?.feed.includeRecord();
         // A failover may end replication beyond the source's last known commit index.
         ha?.feed.offer(next.ended ?? 0);
-        await ha?.feed.shareFiles();
+        await Promise.all([ha?.feed.shareFiles(), options.handover?.onRecord()]);
       },
       forward: config.forwardWrites ? data => this.#propose(data) : undefined,
       requestId: () => requestId(id),
@@ -446,6 +447,14 @@ export class ReplicaSession {
     if (this.#failure !== undefined) throw this.#failure;
   }
 
+  /** Treats a fenced source's log as committed up to `index`: all its members have those entries. */
+  async commitFenced(index: number): Promise<void> {
+    const feed = this.#options.ha?.feed;
+    feed?.offer(index);
+    await feed?.shareFiles();
+    this.node.committed(index);
+  }
+
   /** Stops the learner for good, and frees its port. */
   async leaveSource(): Promise<void> {
     this.#sourceLeft.abort();
@@ -463,10 +472,10 @@ export class ReplicaSession {
 
   /** Leads the fenced cluster without a source, until the new source is being promoted. */
   async #claim({ fencer, sourceReady }: Handover): Promise<void> {
-    fencer.attach(this.#handlers);
+    fencer.attach(this.#handlers, this.#options.ha?.describeInstance);
     this.#advanceCommit();
     this.node.start();
-    await Promise.race([sourceReady, this.#untilStopped]);
+    await Promise.race([sourceReady ?? this.#untilStopped, this.#untilStopped]);
     if (this.#failure !== undefined) throw this.#failure;
     this.#options.signal.throwIfAborted();
     this.#claimEndedMs = performance.now();

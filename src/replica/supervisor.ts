@@ -1,6 +1,8 @@
 import type { Config } from '../config/options.ts';
 import type { ModeContext } from '../server/mode.ts';
-import { type Arrangement, Replication } from './replication.ts';
+import type { Feed } from './ha/feed.ts';
+import type { InstanceGroup } from './ha/instance.ts';
+import { Replication, type ReplicationStart } from './replication.ts';
 
 /**
  * Starts and stops `Replication`s. There is one, except during a switchover, when the new direction
@@ -8,18 +10,30 @@ import { type Arrangement, Replication } from './replication.ts';
  */
 export class Supervisor {
   readonly #context: ModeContext;
+  readonly #group: InstanceGroup;
   readonly #failed = new AbortController();
   readonly #running = new Map<Replication, { abort: AbortController; done: Promise<void> }>();
   #last: Replication | undefined;
 
-  constructor(context: ModeContext) {
+  constructor(context: ModeContext, group: InstanceGroup) {
     this.#context = context;
+    this.#group = group;
+  }
+
+  /** The oldest running replication. */
+  get running(): Replication | undefined {
+    const [oldest] = this.#running.keys();
+    return oldest;
   }
 
   /** The oldest running replication or, if none is running, the last one that was. */
   get current(): Replication | undefined {
-    const [oldest] = this.#running.keys();
-    return oldest ?? this.#last;
+    return this.running ?? this.#last;
+  }
+
+  /** Returns undefined unless this instance is the active one for that source. */
+  feedOf(sourceId: bigint): Feed | undefined {
+    return [...this.#running.keys()].map(each => each.feedOf(sourceId)).find(Boolean);
   }
 
   /** Aborted with the first error that ends the process. */
@@ -32,12 +46,12 @@ export class Supervisor {
   }
 
   /** @param config the configuration for one direction (switchover/direction.ts) */
-  start(config: Config, arrangement?: Arrangement): Replication {
+  start(config: Config, start: ReplicationStart = {}): Replication {
     const { environment, logger, errors, metrics, promotions } = this.#context;
     const abort = new AbortController();
     const { signal } = abort;
     const context = { config, environment, logger, errors, metrics, promotions, signal };
-    const replication = new Replication(context, arrangement);
+    const replication = new Replication(context, this.#group, start);
     const done = replication.run().catch((error: unknown) => {
       if (!signal.aborted || error !== signal.reason) this.fail(error);
     });

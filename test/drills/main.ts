@@ -22,7 +22,7 @@ import { snapshotDamage } from './snapshot-damage.ts';
 import { snapshotFile } from './snapshot-file.ts';
 import { snapshotKills } from './snapshot-kills.ts';
 import { snapshotRestart } from './snapshot-restart.ts';
-import { switchoverKills, switchoverRecovery } from './switchover-faults.ts';
+import { switchoverKills, switchoverRecovery, switchoverTakeovers } from './switchover-faults.ts';
 import { takeover } from './takeover.ts';
 
 const DRILLS: readonly Drill[] = [
@@ -47,6 +47,7 @@ const DRILLS: readonly Drill[] = [
   controlPlane,
   switchover,
   switchoverKills,
+  switchoverTakeovers,
   switchoverRecovery,
   controlPlaneSwitchover,
 ];
@@ -93,7 +94,7 @@ ${DRILLS.map(({ name, about }) => `  ${name.padEnd(24)}  ${about}`).join('\n')}
   --seats <n>            times that the learner is removed, and is made a voter (3)
   --leases <n>           leases in the leases and locked-out drills (100000)
   --floor <seconds>      --lease-ttl-floor in the leases drill (600)
-  --rounds <n>           rounds of snapshot-file, switchover-kills and switchover-recovery (1)
+  --rounds <n>           rounds of snapshot-file, and of the drills that interrupt a switchover (1)
   --switchovers <n>      switchovers in the switchover drill (20)
   --flips <n>            bit flips, and truncations, in the snapshot-damage drill (1000)
   --keys <n>             keys in the snapshot, check and locked-out drills (200000)

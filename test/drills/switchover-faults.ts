@@ -1,6 +1,7 @@
 import type { Step } from '../replica/switchover-fixture.ts';
 import { runKill, type Victim } from '../replica/switchover-kills.ts';
 import { runRecovery } from '../replica/switchover-recovery.ts';
+import { runTakeover } from '../replica/switchover-takeover.ts';
 import type { Drill, DrillOptions, Findings } from './findings.ts';
 
 const SIZE = 3;
@@ -32,6 +33,21 @@ export const switchoverKills: Drill = {
         for (const step of STEPS) {
           const name = `${victim}, ${round.delayMs} ms into ${step}`;
           await record(findings, name, () => runKill(victim, { ...round, step }));
+        }
+      }
+    }
+  },
+};
+
+export const switchoverTakeovers: Drill = {
+  name: 'switchover-takeovers',
+  about: 'the active instance is killed or frozen at each step of a switchover under --ha',
+  async run(options, findings) {
+    for (const round of roundsOf(options)) {
+      for (const signal of ['SIGKILL', 'SIGSTOP'] as const) {
+        for (const step of STEPS.filter(each => each !== 'rolling-back')) {
+          const name = `${signal} ${round.delayMs} ms into ${step}`;
+          await record(findings, name, () => runTakeover(signal, { ...round, step }));
         }
       }
     }

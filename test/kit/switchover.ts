@@ -7,10 +7,12 @@ import type { EtcdMember } from './cluster.ts';
 import { HTTP_TOKEN, type ReplicaPair } from './replica-pair.ts';
 import { until } from './until.ts';
 
+/** A pair, or one of its instances under --ha. */
+type Target = Pick<ReplicaPair, 'syncer'>;
 type Path = (typeof SWITCHOVER_PATHS)[keyof typeof SWITCHOVER_PATHS];
 
 /** Calls a switchover route. Throws with the response's body unless its status is 2xx. */
-export async function post({ syncer }: ReplicaPair, path: Path, body = {}): Promise<unknown> {
+export async function post({ syncer }: Target, path: Path, body = {}): Promise<unknown> {
   const response = await fetch(`http://${syncer.httpAddress}${path}`, {
     method: 'POST',
     headers: {
@@ -24,12 +26,12 @@ export async function post({ syncer }: ReplicaPair, path: Path, body = {}): Prom
   return await response.json();
 }
 
-export async function checkSwitchover(pair: ReplicaPair): Promise<SwitchoverCheck> {
+export async function checkSwitchover(pair: Target): Promise<SwitchoverCheck> {
   return (await post(pair, '/v1/switchover/check')) as SwitchoverCheck;
 }
 
 /** Waits until nothing blocks a switchover, and returns the source's cluster ID. */
-export async function untilSwitchable(pair: ReplicaPair): Promise<string> {
+export async function untilSwitchable(pair: Target): Promise<string> {
   let from = '';
   await until(async () => {
     const { source, blockers } = await checkSwitchover(pair);
@@ -40,14 +42,14 @@ export async function untilSwitchable(pair: ReplicaPair): Promise<string> {
   return from;
 }
 
-export async function beginSwitchover(pair: ReplicaPair): Promise<void> {
+export async function beginSwitchover(pair: Target): Promise<void> {
   // Under load, a member may fall behind between the check and the request.
   const from = await untilSwitchable(pair);
   await until(async () => (await post(pair, '/v1/switchover', { from })) !== undefined, 'a start');
 }
 
 /** Waits for the outcome of the switchover that the running process has started or resumed. */
-export async function untilOutcome({ syncer }: ReplicaPair): Promise<SwitchoverAttempt> {
+export async function untilOutcome({ syncer }: Target): Promise<SwitchoverAttempt> {
   let attempt: SwitchoverAttempt | undefined;
   await syncer.until(({ switchover }) => {
     attempt = switchover?.attempt;
@@ -57,7 +59,7 @@ export async function untilOutcome({ syncer }: ReplicaPair): Promise<SwitchoverA
 }
 
 /** Swaps the roles, and waits until replication runs in the new direction. Throws on a rollback. */
-export async function switchOver(pair: ReplicaPair): Promise<void> {
+export async function switchOver(pair: Target): Promise<void> {
   await beginSwitchover(pair);
   const { step, error } = await untilOutcome(pair);
   if (step !== 'completed') throw new Error(error?.message);

@@ -45,6 +45,7 @@ function setUp(duringWrite: (step: string) => Promise<void> | undefined = () => 
       steps.push(step);
     },
     requireNoSwitchover: async () => undefined,
+    surveyInstances: async () => ({ virtualUrls: [], problems: [] }),
   });
   const resume = (step: PendingFailback['step']) =>
     coordinator.resume({ plan: PLAN, commonRevision: 3, startedMs: 0, step });

@@ -1,8 +1,9 @@
+import { Program } from '../kit/program.ts';
 import { ReplicaPair, type ReplicaPairOptions } from '../kit/replica-pair.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
 
-const LISTEN_FLAG = '--standby-listen-peer-urls=';
+const LISTEN_FLAGS = ['--standby-listen-peer-urls=', '--switchover-listen-peer-urls='];
 
 /** A `ReplicaPair` with two instances under --ha, which divide the virtual members between them. */
 export class HaInstances {
@@ -23,10 +24,12 @@ export class HaInstances {
 
   start(instance: Syncer, extraArgs: readonly string[] = []): void {
     const position = this.instances.indexOf(instance);
-    const flag = this.pair.pairArgs.find(arg => arg.startsWith(LISTEN_FLAG)) ?? '';
-    const urls = flag.slice(LISTEN_FLAG.length).split(',');
-    const own = urls.filter((_, i) => i % 2 === position);
-    instance.start([`${LISTEN_FLAG}${own.join()}`, `--instance-name=i${position}`, ...extraArgs]);
+    const own = LISTEN_FLAGS.map(flag => {
+      const all = this.pair.pairArgs.find(arg => arg.startsWith(flag))?.slice(flag.length) ?? '';
+      const urls = all.split(',').filter((_, i) => i % 2 === position);
+      return `${flag}${urls.join()}`;
+    });
+    instance.start([...own, `--instance-name=i${position}`, ...extraArgs]);
   }
 
   /** Starts the instances that are not running. Waits until one is active and the other follows. */
@@ -44,6 +47,12 @@ export class HaInstances {
       throw new Error(`the instances have not settled:\n${this.logs}`);
     }, 'an active and a warm passive instance');
     return roles;
+  }
+
+  /** Runs a command against an instance. */
+  async run(instance: Syncer, args: readonly string[]) {
+    await using command = new Program([...args, ...this.operatorArgs(instance)]);
+    return { code: await command.exited(), output: command.stdout + command.stderr };
   }
 
   /** The flags with which a command calls this instance. */

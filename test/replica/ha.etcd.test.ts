@@ -11,11 +11,6 @@ import { HaInstances } from './ha-instances.ts';
 
 const programs = await binariesFor('3.5');
 
-async function run(ha: HaInstances, instance: Syncer, args: readonly string[]) {
-  await using command = new Program([...args, ...ha.operatorArgs(instance)]);
-  return { code: await command.exited(), output: command.stdout + command.stderr };
-}
-
 async function untilWritable({ pair }: HaInstances, value: string): Promise<void> {
   const put = ['put', 'a', value, '--command-timeout=2s'];
   await until(async () => (await pair.ctl(put)) === 'OK\n', 'a write at the standby');
@@ -43,10 +38,9 @@ test('instances take over from each other without a snapshot, and both see the p
   expect(await passive.status()).toMatchObject({ phase: 'standby', ha: { role: 'standby' } });
   expect(await passive.code('/readyz')).toBe(200);
   expect(await passive.get('/metrics')).toContain('etcd_syncer_standby_warm 1');
-  const refused = await run(ha, passive, ['promote']);
+  const refused = await ha.run(passive, ['promote']);
   expect(refused.output).toContain('PROMOTE_STANDBY');
   expect(refused.output).toContain(active.httpAddress);
-  expect((await run(ha, active, ['switchover', '--dry-run'])).output).toContain('with --ha');
 
   for (const value of ['1', '2']) {
     // This request goes through the log as an injected entry, which only the record describes.
@@ -70,7 +64,7 @@ test('instances take over from each other without a snapshot, and both see the p
   expect(ha.snapshotsSent).toBe(seeded);
   expect(await learnerCount(ha)).toBe(1);
 
-  expect(await run(ha, active, ['promote'])).toMatchObject({ code: 0 });
+  expect(await ha.run(active, ['promote'])).toMatchObject({ code: 0 });
   await expectPromoted(ha);
   await passive.until(({ phase }) => phase === 'promoted');
   expect(existsSync(join(passive.dataDir, 'standby-promoted'))).toBe(true);
@@ -138,7 +132,7 @@ test('the surviving instance fails over when the source dies together with the a
   await passive.until(status => status.ha?.role === 'candidate');
   expect((await passive.status()).ha?.takeovers).toBe(0);
 
-  expect(await run(ha, passive, ['promote', '--accept-loss'])).toMatchObject({ code: 0 });
+  expect(await ha.run(passive, ['promote', '--accept-loss'])).toMatchObject({ code: 0 });
   expect(await ha.pair.ctl(['get', 'a'])).toBe('a\n1\n');
   expect((await ha.pair.hashOf(ha.pair.members[0]?.clientUrl ?? '')).revision).toBeGreaterThan(
     1_000,
@@ -212,6 +206,6 @@ test('a promotion that never reached the standby is dropped once another instanc
   expect(await pair.source.etcdctl(['get', 'a'])).toBe('a\n3\n');
   await pair.untilEqual();
 
-  expect(await run(ha, active, ['promote'])).toMatchObject({ code: 0 });
+  expect(await ha.run(active, ['promote'])).toMatchObject({ code: 0 });
   await expectPromoted(ha);
 });

@@ -75,7 +75,11 @@ export async function extraMembers({ peerUrl }: EtcdMember) {
 }
 
 /** Waits until only the source has the learner, and only the standby has virtual members. */
-export async function untilRoles(pair: ReplicaPair, roles: 'configured' | 'reversed') {
+export async function untilRoles(
+  pair: ReplicaPair,
+  roles: 'configured' | 'reversed',
+  syncer = pair.syncer,
+) {
   const clusters = [pair.source.members, pair.members] as const;
   const source = clusters[roles === 'configured' ? 0 : 1];
   await until(async () => {
@@ -88,7 +92,7 @@ export async function untilRoles(pair: ReplicaPair, roles: 'configured' | 'rever
     }
     return true;
   }, `the ${roles} roles`);
-  await pair.syncer.until(
+  await syncer.until(
     ({ phase, switchover }) =>
       phase === 'replicating' && switchover?.reversed === (roles === 'reversed'),
   );

@@ -2,6 +2,7 @@ import { mkdir, rm } from 'node:fs/promises';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
 import { pause } from '../../base/util/pause.ts';
+import { SerialQueue } from '../../base/util/serial-queue.ts';
 import type { RunContext } from '../../config/context.ts';
 import { peerFilesOf } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
@@ -14,6 +15,7 @@ import type {
 import { formatId, PeerHttp } from '../../transport/peer-http.ts';
 import type { Supervisor } from '../supervisor.ts';
 import { directedConfig } from '../switchover/direction.ts';
+import type { InstanceSurvey } from '../switchover/plan.ts';
 import {
   describeCluster,
   type PendingFailback,
@@ -33,6 +35,7 @@ export interface FailbackHost {
   readonly write: (record: SwitchoverRecord) => Promise<void>;
   /** Throws if a switchover is in progress. Gives a rollback a moment to finish first. */
   readonly requireNoSwitchover: () => Promise<void>;
+  readonly surveyInstances: () => Promise<InstanceSurvey>;
 }
 
 interface Attempt {
@@ -60,8 +63,8 @@ export class FailbackCoordinator {
   #attempt: Attempt | undefined;
   /** Never rejects. */
   #done = Promise.resolve();
-  /** The last queued change of the record. Never rejects. */
-  #recorded = Promise.resolve();
+  /** Serializes the changes of the record, because an abort can arrive during any of them. */
+  readonly #writes = new SerialQueue();
   #isStarting = false;
 
   constructor(context: ModeContext, host: FailbackHost) {
@@ -165,7 +168,7 @@ export class FailbackCoordinator {
   async stop(): Promise<void> {
     this.#halt.abort();
     await this.#done;
-    await this.#recorded;
+    await this.#writes.idle();
   }
 
   get #active(): Attempt | undefined {
@@ -189,12 +192,13 @@ export class FailbackCoordinator {
   }
 
   async #plan(commonRevision: number | undefined): Promise<CheckedFailback> {
+    const instances = await this.#host.surveyInstances();
     await this.#host.requireNoSwitchover();
     const promotion = this.#context.promotions.current;
     if (promotion?.phase !== undefined && !promotion.hasEnded)
       throw refused('the promotion has not finished: wait for `etcd-syncer promote` to exit');
     const context = this.#contextWith(this.#config);
-    return await planFailback(context, plan => this.#configAfter(plan), commonRevision);
+    return await planFailback(context, instances, plan => this.#configAfter(plan), commonRevision);
   }
 
   async #run(attempt: Attempt): Promise<void> {
@@ -209,7 +213,7 @@ export class FailbackCoordinator {
     }
     const isSaved = attempt.pending.step === 'seeding';
     if (isSaved) await this.#seed(attempt);
-    await this.#inTurn(() => this.#host.write({ ...this.#host.record(), failback: undefined }));
+    await this.#writes.run(() => this.#host.write({ ...this.#host.record(), failback: undefined }));
     attempt.outcome = isSaved ? 'completed' : 'rolled-back';
     if (isSaved) {
       logger.info(attempt.pending.saved, "failback complete; restart the old source's clients");
@@ -275,7 +279,9 @@ export class FailbackCoordinator {
     attempt.stepStartedMs = performance.now();
     const { pending } = attempt;
     const count = this.#host.record().count + 1;
-    await this.#inTurn(() => this.#host.write({ count, last: pending.plan, failback: pending }));
+    await this.#writes.run(() =>
+      this.#host.write({ count, last: pending.plan, failback: pending }),
+    );
     this.#context.logger.info({ step: pending.step }, 'failback');
   }
 
@@ -295,7 +301,7 @@ export class FailbackCoordinator {
 
   /** Records a step. After an abort, throws for every step but `rolling-back`. */
   async #enter(attempt: Attempt, step: PendingFailback['step']): Promise<void> {
-    await this.#inTurn(async () => {
+    await this.#writes.run(async () => {
       if (step !== 'rolling-back') attempt.cancellation.signal.throwIfAborted();
       // A repeated abort must not restore the record that the finished rollback has cleared.
       if (attempt.pending.step === 'rolling-back') return;
@@ -305,14 +311,6 @@ export class FailbackCoordinator {
       attempt.stepStartedMs = performance.now();
       this.#context.logger.info({ step }, 'failback');
     });
-  }
-
-  /** Serializes the changes of the record, because an abort can arrive during any of them. */
-  async #inTurn(change: () => Promise<void>): Promise<void> {
-    const result = this.#recorded.then(change);
-    // The caller gets the error.
-    this.#recorded = result.catch(() => undefined);
-    await result;
   }
 }
 

@@ -14,8 +14,9 @@ import { formatId, PeerHttp } from '../../transport/peer-http.ts';
 import { isVirtual, requireDistinctIdSuffixes } from '../cluster.ts';
 import { termLimitAfter } from '../core/claim.ts';
 import { checkListenUrls } from '../peer/listen-check.ts';
-import { readRecordedClusters } from '../record-file.ts';
+import { readRecordedClusters, readRecordSummary } from '../record-file.ts';
 import {
+  type InstanceSurvey,
   newMemberId,
   newVirtualMembers,
   planProblems,
@@ -54,6 +55,7 @@ export interface CheckedFailback {
  */
 export async function planFailback(
   context: Context,
+  instances: InstanceSurvey,
   configAfter: (plan: SwitchoverPlan) => Config,
   givenRevision: number | undefined,
 ): Promise<CheckedFailback> {
@@ -83,7 +85,8 @@ export async function planFailback(
       source: plannedCluster(
         config,
         source,
-        newVirtualMembers(config, recorded.standby, source.real),
+        newVirtualMembers(instances, recorded.standby, source.real),
+        (await readRecordSummary(dataDir.standby))?.learner,
       ),
       standby: plannedCluster(config, standby, formerVirtualMembers(config, facts.virtualUrls)),
     };
@@ -117,10 +120,9 @@ export async function planFailback(
     };
     const commonRevision = givenRevision ?? facts.commonRevision;
     const problems = [
-      config.ha && 'a failback is not supported with --ha: run a single instance without --ha',
       ...source.problems,
       ...membershipProblems(source, standby, clusters.standby),
-      ...planProblems(config, draft, source.members),
+      ...planProblems(instances, draft, source.members),
       ...revisionProblems(givenRevision, facts.commonRevision),
       await problemOf(() => requireDistinctIdSuffixes(clusters.source, standby.real)),
       await problemOf(() => checkListenUrls(config.switchoverListenPeerUrls, sourceTls, logger)),
@@ -176,14 +178,17 @@ async function survey(
   return { clusterId, members, real: members.filter(isReal), problems };
 }
 
+/** @param recordedLearner under --ha, it may be at another instance's URLs */
 function plannedCluster(
   config: Config,
   { clusterId, members, real }: Survey,
   virtual: PlannedCluster['virtual'],
+  recordedLearner?: bigint,
 ): PlannedCluster {
   const peerUrls = advertiseUrls(config);
   const learners = members.filter(({ isLearner }) => isLearner);
-  const id = ownMember(learners, peerUrls)?.id ?? newMemberId();
+  const own = ownMember(learners, peerUrls) ?? learners.find(({ id }) => id === recordedLearner);
+  const id = own?.id ?? newMemberId();
   const learner = { id, name: '', peerUrls, clientUrls: [], isLearner: true };
   return { clusterId, real, virtual, learner };
 }

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { NATURAL } from '../../base/util/stored-json.ts';
+import { HEX_ID, NATURAL } from '../../base/util/stored-json.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
 import {
   corruptFeed,
@@ -19,7 +19,7 @@ export const FEED_PATH = '/ha/replica';
 /** The active instance responds after this long even if nothing has changed. */
 export const POLL_MS = 250;
 
-export const POLL = z.object({
+const POLL = z.object({
   /** Identifies the passive instance's process. */
   follower: z.string().max(64),
   /** The position of its last committed entry. */
@@ -29,6 +29,9 @@ export const POLL = z.object({
   version: z.string().max(64),
 });
 export type Poll = z.infer<typeof POLL>;
+
+/** `source` is the source's cluster ID. After a switchover, the active instance has another log. */
+export const FEED_REQUEST = POLL.extend({ source: HEX_ID });
 
 const HEADER = z.object({
   format: z.literal(1),

@@ -3,13 +3,14 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { RequestError, readJson } from '../../base/http/reply.ts';
 import type { Logger } from '../../base/logger.ts';
 import { Condition } from '../../base/util/condition.ts';
+import { SerialQueue } from '../../base/util/serial-queue.ts';
 import type { Route } from '../../server/http/routes.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import {
   encodeUpdate,
   FEED_PATH,
-  POLL,
+  FEED_REQUEST,
   POLL_MS,
   type Poll,
   type Update,
@@ -56,7 +57,8 @@ export class Feed {
   #commit = 0;
   #files: SharedFiles = {};
   #version = 0;
-  #reading: Promise<unknown> = Promise.resolve();
+  /** One read at a time, so that a higher version never has older contents. */
+  readonly #reads = new SerialQueue();
   #includesRecord = false;
   #isClosed = false;
   /** Called when `acknowledged` may have advanced. */
@@ -100,14 +102,10 @@ export class Feed {
    * left behind. Throws DATA_DIR.
    */
   async shareFiles(): Promise<void> {
-    // One read at a time, so that a higher version never has older contents.
-    const reading = this.#reading.then(async () => {
+    const version = await this.#reads.run(async () => {
       this.#files = await readSharedFiles(this.#options.dataDir, this.#includesRecord);
       return ++this.#version;
     });
-    // The caller gets the error below.
-    this.#reading = reading.catch(() => undefined);
-    const version = await reading;
     this.#changed.notify();
     const hasFiles = (each: Follower): boolean => !each.isSynchronous || each.version >= version;
     const isShared = (): boolean => [...this.#followers.values()].every(hasFiles);
@@ -200,16 +198,16 @@ export class Feed {
   }
 }
 
-/** @param feed returns undefined while this instance is not active */
-export function feedRoute(feed: () => Feed | undefined): Route {
+/** @param feedOf returns undefined while this instance is not active for that source */
+export function feedRoute(feedOf: (sourceId: bigint) => Feed | undefined): Route {
   return {
     method: 'POST',
     path: FEED_PATH,
     access: 'operator',
     handle: async (request, response) => {
-      const poll = POLL.safeParse(await readJson(request)).data;
+      const poll = FEED_REQUEST.safeParse(await readJson(request)).data;
       if (poll === undefined) throw new RequestError(400, 'the request is not a valid poll');
-      const update = await feed()?.poll(poll);
+      const update = await feedOf(poll.source)?.poll(poll);
       if (update === undefined) throw notActive();
       response.writeHead(200, { 'Content-Type': 'application/octet-stream' });
       response.end(encodeUpdate(update));

@@ -27,6 +27,7 @@ interface FollowHooks {
 export class FeedFollower {
   readonly #context: RunContext;
   readonly #storage: Storage;
+  readonly #sourceId: bigint;
   readonly #id = randomUUID();
   readonly #lastCaughtUp: TimestampFile;
   #version = '';
@@ -34,7 +35,8 @@ export class FeedFollower {
   #commit: number | undefined;
   #isWarm = false;
 
-  constructor(context: RunContext, storage: Storage) {
+  constructor(context: RunContext, storage: Storage, sourceId: bigint) {
+    this.#sourceId = sourceId;
     this.#context = context;
     this.#storage = storage;
     this.#lastCaughtUp = context.config.dataDir.lastCaughtUp;
@@ -90,7 +92,12 @@ export class FeedFollower {
     const response = await active.stream({
       method: 'POST',
       path: FEED_PATH,
-      body: { follower: this.#id, ...this.#position, version: this.#version },
+      body: {
+        source: this.#sourceId.toString(16),
+        follower: this.#id,
+        ...this.#position,
+        version: this.#version,
+      },
       asOperator: true,
       timeoutMs: SILENT_MS,
       agent,

@@ -4,7 +4,7 @@ import { NATURAL } from '../../base/util/stored-json.ts';
 /** Served at the peer URLs of an instance's virtual members, where the others can find it. */
 export const INSTANCE_PATH = '/etcd-syncer/instance';
 
-const URL_TEXT = z
+export const URL_TEXT = z
   .string()
   .max(512)
   .refine(text => /^https?:\/\//.test(text) && URL.canParse(text));

@@ -21,6 +21,7 @@ import { Feed } from './feed.ts';
 import { FeedFollower } from './follower.ts';
 import { InstanceFinder } from './instance-finder.ts';
 import { activeAmong, type InstanceInfo } from './instance-info.ts';
+import type { InstanceList } from './instance-list.ts';
 import { firstOwnMember, isOwn, ledBy, otherUrls } from './own-members.ts';
 import { notActive, type PassiveOutcome, PassivePeriod } from './passive-period.ts';
 import { isBeingPromoted, isUnmarked, requireNoPromotion } from './promotion-mark.ts';
@@ -32,10 +33,27 @@ const FIND_MS = 200;
 const FIRST_BACKOFF_MS = 1_000;
 const MAX_BACKOFF_MS = 30_000;
 
+/** What an instance shares with its successors in other directions. */
+export interface InstanceGroup {
+  readonly instances: InstanceList;
+  /** True while any instance has a switchover that is not being rolled back. */
+  readonly isSwitchingOver: () => boolean;
+}
+
+type SessionStart = Pick<ReplicaSessionOptions, 'cluster' | 'learner' | 'handover'>;
+
+/** How an instance has become active. With neither, it resumes a promotion. */
+interface Activation {
+  readonly takeover?: TakeoverLink;
+  readonly isHandover?: boolean;
+  readonly isOffline: boolean;
+}
+
 /** What an instance uses of its `Replication`. */
 export interface InstanceHost {
   readonly source: SourceAccess;
   readonly sourceId: bigint;
+  readonly group: InstanceGroup;
   readonly standbyTls: TlsSource;
   readonly storage: Storage;
   readonly promoter: Promoter;
@@ -43,7 +61,7 @@ export interface InstanceHost {
   readonly discoverStandby: (hasEnded: boolean) => Promise<StandbyCluster>;
   /** Runs one session, which `session` returns meanwhile. */
   readonly runSession: (
-    parts: Pick<ReplicaSessionOptions, 'cluster' | 'learner' | 'isOffline' | 'signal' | 'ha'>,
+    parts: SessionStart & Pick<ReplicaSessionOptions, 'isOffline' | 'signal' | 'ha'>,
   ) => Promise<void>;
   readonly session: () => ReplicaSession | undefined;
 }
@@ -71,16 +89,16 @@ export class Instance {
     this.#http = new PeerHttp(host.standbyTls);
     const file = config.dataDir.learnerUrls;
     this.#finder = new InstanceFinder({ http: this.#http, file, logger });
-    this.#follower = new FeedFollower(context, host.storage);
+    this.#follower = new FeedFollower(context, host.storage, host.sourceId);
   }
 
   get isActive(): boolean {
     return this.#active !== undefined;
   }
 
-  /** undefined unless this instance is active and has its learner. */
-  get feed(): Feed | undefined {
-    return this.#feed;
+  /** Returns undefined unless this instance is active, and has its learner at that source. */
+  feedOf(sourceId: bigint): Feed | undefined {
+    return sourceId === this.#host.sourceId ? this.#feed : undefined;
   }
 
   get status(): HaStatus {
@@ -102,12 +120,16 @@ export class Instance {
     if (other !== undefined) throw notActive(other);
   }
 
-  /** Returns true if the standby was promoted by another instance, and false on a normal stop. */
-  async run(first: StandbyCluster): Promise<boolean> {
+  /**
+   * Returns true if the standby was promoted by another instance, and false on a normal stop.
+   *
+   * @param claiming makes the instance active at once, because its switchover claims the standby
+   */
+  async run(first: StandbyCluster, claiming?: SessionStart): Promise<boolean> {
     const { config, signal } = this.#context;
     try {
       for (let cluster = first; ; ) {
-        const outcome = await this.#runPeriods(cluster);
+        const outcome = await this.#runPeriods(cluster, cluster === first ? claiming : undefined);
         if (outcome === 'promoted' || signal.aborted) return outcome === 'promoted';
         const summary = await readRecordSummary(config.dataDir.standby);
         const isPromoting = summary?.hasEnded === true || isBeingPromoted(cluster);
@@ -134,26 +156,34 @@ export class Instance {
     };
   }
 
-  /** Runs a passive period and the active one that may follow it. */
-  async #runPeriods(cluster: StandbyCluster): Promise<PassiveOutcome | undefined> {
+  /** Runs a passive period and the active one that may follow it, or only an active one. */
+  async #runPeriods(
+    cluster: StandbyCluster,
+    claiming: SessionStart | undefined,
+  ): Promise<PassiveOutcome | undefined> {
     const { config, logger } = this.#context;
     const end = new AbortController();
     const signal = AbortSignal.any([this.#context.signal, end.signal]);
     const context = { ...this.#context, signal };
-    const urls = otherUrls(cluster, standbyAdvertiseUrls(config));
-    const find = (): Promise<void> => this.#finder.poll(urls, cluster.clusterId, signal);
+    const find = (): Promise<void> => this.#findOthers(cluster, signal);
     this.#summary = await readRecordSummary(config.dataDir.standby);
-    const takeover = this.#createLink(cluster);
+    const takeover = claiming === undefined ? this.#createLink(cluster) : undefined;
     let finding: Promise<void> = Promise.resolve();
     let outcome: PassiveOutcome | undefined;
     try {
       const what = "read the standby's etcd version";
       await retry(async () => await takeover?.link.start(), { logger, signal, what });
-      await find();
+      if (claiming === undefined) await find();
       finding = repeat(find, FIND_MS, signal);
       // The error is thrown below.
       finding.catch(() => end.abort());
-      outcome = await this.#runPassive(context, cluster, takeover);
+      if (claiming === undefined) outcome = await this.#runPassive(context, cluster, takeover);
+      else
+        await this.#runActive(
+          context,
+          { isHandover: true, isOffline: false },
+          async () => claiming,
+        );
       if (outcome === 'resume-promotion') {
         await takeover?.stop();
         await this.#resumePromotion(context);
@@ -165,6 +195,14 @@ export class Instance {
     }
     await finding;
     return outcome;
+  }
+
+  async #findOthers(cluster: StandbyCluster, signal: AbortSignal): Promise<void> {
+    const urls = otherUrls(cluster, standbyAdvertiseUrls(this.#context.config));
+    const haveAllResponded = await this.#finder.poll(urls, cluster.clusterId, signal);
+    const found = this.#finder.others.map(({ url }) => url);
+    // A promotion removes virtual members, and with them the instances that could be found there.
+    await this.#host.group.instances.update(found, haveAllResponded && !isBeingPromoted(cluster));
   }
 
   /** Returns undefined if a promotion has removed this instance's virtual members. */
@@ -191,7 +229,7 @@ export class Instance {
     cluster: StandbyCluster,
     takeover: TakeoverLink | undefined,
   ): Promise<PassiveOutcome | undefined> {
-    const { sourceId, promoter } = this.#host;
+    const { sourceId, promoter, group } = this.#host;
     const failures = this.#failedTakeovers;
     return new PassivePeriod(context, {
       sourceId,
@@ -200,6 +238,7 @@ export class Instance {
       takeover,
       follower: this.#follower,
       promoter,
+      isSwitchingOver: group.isSwitchingOver,
       summary: this.#summary,
       onRecord: summary => {
         this.#summary = summary;
@@ -213,7 +252,7 @@ export class Instance {
   async #takeOver(context: ModeContext, takeover: TakeoverLink, isOffline: boolean): Promise<void> {
     const { source, sourceId: clusterId } = this.#host;
     const { cluster } = takeover;
-    await this.#runActive(context, takeover, isOffline, async signal => {
+    await this.#runActive(context, { takeover, isOffline }, async signal => {
       await requireNoPromotion(this.#http, cluster);
       if (isOffline) return { cluster, learner: this.#formerLearner };
       const formerId = this.#summary?.learner;
@@ -228,7 +267,7 @@ export class Instance {
    * therefore leads as that member too, whichever instance owns it.
    */
   async #resumePromotion(context: ModeContext): Promise<void> {
-    await this.#runActive(context, undefined, true, async () => {
+    await this.#runActive(context, { isOffline: true }, async () => {
       const found = await this.#host.discoverStandby(true);
       const leader = found.virtual.find(({ id }) => id === this.#summary?.leader);
       return { cluster: ledBy(found, leader ?? found.virtual[0]), learner: this.#formerLearner };
@@ -244,15 +283,15 @@ export class Instance {
 
   async #runActive(
     context: ModeContext,
-    takeover: TakeoverLink | undefined,
-    isOffline: boolean,
-    prepare: (signal: AbortSignal) => Promise<Pick<ReplicaSessionOptions, 'cluster' | 'learner'>>,
+    { takeover, isHandover = false, isOffline }: Activation,
+    prepare: (signal: AbortSignal) => Promise<SessionStart>,
   ): Promise<void> {
     const { config, logger } = context;
     const { dataDir } = config;
-    const { storage, session, runSession } = this.#host;
+    const { storage, session, runSession, group } = this.#host;
     const others = (): readonly InstanceInfo[] => this.#finder.others;
-    const period = new ActivePeriod(context, { takeover, isOffline, session, others });
+    const isPinned = isHandover ? group.isSwitchingOver : () => takeover === undefined;
+    const period = new ActivePeriod(context, { takeover, isOffline, isPinned, session, others });
     const { signal } = period;
     const feed = new Feed({ log: storage.log, dataDir, logger });
     const replicate = async (): Promise<void> => {
@@ -265,7 +304,7 @@ export class Instance {
       if (period.isPromotionRejected) await this.#abandonPromotion(parts.cluster);
     };
     this.#active = period;
-    this.#takeovers += 1;
+    if (!isHandover) this.#takeovers += 1;
     logger.info({ offline: isOffline }, 'this instance is now active');
     try {
       await period.run(() => followUnlessDiverged(dataDir, replicate, async () => undefined));

@@ -40,6 +40,8 @@ interface PassivePeriodOptions {
   readonly takeover: TakeoverLink | undefined;
   readonly follower: FeedFollower;
   readonly promoter: Promoter;
+  /** A switchover leads both clusters itself, whichever instance runs it. */
+  readonly isSwitchingOver: () => boolean;
   readonly summary: RecordSummary | undefined;
   readonly onRecord: (summary: RecordSummary | undefined) => void;
   readonly own: () => InstanceInfo;
@@ -93,7 +95,8 @@ export class PassivePeriod {
     const active = activeAmong(others());
     if (active !== undefined) promoter.refuseWaiting(() => notActive(active));
     const hasEnded = this.#summary?.hasEnded === true;
-    if (active !== undefined && (hasEnded || active.active?.isImpaired === false)) {
+    const isLed = active !== undefined && (hasEnded || active.active?.isImpaired === false);
+    if (isLed || this.#options.isSwitchingOver()) {
       this.#neededSinceMs = undefined;
       this.#hasSource = undefined;
       takeover?.withdraw();
@@ -167,7 +170,8 @@ export class PassivePeriod {
 
   /** Never rejects. */
   async #checkMembership(): Promise<void> {
-    const { http, sourceId, cluster } = this.#options;
+    const { http, sourceId, cluster, isSwitchingOver } = this.#options;
+    if (isSwitchingOver()) return;
     try {
       const found = await discoverStandby(http, this.#context.config.standbyPeers, sourceId, true);
       const isSame =

@@ -1,11 +1,9 @@
 import { rm } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
-import { AtomicFile, type FileFormat } from '../../storage/data-dir/atomic-file.ts';
+import { AtomicFile, TEXT_FORMAT } from '../../storage/data-dir/atomic-file.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { isEndedRecord } from '../record-file.ts';
-
-const TEXT: FileFormat<string> = { parse: text => text, print: text => text };
 
 /** The contents of the shared files by name; null for a file that does not exist. */
 export type SharedFiles = Readonly<Record<string, string | null>>;
@@ -17,7 +15,9 @@ export type SharedFiles = Readonly<Record<string, string | null>>;
 function sharedFilesOf(dataDir: DataDir): readonly AtomicFile<string>[] {
   const { sourceDiverged, standbyDiverged, standbyPromoted, standby } = dataDir;
   const markers = [sourceDiverged, standbyDiverged, standbyPromoted].map(({ path }) => path);
-  return [...markers, dataDir.promotionFacts, standby].map(path => new AtomicFile(path, TEXT));
+  return [...markers, dataDir.promotionFacts, standby].map(
+    path => new AtomicFile(path, TEXT_FORMAT),
+  );
 }
 
 /**

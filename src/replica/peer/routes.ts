@@ -36,8 +36,8 @@ export interface VirtualMemberRoutesOptions {
    * forwarding is not allowed.
    */
   readonly forwardLeaseRequest: (path: string, requestBody: Uint8Array) => Promise<LeaseResponse>;
-  /** undefined without --ha. */
-  readonly describeInstance?: (() => InstanceInfo) | undefined;
+  /** Absent, or returns undefined, without --ha. */
+  readonly describeInstance?: (() => InstanceInfo | undefined) | undefined;
   readonly logger: Logger;
   /** Called when a member's request starts. The returned function is called when it ends. */
   readonly serveMember: (socket: Socket) => () => void;
@@ -89,10 +89,10 @@ export class VirtualMemberRoutes {
   }
 
   #instance(request: IncomingMessage, response: ServerResponse): void {
-    const { describeInstance } = this.#options;
-    if (describeInstance === undefined) replyError(response, 404, '404 page not found');
+    const info = this.#options.describeInstance?.();
+    if (info === undefined) replyError(response, 404, '404 page not found');
     else if (!this.#isSameCluster(request)) replyError(response, 412, 'cluster ID mismatch');
-    else replyJson(response, JSON.stringify(describeInstance()));
+    else replyJson(response, JSON.stringify(info));
   }
 
   #get(path: string, response: ServerResponse): void {

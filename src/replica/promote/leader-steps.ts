@@ -73,11 +73,16 @@ export class LeaderSteps {
    * Commits an entry before any other step has an effect (ha/promotion-mark.ts). Client writes are
    * queued from now on.
    */
-  async commitFirst(encode: () => Uint8Array, signal: AbortSignal): Promise<void> {
+  async commitFirst(
+    encode: () => Uint8Array,
+    signal: AbortSignal,
+    stragglerMs?: number,
+  ): Promise<void> {
     this.#host.holdWrites();
     await this.#oncePerLeadership(
       () => this.#host.handleReady(this.#leader.add([encode()])),
       signal,
+      stragglerMs,
     );
   }
 

@@ -245,6 +245,7 @@ export class PromotableStandby implements Promotable {
         await node.promotion.commitFirst(
           () => encodePromotionMark(cluster, learner.clusterId),
           until,
+          options?.stragglerMs,
         );
         this.#hasMarked = true;
       }

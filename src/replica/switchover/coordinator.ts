@@ -1,66 +1,70 @@
+import { mkdir } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import type { Position } from '../../base/model/position.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
 import { pause } from '../../base/util/pause.ts';
+import { SerialQueue } from '../../base/util/serial-queue.ts';
 import type { RunContext } from '../../config/context.ts';
 import { peerFilesOf } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
+import { switchoverAdvertiseUrls } from '../../config/own-urls.ts';
 import type { ModeContext } from '../../server/mode.ts';
-import type {
-  SwitchoverAttempt,
-  SwitchoverCheck,
-  SwitchoverStatus,
-} from '../../server/status/switchover-status.ts';
-import type { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
+import type { SwitchoverCheck, SwitchoverStatus } from '../../server/status/switchover-status.ts';
+import { AtomicFile, TEXT_FORMAT } from '../../storage/data-dir/atomic-file.ts';
 import { formatId, PeerHttp } from '../../transport/peer-http.ts';
-import { Switchover, type SwitchoverOutcome, type SwitchoverProgress } from '../core/switchover.ts';
+import { Switchover, type SwitchoverProgress } from '../core/switchover.ts';
 import { FailbackCoordinator } from '../failback/coordinator.ts';
+import type { InstanceList } from '../ha/instance-list.ts';
 import type { Supervisor } from '../supervisor.ts';
-import { directedConfig, refuseSwitchoverUnderHa } from './direction.ts';
-import { type CheckedPlan, planSwitchover } from './plan.ts';
+import { type Attempt, describeAttempt } from './attempt.ts';
+import { directedConfig } from './direction.ts';
+import { type CheckedPlan, type InstanceSurvey, planSwitchover, problemOf } from './plan.ts';
+import { type InstanceState, isSuperseded } from './precedence.ts';
 import {
+  cutOf,
   describeCluster,
+  idOf,
+  isSamePlan,
   NO_SWITCHOVER,
   type SwitchoverPlan,
   type SwitchoverRecord,
   switchoverFile,
 } from './record.ts';
 import { ClusterSteps } from './steps.ts';
+import { SwitchoverSync, type SyncHost } from './sync.ts';
 
 /** How long a stopping process keeps completing or rolling back a switchover. */
 const STOP_GRACE_MS = 10_000;
 /** How long a failback waits for a rollback, which ends soon after the old source is back. */
 const ROLLBACK_WAIT_MS = 15_000;
-
-interface Attempt {
-  readonly plan: SwitchoverPlan;
-  readonly switchover: Switchover;
-  readonly steps: ClusterSteps;
-  readonly startedAt: Date;
-  stepStartedMs: number;
-  /** Never rejects. */
-  done: Promise<void>;
-  outcome?: SwitchoverOutcome;
-  error?: SyncerError;
-  seconds?: number;
-}
+const RUNS_ELSEWHERE = 'another instance is running the switchover: repeat the command there';
 
 /**
  * Owns the switchover record. Starts replication in the stored direction, resumes an interrupted
  * switchover, and runs one new switchover at a time. Read core/switchover.ts first, then steps.ts.
+ * Under --ha, the record may also change because another instance has a newer one (sync.ts).
  */
 export class SwitchoverCoordinator {
   readonly failback: FailbackCoordinator;
+  /** undefined without --ha. */
+  readonly sync: SwitchoverSync | undefined;
   readonly #context: ModeContext;
   readonly #supervisor: Supervisor;
   readonly #file: AtomicFile<SwitchoverRecord>;
   readonly #halt = new AbortController();
+  /** Serializes the start, and the reactions to the other instances. */
+  readonly #changes = new SerialQueue();
   /** What the switchovers have opened for the old source's peer ports. A session may still use it. */
   #opened: { close(): void }[] = [];
   #record = NO_SWITCHOVER;
   #attempt: Attempt | undefined;
   #isStarting = false;
+  /** False until the record has been read, and again once the process is stopping. */
+  #acceptsRecords = false;
+  #hasStarted = false;
 
-  constructor(context: ModeContext, supervisor: Supervisor) {
+  constructor(context: ModeContext, supervisor: Supervisor, instances: InstanceList) {
     this.#context = context;
     this.#supervisor = supervisor;
     this.#file = switchoverFile(context.config.dataDir);
@@ -69,12 +73,22 @@ export class SwitchoverCoordinator {
       record: () => this.#record,
       write: record => this.#write(record),
       requireNoSwitchover: () => this.#requireNoSwitchover(),
+      surveyInstances: () => this.#surveyInstances(),
     });
+    const host: SyncHost = {
+      state: () => this.#state,
+      isFailingBack: () => this.#record.failback !== undefined,
+      virtualUrls: () => switchoverAdvertiseUrls(this.#config),
+      leaderRecord: async () => (this.#active ? await this.#nextLeaderRecord?.read() : undefined),
+      onRecord: (record, leaderRecord) => this.#react(() => this.#accept(record, leaderRecord)),
+      onAbandoned: () => void this.#react(() => this.#resume()),
+    };
+    this.sync = context.config.ha ? new SwitchoverSync(context, instances, host) : undefined;
   }
 
   /** A rollback does not block a promotion, because it waits for a source that may be dead. */
   get blocksPromotion(): boolean {
-    const step = this.#active?.switchover.step;
+    const step = this.#active?.switchover.step ?? this.#record.pending?.progress.step;
     return this.#isStarting || (step !== undefined && step !== 'rolling-back');
   }
 
@@ -91,31 +105,26 @@ export class SwitchoverCoordinator {
   }
 
   async start(): Promise<void> {
-    const { promotions } = this.#context;
     this.#record = (await this.#file.read()) ?? NO_SWITCHOVER;
-    refuseSwitchoverUnderHa(this.#context.config, this.#record);
-    const { pending, failback } = this.#record;
-    if (failback !== undefined) {
+    this.#acceptsRecords = true;
+    await this.sync?.start();
+    await this.#changes.run(async () => {
+      this.#hasStarted = true;
+      const { pending, failback } = this.#record;
       // A promotion that is waiting for a session would otherwise get that of the new direction.
-      promotions.current?.cancel();
-      this.failback.resume(failback);
-      return;
-    }
-    if (pending === undefined) {
-      this.#supervisor.start(this.#config);
-      // Without a record, nothing says which direction is in use.
-      if (this.#record !== NO_SWITCHOVER) await this.#removeOldDirections();
-      return;
-    }
-    // A promotion that is waiting for a session would otherwise get that of the new direction.
-    if ('cut' in pending.progress) promotions.current?.cancel();
-    this.#isStarting = true;
-    await this.#run(pending.plan, pending.progress);
-    this.#isStarting = false;
+      if ((failback ?? cutOf(this.#record)) !== undefined)
+        this.#context.promotions.current?.cancel();
+      if (failback !== undefined) this.failback.resume(failback);
+      // Under --ha, another instance may be running the switchover.
+      else if (pending === undefined || this.sync !== undefined) await this.#startReplication();
+      else await this.#resume();
+    });
   }
 
   /** The source has no leader while a switchover is interrupted, so try to end it first. */
   async stop(): Promise<void> {
+    this.#acceptsRecords = false;
+    await this.#changes.idle();
     await this.failback.stop();
     const active = this.#active;
     active?.switchover.abort(new SyncerError('SWITCHOVER_FAILED', 'etcd-syncer is stopping'));
@@ -123,6 +132,7 @@ export class SwitchoverCoordinator {
     await Promise.race([active?.done, grace]);
     this.#halt.abort();
     await active?.done;
+    await this.sync?.stop();
     for (const opened of this.#opened) opened.close();
   }
 
@@ -165,7 +175,10 @@ export class SwitchoverCoordinator {
   /** Rolls back the running switchover. Throws SWITCHOVER_REFUSED if that is impossible. */
   abort(): void {
     const reason = new SyncerError('SWITCHOVER_FAILED', 'the switchover was aborted');
-    if (this.#active === undefined) throw refused('no switchover is in progress');
+    if (this.#active === undefined)
+      throw refused(
+        this.#record.pending === undefined ? 'no switchover is in progress' : RUNS_ELSEWHERE,
+      );
     if (!this.#active.switchover.abort(reason))
       throw refused(
         'the switchover has passed its point of no return: let it finish, then switch back',
@@ -174,6 +187,8 @@ export class SwitchoverCoordinator {
 
   /** Completes a switchover whose source died after it was fenced. Throws SWITCHOVER_REFUSED. */
   force(): void {
+    if (this.#active === undefined && this.#record.pending !== undefined)
+      throw refused(RUNS_ELSEWHERE);
     if (this.#active?.switchover.step !== 'claiming')
       throw refused('no switchover is waiting for a fenced source');
     this.#active.steps.force();
@@ -181,6 +196,17 @@ export class SwitchoverCoordinator {
 
   get #active(): Attempt | undefined {
     return this.#attempt?.outcome === undefined ? this.#attempt : undefined;
+  }
+
+  get #state(): InstanceState {
+    return { record: this.#record, isRunning: this.#active !== undefined };
+  }
+
+  /** The leader's record in the new direction; undefined before the point of no return. */
+  get #nextLeaderRecord(): AtomicFile<string> | undefined {
+    const { dataDir } = this.#context.config;
+    const { standby } = dataDir.afterSwitchovers(this.#record.count + 1);
+    return cutOf(this.#record) && new AtomicFile(standby, TEXT_FORMAT);
   }
 
   get #config(): Config {
@@ -205,7 +231,7 @@ export class SwitchoverCoordinator {
   async #requireNoSwitchover(): Promise<void> {
     if (this.#active?.switchover.step === 'rolling-back')
       await Promise.race([this.#active.done, pause(ROLLBACK_WAIT_MS, this.#halt.signal)]);
-    if (!this.#isStarting && this.#active === undefined) return;
+    if (!this.#isStarting && this.#record.pending === undefined) return;
     const waitingFor = this.#active?.steps.waitingFor() ?? 'its next step';
     const text = `a switchover has to end first, and is waiting for ${waitingFor}`;
     throw new SyncerError('SWITCHOVER_UNDER_WAY', text);
@@ -215,11 +241,21 @@ export class SwitchoverCoordinator {
     this.failback.requireIdle();
     if (this.#isStarting || this.#active !== undefined)
       throw new SyncerError('SWITCHOVER_UNDER_WAY', 'a switchover is already in progress');
+    if (this.#record.pending !== undefined) throw refused(RUNS_ELSEWHERE);
+  }
+
+  async #surveyInstances(): Promise<InstanceSurvey> {
+    const alone = { virtualUrls: [switchoverAdvertiseUrls(this.#config)], problems: [] };
+    return (await this.sync?.survey()) ?? alone;
   }
 
   async #plan(): Promise<CheckedPlan> {
     const { promotions, signal } = this.#context;
+    const instances = await this.#surveyInstances();
     const replication = this.#supervisor.current;
+    const passive = await problemOf(() => replication?.requireNoOtherActive());
+    if (passive !== undefined) throw refused(passive);
+    if (this.#record.pending !== undefined) throw refused(RUNS_ELSEWHERE);
     const isPromoted = promotions.current?.phase !== undefined || replication?.session?.hasEnded;
     if (isPromoted) throw refused('the standby has been promoted, or is being promoted');
     const session = replication?.connectedSession;
@@ -228,9 +264,73 @@ export class SwitchoverCoordinator {
     return await planSwitchover(
       this.#directedContext,
       session,
+      instances,
       plan => this.#configAfter(plan),
       signal,
     );
+  }
+
+  /** Starts replication in the recorded direction, unless a switchover is about to end it. */
+  async #startReplication(logStart?: Position): Promise<void> {
+    if (cutOf(this.#record) !== undefined) return;
+    this.#supervisor.start(this.#config, { logStart });
+    // Without a record, nothing says which direction is in use.
+    if (this.#record !== NO_SWITCHOVER) await this.#removeOldDirections();
+  }
+
+  /** Never rejects. */
+  async #react(change: () => Promise<void>): Promise<void> {
+    await this.#changes
+      .run(async () => (this.#acceptsRecords ? await change() : undefined))
+      .catch((error: unknown) => this.#supervisor.fail(error));
+  }
+
+  /** Completes or rolls back the recorded switchover, which another process began. */
+  async #resume(): Promise<void> {
+    const { pending } = this.#record;
+    if (pending === undefined || this.#active !== undefined || !this.#hasStarted) return;
+    if (cutOf(this.#record) !== undefined) await this.#supervisor.stopAll();
+    await this.#run(pending.plan, pending.progress);
+  }
+
+  /** Stores another instance's records if they are newer, and follows a change of direction. */
+  async #accept(record: SwitchoverRecord, leaderRecord: string | undefined): Promise<void> {
+    if (this.#record.failback !== undefined) return;
+    if (isSuperseded(this.#state, record)) await this.#replaceRecord(record);
+    const file = this.#nextLeaderRecord;
+    const isSame = isSamePlan(record.pending?.plan, this.#record.pending?.plan);
+    if (leaderRecord === undefined || file === undefined || !isSame || this.#active) return;
+    await mkdir(dirname(file.path), { recursive: true, mode: 0o700 });
+    await file.writeIfChanged(leaderRecord);
+  }
+
+  async #replaceRecord(record: SwitchoverRecord): Promise<void> {
+    const { logger, promotions } = this.#context;
+    const [active, previous] = [this.#active, this.#record];
+    if (active !== undefined) {
+      active.halt.abort();
+      active.switchover.abort(active.halt.signal.reason);
+      await active.done;
+      // It may have finished just now.
+      if (active.outcome !== undefined) return;
+      this.#attempt = undefined;
+    }
+    await this.#write(record);
+    const { count, pending } = record;
+    logger.info(
+      { count, step: pending?.progress.step },
+      "took another instance's switchover record",
+    );
+    if (!this.#hasStarted) return;
+    const isNewDirection = count !== previous.count;
+    if (isNewDirection || active !== undefined || this.#supervisor.running === undefined) {
+      if (isNewDirection) promotions.current?.cancel();
+      await this.#supervisor.stopAll();
+      if (isNewDirection) promotions.clear();
+      const isCompleted =
+        count === previous.count + 1 && isSamePlan(record.last, previous.pending?.plan);
+      await this.#startReplication(isCompleted ? cutOf(previous)?.standby : undefined);
+    } else if (cutOf(record) === undefined) await this.#removeOldDirections();
   }
 
   async #run(plan: SwitchoverPlan, interrupted: SwitchoverProgress | undefined): Promise<void> {
@@ -239,33 +339,41 @@ export class SwitchoverCoordinator {
     const http = new PeerHttp(tls);
     const previous = this.#opened.splice(0);
     this.#opened.push(http, tls, ...previous);
+    const halt = new AbortController();
+    const signal = AbortSignal.any([this.#halt.signal, halt.signal]);
     const steps = new ClusterSteps(this.#directedContext, {
       plan,
       nextConfig: this.#configAfter(plan),
-      outgoing: this.#supervisor.current,
+      outgoing: this.#supervisor.running,
       supervisor: this.#supervisor,
+      isResumed: interrupted !== undefined,
       http,
       tls,
       record: async progress => {
         logger.info({ step: progress.step }, 'switchover');
         attempt.stepStartedMs = performance.now();
         await this.#write({ ...this.#record, pending: { plan, progress } });
+        await this.sync?.share();
       },
       finish: async outcome => {
         const { count, last } = this.#record;
-        await this.#write(outcome === 'completed' ? this.#recordAfter(plan) : { count, last });
+        const rolledBack = { count, last, rolledBack: idOf(plan) };
+        await this.#write(outcome === 'completed' ? this.#recordAfter(plan) : rolledBack);
+        await this.sync?.share();
         // Keep only what the current session uses: this switchover's, or an earlier one's.
         const unused = outcome === 'completed' ? this.#opened.splice(2) : this.#opened.splice(0, 2);
         for (const opened of unused) opened.close();
         await this.#removeOldDirections();
       },
-      signal: this.#halt.signal,
+      onLeaderRecord: async () => (attempt.outcome ? undefined : await this.sync?.share()),
+      signal,
     });
     const switchover = new Switchover(steps, interrupted);
     const attempt: Attempt = {
       plan,
       switchover,
       steps,
+      halt,
       startedAt: new Date(),
       stepStartedMs: performance.now(),
       done: Promise.resolve(),
@@ -280,10 +388,13 @@ export class SwitchoverCoordinator {
     try {
       attempt.outcome = await switchover.run();
     } catch (error) {
-      if (!this.#halt.signal.aborted) this.#supervisor.fail(error);
-      logger.error(
-        'the switchover is unfinished, and both clusters may be unavailable until etcd-syncer runs again',
-      );
+      const isOvertaken = attempt.halt.signal.aborted;
+      if (!(isOvertaken || this.#halt.signal.aborted)) this.#supervisor.fail(error);
+      if (isOvertaken) logger.warn('another instance has ended the switchover');
+      else
+        logger.error(
+          'the switchover is unfinished, and both clusters may be unavailable until etcd-syncer runs again',
+        );
       await steps.close();
       return;
     }
@@ -315,29 +426,6 @@ export class SwitchoverCoordinator {
     await this.#file.write(record);
     this.#record = record;
   }
-}
-
-function describeAttempt({
-  plan,
-  switchover,
-  steps,
-  startedAt,
-  stepStartedMs,
-  outcome,
-  error,
-  seconds,
-}: Attempt): SwitchoverAttempt {
-  const waitingFor = outcome === undefined ? steps.waitingFor() : undefined;
-  return {
-    step: outcome ?? switchover.step,
-    from: formatId(plan.source.clusterId),
-    to: formatId(plan.standby.clusterId),
-    started_at: startedAt.toISOString(),
-    ...(outcome === undefined && { step_seconds: (performance.now() - stepStartedMs) / 1_000 }),
-    ...(waitingFor !== undefined && { waiting_for: waitingFor }),
-    ...(seconds !== undefined && { seconds }),
-    ...(error && { error: { code: error.code, message: error.message } }),
-  };
 }
 
 function refused(reason: string): SyncerError {

@@ -1,7 +1,7 @@
-import { SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { peerFilesOf, standbyFilesOf, tlsFilesOf } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
+import { standbyAdvertiseUrls } from '../../config/own-urls.ts';
 import {
   NO_SWITCHOVER,
   type SwitchoverPlan,
@@ -18,15 +18,6 @@ import {
 export async function withStoredDirection(config: Config): Promise<Config> {
   const record = await switchoverFile(config.dataDir).read();
   return directedConfig(config, record ?? NO_SWITCHOVER);
-}
-
-/** Throws CONFIG_INVALID under --ha, whose instances all replicate in the configured direction. */
-export function refuseSwitchoverUnderHa(config: Config, record: SwitchoverRecord): void {
-  const isUnfinished = record.pending !== undefined || record.failback !== undefined;
-  if (!config.ha || (record.count === 0 && !isUnfinished)) return;
-  const first = isUnfinished ? 'run this instance without --ha until that has ended, then ' : '';
-  const text = `--ha cannot use ${config.dataDir}, which records a switchover or failback: ${first}swap the options by hand if the roles are reversed, and give every instance a new data directory (see docs/switchover.md)`;
-  throw new SyncerError('CONFIG_INVALID', text);
 }
 
 /** @param config the configuration as the operator wrote it */
@@ -72,7 +63,9 @@ function reversed(
     standbyListenPeerUrls: config.switchoverListenPeerUrls,
     standbyAdvertisePeerUrls: config.switchoverAdvertisePeerUrls,
     switchoverListenPeerUrls: config.standbyListenPeerUrls,
-    switchoverAdvertisePeerUrls: peerUrlsOf(oldStandby.virtual),
+    switchoverAdvertisePeerUrls: config.ha
+      ? [...standbyAdvertiseUrls(config)]
+      : peerUrlsOf(oldStandby.virtual),
   };
 }
 

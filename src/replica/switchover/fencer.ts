@@ -5,16 +5,17 @@ import { Condition } from '../../base/util/condition.ts';
 import type { RunContext } from '../../config/context.ts';
 import { type Message, MessageType } from '../../etcd/wire/types.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
+import type { StandbyCluster } from '../cluster.ts';
 import { Fence } from '../core/fence.ts';
+import type { InstanceInfo } from '../ha/instance-info.ts';
 import { type StandbyHandlers, StandbyLink } from '../peer/standby-link.ts';
 import { MAX_LEADERLESS_BYTES } from '../standby-node.ts';
-import type { PlannedCluster } from './record.ts';
 
 const TICK_MS = 5;
 
 export interface FencerOptions {
   /** The cluster to fence, with the virtual members that it has been given. */
-  readonly cluster: PlannedCluster;
+  readonly cluster: StandbyCluster;
   readonly http: PeerHttp;
   readonly tls: TlsSource;
 }
@@ -33,11 +34,12 @@ export interface LearnerView {
  */
 export class Fencer {
   readonly link: StandbyLink;
-  readonly #cluster: PlannedCluster;
+  readonly #cluster: StandbyCluster;
   readonly #changed = new Condition();
   #fence: { readonly machine: Fence; readonly last: () => Position } | undefined;
   #timer: NodeJS.Timeout | undefined;
   #session: StandbyHandlers | undefined;
+  #describeInstance: (() => InstanceInfo) | undefined;
   #held: Message[] = [];
   #heldBytes = 0;
   /** Receives the members' proposals; undefined while they are held. */
@@ -53,6 +55,7 @@ export class Fencer {
       tls,
       allowed: { commonNames: config.peerCertAllowedCn, hostnames: config.peerCertAllowedHostname },
       logger,
+      describeInstance: () => this.#describeInstance?.(),
       forwardLeaseRequest: async (path, body) =>
         await this.#session?.forwardLeaseRequest(path, body),
       events: {
@@ -118,8 +121,9 @@ export class Fencer {
   }
 
   /** Passes the link's events to a session from now on, except for proposals. */
-  attach(session: StandbyHandlers): void {
+  attach(session: StandbyHandlers, describeInstance?: () => InstanceInfo): void {
     this.#stopFence();
+    this.#describeInstance = describeInstance;
     this.#session = session;
     for (const [id, link] of this.link.links) if (link.isConnected) session.events.onConnected(id);
   }

@@ -30,6 +30,13 @@ export interface CheckedPlan {
   readonly blockers: readonly string[];
 }
 
+/** What the instances contribute to a plan. Without --ha, there is one. */
+export interface InstanceSurvey {
+  /** For each instance, starting with this one: the URLs that it offers for virtual members. */
+  readonly virtualUrls: readonly (readonly string[])[];
+  readonly problems: readonly string[];
+}
+
 /**
  * @param context its configuration is that of the current direction
  * @param configAfter returns the configuration of the direction after a switchover
@@ -37,6 +44,7 @@ export interface CheckedPlan {
 export async function planSwitchover(
   context: Context,
   session: ReplicaSession,
+  instances: InstanceSurvey,
   configAfter: (plan: SwitchoverPlan) => Config,
   signal: AbortSignal,
 ): Promise<CheckedPlan> {
@@ -55,16 +63,14 @@ export async function planSwitchover(
       ),
       surveyMembers('standby', standbyHttp, session.cluster.real),
     ]);
-    const plan = planOf(config, session, source.members, standby.members);
+    const plan = planOf(instances, session, source.members, standby.members);
     const problems = [
-      config.ha &&
-        'a switchover is not supported with --ha: run a single instance without --ha, or use `etcd-syncer promote`',
       !isSourceLive &&
         'the source has no leader: if it is down, use `etcd-syncer promote --accept-loss`',
       ...source.problems,
       ...standby.problems,
       ...replicationProblems(session),
-      ...planProblems(config, plan, source.members),
+      ...planProblems(instances, plan, source.members),
       await problemOf(() => requireDistinctIdSuffixes(plan.standby, plan.source.real)),
       await problemOf(() => checkListenUrls(config.switchoverListenPeerUrls, sourceTls, logger)),
       await problemOf(
@@ -78,21 +84,21 @@ export async function planSwitchover(
   }
 }
 
-/** The URLs at which the source's members will dial their virtual members. */
-function virtualUrlsOf(config: Config): readonly string[] {
-  const { switchoverAdvertisePeerUrls: advertised, switchoverListenPeerUrls: listen } = config;
-  return advertised.length > 0 ? advertised : listen;
+/** The URLs at which the source's members will dial their virtual members, from each instance in turn. */
+function virtualUrlsOf({ virtualUrls }: InstanceSurvey): readonly string[] {
+  const offered = virtualUrls.flatMap(urls => urls.map((url, round) => ({ url, round })));
+  return [...new Set(offered.toSorted((a, b) => a.round - b.round).map(({ url }) => url))];
 }
 
 function planOf(
-  config: Config,
+  instances: InstanceSurvey,
   session: ReplicaSession,
   sourceMembers: readonly Member[],
   standbyMembers: readonly Member[],
 ): SwitchoverPlan {
   const { learner, cluster, link } = session;
   const real = sourceMembers.filter(({ isLearner }) => !isLearner);
-  const virtual = newVirtualMembers(config, cluster.clusterId, real);
+  const virtual = newVirtualMembers(instances, cluster.clusterId, real);
   // A forced switchover may have left the learner in what is now the standby.
   const leftover = ownMember(
     standbyMembers.filter(({ isLearner }) => isLearner),
@@ -122,11 +128,11 @@ function planOf(
  * @param sourceId the cluster that it will follow
  */
 export function newVirtualMembers(
-  config: Config,
+  instances: InstanceSurvey,
   sourceId: bigint,
   real: readonly Member[],
 ): readonly [Member, ...Member[]] {
-  const urls = virtualUrlsOf(config);
+  const urls = virtualUrlsOf(instances);
   // Members are listed by ID, and the first virtual member leads.
   const firstId = newMemberId();
   const virtualAt = (i: number): Member => ({
@@ -185,12 +191,16 @@ function replicationProblems(session: ReplicaSession): readonly (string | false)
 }
 
 export function planProblems(
-  config: Config,
+  instances: InstanceSurvey,
   { source, standby }: SwitchoverPlan,
   sourceMembers: readonly Member[],
 ): readonly (string | false)[] {
-  const urls = virtualUrlsOf(config);
+  const urls = virtualUrlsOf(instances);
   const needed = source.virtual.length;
+  const { length: instanceCount } = instances.virtualUrls;
+  const isEachDistinct =
+    instances.virtualUrls.every(own => own.length > 0) &&
+    instances.virtualUrls.flat().length === urls.length;
   const taken = sourceMembers.flatMap(({ peerUrls }) => peerUrls);
   const otherLearner = sourceMembers.find(
     ({ id, isLearner }) => isLearner && id !== source.learner.id,
@@ -202,8 +212,14 @@ export function planProblems(
     ...real.flatMap(({ peerUrls }) => peerUrls),
   ];
   return [
-    new Set(urls).size < needed &&
-      `the source has ${source.real.length} voting members, so it needs ${needed} virtual members: set --switchover-listen-peer-urls to ${needed} free ports, and restart etcd-syncer`,
+    ...instances.problems,
+    urls.length < needed &&
+      `the source has ${source.real.length} voting members, so it needs ${needed} virtual members: set --switchover-listen-peer-urls to ${needed} free ports${instanceCount > 1 ? ' over all instances' : ''}, and restart etcd-syncer`,
+    instanceCount > 1 &&
+      !isEachDistinct &&
+      'every instance needs virtual members of its own: give each one different --switchover-listen-peer-urls or --switchover-advertise-peer-urls',
+    instanceCount > needed &&
+      `the source gets ${needed} virtual members, which is too few for ${instanceCount} instances`,
     urls.some(isWildcard) &&
       'the source cannot connect to a wildcard address: set --switchover-advertise-peer-urls',
     urls.some(url => hasUrl(taken, url)) &&

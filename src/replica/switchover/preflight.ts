@@ -1,5 +1,6 @@
 import { type Finding, notice, ok, warning } from '../../base/errors/finding.ts';
 import type { Config } from '../../config/options.ts';
+import { switchoverAdvertiseUrls } from '../../config/own-urls.ts';
 import { isWildcard } from '../../config/values.ts';
 
 const CHECK = 'switchover';
@@ -11,15 +12,15 @@ const CHECK = 'switchover';
  * @param voters the number of the source's voting members
  */
 export function checkSwitchoverOptions(config: Config, voters: number): Finding {
-  const { switchoverListenPeerUrls: listen, switchoverAdvertisePeerUrls: advertised } = config;
-  const urls = advertised.length > 0 ? advertised : listen;
+  const urls = switchoverAdvertiseUrls(config);
   const needed = voters + 1;
-  if (config.ha) return notice(CHECK, 'SWITCHOVER_PORTS', 'not supported with --ha');
-  if (listen.length === 0) {
-    const text = `not set up: to allow \`etcd-syncer switchover\`, set --switchover-listen-peer-urls to ${needed} free ports`;
+  if (config.switchoverListenPeerUrls.length === 0) {
+    const ports = config.ha ? `free ports, ${needed} over all instances` : `${needed} free ports`;
+    const text = `not set up: to allow \`etcd-syncer switchover\`, set --switchover-listen-peer-urls to ${ports}`;
     return notice(CHECK, 'SWITCHOVER_PORTS', text);
   }
-  if (new Set(urls).size < needed) {
+  // Under --ha, only `switchover --dry-run` sees the URLs of all instances.
+  if (!config.ha && new Set(urls).size < needed) {
     const text = `the source has ${voters} voting members, so a switchover needs ${needed} different URLs, not ${new Set(urls).size}`;
     return warning(CHECK, 'SWITCHOVER_PORTS', text);
   }

@@ -1,11 +1,12 @@
 import { z } from 'zod';
+import { errorText } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { HEX_ID, NATURAL } from '../../base/util/stored-json.ts';
 import type { SavedData, SwitchoverCheck } from '../../server/status/switchover-status.ts';
 import { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { formatId } from '../../transport/peer-http.ts';
-import type { SwitchoverProgress } from '../core/switchover.ts';
+import type { Cut, SwitchoverProgress } from '../core/switchover.ts';
 
 /**
  * Everything that a switchover needs to know, so that it can be resumed while neither cluster has a
@@ -39,6 +40,8 @@ export interface SwitchoverRecord {
   readonly pending?:
     | { readonly plan: SwitchoverPlan; readonly progress: SwitchoverProgress }
     | undefined;
+  /** The ID of the last switchover that was rolled back, for the other instances under --ha. */
+  readonly rolledBack?: bigint | undefined;
   readonly failback?: PendingFailback | undefined;
 }
 
@@ -100,12 +103,37 @@ const RECORD = z.object({
   count: NATURAL,
   last: PLAN.optional(),
   pending: z.object({ plan: PLAN, progress: PROGRESS }).optional(),
+  rolledBack: HEX_ID.optional(),
   failback: FAILBACK.optional(),
+});
+
+/** Parses the contents of the file, which instances also send to each other. */
+export const RECORD_TEXT = z.string().transform((text, context) => {
+  try {
+    return parseRecord(text);
+  } catch (error) {
+    context.addIssue(errorText(error));
+    return z.NEVER;
+  }
 });
 
 /** An unreadable record is an error, because a guess could reverse the direction of replication. */
 export function switchoverFile(dataDir: DataDir): AtomicFile<SwitchoverRecord> {
-  return new AtomicFile(dataDir.switchover, { parse, print });
+  return new AtomicFile(dataDir.switchover, { parse: parseRecord, print: printRecord });
+}
+
+/** Identifies a switchover. The IDs of virtual members are random. */
+export function idOf({ source }: SwitchoverPlan): bigint {
+  return source.virtual[0].id;
+}
+
+export function isSamePlan(a: SwitchoverPlan | undefined, b: SwitchoverPlan | undefined): boolean {
+  return a !== undefined && b !== undefined && idOf(a) === idOf(b);
+}
+
+/** Returns the cut of an unfinished switchover that has passed its point of no return. */
+export function cutOf({ pending }: SwitchoverRecord): Cut | undefined {
+  return pending !== undefined && 'cut' in pending.progress ? pending.progress.cut : undefined;
 }
 
 export function describeCluster({
@@ -121,7 +149,7 @@ export function describeCluster({
   };
 }
 
-function parse(text: string): SwitchoverRecord {
+function parseRecord(text: string): SwitchoverRecord {
   const json: unknown = JSON.parse(text);
   const { format } = z.object({ format: z.unknown() }).parse(json);
   if (format !== FORMAT) throw new Error(`this release cannot read its format, ${format}`);
@@ -131,7 +159,7 @@ function parse(text: string): SwitchoverRecord {
   return record;
 }
 
-function print(record: SwitchoverRecord): string {
+export function printRecord(record: SwitchoverRecord): string {
   const toHex = (_: string, value: unknown): unknown =>
     typeof value === 'bigint' ? value.toString(16) : value;
   return `${JSON.stringify({ format: FORMAT, ...record }, toHex, 2)}\n`;

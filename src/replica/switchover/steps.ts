@@ -5,10 +5,12 @@ import type { TlsSource } from '../../base/tls/tls.ts';
 import { untilAborted, withTimeout } from '../../base/util/pause.ts';
 import type { RunContext } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
+import { switchoverAdvertiseUrls } from '../../config/own-urls.ts';
 import type { LearnerMembership } from '../../sources/raft/learner-member.ts';
 import { requestId } from '../../sources/raft/request-id.ts';
 import { identityOf } from '../../storage/data-dir/identity.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
+import type { StandbyCluster } from '../cluster.ts';
 import { encodeAddition, isForeignChange } from '../core/adoption.ts';
 import { claimOf, claimRecord } from '../core/claim.ts';
 import type {
@@ -18,6 +20,7 @@ import type {
   SwitchoverSteps,
 } from '../core/switchover.ts';
 import { markStandbyPromoted } from '../end-markers.ts';
+import { isOwn, ledBy } from '../ha/own-members.ts';
 import { readRecordSummary, writeRecord } from '../record-file.ts';
 import type { Replication } from '../replication.ts';
 import type { ReplicaSession } from '../session.ts';
@@ -45,12 +48,16 @@ export interface StepsOptions {
   /** The replication in the current direction; undefined if it has not been started. */
   readonly outgoing: Replication | undefined;
   readonly supervisor: Supervisor;
+  /** True if an earlier process or another instance began the switchover. */
+  readonly isResumed: boolean;
   /** For the source's peer ports. */
   readonly http: PeerHttp;
   readonly tls: TlsSource;
   readonly record: (progress: SwitchoverProgress) => Promise<void>;
   readonly finish: (outcome: SwitchoverOutcome) => Promise<void>;
-  /** Aborted when the process must stop, whatever the state of the switchover. */
+  /** See `Handover.onRecord`. */
+  readonly onLeaderRecord: () => Promise<void>;
+  /** Aborted when this process must stop working on the switchover, whatever its state. */
   readonly signal: AbortSignal;
 }
 
@@ -65,12 +72,20 @@ export class ClusterSteps implements SwitchoverSteps {
   readonly #options: StepsOptions;
   readonly #adopter: Adopter;
   readonly #fencer: Fencer;
+  /** The old source, led by one of this instance's virtual members. */
+  readonly #claimed: StandbyCluster;
+  /**
+   * True if the incoming replication only claims the source. The planned learner may be another
+   * instance's, so the new direction then starts with a takeover, which replaces it.
+   */
+  readonly #onlyClaims: boolean;
   /** Aborted once the incoming replication may connect to its source. */
   readonly #sourceReady = new AbortController();
   #outgoing: Replication | undefined;
   #incoming: Replication | undefined;
   /** The last source entry that has been checked for other membership changes. */
   #checkedIndex = 0;
+  #cut: Cut | undefined;
   #hasLeftSource = false;
   #isForced = false;
 
@@ -82,7 +97,12 @@ export class ClusterSteps implements SwitchoverSteps {
     this.#options = options;
     this.#outgoing = options.outgoing;
     this.#adopter = new Adopter({ cluster, termLimit, http, logger: context.logger });
-    this.#fencer = new Fencer(context, { cluster, http, tls });
+    this.#onlyClaims = context.config.ha && options.isResumed;
+    const own = cluster.virtual.find(member =>
+      isOwn(member, switchoverAdvertiseUrls(context.config)),
+    );
+    this.#claimed = ledBy(cluster, own ?? cluster.virtual[0]);
+    this.#fencer = new Fencer(context, { cluster: this.#claimed, http, tls });
   }
 
   /** Makes `claim` succeed without the source. The operator vouches that it is down. */
@@ -127,7 +147,7 @@ export class ClusterSteps implements SwitchoverSteps {
   async drain({ index }: Position, signal: AbortSignal): Promise<Position> {
     const { node, log } = this.#session;
     await Promise.all([log.sync(), this.#requireNoForeignChange(index)]);
-    node.committed(index);
+    await this.#session.commitFenced(index);
     await this.#catchUp(index, DRAIN_TIMEOUT_MS, signal);
     const position = node.leader.positionOf(index);
     if (position === undefined) throw this.#timeout();
@@ -162,15 +182,17 @@ export class ClusterSteps implements SwitchoverSteps {
   }
 
   async promote(cut: Cut): Promise<void> {
-    const { plan, supervisor, signal } = this.#options;
+    const { plan, signal } = this.#options;
     const { config } = this.#context;
     this.waitingFor = () => "a majority of the standby's members to elect a leader";
+    this.#cut = cut;
     this.#sourceReady.abort();
-    this.#outgoing ??= supervisor.start(config, {
-      learner: membershipOf(plan.source),
-      cluster: plan.standby,
-    });
-    const { node, promotable } = await this.#outgoing.opened(signal);
+    const { node, log, promotable } = this.#outgoing?.session ?? (await this.#startOffline());
+    if (log.lastIndex < cut.source.index) {
+      const text =
+        "the switchover is unfinished, and this data directory lacks the source's last entries: start the instance that began it";
+      throw new SyncerError('SWITCHOVER_UNDER_WAY', text);
+    }
     node.holdWrites();
     node.committed(cut.source.index);
     if (!promotable.hasEnded) await promotable.endReplication(false, signal);
@@ -209,8 +231,10 @@ export class ClusterSteps implements SwitchoverSteps {
     const { supervisor, nextConfig, finish } = this.#options;
     if (outcome === 'rolled-back') await this.close();
     else if (this.#outgoing !== undefined) await supervisor.stop(this.#outgoing);
+    if (this.#onlyClaims && this.#incoming !== undefined) await supervisor.stop(this.#incoming);
     await finish(outcome);
-    if (outcome === 'completed') this.#incoming ??= supervisor.start(nextConfig);
+    if (outcome === 'completed' && (this.#onlyClaims || this.#incoming === undefined))
+      supervisor.start(nextConfig, { logStart: this.#cut?.standby });
   }
 
   /** Releases everything that the incoming replication has not taken over. */
@@ -225,6 +249,15 @@ export class ClusterSteps implements SwitchoverSteps {
     if (session === undefined)
       throw new SyncerError('SWITCHOVER_FAILED', 'replication has stopped');
     return session;
+  }
+
+  /** Runs the old direction without its source, after a crash or the loss of the active role. */
+  async #startOffline(): Promise<ReplicaSession> {
+    const { plan, supervisor, signal } = this.#options;
+    if (this.#outgoing !== undefined) await supervisor.stop(this.#outgoing);
+    const arrangement = { learner: membershipOf(plan.source), cluster: plan.standby };
+    this.#outgoing = supervisor.start(this.#context.config, { arrangement });
+    return await this.#outgoing.opened(signal);
   }
 
   #newAdopter(): Adopter {
@@ -260,7 +293,7 @@ export class ClusterSteps implements SwitchoverSteps {
     const { dataDir } = this.#options.nextConfig;
     if ((await readRecordSummary(dataDir.standby)) !== undefined) return;
     await mkdir(dataDir.path, { recursive: true, mode: 0o700 });
-    await dataDir.identity.write(identityOf(membershipOf(standby)));
+    if (!this.#onlyClaims) await dataDir.identity.write(identityOf(membershipOf(standby)));
     const scope = {
       source: standby.clusterId,
       standby: source.clusterId,
@@ -271,18 +304,17 @@ export class ClusterSteps implements SwitchoverSteps {
   }
 
   #startIncoming(cut: Cut): Replication {
-    const { plan, supervisor, nextConfig } = this.#options;
-    const { virtual, learner } = plan.source;
-    return supervisor.start(nextConfig, {
-      learner: membershipOf(plan.standby),
-      cluster: plan.source,
-      handover: {
-        claim: claimOf(cut, virtual, learner.id, () => requestId(virtual[0].id)),
-        logStart: cut.standby,
-        fencer: this.#fencer,
-        sourceReady: untilAborted(this.#sourceReady.signal),
-      },
-    });
+    const { plan, supervisor, nextConfig, onLeaderRecord } = this.#options;
+    const cluster = this.#claimed;
+    const { virtual } = cluster;
+    const handover = {
+      claim: claimOf(cut, virtual, plan.source.learner.id, () => requestId(virtual[0].id)),
+      fencer: this.#fencer,
+      sourceReady: this.#onlyClaims ? undefined : untilAborted(this.#sourceReady.signal),
+      onRecord: onLeaderRecord,
+    };
+    const arrangement = { learner: membershipOf(plan.standby), cluster, handover };
+    return supervisor.start(nextConfig, { arrangement, logStart: cut.standby });
   }
 }
 

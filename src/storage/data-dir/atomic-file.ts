@@ -10,6 +10,8 @@ export interface FileFormat<Value> {
   readonly print: (value: Value) => string;
 }
 
+export const TEXT_FORMAT: FileFormat<string> = { parse: text => text, print: text => text };
+
 /** A string followed by a newline. */
 export const LINE_FORMAT: FileFormat<string> = {
   parse: text => text.trim(),

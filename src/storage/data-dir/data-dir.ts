@@ -61,6 +61,8 @@ export const ADMIN_SOCKET = 'admin.sock';
 
 /** Likewise kept at the top of the directory, where it says which of its folders is in use. */
 const SWITCHOVER_RECORD = 'switchover.json';
+/** Also at the top, because it is needed to find out about a switchover. */
+const INSTANCE_LIST = 'instances.json';
 const DIRECTION_FOLDER = /^direction-(\d+)$/;
 
 /** Prefixes of file names that end with a cluster ID or a learner's member ID. */
@@ -135,6 +137,11 @@ export class DataDir {
   /** With --mode=replica: the direction of replication, and any unfinished switchover. */
   get switchover(): string {
     return join(this.#root, SWITCHOVER_RECORD);
+  }
+
+  /** With --mode=replica and --ha: the URLs of the other instances. */
+  get instances(): string {
+    return join(this.#root, INSTANCE_LIST);
   }
 
   /**

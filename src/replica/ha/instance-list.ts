@@ -1,0 +1,52 @@
+import { z } from 'zod';
+import { SerialQueue } from '../../base/util/serial-queue.ts';
+import { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
+import type { DataDir } from '../../storage/data-dir/data-dir.ts';
+
+const FORMAT = 1;
+const STORED = z.object({ format: z.literal(FORMAT), urls: z.array(z.string()) });
+/** Bounds the list while some virtual member never responds, so that no URL is ever dropped. */
+const MAX_URLS = 16;
+
+/**
+ * The HTTP URLs of the other instances. They are found at the standby's virtual members, and stored
+ * because a switchover or promotion removes those.
+ */
+export class InstanceList {
+  readonly #file: AtomicFile<readonly string[]>;
+  readonly #writes = new SerialQueue();
+  #urls: readonly string[] = [];
+
+  constructor(dataDir: DataDir) {
+    this.#file = new AtomicFile<readonly string[]>(dataDir.instances, {
+      parse: text => {
+        const stored = STORED.safeParse(JSON.parse(text)).data;
+        if (stored === undefined) throw new Error('it does not contain a valid list of instances');
+        return stored.urls;
+      },
+      print: urls => `${JSON.stringify({ format: FORMAT, urls }, null, 2)}\n`,
+    });
+  }
+
+  get urls(): readonly string[] {
+    return this.#urls;
+  }
+
+  /** Throws DATA_DIR. */
+  async load(): Promise<void> {
+    this.#urls = (await this.#file.read()) ?? [];
+  }
+
+  /**
+   * Throws DATA_DIR.
+   *
+   * @param isComplete true if every other instance has responded, so that the rest are outdated
+   */
+  async update(found: readonly string[], isComplete: boolean): Promise<void> {
+    const known = this.#urls;
+    const urls = [...new Set(isComplete ? found : [...found, ...known])].slice(0, MAX_URLS);
+    if (urls.length === known.length && urls.every(url => known.includes(url))) return;
+    this.#urls = urls;
+    await this.#writes.run(() => this.#file.write(urls));
+  }
+}

@@ -1,0 +1,116 @@
+import { Agent as HttpAgent } from 'node:http';
+import { Agent as HttpsAgent } from 'node:https';
+import { z } from 'zod';
+import { errorText } from '../../base/errors/errors.ts';
+import { SerialQueue } from '../../base/util/serial-queue.ts';
+import type { Context } from '../../config/context.ts';
+import { openRemote, type RunningSyncer } from '../../server/admin-client.ts';
+import { URL_TEXT } from '../ha/instance-info.ts';
+import { RECORD_TEXT } from './record.ts';
+
+export const SYNC_PATH = '/ha/switchover';
+/** An instance that has not been heard from for this long counts as lost. */
+export const SILENT_MS = 1_000;
+
+/** The body of both the request and the response at SYNC_PATH. */
+export const SYNC_MESSAGE = z.object({
+  format: z.literal(1),
+  /** The sender's instance URL. */
+  url: URL_TEXT,
+  /** Absent during a failback, which only the instance that began it can finish. */
+  record: RECORD_TEXT.optional(),
+  /** True while the sender carries out a switchover or failback. */
+  isRunning: z.boolean(),
+  /** The URLs that the sender offers for the virtual members of the next switchover. */
+  virtualUrls: z.array(URL_TEXT).max(64),
+  /** In requests during a claim or promotion: the leader's record for the new direction. */
+  leaderRecord: z.string().optional(),
+});
+export type SyncMessage = z.output<typeof SYNC_MESSAGE>;
+export type OutgoingMessage = z.input<typeof SYNC_MESSAGE>;
+
+/** Another instance, as a client of its SYNC_PATH. */
+export class SyncPeer {
+  readonly url: string;
+  readonly #context: Context;
+  readonly #agent: HttpAgent;
+  readonly #queue = new SerialQueue();
+  #client: RunningSyncer | undefined;
+  #last: { readonly message: SyncMessage; readonly atMs: number } | undefined;
+  #pending = 0;
+  #failure: string | undefined;
+
+  constructor(context: Context, url: string) {
+    this.#context = context;
+    this.url = url;
+    this.#agent = new (url.startsWith('https:') ? HttpsAgent : HttpAgent)({ keepAlive: true });
+  }
+
+  /** Its latest message; undefined if it is lost. */
+  get message(): SyncMessage | undefined {
+    const last = this.#last;
+    return last !== undefined && performance.now() - last.atMs < SILENT_MS
+      ? last.message
+      : undefined;
+  }
+
+  get isBusy(): boolean {
+    return this.#pending > 0;
+  }
+
+  /** Why the last request failed; undefined if it did not. */
+  get failure(): string | undefined {
+    return this.#failure;
+  }
+
+  heard(message: SyncMessage): void {
+    this.#last = { message, atMs: performance.now() };
+  }
+
+  /**
+   * Returns the response, or undefined after a failure. Requests are sent one at a time, and each
+   * is built when its turn comes, so a later one never has older contents.
+   */
+  async exchange(build: () => Promise<OutgoingMessage>): Promise<SyncMessage | undefined> {
+    this.#pending += 1;
+    try {
+      const response = await this.#queue.run(async () => await this.#call(await build()));
+      this.#failure = undefined;
+      this.heard(response);
+      return response;
+    } catch (error) {
+      const reason = errorText(error);
+      if (this.#failure === undefined)
+        this.#context.logger.warn(
+          { url: this.url, reason },
+          'could not exchange the switchover record with another instance',
+        );
+      this.#failure = reason;
+      return undefined;
+    } finally {
+      this.#pending -= 1;
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#queue.idle();
+    this.#agent.destroy();
+    this.#client?.[Symbol.dispose]();
+  }
+
+  async #call(body: OutgoingMessage): Promise<SyncMessage> {
+    const { config, logger } = this.#context;
+    this.#client ??= await openRemote(config, logger, this.url);
+    const response = await this.#client.call({
+      method: 'POST',
+      path: SYNC_PATH,
+      body,
+      asOperator: true,
+      timeoutMs: SILENT_MS,
+      agent: this.#agent,
+    });
+    const message = SYNC_MESSAGE.safeParse(response).data;
+    if (message !== undefined) return message;
+    throw new Error('the response is invalid, or in the format of another release');
+  }
+}

@@ -1,0 +1,181 @@
+import { RequestError, readJson, replyJson } from '../../base/http/reply.ts';
+import { Condition } from '../../base/util/condition.ts';
+import { instanceUrl } from '../../config/own-urls.ts';
+import type { Route } from '../../server/http/routes.ts';
+import type { ModeContext } from '../../server/mode.ts';
+import type { InstanceList } from '../ha/instance-list.ts';
+import type { InstanceSurvey } from './plan.ts';
+import { type InstanceState, isRunBy } from './precedence.ts';
+import { printRecord, type SwitchoverRecord } from './record.ts';
+import {
+  type OutgoingMessage,
+  SILENT_MS,
+  SYNC_MESSAGE,
+  SYNC_PATH,
+  type SyncMessage,
+  SyncPeer,
+} from './sync-peer.ts';
+
+const TICK_MS = 250;
+/** How long an instance leaves the resumption of a switchover to each one with a lower URL. */
+const TURN_MS = 1_000;
+/** The leader's record lists the claim's entries, of which there may be thousands. */
+const MAX_MESSAGE_BYTES = 4 * 1024 * 1024;
+
+/** The owner of the switchover record. */
+export interface SyncHost {
+  readonly state: () => InstanceState;
+  readonly isFailingBack: () => boolean;
+  /** See `SyncMessage`. */
+  readonly virtualUrls: () => readonly string[];
+  readonly leaderRecord: () => Promise<string | undefined>;
+  /** Resolves once the records are stored, or have been found to be outdated. Never rejects. */
+  readonly onRecord: (record: SwitchoverRecord, leaderRecord?: string) => Promise<void>;
+  /** Called when no instance is running the unfinished switchover. */
+  readonly onAbandoned: () => void;
+}
+
+/**
+ * Keeps the switchover records of the instances under --ha equal, so that all of them follow a
+ * change of direction, and any can finish an interrupted switchover. precedence.ts has the rules.
+ *
+ * This is separate from the feed (ha/feed.ts), which belongs to one direction and needs an active
+ * instance. During a switchover, there may be none.
+ */
+export class SwitchoverSync {
+  readonly route: Route = {
+    method: 'POST',
+    path: SYNC_PATH,
+    access: 'operator',
+    handle: async (request, response) => {
+      const message = SYNC_MESSAGE.safeParse(await readJson(request, MAX_MESSAGE_BYTES)).data;
+      if (message === undefined) throw new RequestError(400, 'the request is not a valid message');
+      await this.#receive(message);
+      replyJson(response, this.#ownMessage);
+    },
+  };
+  readonly #context: ModeContext;
+  readonly #instances: InstanceList;
+  readonly #host: SyncHost;
+  readonly #peers = new Map<string, SyncPeer>();
+  readonly #received = new Condition();
+  #hasReceived = false;
+  #timer: NodeJS.Timeout | undefined;
+  /** Since when no instance has been running the unfinished switchover. */
+  #abandonedMs: number | undefined;
+
+  constructor(context: ModeContext, instances: InstanceList, host: SyncHost) {
+    this.#context = context;
+    this.#instances = instances;
+    this.#host = host;
+  }
+
+  /** Resolves once the record is as new as those of the instances that are running. */
+  async start(): Promise<void> {
+    await this.#instances.load();
+    // A new data directory lists no instances, but after a switchover they call this one.
+    if (this.#instances.urls.length === 0)
+      await this.#received.until(() => this.#hasReceived, { timeoutMs: SILENT_MS });
+    await this.#exchangeWithAll();
+    this.#timer = setInterval(() => this.#tick(performance.now()), TICK_MS);
+  }
+
+  async stop(): Promise<void> {
+    clearInterval(this.#timer);
+    await Promise.all([...this.#peers.values()].map(peer => peer.close()));
+  }
+
+  /**
+   * Call this after writing a record, and before acting on it. Resolves once the other instances
+   * have stored it, except for those that do not respond.
+   */
+  async share(): Promise<void> {
+    const responsive = this.#others.filter(({ failure }) => failure === undefined);
+    await Promise.all(responsive.map(peer => this.#send(peer)));
+  }
+
+  /** Asks the other instances for their part in a new switchover or failback. */
+  async survey(): Promise<InstanceSurvey> {
+    await this.#exchangeWithAll();
+    const others = this.#others;
+    const problemOf = ({ url, failure, message }: SyncPeer): string[] => {
+      if (failure !== undefined)
+        return [`the instance at ${url} does not respond, so start it: ${failure}`];
+      return message?.isRunning
+        ? [`the instance at ${url} is running a switchover or failback`]
+        : [];
+    };
+    return {
+      virtualUrls: [
+        this.#host.virtualUrls(),
+        ...others.flatMap(({ message }) => (message === undefined ? [] : [message.virtualUrls])),
+      ],
+      problems: others.flatMap(problemOf),
+    };
+  }
+
+  get #others(): readonly SyncPeer[] {
+    return this.#instances.urls.map(url => {
+      const peer = this.#peers.get(url) ?? new SyncPeer(this.#context, url);
+      this.#peers.set(url, peer);
+      return peer;
+    });
+  }
+
+  get #ownMessage(): OutgoingMessage {
+    const { record, isRunning } = this.#host.state();
+    const isFailingBack = this.#host.isFailingBack();
+    return {
+      format: 1,
+      url: instanceUrl(this.#context.config),
+      ...(!isFailingBack && { record: printRecord(record) }),
+      isRunning: isRunning || isFailingBack,
+      virtualUrls: [...this.#host.virtualUrls()],
+    };
+  }
+
+  #tick(nowMs: number): void {
+    const { record, isRunning } = this.#host.state();
+    const others = this.#others;
+    if ((record.last ?? record.pending ?? record.rolledBack) !== undefined)
+      for (const peer of others) if (!peer.isBusy) void this.#send(peer);
+    const live = others.flatMap(({ message }) => message ?? []);
+    const isRunElsewhere = live.some(
+      other => other.record && isRunBy(record, { ...other, record: other.record }),
+    );
+    if (record.pending === undefined || isRunning || isRunElsewhere) {
+      this.#abandonedMs = undefined;
+      return;
+    }
+    this.#abandonedMs ??= nowMs;
+    const ownUrl = instanceUrl(this.#context.config);
+    const turn = live.filter(({ url }) => url < ownUrl).length;
+    if (nowMs - this.#abandonedMs >= turn * TURN_MS) this.#host.onAbandoned();
+  }
+
+  async #exchangeWithAll(): Promise<void> {
+    const exchange = async (peer: SyncPeer): Promise<void> => {
+      const { record } = (await peer.exchange(async () => this.#ownMessage)) ?? {};
+      if (record !== undefined) await this.#host.onRecord(record);
+    };
+    await Promise.all(this.#others.map(exchange));
+  }
+
+  /** Never rejects. */
+  async #send(peer: SyncPeer): Promise<void> {
+    const response = await peer.exchange(async () => {
+      const leaderRecord = await this.#host.leaderRecord();
+      return { ...this.#ownMessage, leaderRecord };
+    });
+    // Not awaited: a newer record stops the local switchover, which may be waiting for this call.
+    if (response?.record !== undefined) void this.#host.onRecord(response.record);
+  }
+
+  async #receive(message: SyncMessage): Promise<void> {
+    this.#others.find(({ url }) => url === message.url)?.heard(message);
+    if (message.record !== undefined)
+      await this.#host.onRecord(message.record, message.leaderRecord);
+    this.#hasReceived = true;
+    this.#received.notify();
+  }
+}

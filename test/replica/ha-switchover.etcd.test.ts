@@ -1,0 +1,81 @@
+import { rmSync } from 'node:fs';
+import { expect, test } from 'vitest';
+import { binariesFor } from '../kit/binaries.ts';
+import { longTest } from '../kit/long.ts';
+import { checkSwitchover, switchOver, untilAllEqual } from '../kit/switchover.ts';
+import { HaInstances } from './ha-instances.ts';
+import { ClientsOnBothSides } from './switchover-clients.ts';
+import { untilRoles } from './switchover-fixture.ts';
+import { runTakeover } from './switchover-takeover.ts';
+
+const programs = await binariesFor('3.6');
+const SMALL = { programs, sourceSize: 1, size: 1 };
+
+test.concurrent('all instances follow a switchover, and take over in either direction', async () => {
+  await using ha = await HaInstances.create(SMALL);
+  const { pair } = ha;
+  let { active, passive } = await ha.settle();
+  const members = [...pair.source.members, ...pair.members];
+  using clients = await ClientsOnBothSides.start(members);
+  const seeded = ha.snapshotsSent;
+  const refused = await ha.run(passive, ['switchover', '--yes']);
+  expect(refused.output).toContain('SWITCHOVER_REFUSED');
+  expect(refused.output).toContain(active.httpAddress);
+
+  for (const roles of ['reversed', 'configured'] as const) {
+    await switchOver({ syncer: active });
+    await passive.until(({ switchover }) => switchover?.reversed === (roles === 'reversed'));
+    expect((await ha.settle()).active).toBe(active);
+    await active.kill();
+    await untilRoles(pair, roles, passive);
+    await clients.untilWriting();
+    const { blockers } = await checkSwitchover({ syncer: passive });
+    expect(blockers.join()).toContain(`${active.httpAddress} does not respond`);
+    ({ active, passive } = await ha.settle());
+  }
+  await clients.assertOneHistory(members);
+  await untilAllEqual(pair);
+  expect(ha.snapshotsSent).toBe(seeded);
+});
+
+test.concurrent('after a failback, an instance with a new data directory learns the direction', async () => {
+  await using ha = await HaInstances.create(SMALL);
+  const { pair } = ha;
+  const { active, passive } = await ha.settle();
+  await pair.source.etcdctl(['put', 'shared', '1']);
+  await pair.untilEqual();
+  await Promise.all(pair.source.members.map(member => member.stop('SIGKILL')));
+  expect(await ha.run(active, ['promote', '--accept-loss'])).toMatchObject({ code: 0 });
+  await passive.until(({ phase }) => phase === 'promoted');
+  for (const member of pair.source.members) member.start();
+  await pair.source.leader();
+  await pair.source.etcdctl(['put', 'only-old', '1']);
+
+  // The old source still lists the other instance's learner.
+  const failback = await ha.run(passive, ['failback', '--yes']);
+  expect(failback.code, failback.output).toBe(0);
+  expect((await ha.settle()).passive).toBe(active);
+
+  await active.kill();
+  rmSync(active.dataDir, { recursive: true });
+  expect((await ha.settle()).passive).toBe(active);
+  await passive.kill();
+  await untilRoles(pair, 'reversed', active);
+  await pair.source.etcdctl(['put', 'forwarded', '1']);
+  await untilAllEqual(pair);
+  expect(await pair.source.etcdctl(['get', 'only-old'])).toBe('');
+});
+
+/* A sample of the drill `switchover-takeovers`, whose runs assert. */
+
+const ENDED = 'the other instance ends a switchover after a %s while %s';
+test.concurrent.each([['SIGKILL', 'claiming']] as const)(ENDED, async (signal, step) => {
+  await runTakeover(signal, { ...SMALL, step });
+});
+longTest.concurrent.each([
+  ['SIGKILL', 'fencing'],
+  ['SIGKILL', 'promoting'],
+  ['SIGSTOP', 'claiming'],
+] as const)(ENDED, async (signal, step) => {
+  await runTakeover(signal, { ...SMALL, step });
+});
