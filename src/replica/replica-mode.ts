@@ -38,8 +38,10 @@ export class ReplicaMode implements Mode {
   constructor(context: ModeContext) {
     this.#context = context;
     const instances = new InstanceList(context.config.dataDir);
-    const isSwitchingOver = (): boolean => this.#switchovers.blocksPromotion;
-    this.#supervisor = new Supervisor(context, { instances, isSwitchingOver });
+    this.#supervisor = new Supervisor(context, {
+      instances,
+      switchoverStep: () => this.#switchovers.step,
+    });
     this.#switchovers = new SwitchoverCoordinator(context, this.#supervisor, instances);
     const { sync } = this.#switchovers;
     this.routes = [

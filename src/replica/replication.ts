@@ -1,4 +1,4 @@
-import { SyncerError } from '../base/errors/errors.ts';
+import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import type { Position } from '../base/model/position.ts';
 import { TlsSource } from '../base/tls/tls.ts';
 import { Condition } from '../base/util/condition.ts';
@@ -146,14 +146,22 @@ export class Replication {
   }
 
   async run(): Promise<void> {
-    const { dataDir } = this.#context.config;
+    const { dataDir, ha } = this.#context.config;
     if (this.#arrangement === undefined && (await this.#idleIfPromoted())) return;
-    // If the source's history diverges, the standby needs no marker: nothing more is sent to it.
-    await followUnlessDiverged(
-      dataDir,
-      () => this.#replicate(),
-      async () => undefined,
-    );
+    try {
+      // If the source's history diverges, the standby needs no marker: nothing more is sent to it.
+      await followUnlessDiverged(
+        dataDir,
+        () => this.#replicate(),
+        async () => undefined,
+      );
+    } catch (error) {
+      // Another instance has promoted the standby, and will report the end of the switchover.
+      const isOvertaken = ha && this.#group.switchoverStep() !== undefined;
+      if (!(isOvertaken && toSyncerError(error).code === 'STANDBY_REMOVED')) throw error;
+      this.#instance = undefined;
+      await this.#idle();
+    }
   }
 
   /** Returns false if replication may start. Throws if an end marker forbids it. */
@@ -207,9 +215,9 @@ export class Replication {
         const { log } = storage;
         if (this.#logStart !== undefined && log.lastIndex === 0) await log.reset(this.#logStart);
         const { ha } = this.#context.config;
-        // Any other arranged session ends with its switchover, and needs no successor.
-        const isLasting = arranged === undefined || arranged.handover?.sourceReady !== undefined;
-        if (ha && isLasting) await this.#runAsInstance(parts, clusterId);
+        const outlivesSwitchover =
+          arranged === undefined || arranged.handover?.sourceReady !== undefined;
+        if (ha && outlivesSwitchover) await this.#runAsInstance(parts, clusterId);
         else if (arranged !== undefined) await this.#runArranged(parts, arranged);
         else await this.#joinAndRun(parts, summary);
       };
@@ -348,7 +356,8 @@ export class Replication {
       if (signal.aborted || this.#promotable !== undefined) return;
       this.#promotable = session.promotable;
       // A switchover finishes its own promotion.
-      if (!(this.#arrangement && parts.isOffline)) this.#promoter.onSession(session.promotable);
+      if (this.#arrangement === undefined || this.#arrangement.handover !== undefined)
+        this.#promoter.onSession(session.promotable);
     };
     const timer = setTimeout(allowPromotions, session.hasEnded ? 0 : CONNECT_TIMEOUT_MS);
     try {

@@ -31,7 +31,7 @@ export class Supervisor {
     return this.running ?? this.#last;
   }
 
-  /** Returns undefined unless this instance is the active one for that source. */
+  /** See `Instance.feedOf`. */
   feedOf(sourceId: bigint): Feed | undefined {
     return [...this.#running.keys()].map(each => each.feedOf(sourceId)).find(Boolean);
   }

@@ -66,6 +66,28 @@ test.concurrent('after a failback, an instance with a new data directory learns 
   expect(await pair.source.etcdctl(['get', 'only-old'])).toBe('');
 });
 
+longTest.concurrent(
+  'the instance that switched over can fail over after losing its role',
+  async () => {
+    await using ha = await HaInstances.create(SMALL);
+    const { pair } = ha;
+    const { active: first, passive: second } = await ha.settle();
+    await switchOver({ syncer: first });
+    await ha.settle();
+    first.signal('SIGSTOP');
+    await second.until(({ phase }) => phase === 'replicating');
+    first.signal('SIGCONT');
+    await first.until(status => status.ha?.role === 'standby');
+    await ha.settle();
+    await Promise.all([second.kill(), pair.members[0]?.stop('SIGKILL')]);
+    await first.until(status => status.ha?.role === 'candidate');
+
+    const failover = await ha.run(first, ['promote', '--accept-loss']);
+    expect(failover.code, failover.output).toBe(0);
+    expect(await pair.source.etcdctl(['put', 'a', '1'])).toBe('OK\n');
+  },
+);
+
 /* A sample of the drill `switchover-takeovers`, whose runs assert. */
 
 const ENDED = 'the other instance ends a switchover after a %s while %s';

@@ -1,4 +1,4 @@
-import { strictEqual } from 'node:assert/strict';
+import { deepStrictEqual, strictEqual } from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { untilAllEqual } from '../kit/switchover.ts';
 import { HaInstances } from './ha-instances.ts';
@@ -43,7 +43,9 @@ export async function runTakeover(
 
     if (signal === 'SIGSTOP') first.signal('SIGCONT');
     else ha.start(first);
+    const pids = [first.pid, second.pid];
     const { active } = await ha.settle();
+    deepStrictEqual([first.pid, second.pid], pids, 'an instance has exited');
     await untilRoles(pair, roles, active);
     strictEqual((await first.status()).switchover?.reversed, roles === 'reversed');
     await clients.untilWriting();

@@ -21,8 +21,8 @@ interface ActivePeriodOptions {
   /** undefined when a promotion is resumed or a switchover claims the standby. */
   readonly takeover: TakeoverLink | undefined;
   readonly isOffline: boolean;
-  /** True while that promotion or switchover needs the session, even if another instance is active. */
-  readonly isPinned: () => boolean;
+  /** True while a promotion or switchover needs the session, even if another instance is active. */
+  readonly mustStay: () => boolean;
   readonly session: () => ReplicaSession | undefined;
   readonly others: () => readonly InstanceInfo[];
 }
@@ -121,11 +121,11 @@ export class ActivePeriod {
   }
 
   #findReasonToYield(nowMs: number): string | undefined {
-    const { isPinned, isOffline, others } = this.#options;
+    const { mustStay, isOffline, others } = this.#options;
     const { current } = this.#context.promotions;
     const session = this.#options.session();
     // A promotion that has ended replication is finished by whichever instance has its record.
-    if (isPinned() || session?.hasEnded || current?.isRecorded) return undefined;
+    if (mustStay() || session?.hasEnded || current?.isRecorded) return undefined;
     if (this.#hasLed && this.#leaderTerm === 0) return 'the standby has another leader';
     // An instance that withholds its heartbeats gets no responses, and so sees no higher term.
     const other = activeAmong(others());

@@ -5,7 +5,7 @@ import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 
 const FORMAT = 1;
 const STORED = z.object({ format: z.literal(FORMAT), urls: z.array(z.string()) });
-/** Bounds the list while some virtual member never responds, so that no URL is ever dropped. */
+/** Outdated URLs accumulate for as long as one of the virtual members does not respond. */
 const MAX_URLS = 16;
 
 /**

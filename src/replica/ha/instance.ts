@@ -12,6 +12,7 @@ import { followUnlessDiverged } from '../../storage/data-dir/divergence.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
 import { PeerHttp } from '../../transport/peer-http.ts';
 import { requireMajority, type StandbyCluster } from '../cluster.ts';
+import type { SwitchoverProgress } from '../core/switchover.ts';
 import { formerMembership, verifySourceHistory } from '../former-membership.ts';
 import type { Promoter } from '../promote/promoter.ts';
 import { dropPromotion, type RecordSummary, readRecordSummary } from '../record-file.ts';
@@ -33,11 +34,11 @@ const FIND_MS = 200;
 const FIRST_BACKOFF_MS = 1_000;
 const MAX_BACKOFF_MS = 30_000;
 
-/** What an instance shares with its successors in other directions. */
+/** What a process knows about the instances, whatever the direction of replication. */
 export interface InstanceGroup {
   readonly instances: InstanceList;
-  /** True while any instance has a switchover that is not being rolled back. */
-  readonly isSwitchingOver: () => boolean;
+  /** The step of the unfinished switchover, whichever instance runs it; undefined if there is none. */
+  readonly switchoverStep: () => SwitchoverProgress['step'] | undefined;
 }
 
 type SessionStart = Pick<ReplicaSessionOptions, 'cluster' | 'learner' | 'handover'>;
@@ -144,6 +145,12 @@ export class Instance {
     }
   }
 
+  /** A rollback does not count, because it may wait for a dead source. */
+  get #isSwitchingOver(): boolean {
+    const step = this.#host.group.switchoverStep();
+    return step !== undefined && step !== 'rolling-back';
+  }
+
   get #info(): InstanceInfo {
     const { config } = this.#context;
     const { lastTerm = 0, hasEnded = false } = this.#summary ?? {};
@@ -229,7 +236,7 @@ export class Instance {
     cluster: StandbyCluster,
     takeover: TakeoverLink | undefined,
   ): Promise<PassiveOutcome | undefined> {
-    const { sourceId, promoter, group } = this.#host;
+    const { sourceId, promoter } = this.#host;
     const failures = this.#failedTakeovers;
     return new PassivePeriod(context, {
       sourceId,
@@ -238,7 +245,7 @@ export class Instance {
       takeover,
       follower: this.#follower,
       promoter,
-      isSwitchingOver: group.isSwitchingOver,
+      isSwitchingOver: () => this.#isSwitchingOver,
       summary: this.#summary,
       onRecord: summary => {
         this.#summary = summary;
@@ -288,10 +295,10 @@ export class Instance {
   ): Promise<void> {
     const { config, logger } = context;
     const { dataDir } = config;
-    const { storage, session, runSession, group } = this.#host;
+    const { storage, session, runSession } = this.#host;
     const others = (): readonly InstanceInfo[] => this.#finder.others;
-    const isPinned = isHandover ? group.isSwitchingOver : () => takeover === undefined;
-    const period = new ActivePeriod(context, { takeover, isOffline, isPinned, session, others });
+    const mustStay = (): boolean => (isHandover ? this.#isSwitchingOver : takeover === undefined);
+    const period = new ActivePeriod(context, { takeover, isOffline, mustStay, session, others });
     const { signal } = period;
     const feed = new Feed({ log: storage.log, dataDir, logger });
     const replicate = async (): Promise<void> => {

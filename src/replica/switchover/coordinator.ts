@@ -38,7 +38,8 @@ import { SwitchoverSync, type SyncHost } from './sync.ts';
 const STOP_GRACE_MS = 10_000;
 /** How long a failback waits for a rollback, which ends soon after the old source is back. */
 const ROLLBACK_WAIT_MS = 15_000;
-const RUNS_ELSEWHERE = 'another instance is running the switchover: repeat the command there';
+const RUNS_ELSEWHERE =
+  'another instance began the switchover: repeat the command there or, if that instance has failed, on the one that takes over';
 
 /**
  * Owns the switchover record. Starts replication in the stored direction, resumes an interrupted
@@ -53,7 +54,7 @@ export class SwitchoverCoordinator {
   readonly #supervisor: Supervisor;
   readonly #file: AtomicFile<SwitchoverRecord>;
   readonly #halt = new AbortController();
-  /** Serializes the start, and the reactions to the other instances. */
+  /** Serializes the start with the changes that come from other instances. */
   readonly #changes = new SerialQueue();
   /** What the switchovers have opened for the old source's peer ports. A session may still use it. */
   #opened: { close(): void }[] = [];
@@ -80,15 +81,20 @@ export class SwitchoverCoordinator {
       isFailingBack: () => this.#record.failback !== undefined,
       virtualUrls: () => switchoverAdvertiseUrls(this.#config),
       leaderRecord: async () => (this.#active ? await this.#nextLeaderRecord?.read() : undefined),
-      onRecord: (record, leaderRecord) => this.#react(() => this.#accept(record, leaderRecord)),
-      onAbandoned: () => void this.#react(() => this.#resume()),
+      onRecord: (record, leaderRecord) => this.#enqueue(() => this.#accept(record, leaderRecord)),
+      onAbandoned: () => void this.#enqueue(() => this.#resume()),
     };
     this.sync = context.config.ha ? new SwitchoverSync(context, instances, host) : undefined;
   }
 
+  /** The step of the unfinished switchover, whichever instance runs it. */
+  get step(): SwitchoverProgress['step'] | undefined {
+    return this.#active?.switchover.step ?? this.#record.pending?.progress.step;
+  }
+
   /** A rollback does not block a promotion, because it waits for a source that may be dead. */
   get blocksPromotion(): boolean {
-    const step = this.#active?.switchover.step ?? this.#record.pending?.progress.step;
+    const { step } = this;
     return this.#isStarting || (step !== undefined && step !== 'rolling-back');
   }
 
@@ -279,7 +285,7 @@ export class SwitchoverCoordinator {
   }
 
   /** Never rejects. */
-  async #react(change: () => Promise<void>): Promise<void> {
+  async #enqueue(change: () => Promise<void>): Promise<void> {
     await this.#changes
       .run(async () => (this.#acceptsRecords ? await change() : undefined))
       .catch((error: unknown) => this.#supervisor.fail(error));
@@ -313,9 +319,9 @@ export class SwitchoverCoordinator {
       await active.done;
       // It may have finished just now.
       if (active.outcome !== undefined) return;
-      this.#attempt = undefined;
     }
     await this.#write(record);
+    if (active !== undefined) this.#attempt = undefined;
     const { count, pending } = record;
     logger.info(
       { count, step: pending?.progress.step },

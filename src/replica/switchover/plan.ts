@@ -198,7 +198,7 @@ export function planProblems(
   const urls = virtualUrlsOf(instances);
   const needed = source.virtual.length;
   const { length: instanceCount } = instances.virtualUrls;
-  const isEachDistinct =
+  const hasEachItsOwn =
     instances.virtualUrls.every(own => own.length > 0) &&
     instances.virtualUrls.flat().length === urls.length;
   const taken = sourceMembers.flatMap(({ peerUrls }) => peerUrls);
@@ -216,7 +216,7 @@ export function planProblems(
     urls.length < needed &&
       `the source has ${source.real.length} voting members, so it needs ${needed} virtual members: set --switchover-listen-peer-urls to ${needed} free ports${instanceCount > 1 ? ' over all instances' : ''}, and restart etcd-syncer`,
     instanceCount > 1 &&
-      !isEachDistinct &&
+      !hasEachItsOwn &&
       'every instance needs virtual members of its own: give each one different --switchover-listen-peer-urls or --switchover-advertise-peer-urls',
     instanceCount > needed &&
       `the source gets ${needed} virtual members, which is too few for ${instanceCount} instances`,

@@ -19,7 +19,6 @@ const STEP_ORDER: readonly SwitchoverProgress['step'][] = [
   'promoting',
 ];
 
-/** What an instance knows, and what it does about it. */
 export interface InstanceState {
   readonly record: SwitchoverRecord;
   /** True while it carries out the record's switchover. */

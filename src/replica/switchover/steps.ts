@@ -1,5 +1,5 @@
 import { mkdir } from 'node:fs/promises';
-import { SyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Position } from '../../base/model/position.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import { untilAborted, withTimeout } from '../../base/util/pause.ts';
@@ -27,6 +27,7 @@ import type { ReplicaSession } from '../session.ts';
 import type { Supervisor } from '../supervisor.ts';
 import { Adopter } from './adopter.ts';
 import { Fencer } from './fencer.ts';
+import { ensurePlannedLearner } from './planned-learner.ts';
 import type { PlannedCluster, SwitchoverPlan } from './record.ts';
 
 /** Timeout for each part of the adoption. Clients are served meanwhile. */
@@ -183,24 +184,20 @@ export class ClusterSteps implements SwitchoverSteps {
 
   async promote(cut: Cut): Promise<void> {
     const { plan, signal } = this.#options;
-    const { config } = this.#context;
+    const { config, logger } = this.#context;
     this.waitingFor = () => "a majority of the standby's members to elect a leader";
     this.#cut = cut;
     this.#sourceReady.abort();
-    const { node, log, promotable } = this.#outgoing?.session ?? (await this.#startOffline());
-    if (log.lastIndex < cut.source.index) {
-      const text =
-        "the switchover is unfinished, and this data directory lacks the source's last entries: start the instance that began it";
-      throw new SyncerError('SWITCHOVER_UNDER_WAY', text);
+    const live = this.#outgoing?.session;
+    try {
+      await this.#transferLeadership(live ?? (await this.#startOffline()), cut);
+    } catch (error) {
+      // Under --ha, a live session ends if another instance is promoting the standby too.
+      if (!config.ha || live === undefined || signal.aborted) throw error;
+      logger.warn({ reason: errorText(error) }, 'resuming the promotion in a new session');
+      await this.#transferLeadership(await this.#startOffline(), cut);
     }
-    node.holdWrites();
-    node.committed(cut.source.index);
-    if (!promotable.hasEnded) await promotable.endReplication(false, signal);
-    const { learner, virtual } = plan.standby;
-    await promotable.transferLeadership(signal, {
-      additions: () => [encodeAddition(learner, requestId(virtual[0].id))],
-      stragglerMs: STRAGGLER_MS,
-    });
+    await ensurePlannedLearner(this.#context, plan.standby, signal);
     await markStandbyPromoted(config.dataDir);
   }
 
@@ -237,10 +234,12 @@ export class ClusterSteps implements SwitchoverSteps {
       supervisor.start(nextConfig, { logStart: this.#cut?.standby });
   }
 
-  /** Releases everything that the incoming replication has not taken over. */
+  /** Releases everything after a switchover that has not completed. */
   async close(): Promise<void> {
     this.#adopter.stop();
-    if (this.#incoming === undefined) await this.#fencer.stop();
+    if (this.#incoming !== undefined) await this.#options.supervisor.stop(this.#incoming);
+    // The incoming replication may have stopped before a session took over the fencer's link.
+    await this.#fencer.stop();
   }
 
   /** The outgoing session, in the steps before the claim. */
@@ -249,6 +248,23 @@ export class ClusterSteps implements SwitchoverSteps {
     if (session === undefined)
       throw new SyncerError('SWITCHOVER_FAILED', 'replication has stopped');
     return session;
+  }
+
+  async #transferLeadership({ node, log, promotable }: ReplicaSession, cut: Cut): Promise<void> {
+    const { plan, signal } = this.#options;
+    if (log.lastIndex < cut.source.index) {
+      const text =
+        "the switchover is unfinished, and this data directory lacks the source's last entries: start the instance that began it";
+      throw new SyncerError('SWITCHOVER_UNDER_WAY', text);
+    }
+    node.holdWrites();
+    node.committed(cut.source.index);
+    if (!promotable.hasEnded) await promotable.endReplication(false, signal);
+    const { learner, virtual } = plan.standby;
+    await promotable.transferLeadership(signal, {
+      additions: () => [encodeAddition(learner, requestId(virtual[0].id))],
+      stragglerMs: STRAGGLER_MS,
+    });
   }
 
   /** Runs the old direction without its source, after a crash or the loss of the active role. */

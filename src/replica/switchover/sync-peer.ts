@@ -38,6 +38,7 @@ export class SyncPeer {
   #client: RunningSyncer | undefined;
   #last: { readonly message: SyncMessage; readonly atMs: number } | undefined;
   #pending = 0;
+  #askedMs = Number.NEGATIVE_INFINITY;
   #failure: string | undefined;
 
   constructor(context: Context, url: string) {
@@ -58,6 +59,11 @@ export class SyncPeer {
     return this.#pending > 0;
   }
 
+  /** When the last request that has ended, with or without a response, was made. */
+  get askedMs(): number {
+    return this.#askedMs;
+  }
+
   /** Why the last request failed; undefined if it did not. */
   get failure(): string | undefined {
     return this.#failure;
@@ -72,6 +78,7 @@ export class SyncPeer {
    * is built when its turn comes, so a later one never has older contents.
    */
   async exchange(build: () => Promise<OutgoingMessage>): Promise<SyncMessage | undefined> {
+    const askedMs = performance.now();
     this.#pending += 1;
     try {
       const response = await this.#queue.run(async () => await this.#call(await build()));
@@ -89,6 +96,7 @@ export class SyncPeer {
       return undefined;
     } finally {
       this.#pending -= 1;
+      this.#askedMs = askedMs;
     }
   }
 

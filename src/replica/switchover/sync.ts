@@ -22,6 +22,12 @@ const TURN_MS = 1_000;
 /** The leader's record lists the claim's entries, of which there may be thousands. */
 const MAX_MESSAGE_BYTES = 4 * 1024 * 1024;
 
+interface Response {
+  readonly peer: SyncPeer;
+  /** undefined if the request failed. */
+  readonly message: SyncMessage | undefined;
+}
+
 /** The owner of the switchover record. */
 export interface SyncHost {
   readonly state: () => InstanceState;
@@ -72,6 +78,7 @@ export class SwitchoverSync {
 
   /** Resolves once the record is as new as those of the instances that are running. */
   async start(): Promise<void> {
+    this.#hasReceived = false;
     await this.#instances.load();
     // A new data directory lists no instances, but after a switchover they call this one.
     if (this.#instances.urls.length === 0)
@@ -87,7 +94,7 @@ export class SwitchoverSync {
 
   /**
    * Call this after writing a record, and before acting on it. Resolves once the other instances
-   * have stored it, except for those that do not respond.
+   * have stored it, except for those that are stopping or did not respond to the last request.
    */
   async share(): Promise<void> {
     const responsive = this.#others.filter(({ failure }) => failure === undefined);
@@ -96,21 +103,18 @@ export class SwitchoverSync {
 
   /** Asks the other instances for their part in a new switchover or failback. */
   async survey(): Promise<InstanceSurvey> {
-    await this.#exchangeWithAll();
-    const others = this.#others;
-    const problemOf = ({ url, failure, message }: SyncPeer): string[] => {
-      if (failure !== undefined)
+    const responses = await this.#exchangeWithAll();
+    const problemOf = ({ peer: { url, failure }, message }: Response): string[] => {
+      if (message === undefined)
         return [`the instance at ${url} does not respond, so start it: ${failure}`];
-      return message?.isRunning
+      return message.isRunning
         ? [`the instance at ${url} is running a switchover or failback`]
         : [];
     };
+    const offered = responses.flatMap(({ message }) => (message ? [message.virtualUrls] : []));
     return {
-      virtualUrls: [
-        this.#host.virtualUrls(),
-        ...others.flatMap(({ message }) => (message === undefined ? [] : [message.virtualUrls])),
-      ],
-      problems: others.flatMap(problemOf),
+      virtualUrls: [this.#host.virtualUrls(), ...offered],
+      problems: responses.flatMap(problemOf),
     };
   }
 
@@ -148,17 +152,21 @@ export class SwitchoverSync {
       return;
     }
     this.#abandonedMs ??= nowMs;
+    const sinceMs = this.#abandonedMs;
+    // If this process was stalled, the others only seem silent.
+    if (others.some(({ askedMs }) => askedMs < sinceMs)) return;
     const ownUrl = instanceUrl(this.#context.config);
     const turn = live.filter(({ url }) => url < ownUrl).length;
-    if (nowMs - this.#abandonedMs >= turn * TURN_MS) this.#host.onAbandoned();
+    if (nowMs - sinceMs >= turn * TURN_MS) this.#host.onAbandoned();
   }
 
-  async #exchangeWithAll(): Promise<void> {
-    const exchange = async (peer: SyncPeer): Promise<void> => {
-      const { record } = (await peer.exchange(async () => this.#ownMessage)) ?? {};
-      if (record !== undefined) await this.#host.onRecord(record);
+  async #exchangeWithAll(): Promise<readonly Response[]> {
+    const exchange = async (peer: SyncPeer): Promise<Response> => {
+      const message = await peer.exchange(async () => this.#ownMessage);
+      if (message?.record !== undefined) await this.#host.onRecord(message.record);
+      return { peer, message };
     };
-    await Promise.all(this.#others.map(exchange));
+    return await Promise.all(this.#others.map(exchange));
   }
 
   /** Never rejects. */
@@ -173,8 +181,8 @@ export class SwitchoverSync {
 
   async #receive(message: SyncMessage): Promise<void> {
     this.#others.find(({ url }) => url === message.url)?.heard(message);
-    if (message.record !== undefined)
-      await this.#host.onRecord(message.record, message.leaderRecord);
+    if (message.record === undefined) return;
+    await this.#host.onRecord(message.record, message.leaderRecord);
     this.#hasReceived = true;
     this.#received.notify();
   }

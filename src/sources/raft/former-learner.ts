@@ -92,7 +92,7 @@ interface MemberQuery {
  * from the current time. A server that does not know the ID therefore has a different history,
  * whatever its cluster ID.
  */
-async function knowsMember(
+export async function knowsMember(
   http: PeerHttp,
   url: string,
   { clusterId, memberId, laterMemberId }: MemberQuery,

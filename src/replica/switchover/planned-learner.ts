@@ -1,0 +1,57 @@
+import { errorText } from '../../base/errors/errors.ts';
+import type { Member } from '../../base/model/changes.ts';
+import { TlsSource } from '../../base/tls/tls.ts';
+import { pause } from '../../base/util/pause.ts';
+import type { Context } from '../../config/context.ts';
+import { standbyFilesOf } from '../../config/load.ts';
+import { message as raftMessage } from '../../etcd/wire/raft-message.ts';
+import { EntryType, MessageType } from '../../etcd/wire/types.ts';
+import { knowsMember } from '../../sources/raft/former-learner.ts';
+import { requestId } from '../../sources/raft/request-id.ts';
+import { PeerHttp } from '../../transport/peer-http.ts';
+import { encodeAddition } from '../core/adoption.ts';
+import { postMessage } from './neutral-link.ts';
+import type { PlannedCluster } from './record.ts';
+
+const RETRY_MS = 100;
+/** The cluster may refuse the learner for good, because it has another. */
+const TIMEOUT_MS = 5_000;
+
+/**
+ * Adds the planned learner to the promoted cluster, unless that has or has had it. A promotion from
+ * an outdated record adds nothing: it lets the members elect their own leader. A source that has
+ * never had the learner would later be taken for a restored one.
+ */
+export async function ensurePlannedLearner(
+  { config, logger }: Context,
+  { clusterId, real, learner }: PlannedCluster,
+  signal: AbortSignal,
+): Promise<void> {
+  const tls = await TlsSource.open(standbyFilesOf(config), logger);
+  const http = new PeerHttp(tls);
+  const knowsLearner = async ({ id, peerUrls: [url = ''] }: Member): Promise<void> => {
+    const query = { clusterId, memberId: learner.id, laterMemberId: id };
+    if (!(await knowsMember(http, url, query))) throw new Error(`${url} does not know the learner`);
+  };
+  const deadlineMs = performance.now() + TIMEOUT_MS;
+  try {
+    for (;;) {
+      const failure = await Promise.any(real.map(knowsLearner)).then(() => undefined, errorText);
+      if (failure === undefined) return;
+      if (performance.now() >= deadlineMs) {
+        logger.warn({ reason: failure }, 'could not add the learner to the new source');
+        return;
+      }
+      const data = encodeAddition(learner, requestId(learner.id));
+      const entries = [{ type: EntryType.ConfChange, term: 0, index: 0, data }];
+      for (const member of real) {
+        const proposal = { type: MessageType.Prop, from: member.id, to: member.id, entries };
+        void postMessage(http, clusterId, member, raftMessage(proposal), logger);
+      }
+      await pause(RETRY_MS, signal);
+    }
+  } finally {
+    http.close();
+    tls.close();
+  }
+}
