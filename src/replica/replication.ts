@@ -51,6 +51,8 @@ export interface Arrangement {
   readonly cluster: StandbyCluster;
   /** undefined for the old direction, which only has to finish its promotion, and runs offline. */
   readonly handover?: Handover;
+  /** The source, if it is open already. The replication closes it. */
+  readonly source?: Parts['source'] | undefined;
 }
 
 export interface ReplicationStart {
@@ -191,7 +193,7 @@ export class Replication {
     const logger = this.#context.logger;
     // The name that /status reports for joining the source as a learner.
     this.#phase = 'seating';
-    using source = await openSource(this.#context, this.#noteError);
+    using source = this.#arrangement?.source ?? (await openSource(this.#context, this.#noteError));
     const standbyTls = await TlsSource.open(
       standbyFilesOf(this.#context.config),
       logger,

@@ -8,6 +8,7 @@ import type { Config } from '../../config/options.ts';
 import { switchoverAdvertiseUrls } from '../../config/own-urls.ts';
 import type { LearnerMembership } from '../../sources/raft/learner-member.ts';
 import { requestId } from '../../sources/raft/request-id.ts';
+import type { SourceAccess } from '../../sources/raft/source-access.ts';
 import { identityOf } from '../../storage/data-dir/identity.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import type { StandbyCluster } from '../cluster.ts';
@@ -27,6 +28,7 @@ import type { ReplicaSession } from '../session.ts';
 import type { Supervisor } from '../supervisor.ts';
 import { Adopter } from './adopter.ts';
 import { Fencer } from './fencer.ts';
+import { openNextSource } from './next-source.ts';
 import { ensurePlannedLearner } from './planned-learner.ts';
 import type { PlannedCluster, SwitchoverPlan } from './record.ts';
 
@@ -89,6 +91,7 @@ export class ClusterSteps implements SwitchoverSteps {
   #cut: Cut | undefined;
   #hasLeftSource = false;
   #isForced = false;
+  #nextSource: SourceAccess | undefined;
 
   /** @param context its configuration is that of the current direction */
   constructor(context: RunContext, options: StepsOptions) {
@@ -125,6 +128,8 @@ export class ClusterSteps implements SwitchoverSteps {
     });
     this.waitingFor = () => "the source's members to connect to the virtual members";
     await this.#fencer.connect(ADOPT_TIMEOUT_MS, signal);
+    const next = { ...this.#context, config: this.#options.nextConfig };
+    this.#nextSource = await openNextSource(next, this.#options.plan.standby, signal);
     // Clients will wait for whatever the standby still lacks at the fence.
     const { link, log } = this.#session;
     const index = await link.readIndex(ADOPT_TIMEOUT_MS, signal);
@@ -238,6 +243,7 @@ export class ClusterSteps implements SwitchoverSteps {
   async close(): Promise<void> {
     this.#adopter.stop();
     if (this.#incoming !== undefined) await this.#options.supervisor.stop(this.#incoming);
+    else this.#nextSource?.close();
     // The incoming replication may have stopped before a session took over the fencer's link.
     await this.#fencer.stop();
   }
@@ -329,7 +335,8 @@ export class ClusterSteps implements SwitchoverSteps {
       sourceReady: this.#onlyClaims ? undefined : untilAborted(this.#sourceReady.signal),
       onRecord: onLeaderRecord,
     };
-    const arrangement = { learner: membershipOf(plan.standby), cluster, handover };
+    const source = this.#nextSource;
+    const arrangement = { learner: membershipOf(plan.standby), cluster, handover, source };
     return supervisor.start(nextConfig, { arrangement, logStart: cut.standby });
   }
 }

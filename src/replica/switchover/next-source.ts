@@ -1,0 +1,38 @@
+import { errorText } from '../../base/errors/errors.ts';
+import type { RunContext } from '../../config/context.ts';
+import { openSource, type SourceAccess } from '../../sources/raft/source-access.ts';
+import { peerUrl } from '../../transport/peer-http.ts';
+import type { PlannedCluster } from './record.ts';
+
+/** The learner's two streams, its polls and its first messages each need one. */
+const CONNECTIONS_PER_MEMBER = 4;
+const CONNECT_TIMEOUT_MS = 1_000;
+
+/**
+ * Opens the next direction's source before the fence, so that clients do not wait while TLS files
+ * are loaded and handshakes are made. A connection that fails here, or expires in the pool, is made
+ * again when it is needed.
+ *
+ * @param context its configuration is that of the next direction
+ */
+export async function openNextSource(
+  context: RunContext,
+  { real }: PlannedCluster,
+  until: AbortSignal,
+): Promise<SourceAccess> {
+  const source = await openSource(context, error => void context.errors.record(error));
+  const timeout = { limitMs: CONNECT_TIMEOUT_MS, signal: until };
+  const connect = async (url: string): Promise<void> => {
+    try {
+      await source.http.get(peerUrl(url, '/version'), {}, undefined, timeout);
+    } catch (error) {
+      context.logger.debug(
+        { reason: errorText(error) },
+        'could not connect to a member in advance',
+      );
+    }
+  };
+  const urls = real.flatMap(({ peerUrls }) => peerUrls.slice(0, 1));
+  await Promise.all(urls.flatMap(url => Array(CONNECTIONS_PER_MEMBER).fill(url)).map(connect));
+  return source;
+}
