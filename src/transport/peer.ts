@@ -67,6 +67,9 @@ export class Peer {
       if (this.#served[kind] === closed) delete this.#served[kind];
     });
     older?.destroy();
+    // POSTs go out one at a time, so the queue would arrive late, and after newer messages.
+    const stream = this.#served.message;
+    while (this.#queue[0] !== undefined && stream?.send(this.#queue[0])) this.#queue.shift();
   }
 
   /**
