@@ -1,10 +1,11 @@
 import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import { Condition } from '../base/util/condition.ts';
-import { type Entry, EntryType, type Message } from '../etcd/wire/types.ts';
+import { type Entry, EntryType, type Message, MessageType } from '../etcd/wire/types.ts';
 import { Leader, type LeaderOptions } from './core/leader.ts';
 import { FIRST_RETRY_MS, LeadershipTransfer } from './core/leadership-transfer.ts';
 import { encodeChangeRejection, validateMemberChange } from './core/member-change.ts';
 import { classifyProposal, publishedBy } from './core/proposal.ts';
+import { ReadResponses } from './core/read-responses.ts';
 import type { Claim, LeaderEvent, LeaderReady, LeaderRecord } from './core/types.ts';
 import { WriteRejections } from './core/write-rejections.ts';
 import { LeaderSteps } from './promote/leader-steps.ts';
@@ -109,6 +110,7 @@ export class StandbyNode {
   readonly #pendingPublishes = new Map<bigint, Uint8Array>();
   #pendingReads: { readonly member: bigint; readonly context: Uint8Array }[] = [];
   #readsInFlight = 0;
+  readonly #readResponses = new ReadResponses();
   /** Forwarded writes that are waiting for the source to elect a leader. */
   #awaitingSourceLeader: { readonly entry: Entry; readonly sinceMs: number }[] = [];
   #leaderlessBytes = 0;
@@ -312,7 +314,12 @@ export class StandbyNode {
   }
 
   #send(messages: readonly Message[]): void {
-    for (const message of messages) this.#options.transports.get(message.to)?.send(message);
+    for (const message of messages) {
+      const { type, to, entries } = message;
+      const context = type === MessageType.ReadIndexResp ? entries[0]?.data : undefined;
+      if (context === undefined || this.#readResponses.take(to, context, performance.now()))
+        this.#options.transports.get(to)?.send(message);
+    }
   }
 
   #handleReady({ record, messages, events }: LeaderReady): void {
@@ -364,6 +371,7 @@ export class StandbyNode {
       const text = `the standby has entries that are unknown to this data directory (on ${holder}), so all members will be reseeded`;
       report(new SyncerError('STANDBY_BEGINS_ANEW', text));
     } else if (event.kind === 'read-index') {
+      this.#readResponses.requested(event.member, event.context, performance.now());
       this.#pendingReads.push(event);
       void this.#answerReads();
     } else if (event.kind === 'given-away') this.#yieldLeadership();
