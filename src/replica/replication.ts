@@ -158,9 +158,11 @@ export class Replication {
         async () => undefined,
       );
     } catch (error) {
-      // Another instance has promoted the standby, and will report the end of the switchover.
-      const isOvertaken = ha && this.#group.switchoverStep() !== undefined;
-      if (!(isOvertaken && toSyncerError(error).code === 'STANDBY_REMOVED')) throw error;
+      if (!ha || toSyncerError(error).code !== 'STANDBY_REMOVED') throw error;
+      // Another instance's switchover may have promoted the standby. Its record stops this
+      // replication, or has just done so.
+      if (this.#context.signal.aborted) return;
+      if (this.#group.switchoverStep() === undefined) throw error;
       this.#instance = undefined;
       await this.#idle();
     }

@@ -49,6 +49,9 @@ export const switchoverTakeovers: Drill = {
           const name = `${signal} ${round.delayMs} ms into ${step}`;
           await record(findings, name, () => runTakeover(signal, { ...round, step }));
         }
+        const unshared = { ...round, step: 'claiming', isShared: false } as const;
+        const name = `${signal} ${round.delayMs} ms after claiming is recorded locally`;
+        await record(findings, name, () => runTakeover(signal, unshared));
       }
     }
   },

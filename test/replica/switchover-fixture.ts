@@ -46,7 +46,7 @@ export async function runUntilStep(pair: ReplicaPair, step: Step): Promise<void>
 }
 
 /** What the data directory says about the first switchover. */
-export function recordedStep({ syncer }: ReplicaPair): Step | 'completed' | 'none' {
+export function recordedStep({ syncer }: Pick<ReplicaPair, 'syncer'>): Step | 'completed' | 'none' {
   const path = join(syncer.dataDir, 'switchover.json');
   if (!existsSync(path)) return 'none';
   const { count, pending } = JSON.parse(readFileSync(path, 'utf8'));
@@ -54,7 +54,7 @@ export function recordedStep({ syncer }: ReplicaPair): Step | 'completed' | 'non
 }
 
 /** A step is logged before it is recorded. Waits until the record has left the step before it. */
-export async function untilRecorded(pair: ReplicaPair, step: Step): Promise<void> {
+export async function untilRecorded(pair: Pick<ReplicaPair, 'syncer'>, step: Step): Promise<void> {
   const previous = {
     adopting: 'none',
     fencing: 'adopting',

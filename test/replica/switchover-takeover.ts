@@ -6,6 +6,11 @@ import { ClientsOnBothSides } from './switchover-clients.ts';
 import { recordedStep, runUntilStep, untilRecorded, untilRoles } from './switchover-fixture.ts';
 import type { Interruption } from './switchover-kills.ts';
 
+interface TakeoverOptions extends Interruption {
+  /** False to strike before the other instance has the step's record, if possible. */
+  readonly isShared?: boolean;
+}
+
 /**
  * Kills or freezes the active instance during a switchover under load. Asserts that the other one
  * ends the switchover alone, that the first then follows it, and that the clients saw one history.
@@ -13,7 +18,7 @@ import type { Interruption } from './switchover-kills.ts';
  */
 export async function runTakeover(
   signal: 'SIGKILL' | 'SIGSTOP',
-  { step, delayMs = 0, ...clusters }: Interruption,
+  { step, delayMs = 0, isShared = true, ...clusters }: TakeoverOptions,
 ): Promise<string> {
   await using ha = await HaInstances.create(clusters);
   const { pair } = ha;
@@ -27,6 +32,7 @@ export async function runTakeover(
   try {
     await runUntilStep(pair, step);
     await untilRecorded(pair, step);
+    if (isShared) await untilRecorded({ syncer: second }, step);
     await sleep(delayMs);
     if (signal === 'SIGKILL') await first.kill();
     else first.signal(signal);
@@ -38,7 +44,8 @@ export async function runTakeover(
     await clients.untilWriting();
     const seconds = (performance.now() - startedMs) / 1_000;
     const roles = (await second.status()).switchover?.reversed ? 'reversed' : 'configured';
-    if (recorded === 'promoting') strictEqual(roles, 'reversed');
+    if (recorded === 'promoting' || (isShared && step === 'claiming'))
+      strictEqual(roles, 'reversed');
     await untilRoles(pair, roles, second);
 
     if (signal === 'SIGSTOP') first.signal('SIGCONT');
