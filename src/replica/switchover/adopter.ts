@@ -1,6 +1,5 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
-import { EMPTY_BYTES } from '../../base/model/bytes.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { Condition } from '../../base/util/condition.ts';
 import { pause } from '../../base/util/pause.ts';
@@ -19,6 +18,7 @@ import {
   neutralResponse,
   nextMembershipStep,
 } from '../core/adoption.ts';
+import { encodeName } from '../core/claim.ts';
 import { encodeRemoval } from '../core/leadership-transfer.ts';
 import { NeutralLink, PEER_VERSION, postMessage } from './neutral-link.ts';
 import type { PlannedCluster } from './record.ts';
@@ -108,10 +108,16 @@ export class Adopter {
     await postMessage(http, cluster.clusterId, member, proposal, logger);
   }
 
-  /** Proposes through every member, because a proposal may be lost. */
-  proposeEmptyEntry(): void {
-    const entry = { type: EntryType.Normal, term: 0, index: 0, data: EMPTY_BYTES };
-    for (const member of this.#options.cluster.real) void this.propose(member, [entry]);
+  /**
+   * Proposes an entry that changes nothing, through every member because a proposal may be lost.
+   * It must not be empty: members repeat a pending ReadIndex request after each empty entry, and
+   * the surplus responses stall them (core/read-responses.ts).
+   */
+  proposeNoOp(): void {
+    const { real, virtual } = this.#options.cluster;
+    const data = encodeName(virtual[0], requestId(virtual[0].id));
+    const entry = { type: EntryType.Normal, term: 0, index: 0, data };
+    for (const member of real) void this.propose(member, [entry]);
   }
 
   stop(): void {

@@ -136,7 +136,7 @@ export class ClusterSteps implements SwitchoverSteps {
     const last = Math.max(index ?? Number.POSITIVE_INFINITY, log.lastIndex);
     // A member syncs its commit index only with an entry. Without one more, a member that restarts
     // behind the fence would forget the last virtual member, and could never be led.
-    this.#adopter.proposeEmptyEntry();
+    this.#adopter.proposeNoOp();
     await this.#catchUp(last + 1, ADOPT_TIMEOUT_MS, signal);
     await this.#requireNoForeignChange(last + 1);
   }

@@ -88,7 +88,7 @@ export class ModelAdopter {
     this.#process.world.send(this.#process, member, proposal);
   }
 
-  proposeEmptyEntry(): void {
+  proposeNoOp(): void {
     const entry = { type: EntryType.Normal, term: 0, index: 0, data: EMPTY_BYTES };
     for (const member of this.#cluster.members) this.propose(member, [entry]);
   }

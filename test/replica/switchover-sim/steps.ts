@@ -59,7 +59,7 @@ export class ModelSteps implements SwitchoverSteps {
       return index !== undefined;
     }, signal);
     const last = Math.max(index ?? Infinity, this.#outgoing.options.direction.log.lastIndex);
-    this.#adopter.proposeEmptyEntry();
+    this.#adopter.proposeNoOp();
     await this.#require(() => this.#hasCaughtUp(last + 1), signal);
   }
 
