@@ -6,6 +6,8 @@ import { CAMPAIGN_TRANSFER } from '../../raft/vote.ts';
 const HEARTBEAT_MS = 100;
 /** Clients are waiting, and a refusal only means that entries are still in flight. */
 const RETRY_MS = 10;
+/** If a member keeps refusing for a round trip plus this long, the entries are not in flight. */
+const REFUSAL_MS = 60;
 
 export interface FenceOptions {
   /** The virtual member that will lead the fenced cluster. */
@@ -35,6 +37,12 @@ export class Fence {
   readonly #unconfirmed: Set<bigint>;
   /** The end of the leader's log; undefined until it has granted its vote. */
   #end: Position | undefined;
+  /** When each member first and last refused. */
+  readonly #refusals = new Map<bigint, { readonly firstMs: number; readonly lastMs: number }>();
+  #startedMs: number | undefined;
+  /** The time of the latest tick, which stands in for that of a response. */
+  #nowMs = 0;
+  #roundTripMs: number | undefined;
   #isOvertaken = false;
   #requestedMs = Number.NEGATIVE_INFINITY;
   #heartbeatMs = Number.NEGATIVE_INFINITY;
@@ -58,9 +66,22 @@ export class Fence {
     return this.#isOvertaken;
   }
 
+  /**
+   * True if the leader was deposed before it had sent its last entries to a follower or the
+   * learner. Only another leader can do that, so the fence has to be lifted and repeated.
+   */
+  get isTooEarly(): boolean {
+    return this.unconfirmed.some(id => {
+      const { firstMs = 0, lastMs = 0 } = this.#refusals.get(id) ?? {};
+      return lastMs - firstMs >= (this.#roundTripMs ?? 0) + REFUSAL_MS;
+    });
+  }
+
   /** @param last the end of the learner's log */
   tick(nowMs: number, last: Position): readonly Message[] {
     const messages: Message[] = [];
+    this.#startedMs ??= nowMs;
+    this.#nowMs = nowMs;
     if (nowMs - this.#requestedMs >= RETRY_MS) {
       this.#requestedMs = nowMs;
       messages.push(...this.#requests(last));
@@ -79,6 +100,10 @@ export class Fence {
     const isResponse = type === MessageType.VoteResp || type === MessageType.AppResp;
     if (!isResponse || !this.#unconfirmed.has(from)) return [];
     if (term > this.#termOf(from) || last.term > this.#options.term) this.#isOvertaken = true;
+    const lastMs = this.#nowMs;
+    this.#roundTripMs ??= lastMs - (this.#startedMs ?? lastMs);
+    if (reject)
+      this.#refusals.set(from, { firstMs: this.#refusals.get(from)?.firstMs ?? lastMs, lastMs });
     if (this.#isOvertaken || reject || term !== this.#termOf(from)) return [];
     if (from !== this.#options.leader) {
       if (index === this.#end?.index) this.#unconfirmed.delete(from);

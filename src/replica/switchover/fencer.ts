@@ -87,12 +87,15 @@ export class Fencer {
     }
   }
 
-  /** Returns the end of the cluster's log. Throws SWITCHOVER_FAILED. */
+  /**
+   * Returns the end of the cluster's log, or undefined if the fence came too early
+   * (`Fence.isTooEarly`). Throws SWITCHOVER_FAILED.
+   */
   async fence(
     { leader, term, last }: LearnerView,
     timeoutMs: number,
     signal: AbortSignal,
-  ): Promise<Position> {
+  ): Promise<Position | undefined> {
     const { real, virtual } = this.#cluster;
     const machine = new Fence({
       id: virtual[0].id,
@@ -104,11 +107,13 @@ export class Fencer {
     const tick = (): void => this.#send(machine.tick(performance.now(), last()));
     this.#timer = setInterval(tick, TICK_MS);
     tick();
-    const isDecided = (): boolean => machine.end !== undefined || machine.isOvertaken;
+    const isDecided = (): boolean =>
+      machine.end !== undefined || machine.isOvertaken || machine.isTooEarly;
     await this.#changed.until(isDecided, { signal, timeoutMs });
     if (machine.end !== undefined) return machine.end;
     if (machine.isOvertaken)
       throw failure('the source began an election while it was being fenced');
+    if (machine.isTooEarly) return undefined;
     throw failure(
       `${this.#namesOf(machine.unconfirmed)} did not confirm the end of the source's log`,
     );

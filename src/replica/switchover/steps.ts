@@ -2,7 +2,7 @@ import { mkdir } from 'node:fs/promises';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Position } from '../../base/model/position.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
-import { untilAborted, withTimeout } from '../../base/util/pause.ts';
+import { pause, untilAborted, withTimeout } from '../../base/util/pause.ts';
 import type { RunContext } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { switchoverAdvertiseUrls } from '../../config/own-urls.ts';
@@ -42,6 +42,9 @@ const FENCE_TIMEOUT_MS = 2_000;
 const DRAIN_TIMEOUT_MS = 3_000;
 /** Short, because the clients of both clusters are waiting. The next leader catches a member up. */
 const STRAGGLER_MS = 200;
+const ELECTION_POLL_MS = 5;
+/** How long a new leader gets to find the end of each log. Until then, it sends entries late. */
+const PROBE_MS = 30;
 const READ_BYTES = 1024 * 1024;
 
 export interface StepsOptions {
@@ -144,10 +147,26 @@ export class ClusterSteps implements SwitchoverSteps {
   async fence(signal: AbortSignal): Promise<Position> {
     const { node, link, log } = this.#session;
     node.holdWrites();
-    this.#adopter.isSilent = true;
-    const { leader, term } = link.learner;
+    const deadlineMs = performance.now() + FENCE_TIMEOUT_MS;
     const last = (): Position => ({ index: log.lastIndex, term: log.lastTerm });
-    return await this.#fencer.fence({ leader, term, last }, FENCE_TIMEOUT_MS, signal);
+    for (;;) {
+      this.#adopter.isSilent = true;
+      const { leader, term } = link.learner;
+      const timeoutMs = deadlineMs - performance.now();
+      const end = await this.#fencer.fence({ leader, term, last }, timeoutMs, signal);
+      if (end !== undefined) return end;
+      this.#context.logger.info(
+        "the source's last entries were not sent everywhere; repeating the fence",
+      );
+      this.waitingFor = () => "the source's members to receive its last entries";
+      this.#adopter.isSilent = false;
+      this.#fencer.lift();
+      while ((log.termAt(link.node.commit) ?? 0) <= term) {
+        if (performance.now() >= deadlineMs) throw this.#timeout();
+        await pause(ELECTION_POLL_MS, signal);
+      }
+      await pause(PROBE_MS, signal);
+    }
   }
 
   async drain({ index }: Position, signal: AbortSignal): Promise<Position> {
