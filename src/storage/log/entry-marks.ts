@@ -1,16 +1,37 @@
 import type { Segment } from './segment.ts';
 
 /**
- * Entries between two marks. This roughly bounds the number of unwanted entries that a read must
+ * Entries and bytes between two marks. These roughly bound the unwanted entries that a read must
  * scan.
  */
 const MARK_EVERY = 256;
+const MARK_BYTES = 64 * 1024;
 
 /** The entries from `index` up to the next mark are stored consecutively, starting at `offset`. */
 export interface Mark {
   readonly index: number;
   readonly segment: Segment;
   readonly offset: number;
+  /** True if its entries directly follow those of the previous mark, in the same segment. */
+  readonly isContiguous: boolean;
+}
+
+/**
+ * Returns the position of the mark at which a read that starts at `marks[at]` ends: the first one
+ * after entry `to` or `maxBytes`, or after a gap in the file. It may be `marks.length`.
+ */
+export function endOfRead(
+  marks: readonly Mark[],
+  at: number,
+  to: number,
+  maxBytes: number,
+): number {
+  const limit = (marks[at]?.offset ?? 0) + maxBytes;
+  let end = at + 1;
+  for (let mark = marks[end]; mark?.isContiguous === true; mark = marks[++end]) {
+    if (mark.index > to || mark.offset >= limit) break;
+  }
+  return end;
 }
 
 /**
@@ -19,7 +40,8 @@ export interface Mark {
  */
 export class EntryMarks {
   #list: Mark[] = [];
-  #entriesSinceMark = MARK_EVERY;
+  #entriesSinceMark = 0;
+  #isContiguous = false;
 
   /**
    * Sorted by index. An in-flight read may keep this list, because `dropSegments` and `clear`
@@ -31,9 +53,16 @@ export class EntryMarks {
 
   /** Registers `count` entries starting at `first`, stored consecutively at `offset`. */
   add(first: number, count: number, segment: Segment, offset: number): void {
-    if (this.#entriesSinceMark >= MARK_EVERY) {
-      this.#list.push({ index: first, segment, offset });
+    const last = this.#list.at(-1);
+    const isContiguous = this.#isContiguous && last?.segment === segment;
+    if (
+      !isContiguous ||
+      this.#entriesSinceMark >= MARK_EVERY ||
+      offset - last.offset >= MARK_BYTES
+    ) {
+      this.#list.push({ index: first, segment, offset, isContiguous });
       this.#entriesSinceMark = 0;
+      this.#isContiguous = true;
     }
     this.#entriesSinceMark += count;
   }
@@ -43,7 +72,7 @@ export class EntryMarks {
    * disk.
    */
   breakRun(): void {
-    this.#entriesSinceMark = MARK_EVERY;
+    this.#isContiguous = false;
   }
 
   /**

@@ -5,7 +5,7 @@ import type { Position } from '../../base/model/position.ts';
 import { writeAll } from '../../base/util/files.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
 import { EntryCache } from './entry-cache.ts';
-import type { EntryMarks, Mark } from './entry-marks.ts';
+import { type EntryMarks, endOfRead, type Mark } from './entry-marks.ts';
 import { MAX_RUN_BYTES, runAt } from './entry-run.ts';
 import type { HardState } from './records.ts';
 import * as records from './records.ts';
@@ -422,9 +422,15 @@ export class SegmentedLog {
     // `trim` may replace the list during the read.
     const marks = this.#marks.list;
     let at = marks.findLastIndex(mark => mark.index <= from);
-    for (; at >= 0 && at < marks.length && entries.length < to - from + 1; at += 1) {
+    while (at >= 0 && at < marks.length && entries.length < to - from + 1) {
       const { segment, offset, index } = marks[at] as Mark;
-      const end = Math.min(to, (marks[at + 1]?.index ?? this.lastIndex + 1) - 1);
+      const wantedBytes = Math.min(MAX_READ_BYTES, maxBytes - bytes);
+      at = endOfRead(marks, at, to, wantedBytes);
+      const endMark = marks[at];
+      const end = Math.min(to, (endMark?.index ?? this.lastIndex + 1) - 1);
+      const chunkBytes = endMark?.isContiguous
+        ? endMark.offset - offset
+        : wantedBytes + MAX_RUN_BYTES;
       let next = index;
       if (segment.file === undefined) break;
       try {
@@ -438,7 +444,7 @@ export class SegmentedLog {
             bytes += record.run.read(from, end, maxBytes - bytes, entries);
             return next <= end && bytes < maxBytes;
           },
-          Math.min(MAX_READ_BYTES, maxBytes + MAX_RUN_BYTES),
+          chunkBytes,
         );
       } catch (error) {
         const text = `could not read ${segment.path}: ${errorText(error)}`;

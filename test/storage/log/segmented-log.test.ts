@@ -17,7 +17,7 @@ import { type FileHandle, open as openFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
-import { afterEach, describe, expect, test, vi } from 'vitest';
+import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { Entry } from '../../../src/etcd/wire/types.ts';
 import { lockDirectory } from '../../../src/storage/log/lock.ts';
 import { BASE_RECORD_BYTES, SEGMENT_HEADER_BYTES } from '../../../src/storage/log/records.ts';
@@ -544,4 +544,26 @@ test("running as root in a service's directory keeps the files and the lock acce
   for (const path of [join(dir, 'log'), ...segments(join(dir, 'log'))]) {
     expect(statSync(path).uid, path).toBe(owner);
   }
+});
+
+test.each([
+  [128, 30_000],
+  [4_000, 1_000],
+])('a backlog of %i-byte entries is read from disk about once', async (size, count) => {
+  const dir = folder();
+  const log = await open(dir, 1024 ** 3);
+  const data = Buffer.alloc(size);
+  log.append(Array.from({ length: count }, (_, i) => ({ type: 0, term: 1, index: i + 1, data })));
+  await log.sync();
+  const file = await openFile(segments(dir)[0] as string);
+  const read = vi.spyOn(Object.getPrototypeOf(file) as FileHandle, 'read');
+  onTestFinished(() => read.mockRestore());
+  const { size: fileBytes } = await file.stat();
+  await file.close();
+  for (let next = 1; next <= count; ) next += (await log.read(next, count, 1024 ** 2)).length;
+  const results = await Promise.all(read.mock.results.map(({ value }) => value));
+  const bytes = results.reduce((sum, { bytesRead }) => sum + bytesRead, 0);
+  expect(bytes / fileBytes).toBeLessThan(1.25);
+  expect(results.length).toBeLessThan((3 * fileBytes) / 1024 ** 2);
+  await log.close();
 });
