@@ -1,7 +1,10 @@
 import { compareBytes } from '../base/model/bytes.ts';
-import type { KeyRecord, StateReader } from '../base/model/changes.ts';
+import type { KeyHead, KeyRecord, StateReader } from '../base/model/changes.ts';
 import { isSingleKey, requestRange } from '../base/model/ranges.ts';
 import type { Compare, TxnRequest } from '../etcd/wire/types.ts';
+
+/** Only a compare of values needs the value. */
+type ComparedRecord = KeyHead & Partial<Pick<KeyRecord, 'value'>>;
 
 /**
  * True if a transaction takes its success branch: all its compares hold in the state before it
@@ -16,7 +19,11 @@ export function comparesHold(txn: TxnRequest, state: StateReader): boolean {
  * a VALUE compare is false regardless of its operator, and the other targets compare against zero.
  */
 function compareHolds(compare: Compare, state: StateReader): boolean {
-  if (isSingleKey(compare.rangeEnd)) return recordHolds(compare, state.getKey(compare.key));
+  if (isSingleKey(compare.rangeEnd)) {
+    // Reading a value copies it out of the store.
+    const { key, target } = compare;
+    return recordHolds(compare, target === 'value' ? state.getKey(key) : state.getKeyHead(key));
+  }
   const range = requestRange(compare.key, compare.rangeEnd);
   let found = false;
   if (range !== undefined) {
@@ -28,7 +35,7 @@ function compareHolds(compare: Compare, state: StateReader): boolean {
   return found || recordHolds(compare, undefined);
 }
 
-function recordHolds(compare: Compare, record: KeyRecord | undefined): boolean {
+function recordHolds(compare: Compare, record: ComparedRecord | undefined): boolean {
   if (compare.target === 'value' && record === undefined) return false;
   return resultHolds(compare, compareRecord(compare, record));
 }
@@ -37,7 +44,7 @@ function recordHolds(compare: Compare, record: KeyRecord | undefined): boolean {
  * Compares the record with the operand and returns the sign (compareKV). An unknown target counts
  * as equal.
  */
-function compareRecord(compare: Compare, record: KeyRecord | undefined): number {
+function compareRecord(compare: Compare, record: ComparedRecord | undefined): number {
   switch (compare.target) {
     case 'version':
       return sign(BigInt(record?.version ?? 0), compare.number);
@@ -48,7 +55,7 @@ function compareRecord(compare: Compare, record: KeyRecord | undefined): number 
     case 'lease':
       return sign(record?.lease ?? 0n, compare.number);
     case 'value':
-      return record === undefined ? 0 : compareBytes(record.value, compare.value);
+      return record?.value === undefined ? 0 : compareBytes(record.value, compare.value);
     case 'unknown':
       return 0;
   }

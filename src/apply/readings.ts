@@ -64,8 +64,10 @@ function switchesOf(request: Request, authOn: boolean): readonly Switch[] {
     case 'lease-revoke':
       return authOn ? LEASE_RULE : NONE;
     case 'txn': {
-      const isRange = ({ kind }: { readonly kind: string }): boolean => kind === 'range';
-      const ranges = request.success.some(isRange) || request.failure.some(isRange) ? RANGES : NONE;
+      // A range affects the changes only by failing, which needs a revision or an auth check.
+      const mayFail = (op: RequestOp): boolean =>
+        op.kind === 'range' && (authOn || op.revision !== 0n);
+      const ranges = request.success.some(mayFail) || request.failure.some(mayFail) ? RANGES : NONE;
       if (!authOn) return ranges;
       const isUniform =
         request.success.every(hasUniformAuth) && request.failure.every(hasUniformAuth);

@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { applyPayload } from '../../src/apply/apply-entry.ts';
 import { sourceProfile } from '../../src/apply/semantics.ts';
 import { SyncerError } from '../../src/base/errors/errors.ts';
@@ -119,4 +119,21 @@ test('any sequence of transactions leads to the same state as a naive model', ()
   expect(
     Math.min(outcomeCounts.moved, outcomeCounts.refused, outcomeCounts.poison),
   ).toBeGreaterThan(0);
+});
+
+test("Kubernetes' compare-and-swap is evaluated once, and reads no value", () => {
+  const state = stateOf({ rows: new Map(), revision: 1, leases: LEASES });
+  const [getKey, getKeyHead] = [vi.spyOn(state, 'getKey'), vi.spyOn(state, 'getKeyHead')];
+  getKeyHead.mockReturnValue(undefined);
+  const [range, number] = [{ key: 'a' as ByteString, rangeEnd: '' as ByteString }, 7n];
+  const request: TxnRequest = {
+    kind: 'txn',
+    compare: [{ ...range, target: 'mod', result: 'equal', number, value: Buffer.alloc(0) }],
+    success: [],
+    failure: [{ kind: 'range', ...range, revision: 0n }],
+  };
+  // Members of 3.5 that did not propose the transaction drop its range.
+  applyPayload({ kind: 'v3', header: HEADER, request }, state, sourceProfile(['3.5.30'], 3, 2));
+  expect(getKeyHead).toHaveBeenCalledOnce();
+  expect(getKey).not.toHaveBeenCalled();
 });
