@@ -36,12 +36,12 @@ export class ModelFencer {
     return this.#port;
   }
 
-  /** Returns the end of the cluster's log; undefined if the fence failed. */
+  /** Returns the end of the cluster's log; undefined if the fence failed, or `too-early`. */
   async fence(
     { leader, term, last }: { leader: bigint; term: number; last: () => Position },
     timeoutMs: number,
     signal: AbortSignal,
-  ): Promise<Position | undefined> {
+  ): Promise<Position | 'too-early' | undefined> {
     const { network } = this.#process.world;
     const members = this.#cluster.members.map(({ id }) => id);
     const machine = new Fence({ id: this.#id, members, leader, term });
@@ -49,10 +49,11 @@ export class ModelFencer {
     const tick = (): void => this.#send(machine.tick(network.now, last()));
     network.every(TICK_MS, this.#process, () => this.#fence !== undefined, tick);
     tick();
-    const isDecided = (): boolean => machine.end !== undefined || machine.isOvertaken;
+    const isDecided = (): boolean =>
+      machine.end !== undefined || machine.isOvertaken || machine.isTooEarly;
     await this.#process.until(isDecided, timeoutMs, signal);
     if (machine.isOvertaken) this.#process.world.note('fence overtaken', this.#process);
-    return machine.end;
+    return machine.end ?? (machine.isTooEarly && !machine.isOvertaken ? 'too-early' : undefined);
   }
 
   lift(): void {

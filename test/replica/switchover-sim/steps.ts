@@ -66,12 +66,22 @@ export class ModelSteps implements SwitchoverSteps {
   async fence(signal: AbortSignal): Promise<Position> {
     const { learner, options } = this.#outgoing;
     this.#outgoing.holdWrites(true);
-    this.#adopter.isSilent = true;
-    const { leader = 0n, term = 0 } = learner ?? {};
-    const last = (): Position => options.direction.log.last;
-    const end = await this.#fencer.fence({ leader, term, last }, FENCE_TIMEOUT_MS, signal);
-    if (end === undefined) throw new StepFailure('the fence failed');
-    return end;
+    const { world } = this.#process;
+    const { log } = options.direction;
+    const deadlineMs = world.network.now + FENCE_TIMEOUT_MS;
+    const remainingMs = (): number => Math.max(0, deadlineMs - world.network.now);
+    for (;;) {
+      this.#adopter.isSilent = true;
+      const { leader = 0n, term = 0 } = learner ?? {};
+      const view = { leader, term, last: () => log.last };
+      const end = await this.#fencer.fence(view, remainingMs(), signal);
+      if (end === undefined) throw new StepFailure('the fence failed');
+      if (end !== 'too-early') return end;
+      world.note('fence repeated', this.#process);
+      this.#adopter.isSilent = false;
+      this.#fencer.lift();
+      await this.#require(() => (log.termAt(log.commit) ?? 0) > term, signal, remainingMs());
+    }
   }
 
   async drain({ index }: Position, signal: AbortSignal): Promise<Position> {

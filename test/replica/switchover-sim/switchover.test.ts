@@ -28,6 +28,7 @@ test('the sample covers every crash point, fault, outcome and cluster size', () 
     'abort refused',
     'restart from a stale copy',
     'second process',
+    'fence repeated',
     'claim-refused',
     'wrote completed',
     'wrote rolled-back',
