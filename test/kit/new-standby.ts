@@ -2,7 +2,7 @@ import { rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { EtcdBinaries } from './binaries-types.ts';
 import { type ClusterOptions, EtcdCluster, type EtcdMember } from './cluster.ts';
-import { Program } from './program.ts';
+import { type Build, Program } from './program.ts';
 import { runCommand } from './run-command.ts';
 
 /** The output of `bootstrap --standby-out --json`. */
@@ -20,8 +20,9 @@ export interface BootstrapOutput {
 export async function bootstrapStandby(
   args: readonly string[],
   env: Readonly<Record<string, string>> = {},
+  build: Build = {},
 ): Promise<BootstrapOutput> {
-  await using program = new Program(['bootstrap', '--json', ...args], env);
+  await using program = new Program(['bootstrap', '--json', ...args], env, build);
   const code = await program.exited();
   if (code !== 0) throw new Error(`bootstrap exited with ${code}:\n${program.stderr}`);
   return JSON.parse(program.stdout) as BootstrapOutput;
@@ -64,6 +65,7 @@ export async function startRestoredStandby(
   options: ClusterOptions & { readonly programs: EtcdBinaries },
   args: readonly string[],
   env: Readonly<Record<string, string>> = {},
+  build: Build = {},
 ): Promise<RestoredStandby> {
   let made: BootstrapOutput | undefined;
   let seconds = 0;
@@ -74,7 +76,7 @@ export async function startRestoredStandby(
       const cluster = members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join();
       const standbyArgs = [`--standby-out=${out}`, `--initial-cluster=${cluster}`];
       const started = performance.now();
-      made = await bootstrapStandby([...standbyArgs, ...args], env);
+      made = await bootstrapStandby([...standbyArgs, ...args], env, build);
       seconds = (performance.now() - started) / 1_000;
       await restoreAll(options.programs, made.commands, members);
       rmSync(out);

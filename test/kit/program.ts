@@ -2,6 +2,10 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { killOnExit } from './at-end.ts';
 import { MAIN } from './main-file.ts';
+import type { SyncerOptions } from './syncer.ts';
+
+/** How the program is started. The defaults are this checkout and this Node.js. */
+export type Build = Pick<SyncerOptions, 'main' | 'node' | 'launcher'>;
 
 /**
  * One invocation of the compiled program, with any subcommand. For a restartable `run`, see Syncer.
@@ -14,8 +18,14 @@ export class Program {
   stderr = '';
 
   /** @param env added to the test's environment */
-  constructor(args: readonly string[], env: Readonly<Record<string, string>> = {}) {
-    const child = spawn(process.execPath, [MAIN, ...args], {
+  constructor(
+    args: readonly string[],
+    env: Readonly<Record<string, string>> = {},
+    build: Build = {},
+  ) {
+    const { launcher = [], node = process.execPath, main = MAIN } = build;
+    const [program = '', ...rest] = [...launcher, node, main, ...args];
+    const child = spawn(program, rest, {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: { ...process.env, ...env },
     });

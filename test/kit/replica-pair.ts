@@ -23,6 +23,8 @@ export interface ReplicaPairOptions {
   readonly standbyFlags?: readonly string[];
   readonly syncerArgs?: readonly string[];
   readonly syncerOptions?: SyncerOptions;
+  /** Defaults to true. Releases without switchover reject the flag for these ports. */
+  readonly hasSwitchoverPorts?: boolean;
   /** TLS for both clusters. */
   readonly tls?: ClusterTls;
   /** TLS for the standby; overrides `tls`. */
@@ -129,7 +131,9 @@ export class ReplicaPair {
       `--source-endpoints=${source.endpoints.join(',')}`,
       `--standby-peers=${urls.slice(0, size).join(',')}`,
       `--standby-listen-peer-urls=${urls.slice(size).join(',')}`,
-      `--switchover-listen-peer-urls=${switchoverUrls.join(',')}`,
+      ...(options.hasSwitchoverPorts === false
+        ? []
+        : [`--switchover-listen-peer-urls=${switchoverUrls.join(',')}`]),
       ...syncerArgs,
     ];
     const syncer = await Syncer.create(replicaArgs, options.syncerOptions);

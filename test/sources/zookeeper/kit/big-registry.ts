@@ -2,7 +2,7 @@ import type { Ensemble, EnsembleOptions } from './ensemble.ts';
 import { Shell } from './java-client.ts';
 import { ManySessions } from './many-sessions.ts';
 
-const SERVICES = 100;
+export const SERVICES = 100;
 
 /** Ensemble settings for a large registry of 2,000 sessions that send no pings. */
 export const BIG_ENSEMBLE: EnsembleOptions = { heap: '1500m', lines: ['maxSessionTimeout=600000'] };
@@ -37,7 +37,7 @@ export async function fillRegistry(ensemble: Ensemble, sessions: number): Promis
 }
 
 /** A provider path in Dubbo's format, about 650 bytes long. */
-function provider(session: number, service: number): string {
+export function provider(session: number, service: number): string {
   const address = `dubbo%3A%2F%2F10.0.${session >> 8}.${session & 255}%3A20880%2F`;
   const parameters = `anyhost%3Dtrue%26application%3Ddemo-${session}%26interface%3Dcom.example.Service${service}`;
   return `${providersOf(service)}/${address}${parameters}${'%26key%3Dvalue'.repeat(35)}`;
