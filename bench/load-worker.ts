@@ -1,50 +1,51 @@
 // A load generator that runs in its own process, so that it does not distort the benchmark's
-// timing. For --ms milliseconds it puts --rate keys per second, starting at key --from. At rate 0
-// it keeps --in-flight puts outstanding instead. Prints the time at which each put was
-// acknowledged.
+// timing. It takes a Job as its argument, and prints a Report.
 import { setTimeout as sleep } from 'node:timers/promises';
-import { parseArgs } from 'node:util';
-import { Http2Puts } from './http2-puts.ts';
+import type { Timed } from './arrivals.ts';
 import { nowMs } from './measure.ts';
-import { benchKey, benchValue, forEachNumber } from './raw-client.ts';
+import { forEachNumber, RawClient } from './raw-client.ts';
+import { type SteadyLoad, workloadOf } from './steady-load.ts';
 
-const { values } = parseArgs({
-  options: {
-    endpoint: { type: 'string', default: '' },
-    rate: { type: 'string', default: '0' },
-    from: { type: 'string', default: '0' },
-    ms: { type: 'string', default: '0' },
-    'in-flight': { type: 'string', default: '1' },
-  },
-});
-const [rate, from] = [Number(values.rate), Number(values.from)];
-const client = new Http2Puts(values.endpoint);
-const answeredMs: number[] = [];
+const HIGHEST_IN_FLIGHT = 32;
 
-async function put(number: number): Promise<void> {
-  await client.put(benchKey(from + number), benchValue(from + number));
-  answeredMs[number] = nowMs();
+export interface Job extends SteadyLoad {
+  readonly endpoint: string;
+  /** The number of the first request. */
+  readonly from: number;
 }
 
-/** Sends each put on schedule, however long the responses take. */
-async function putAtRate(puts: number): Promise<void> {
+export interface Report {
+  readonly seconds: number;
+  /** One element for each request, in order. The revision is 0 if it wrote nothing. */
+  readonly acknowledged: readonly Timed[];
+}
+
+const job = JSON.parse(process.argv[2] ?? '') as Job;
+using client = new RawClient(job.endpoint);
+const send = await workloadOf(job).workload(client);
+await client.revision();
+const acknowledged: Timed[] = [];
+
+async function request(number: number): Promise<void> {
+  const revision = await send(job.from + number);
+  acknowledged[number] = [revision, nowMs()];
+}
+
+/** Sends each request on schedule, however long the responses take. */
+async function sendAtRate(): Promise<void> {
   const inFlight = new Set<Promise<void>>();
-  for (let number = 0; number < puts; number += 1) {
-    const wait = startedMs + (1_000 * number) / rate - nowMs();
+  for (let number = 0; number < job.rate * job.seconds; number += 1) {
+    const wait = startedMs + (1_000 * number) / job.rate - nowMs();
     if (wait > 0) await sleep(wait);
-    const sent = put(number).finally(() => inFlight.delete(sent));
+    const sent = request(number).finally(() => inFlight.delete(sent));
     inFlight.add(sent);
   }
   await Promise.all(inFlight);
 }
 
 const startedMs = nowMs();
-const endMs = startedMs + Number(values.ms);
-if (rate > 0) await putAtRate((rate * Number(values.ms)) / 1_000);
-else {
-  const isDone = (): boolean => nowMs() > endMs;
-  await forEachNumber(0, Number.POSITIVE_INFINITY, Number(values['in-flight']), put, isDone);
-}
-const seconds = (nowMs() - startedMs) / 1_000;
-client.close();
-process.stdout.write(JSON.stringify({ seconds, answeredMs }));
+const isDone = (): boolean => nowMs() > startedMs + 1_000 * job.seconds;
+if (job.rate > 0) await sendAtRate();
+else await forEachNumber(0, Number.POSITIVE_INFINITY, HIGHEST_IN_FLIGHT, request, isDone);
+const report: Report = { seconds: (nowMs() - startedMs) / 1_000, acknowledged };
+process.stdout.write(JSON.stringify(report));

@@ -1,16 +1,19 @@
 // npm run bench: see docs/internals/benchmarks.md.
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { cpus, totalmem } from 'node:os';
 import { basename, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { binariesFor } from '../test/kit/binaries.ts';
-import { pairedRatios, summarise, table } from './report.ts';
+import type { Build } from '../test/kit/program.ts';
+import { line, pairedRatios, summarise, tables } from './report.ts';
 import { big } from './scenarios/big.ts';
 import { bootstrap } from './scenarios/bootstrap.ts';
 import { catchUp } from './scenarios/catch-up.ts';
+import { clientLatency } from './scenarios/client-latency.ts';
 import { endurance } from './scenarios/endurance.ts';
 import { growth } from './scenarios/growth.ts';
+import { kubernetes } from './scenarios/kubernetes.ts';
 import { micro } from './scenarios/micro.ts';
 import { mixed } from './scenarios/mixed.ts';
 import { replicaMode } from './scenarios/replica-mode.ts';
@@ -22,7 +25,7 @@ import { wan } from './scenarios/wan.ts';
 import { watch } from './scenarios/watch.ts';
 import { zookeeper } from './scenarios/zookeeper.ts';
 import { zookeeperMemory } from './scenarios/zookeeper-memory.ts';
-import type { Build, Sample, Scenario } from './types.ts';
+import type { Sample, Scenario } from './types.ts';
 
 const SCENARIOS: readonly Scenario[] = [
   catchUp,
@@ -30,6 +33,8 @@ const SCENARIOS: readonly Scenario[] = [
   bootstrap,
   steady,
   replicaMode,
+  kubernetes,
+  clientLatency,
   replicaSeeding,
   endurance,
   sourceLoad,
@@ -43,11 +48,28 @@ const SCENARIOS: readonly Scenario[] = [
   micro,
 ];
 
+/** The scenarios and variants that run by default. One round must take less than ten minutes. */
+const DEFAULT_SET = new Map([
+  [catchUp, ['limit', 'etcd-syncer']],
+  [
+    replicaMode,
+    [
+      'replica mode',
+      'mirror mode, 100/s',
+      'mirror mode, 300/s',
+      'make-mirror',
+      'native learner, backlog',
+    ],
+  ],
+  [kubernetes, ['backlog']],
+  [clientLatency, ['40 ms']],
+]);
+
 const { values } = parseArgs({
   options: {
     scenario: { type: 'string', multiple: true },
     variant: { type: 'string', multiple: true },
-    rounds: { type: 'string', default: '3' },
+    rounds: { type: 'string' },
     scale: { type: 'string', default: '1' },
     out: { type: 'string' },
     source: { type: 'string', default: '3.5.30' },
@@ -60,59 +82,65 @@ const { values } = parseArgs({
   },
 });
 
-const selected =
-  values.scenario?.flatMap(names => names.split(',')) ?? SCENARIOS.map(({ name }) => name);
-const unknown = selected.filter(name => SCENARIOS.every(scenario => scenario.name !== name));
-const rounds = positive('rounds', values.rounds);
+const isDefaultSet = values.scenario === undefined && values.variant === undefined;
+const names = values.scenario?.flatMap(list => list.split(',')) ?? ['all'];
+const selected = isDefaultSet
+  ? [...DEFAULT_SET.keys()]
+  : SCENARIOS.filter(({ name }) => names.includes(name) || names.includes('all'));
+const unknown = names.filter(name => name !== 'all' && SCENARIOS.every(each => each.name !== name));
+const rounds = positive('rounds', values.rounds ?? (isDefaultSet ? '1' : '3'));
 const scale = positive('scale', values.scale);
 const members = positive('members', values.members);
 if (unknown.length > 0) {
   throw new Error(
-    `unknown scenario: ${unknown.join()}; available scenarios: ${SCENARIOS.map(({ name }) => name).join()}`,
+    `unknown scenario: ${unknown.join()}; available scenarios: all,${SCENARIOS.map(({ name }) => name).join()}`,
   );
 }
 const [source, destination] = [
   await binariesFor(values.source),
   await binariesFor(values.destination),
 ];
-const profileDir = values['cpu-prof'];
-if (profileDir !== undefined) mkdirSync(profileDir, { recursive: true });
-const builds = new Map<string, Build>();
+const otherBuilds = new Map<string, Build>();
 for (const dir of values.checkout) {
-  builds.set(basename(resolve(dir)), { main: resolve(dir, 'dist/cli/main.js') });
+  const [name, main] = [basename(resolve(dir)), resolve(dir, 'dist/cli/main.js')];
+  if (!existsSync(main)) throw new Error(`${main} is missing: run \`npm run build\` in ${dir}`);
+  otherBuilds.set(name, { main, ...profiling(name) });
 }
 for (const node of values.node) {
-  builds.set(`Node.js ${execFileSync(node, ['--version'], { encoding: 'utf8' }).trim()}`, { node });
+  const name = `Node.js ${execFileSync(node, ['--version'], { encoding: 'utf8' }).trim()}`;
+  otherBuilds.set(name, { node, ...profiling(name) });
 }
 
 const results = [];
-for (const scenario of SCENARIOS.filter(({ name }) => selected.includes(name))) {
+for (const scenario of selected) {
+  const { name, what, compared } = scenario;
   const samples: Sample[] = [];
-  const progress = (text: string): void => {
-    process.stderr.write(`${scenario.name}: ${text}\n`);
-  };
   try {
     await scenario.run({
       source,
       destination,
       rounds,
       scale,
-      variants: values.variant,
-      builds,
-      profileDir,
-      progress,
+      variants: isDefaultSet ? DEFAULT_SET.get(scenario) : values.variant,
+      build: profiling(''),
+      otherBuilds,
       members,
       apart: values.apart,
-      record: sample => samples.push(sample),
+      progress: text => process.stderr.write(`${name}: ${text}\n`),
+      record: sample => {
+        samples.push(sample);
+        process.stdout.write(`${name}: ${line(sample)}\n`);
+      },
     });
   } finally {
     // Print partial results after a failure too, because they are slow to reproduce.
-    process.stdout.write(`${table(scenario, samples)}\n`);
+    if (samples.length > 0) process.stdout.write(tables(scenario, samples));
   }
-  const { name, what, ratio } = scenario;
-  const ratios = ratio === undefined ? {} : pairedRatios(samples, ratio.figure, ratio.of);
+  const ratios = pairedRatios(samples, compared);
   results.push({ name, what, summaries: summarise(samples), ratios, samples });
 }
+if (values.variant !== undefined && results.every(({ samples }) => samples.length === 0))
+  throw new Error(`no variant matches: ${values.variant.join('; ')}`);
 if (values.out !== undefined) {
   const machine = {
     cpus: cpus().length,
@@ -130,6 +158,15 @@ if (values.out !== undefined) {
     etcd: { source: source.version, destination: destination.version },
   };
   writeFileSync(values.out, `${JSON.stringify({ ...run, scenarios: results }, null, 2)}\n`);
+}
+
+/** With --cpu-prof, makes etcd-syncer write its profiles to this subdirectory. */
+function profiling(subdirectory: string): Build {
+  if (values['cpu-prof'] === undefined) return {};
+  const dir = resolve(values['cpu-prof'], subdirectory);
+  mkdirSync(dir, { recursive: true });
+  const script = 'node=$1; shift; exec "$node" --cpu-prof --cpu-prof-dir="$0" "$@"';
+  return { launcher: ['/bin/sh', '-c', script, dir] };
 }
 
 function positive(name: string, text: string): number {

@@ -38,7 +38,7 @@ function readProcFile(pid: number, file: 'stat' | 'status'): string {
   }
 }
 
-/** Process IDs by name. Processes that share a name are measured together. */
+/** Process IDs by name. Processes that share a name are measured together; an empty list is skipped. */
 export type Metered = Readonly<Record<string, number | readonly number[]>>;
 
 /**
@@ -50,7 +50,8 @@ export class Meter {
   readonly #before = new Map<string, number>();
 
   constructor(metered: Metered) {
-    this.#pids = new Map(Object.entries(metered).map(([name, pids]) => [name, [pids].flat()]));
+    const groups = Object.entries(metered).map(([name, pids]) => [name, [pids].flat()] as const);
+    this.#pids = new Map(groups.filter(([, pids]) => pids.length > 0));
     for (const [name, pids] of this.#pids) this.#before.set(name, sumOf(pids.map(cpuSeconds)));
   }
 
@@ -93,4 +94,12 @@ export function median(values: readonly number[]): number {
   const upper = sorted[Math.floor(sorted.length / 2)] ?? Number.NaN;
   const lower = sorted[Math.ceil(sorted.length / 2) - 1] ?? Number.NaN;
   return (lower + upper) / 2;
+}
+
+/** The median and 99th percentile of durations, as `NAME_p50_ms` and `NAME_p99_ms`. */
+export function percentiles(name: string, durationsMs: readonly number[]): Figures {
+  return {
+    [`${name}_p50_ms`]: quantile(durationsMs, 0.5),
+    [`${name}_p99_ms`]: quantile(durationsMs, 0.99),
+  };
 }

@@ -1,100 +1,95 @@
-import { createHash } from 'node:crypto';
-import { Client, credentials } from '@grpc/grpc-js';
-import type { ByteString } from '../src/base/model/bytes.ts';
+import { type ByteString, prefixEnd } from '../src/base/model/bytes.ts';
 import { Writer } from '../src/etcd/wire/cursor.ts';
 import { etcdserverpb as pb } from '../src/etcd/wire/generated/rpc.js';
+import { Http2Calls } from '../test/kit/http2-calls.ts';
+import type { PipelinedCalls } from './pipelined-calls.ts';
 
 const VALUE_BYTES = 128;
 const PADDING = 'v'.repeat(256);
+/** A member that is still starting accepts a call without answering it. */
+const READ_TIMEOUT_MS = 30_000;
 
-/** The prefix of all benchmark keys. */
-export const PREFIX = 'bench/';
+/** The prefix of all numbered keys. */
+export const PREFIX = 'bench/' as ByteString;
 
 export function benchKey(number: number): ByteString {
   return `${PREFIX}${String(number).padStart(8, '0')}` as ByteString;
 }
 
-/** A value of up to 256 bytes that is different for each key. */
+/** A value of up to 256 bytes that starts with its number and a colon. */
 export function benchValue(number: number, bytes = VALUE_BYTES): Uint8Array {
   return Buffer.from(`${number}:${PADDING}`.slice(0, bytes), 'latin1');
 }
 
-/** A gRPC client that sends and receives raw bytes, to keep the cost of generating load low. */
-export class RawClient {
-  readonly #client: Client;
+/** The range of all keys with this prefix. */
+export function rangeOf(prefix: ByteString): { key: Buffer; range_end: Buffer } {
+  const end = prefixEnd(prefix) ?? '\0';
+  return { key: Buffer.from(prefix, 'latin1'), range_end: Buffer.from(end, 'latin1') };
+}
 
-  constructor(endpoint: string) {
-    this.#client = new Client(endpoint.replace(/^https?:\/\//, ''), credentials.createInsecure(), {
-      'grpc.use_local_subchannel_pool': 1,
-      'grpc.max_receive_message_length': -1,
-    });
+export function revisionOf({ header }: pb.TxnResponse.$Properties): number {
+  return Number(String(header?.revision));
+}
+
+/** A client for one member that sends encoded requests, to keep the cost of generating load low. */
+export class RawClient implements Disposable {
+  readonly #calls: Pick<Http2Calls, 'call' | 'close'>;
+
+  /** Given a cluster, connects to its first member. */
+  constructor(
+    target: string | { readonly endpoints: readonly string[] },
+    Calls: typeof Http2Calls | typeof PipelinedCalls = Http2Calls,
+  ) {
+    this.#calls = new Calls(typeof target === 'string' ? target : (target.endpoints[0] ?? ''));
   }
 
-  close(): void {
-    this.#client.close();
+  [Symbol.dispose](): void {
+    this.#calls.close();
   }
 
-  async put(key: ByteString, value: Uint8Array): Promise<void> {
+  /** @param method for example `KV/Put` */
+  call(method: string, request: Uint8Array, timeoutMs?: number): Promise<Buffer> {
+    return this.#calls.call(`/etcdserverpb.${method}`, request, undefined, timeoutMs);
+  }
+
+  /** Returns the revision of the put. */
+  async put(key: ByteString, value: Uint8Array): Promise<number> {
     const request = new Writer(256).byteStringField(1, key).bytesField(2, value).finish();
-    await this.#call('KV/Put', request);
+    return revisionOf(pb.PutResponse.decode(await this.call('KV/Put', request)));
   }
 
-  /** Calls any method with an encoded request, and discards the response. */
-  async call(method: string, request: Uint8Array): Promise<void> {
-    await this.#call(method, request);
+  async delete(key: ByteString): Promise<void> {
+    await this.call('KV/DeleteRange', new Writer().byteStringField(1, key).finish());
   }
 
-  async txn(request: Uint8Array): Promise<void> {
-    await this.#call('KV/Txn', request);
+  async txn(request: Uint8Array): Promise<pb.TxnResponse> {
+    return pb.TxnResponse.decode(await this.call('KV/Txn', request));
+  }
+
+  async compact(revision: number): Promise<void> {
+    await this.call('KV/Compact', new Writer().uintField(1, revision).finish());
+  }
+
+  async range(request: pb.RangeRequest.$Properties): Promise<pb.RangeResponse> {
+    const bytes = pb.RangeRequest.encode(request).finish();
+    return pb.RangeResponse.decode(await this.call('KV/Range', bytes, READ_TIMEOUT_MS));
   }
 
   /** Whether this member has the key (a serializable read). */
   async has(key: ByteString): Promise<boolean> {
     const request = { key: Buffer.from(key, 'latin1'), serializable: true, keys_only: true };
-    return (await this.#range(request)).kvs.length > 0;
+    return (await this.range(request)).kvs.length > 0;
   }
 
   /** This member's own revision (a serializable read). */
   async revision(): Promise<number> {
-    const { header } = await this.#range({ key: Buffer.of(0), serializable: true });
-    return Number(String(header?.revision));
+    return revisionOf(await this.range({ key: Buffer.of(0), serializable: true }));
   }
 
-  /** The number of benchmark keys on this member. */
-  async count(): Promise<number> {
-    const key = Buffer.from(PREFIX);
-    const range_end = Buffer.from(PREFIX);
-    range_end[range_end.length - 1] = (range_end.at(-1) ?? 0) + 1;
-    const response = await this.#range({ key, range_end, count_only: true, serializable: true });
+  /** The number of keys with this prefix on this member. */
+  async count(prefix = PREFIX): Promise<number> {
+    const response = await this.range({ ...rangeOf(prefix), count_only: true, serializable: true });
     return Number(String(response.count));
-  }
-
-  /** SHA-256 of the keys and values numbered [from, to). */
-  async digest(from: number, to: number): Promise<string> {
-    const range = { key: Buffer.from(benchKey(from)), range_end: Buffer.from(benchKey(to)) };
-    const hash = createHash('sha256');
-    for (const { key, value } of (await this.#range(range)).kvs)
-      hash.update(key ?? '').update(value ?? '');
-    return hash.digest('hex');
-  }
-
-  async #range(request: pb.RangeRequest.$Properties): Promise<pb.RangeResponse> {
-    return pb.RangeResponse.decode(
-      await this.#call('KV/Range', pb.RangeRequest.encode(request).finish()),
-    );
-  }
-
-  #call(method: string, request: Uint8Array): Promise<Buffer> {
-    return new Promise((resolve, reject) => {
-      this.#client.makeUnaryRequest(
-        `/etcdserverpb.${method}`,
-        (bytes: Buffer) => bytes,
-        (bytes: Buffer) => bytes,
-        Buffer.from(request.buffer, request.byteOffset, request.length),
-        { deadline: Date.now() + 30_000 },
-        (error, response) => (error === null ? resolve(response as Buffer) : reject(error)),
-      );
-    });
   }
 }
 
@@ -106,7 +101,7 @@ export async function forEachNumber(
   from: number,
   to: number,
   inFlight: number,
-  work: (number: number) => Promise<void>,
+  work: (number: number) => Promise<unknown>,
   isDone: () => boolean = () => false,
 ): Promise<void> {
   let next = from;

@@ -1,5 +1,5 @@
 import { median } from './measure.ts';
-import type { Sample, Scenario } from './types.ts';
+import type { Figures, Sample, Scenario } from './types.ts';
 
 /** The median, minimum and maximum of one figure across rounds. */
 export interface Summary {
@@ -10,8 +10,10 @@ export interface Summary {
 
 export type Summaries = Readonly<Record<string, Readonly<Record<string, Summary>>>>;
 
+type Row = Pick<Sample, 'variant' | 'figures'>;
+
 /** Summarises the samples by variant and figure. */
-export function summarise(samples: readonly Sample[]): Summaries {
+export function summarise(samples: readonly Row[]): Summaries {
   const variants = [...new Set(samples.map(({ variant }) => variant))];
   return Object.fromEntries(
     variants.map(variant => {
@@ -23,45 +25,62 @@ export function summarise(samples: readonly Sample[]): Summaries {
 }
 
 /**
- * Compares each variant with the baseline `of` round by round, because background load affects
- * consecutive runs alike. Rounds that either variant lacks are skipped.
+ * Divides each variant's figures by its baselines', round by round, because background load affects
+ * consecutive runs alike. A row is named `VARIANT / BASELINE`. Figures that either side lacks are
+ * skipped.
  */
-export function pairedRatios(samples: readonly Sample[], figure: string, of: string): Summaries {
-  const base = new Map(
-    samples.filter(({ variant }) => variant === of).map(sample => [sample.round, sample]),
+export function pairedRatios(samples: readonly Sample[], compared: readonly string[]): Summaries {
+  const rows = samples.flatMap(({ variant, baselines, round, figures }) =>
+    samples
+      .filter(other => other.round === round && baselines.includes(other.variant))
+      .map(other => ({
+        variant: `${variant} / ${other.variant}`,
+        figures: finite(
+          compared.map(name => [name, Number(figures[name]) / Number(other.figures[name])]),
+        ),
+      })),
   );
-  const ratios = samples.flatMap(({ variant, round, figures }) => {
-    const [own, other] = [figures[figure], base.get(round)?.figures[figure]];
-    if (variant === of || own === undefined || other === undefined) return [];
-    return [{ variant, round, figures: { [`${figure} / ${of}`]: own / other } }];
-  });
-  return summarise(ratios);
+  return summarise(rows.filter(({ figures }) => Object.keys(figures).length > 0));
 }
 
-/** Formats a table with one row per variant and `median (min-max)` in each cell. */
-export function table({ name, what, ratio }: Scenario, samples: readonly Sample[]): string {
-  const summaries = summarise(samples);
-  const ratios = ratio === undefined ? {} : pairedRatios(samples, ratio.figure, ratio.of);
-  const variants = Object.keys(summaries);
-  const rows = variants.map(variant => ({ ...summaries[variant], ...ratios[variant] }));
-  const columns = [...new Set(rows.flatMap(row => Object.keys(row)))];
+/** The figures that have a value. */
+export function finite(figures: readonly (readonly [string, number])[]): Figures {
+  return Object.fromEntries(figures.filter(([, value]) => Number.isFinite(value)));
+}
+
+/** Formats one run on one line. */
+export function line({ variant, round, figures }: Sample): string {
+  const cells = Object.entries(figures).map(([name, value]) => `${name}=${formatNumber(value)}`);
+  return `round ${round}: ${variant}: ${cells.join(' ')}`;
+}
+
+/** Formats a table of the variants, and one of their ratios. */
+export function tables({ name, what, compared }: Scenario, samples: readonly Sample[]): string {
+  const figures = table('', summarise(samples));
+  const ratios = table('ratio', pairedRatios(samples, compared));
+  return `\n${name}: ${what}\n${figures}${ratios}`;
+}
+
+/** Each cell is `median (min-max)`. */
+function table(title: string, summaries: Summaries): string {
+  const rows = Object.entries(summaries);
+  if (rows.length === 0) return '';
+  const columns = [...new Set(rows.flatMap(([, row]) => Object.keys(row)))];
   const cells = [
-    ['', ...columns],
-    ...rows.map((row, i) => [variants[i] ?? '', ...columns.map(column => cell(row[column]))]),
+    [title, ...columns],
+    ...rows.map(([variant, row]) => [variant, ...columns.map(column => cell(row[column]))]),
   ];
-  const widths = ['', ...columns].map((_, i) =>
-    Math.max(...cells.map(line => line[i]?.length ?? 0)),
-  );
-  const lines = cells.map(line =>
-    line
+  const widths = ['', ...columns].map((_, i) => Math.max(...cells.map(row => row[i]?.length ?? 0)));
+  const lines = cells.map(row =>
+    row
       .map((text, i) => text.padEnd(widths[i] ?? 0))
       .join('  ')
       .trimEnd(),
   );
-  return `${name}: ${what}\n${lines.join('\n')}\n`;
+  return `${lines.join('\n')}\n\n`;
 }
 
-function summary(samples: readonly Sample[], name: string): Summary {
+function summary(samples: readonly Row[], name: string): Summary {
   const values = samples.flatMap(({ figures }) => figures[name] ?? []);
   return { median: median(values), min: Math.min(...values), max: Math.max(...values) };
 }

@@ -1,20 +1,15 @@
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type ServiceError, status } from '@grpc/grpc-js';
-import type { ByteString } from '../../src/base/model/bytes.ts';
 import { prefixEnd } from '../../src/base/model/bytes.ts';
 import { Writer } from '../../src/etcd/wire/cursor.ts';
 import { writePutOp } from '../../src/etcd/wire/txn-encode.ts';
 import { LeaseOwner } from '../../test/drills/lease-owner.ts';
-import { loadInBulk } from '../bulk-load.ts';
-import { pidsOf, startDestination, startSource } from '../clusters.ts';
-import { cpuSeconds, Meter } from '../measure.ts';
-import { benchKey, benchValue, forEachNumber, PREFIX, RawClient } from '../raw-client.ts';
-import { startSyncer } from '../replicas.ts';
-import { rounds } from '../rounds.ts';
+import { cpuSeconds } from '../measure.ts';
+import { measureWrites } from '../measure-writes.ts';
+import { benchKey, benchValue, forEachNumber, PREFIX } from '../raw-client.ts';
+import { rounds, scaled } from '../rounds.ts';
 import type { Figures, Scenario, ScenarioOptions } from '../types.ts';
 import { until } from '../until.ts';
-import { readSyncerFigures } from './catch-up.ts';
 
 const VALUES = 2_000;
 const VALUE_BYTES = 100 * 1024;
@@ -25,35 +20,35 @@ const LEASES = 100_000;
 const LEASE_TTL = 60;
 const IDLE_SECONDS = 20;
 const IN_FLIGHT = 64;
-
-/** Both clusters, with etcd-syncer replicating between them and caught up. */
-interface Setup {
-  readonly sourceEndpoints: readonly string[];
-  readonly source: RawClient;
-  readonly destination: RawClient;
-  readonly replicaPid: number;
-}
+const NO_KEYS = { keys: 0, valueBytes: 0 };
 
 export const big: Scenario = {
   name: 'big',
   what: 'Large values, large transactions, a large delete and many leases: seconds from the first request at the source until everything has reached the destination.',
+  compared: ['seconds', 'replica_cpu_s'],
   run,
 };
 
 async function run(options: ScenarioOptions): Promise<void> {
-  const scaled = (count: number): number =>
-    Math.max(100, Math.round(count * Math.min(1, options.scale)));
-  await rounds(options, {
-    [`values of ${VALUE_BYTES / 1024} KB`]: () => largeValues(options, scaled(VALUES)),
-    [`transactions of ${TXN_OPS} puts`]: () => largeTxns(options, scaled(TXNS)),
-    'delete of a prefix': () => prefixDelete(options, scaled(DELETED)),
-    [`leases of ${LEASE_TTL} s`]: () => manyLeases(options, scaled(LEASES)),
-  });
+  const variants = [
+    [`values of ${VALUE_BYTES / 1024} KB`, largeValues, VALUES],
+    [`transactions of ${TXN_OPS} puts`, largeTxns, TXNS],
+    ['delete of a prefix', prefixDelete, DELETED],
+    [`leases of ${LEASE_TTL} s`, manyLeases, LEASES],
+  ] as const;
+  await rounds(
+    options,
+    variants.map(([name, measure, count]) => ({
+      name,
+      isSyncer: true,
+      measure: run => measure(run, Math.min(count, scaled(run, count, 100))),
+    })),
+  );
 }
 
 function largeValues(options: ScenarioOptions, count: number): Promise<Figures> {
   const value = Buffer.alloc(VALUE_BYTES, 'v');
-  return measureReplication(options, 0, async ({ source, destination }) => {
+  return measureWrites(options, NO_KEYS, async ({ source, destination }) => {
     await forEachNumber(0, count, IN_FLIGHT, number => source.put(benchKey(number), value));
     await until(async () => (await destination.count()) === count);
     return { mb: (count * VALUE_BYTES) / 1024 ** 2 };
@@ -61,7 +56,7 @@ function largeValues(options: ScenarioOptions, count: number): Promise<Figures> 
 }
 
 function largeTxns(options: ScenarioOptions, count: number): Promise<Figures> {
-  return measureReplication(options, 0, async ({ source, destination }) => {
+  return measureWrites(options, NO_KEYS, async ({ source, destination }) => {
     await forEachNumber(0, count, IN_FLIGHT, async number => {
       const request = new Writer(32 * 1024);
       for (let i = 0; i < TXN_OPS; i += 1) {
@@ -76,10 +71,9 @@ function largeTxns(options: ScenarioOptions, count: number): Promise<Figures> {
 }
 
 function prefixDelete(options: ScenarioOptions, keys: number): Promise<Figures> {
-  return measureReplication(options, keys, async ({ source, destination }) => {
-    const start = PREFIX as ByteString;
-    const request = new Writer().byteStringField(1, start);
-    request.byteStringField(2, prefixEnd(start) ?? start);
+  return measureWrites(options, { keys, valueBytes: 128 }, async ({ source, destination }) => {
+    const request = new Writer().byteStringField(1, PREFIX);
+    request.byteStringField(2, prefixEnd(PREFIX) ?? PREFIX);
     await source.call('KV/DeleteRange', request.finish());
     await until(async () => (await destination.count()) === 0);
     return { keys };
@@ -88,9 +82,9 @@ function prefixDelete(options: ScenarioOptions, keys: number): Promise<Figures> 
 
 /** Grants leases with one key each, only keeps them alive for a while, then revokes them all. */
 function manyLeases(options: ScenarioOptions, count: number): Promise<Figures> {
-  return measureReplication(
+  return measureWrites(
     options,
-    0,
+    NO_KEYS,
     async ({ sourceEndpoints, source, destination, replicaPid }) => {
       await using owner = await LeaseOwner.start(sourceEndpoints, LEASE_TTL);
       const started = performance.now();
@@ -121,7 +115,7 @@ function manyLeases(options: ScenarioOptions, count: number): Promise<Figures> {
           await source.call('Lease/LeaseRevoke', new Writer().int64Field(1, id).finish());
         } catch (error) {
           // A keepalive can be late, because one machine runs all the processes.
-          if ((error as ServiceError).code !== status.NOT_FOUND) throw error;
+          if (!String(error).includes('lease not found')) throw error;
           ran_out += 1;
         }
       });
@@ -135,35 +129,4 @@ function manyLeases(options: ScenarioOptions, count: number): Promise<Figures> {
       };
     },
   );
-}
-
-async function measureReplication(
-  options: ScenarioOptions,
-  keys: number,
-  act: (setup: Setup) => Promise<Figures>,
-): Promise<Figures> {
-  await using from = await startSource(options);
-  await using to = await startDestination(options);
-  const [source, destination] = [from.endpoints[0] ?? '', to.endpoints[0] ?? ''].map(
-    endpoint => new RawClient(endpoint),
-  ) as [RawClient, RawClient];
-  try {
-    await loadInBulk(from.endpoints[0] ?? '', keys, 128);
-    await using replica = await startSyncer(from, to, options.profileDir);
-    await replica.syncer.caughtUp();
-    const meter = new Meter({ replica: replica.pid, destination: pidsOf(to) });
-    const started = performance.now();
-    const figures = await act({
-      source,
-      destination,
-      replicaPid: replica.pid,
-      sourceEndpoints: from.endpoints,
-    });
-    const seconds = (performance.now() - started) / 1_000;
-    const { stall_p999_ms = Number.NaN } = await readSyncerFigures(replica.syncer);
-    return { seconds, ...figures, stall_p999_ms, ...meter.read() };
-  } finally {
-    source.close();
-    destination.close();
-  }
 }

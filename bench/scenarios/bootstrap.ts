@@ -8,13 +8,16 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { EtcdCluster } from '../../test/kit/cluster.ts';
 import { startRestoredStandby } from '../../test/kit/new-standby.ts';
 import { Program } from '../../test/kit/program.ts';
-import { putsOnly } from '../backlog.ts';
-import { expectCopied, loadInBulk } from '../bulk-load.ts';
+import { loadInBulk } from '../bulk-load.ts';
 import { LARGE_QUOTA, pidsOf, startDestination, startSource } from '../clusters.ts';
-import { Meter } from '../measure.ts';
-import { rounds } from '../rounds.ts';
+import { expectSameKeys } from '../compare.ts';
+import { SYNCER } from '../contenders.ts';
+import { cpuSeconds, Meter } from '../measure.ts';
+import { measureLimit } from '../measure-catch-up.ts';
+import { measureFirstCopy, sampleMakeMirror } from '../measure-first-copy.ts';
+import { rounds, scaled, type Variant } from '../rounds.ts';
 import type { Figures, Scenario, ScenarioOptions } from '../types.ts';
-import { limit, mirror, syncer } from './catch-up.ts';
+import { putsOnly } from '../workloads.ts';
 
 const KEYS = 1_000_000;
 const VALUE_BYTES = 256;
@@ -23,12 +26,12 @@ const POLL_MS = 20;
 export const bootstrap: Scenario = {
   name: 'bootstrap',
   what: `Initial copy of keys with ${VALUE_BYTES} B values: into an empty destination from a snapshot file or from the source's raft snapshot, and into a new standby restored from the file.`,
-  ratio: { figure: 'rate_per_s', of: 'limit' },
+  compared: ['rate_per_s'],
   run,
 };
 
 async function run(options: ScenarioOptions): Promise<void> {
-  const keys = Math.max(1_000, Math.round(KEYS * options.scale));
+  const keys = scaled(options, KEYS);
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-bench-bootstrap-'));
   const file = join(dir, 'source.db');
   // Keep the log short enough that a new member is sent a snapshot.
@@ -36,17 +39,27 @@ async function run(options: ScenarioOptions): Promise<void> {
   await using source = await startSource(options, flags);
   try {
     options.progress(`filling the source with ${keys} keys`);
-    await loadInBulk(source.endpoints[0] ?? '', keys, VALUE_BYTES);
+    await loadInBulk(source, keys, VALUE_BYTES);
     // `snapshot save` accepts only one endpoint.
     await source.etcdctl(['snapshot', 'save', file], undefined, source.endpoints.slice(0, 1));
-    await rounds(options, {
-      limit: () => limit(options, keys, { valueBytes: VALUE_BYTES }),
-      'etcd-syncer, file': () => fromFile(options, source, keys, file),
-      'etcd-syncer, new standby': () => newStandby(options, source, keys, file),
-      'etcd-syncer, MsgSnap': () => syncer(options, source, putsOnly(keys, VALUE_BYTES)),
-      'make-mirror': () => mirror(options, source),
-      'snapshot restore': () => restore(options, keys, file, join(dir, 'restored')),
+    const syncer = (from: string, measure: Variant['measure']): Variant => ({
+      name: `etcd-syncer, ${from}`,
+      isSyncer: true,
+      baselines: ['limit', 'make-mirror'],
+      measure,
     });
+    await rounds(options, [
+      { name: 'limit', measure: run => measureLimit(run, putsOnly(keys, VALUE_BYTES)) },
+      syncer('file', run => fromFile(run, source, keys, file)),
+      syncer('new standby', run => newStandby(run, source, keys, file)),
+      syncer('MsgSnap', run => measureFirstCopy(run, SYNCER, source, keys)),
+      { name: 'make-mirror', measure: run => sampleMakeMirror(run, source) },
+      {
+        name: 'snapshot restore',
+        baselines: ['limit'],
+        measure: run => restore(run, keys, file, join(dir, 'restored')),
+      },
+    ]);
   } finally {
     rmSync(dir, { recursive: true, force: true });
   }
@@ -62,13 +75,17 @@ async function fromFile(
   await using destination = await startDestination(options);
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-bench-state-'));
   const started = performance.now();
-  await using program = new Program([
-    'bootstrap',
-    `--snapshot=${file}`,
-    `--data-dir=${dir}`,
-    `--source-endpoints=${source.endpoints[0]}`,
-    `--dest-endpoints=${destination.endpoints[0]}`,
-  ]);
+  await using program = new Program(
+    [
+      'bootstrap',
+      `--snapshot=${file}`,
+      `--data-dir=${dir}`,
+      `--source-endpoints=${source.endpoints[0]}`,
+      `--dest-endpoints=${destination.endpoints[0]}`,
+    ],
+    {},
+    options.build,
+  );
   try {
     const meter = new Meter({
       replica: program.pid,
@@ -82,7 +99,7 @@ async function fromFile(
     }
     const seconds = (performance.now() - started) / 1_000;
     if ((await exited) !== 0) throw new Error(`bootstrap failed: ${program.stderr}`);
-    await expectCopied(source, destination, keys);
+    await expectSameKeys(source.endpoints[0] ?? '', destination.endpoints[0] ?? '');
     return { rate_per_s: keys / seconds, whole_s: seconds, ...figures };
   } finally {
     rmSync(dir, { recursive: true, force: true });
@@ -94,7 +111,7 @@ async function fromFile(
  * members from it, and starting them.
  */
 async function newStandby(
-  { destination, members }: ScenarioOptions,
+  { destination, members, build }: ScenarioOptions,
   source: EtcdCluster,
   keys: number,
   file: string,
@@ -105,11 +122,14 @@ async function newStandby(
     const { standby, seconds: file_s } = await startRestoredStandby(
       { programs: destination, size: members, flags: [LARGE_QUOTA] },
       [`--snapshot=${file}`, `--data-dir=${dir}`, `--source-endpoints=${source.endpoints[0]}`],
+      {},
+      build,
     );
     await using _ = standby;
     const seconds = (performance.now() - started) / 1_000;
-    await expectCopied(source, standby, keys);
-    return { rate_per_s: keys / seconds, whole_s: seconds, file_s };
+    const destination_cpu_s = pidsOf(standby).reduce((sum, pid) => sum + cpuSeconds(pid), 0);
+    await expectSameKeys(source.endpoints[0] ?? '', standby.endpoints[0] ?? '');
+    return { rate_per_s: keys / seconds, whole_s: seconds, file_s, destination_cpu_s };
   } finally {
     rmSync(dir, { recursive: true, force: true });
   }

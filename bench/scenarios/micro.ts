@@ -39,6 +39,7 @@ const FILTER = new KeyFilter({
 export const micro: Scenario = {
   name: 'micro',
   what: `Each pipeline stage in isolation, in one process: CPU microseconds (all threads) per put, in batches of ${ENTRIES} single 128 B puts.`,
+  compared: [],
   run,
 };
 
@@ -47,7 +48,7 @@ async function run(options: ScenarioOptions): Promise<void> {
   const state = await State.open(join(dir, 'state'), CLUSTER_ID);
   const log = await SegmentedLog.open({ dir: join(dir, 'log'), clusterId: CLUSTER_ID });
   try {
-    await rounds(options, {
+    const stages = {
       'msgapp frames to entries': () => timed(() => msgAppFrame(), parseFrame),
       'log append and fsync': () => timed(() => putEntries(log.lastIndex + 1), appendTo(log)),
       'entries to outcomes': () =>
@@ -61,7 +62,11 @@ async function run(options: ScenarioOptions): Promise<void> {
         return timed(() => batch, encodeBatch);
       },
       'state commit': () => timed(() => outcomes(putEntries(1), state), commitTo(state)),
-    });
+    };
+    await rounds(
+      options,
+      Object.entries(stages).map(([name, measure]) => ({ name, measure })),
+    );
   } finally {
     await log.close();
     await state.close();

@@ -1,29 +1,24 @@
-import { putsThenMixed } from '../backlog.ts';
-import { startSource } from '../clusters.ts';
-import { rounds } from '../rounds.ts';
+import { LOAD_OPS } from '../bulk-load.ts';
+import { SYNCER } from '../contenders.ts';
+import { CATCH_UP_FIGURES, measureCatchUp, measureLimit } from '../measure-catch-up.ts';
+import { rounds, scaled } from '../rounds.ts';
 import type { Scenario, ScenarioOptions } from '../types.ts';
-import { fill, limit, syncer, WHOLE_LOG } from './catch-up.ts';
+import { putsThenMixed } from '../workloads.ts';
 
 const KEYS = 150_000;
-/**
- * The key count is a multiple of this, so that no transaction of the loader touches a key twice.
- */
-const KEYS_STEP = 1_000;
 
 export const mixed: Scenario = {
   name: 'mixed',
   what: 'A backlog of single 128 B puts, followed by scattered overwrites and deletes of the same keys.',
-  ratio: { figure: 'rate_per_s', of: 'limit' },
+  compared: CATCH_UP_FIGURES,
   run,
 };
 
 async function run(options: ScenarioOptions): Promise<void> {
-  const keys = KEYS_STEP * Math.max(1, Math.round((KEYS * options.scale) / KEYS_STEP));
-  await using source = await startSource(options, WHOLE_LOG);
-  const backlog = putsThenMixed(keys);
-  await fill(options, source, backlog);
-  await rounds(options, {
-    limit: () => limit(options, keys, { mixed: true }),
-    'etcd-syncer': () => syncer(options, source, backlog),
-  });
+  // With a multiple of LOAD_OPS, no transaction of the loader touches a key twice.
+  const backlog = putsThenMixed(LOAD_OPS * scaled(options, KEYS / LOAD_OPS, 1));
+  await rounds(options, [
+    { name: 'limit', measure: run => measureLimit(run, backlog) },
+    { ...SYNCER, baselines: ['limit'], measure: run => measureCatchUp(run, SYNCER, backlog) },
+  ]);
 }

@@ -1,17 +1,15 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ByteString } from '../../src/base/model/bytes.ts';
-import { EtcdCluster } from '../../test/kit/cluster.ts';
+import type { EtcdCluster } from '../../test/kit/cluster.ts';
 import { FaultLink } from '../../test/kit/fault-link.ts';
-import { ReplicaPair } from '../../test/kit/replica-pair.ts';
 import { Uplink } from '../../test/kit/uplink.ts';
-import { putsOnly } from '../backlog.ts';
 import { encodeBulkTxn } from '../bulk-load.ts';
-import { LARGE_QUOTA } from '../clusters.ts';
-import { peakRssBytes } from '../measure.ts';
+import { startSource } from '../clusters.ts';
+import { type Contender, LEARNER, type Proxies, REPLICA_MODE } from '../contenders.ts';
 import { benchKey, benchValue, forEachNumber, RawClient } from '../raw-client.ts';
-import { startLearner } from '../replicas.ts';
-import { rounds } from '../rounds.ts';
+import { meterOf, verify } from '../replica.ts';
+import { rounds, selectVariants } from '../rounds.ts';
 import type { Figures, Scenario, ScenarioOptions } from '../types.ts';
 import { until } from '../until.ts';
 
@@ -41,121 +39,72 @@ const SETTINGS: readonly Setting[] = [
   { name: '100 MB at 20 Mbit/s and 80 ms', megabytes: 100, link: { mbit: 20, roundTripMs: 80 } },
 ];
 
-/** The proxies in front of the source's ports, and of the learner's peer port. */
-type Links = Readonly<Record<'peer' | 'client' | 'learner', FaultLink>>;
-
 export const replicaSeeding: Scenario = {
   name: 'replica-seeding',
   what: 'Initial copy in replica mode to three members, under writes and health checks, compared with one native learner that joins the same source.',
+  compared: ['seconds_s'],
   run,
 };
 
 async function run(options: ScenarioOptions): Promise<void> {
-  for (const setting of SETTINGS) {
-    const [replicaVariant, nativeVariant] = [
-      `${setting.name}: replica mode`,
-      `${setting.name}: native learner`,
-    ];
-    if (options.variants?.some(name => name === replicaVariant || name === nativeVariant) === false)
-      continue;
+  for (const { name, megabytes, link } of SETTINGS) {
+    await using sourcePeer = await FaultLink.start();
+    await using sourceClient = await FaultLink.start();
     await using peer = await FaultLink.start();
-    await using client = await FaultLink.start();
-    await using learner = await FaultLink.start();
-    const links = setting.link && slowDown({ peer, client, learner }, setting.link);
-    await using source = await filledSource(options, setting, links);
-    await rounds(options, {
-      [replicaVariant]: () => seedStandby(options, source, links),
-      [nativeVariant]: () => seedLearner(source, links),
-    });
+    const proxies: Proxies = link ? { sourcePeers: [sourcePeer], sourceClient, peer } : {};
+    if (link !== undefined) {
+      const [out, back] = [new Uplink(link.mbit * 125_000), new Uplink(link.mbit * 125_000)];
+      const delayMs = link.roundTripMs / 2;
+      sourcePeer.set({ delayMs, uplinks: { answers: out, requests: back } });
+      sourceClient.set({ delayMs, uplinks: { answers: out, requests: back } });
+      peer.set({ delayMs, uplinks: { answers: back, requests: out } });
+    }
+    const variants = [REPLICA_MODE, LEARNER].map(contender => ({
+      name: `${name}: ${contender.name}`,
+      isSyncer: contender.isSyncer,
+      baselines: contender.isSyncer ? [`${name}: ${LEARNER.name}`] : [],
+      measure: (run: ScenarioOptions): Promise<Figures> => seed(run, contender, source, proxies),
+    }));
+    if (selectVariants(options, variants).length === 0) continue;
+    const single = { ...options, members: 1 };
+    await using source = await startSource(single, [SHORT_LOG], proxies.sourcePeers);
+    options.progress(`filling the source with ${megabytes * options.scale} MB`);
+    await fill(source, megabytes * 1e6 * options.scale);
+    await rounds(options, variants);
   }
 }
 
-function slowDown(links: Links, { mbit, roundTripMs }: NonNullable<Setting['link']>): Links {
-  const [out, back] = [new Uplink(mbit * 125_000), new Uplink(mbit * 125_000)];
-  const delayMs = roundTripMs / 2;
-  links.peer.set({ delayMs, uplinks: { answers: out, requests: back } });
-  links.client.set({ delayMs, uplinks: { answers: out, requests: back } });
-  links.learner.set({ delayMs, uplinks: { answers: back, requests: out } });
-  return links;
-}
-
-async function filledSource(
-  options: ScenarioOptions,
-  { megabytes }: Setting,
-  links: Links | undefined,
-): Promise<EtcdCluster> {
-  const source = await EtcdCluster.start({
-    programs: options.source,
-    flags: [LARGE_QUOTA, SHORT_LOG],
-    // A hash reads the whole database.
-    ctlFlags: ['--command-timeout=300s'],
-    advertisePeer: async url => {
-      if (links !== undefined) links.peer.target = url;
-      return links?.peer.url ?? url;
-    },
-  });
-  const [endpoint = ''] = source.endpoints;
-  if (links !== undefined) links.client.target = endpoint;
-  options.progress(`filling the source with ${megabytes * options.scale} MB`);
-  const writer = new RawClient(endpoint);
-  const txns = Math.ceil((megabytes * 1e6 * options.scale) / VALUE.length / KEYS_PER_TXN);
+async function fill(source: EtcdCluster, bytes: number): Promise<void> {
+  using writer = new RawClient(source);
   const operation = (n: number) => ({ key: benchKey(n), value: VALUE });
-  const backlog = { ...putsOnly(txns * KEYS_PER_TXN), operation };
-  await forEachNumber(0, txns, 2, async n => {
-    await writer.txn(encodeBulkTxn(backlog, n * KEYS_PER_TXN, (n + 1) * KEYS_PER_TXN));
-  });
-  await forEachNumber(
-    0,
-    AGEING_PUTS,
-    64,
-    async n => void (await writer.put(LAST_KEY, benchValue(n))),
+  await forEachNumber(0, Math.ceil(bytes / VALUE.length / KEYS_PER_TXN), 2, n =>
+    writer.txn(encodeBulkTxn(operation, n * KEYS_PER_TXN, (n + 1) * KEYS_PER_TXN)),
   );
-  writer.close();
-  return source;
+  await forEachNumber(0, AGEING_PUTS, 64, n => writer.put(LAST_KEY, benchValue(n)));
 }
 
-async function seedStandby(
+async function seed(
   options: ScenarioOptions,
+  contender: Contender,
   source: EtcdCluster,
-  links: Links | undefined,
+  proxies: Proxies,
 ): Promise<Figures> {
-  const proxyArgs = links && [
-    `--source-endpoints=${links.client.url}`,
-    `--initial-advertise-peer-urls=${links.learner.url}`,
-  ];
-  await using pair = await ReplicaPair.start({
-    programs: options.destination,
-    source,
-    size: MEMBERS,
-    standbyFlags: [LARGE_QUOTA],
-    syncerArgs: proxyArgs ?? [],
-  });
-  const { syncer, members } = pair;
-  if (links !== undefined) links.learner.target = syncer.peerUrl;
-  const urls = members.map(({ clientUrl }) => clientUrl);
   const [endpoint = ''] = source.endpoints;
   const before = await snapshotsSent(endpoint);
-  syncer.start();
+  await using replica = await contender.start({ ...options, members: MEMBERS }, source, proxies);
+  const meter = meterOf(source, replica);
+  const urls = [...new Set([replica.readUrl, ...replica.members.map(each => each.clientUrl)])];
   const seconds_s = await timeUntilServed(source, urls);
-  const peak_mb = peakRssBytes(syncer.pid) / 1e6;
-  await pair.untilEqual();
+  const used = meter.read();
+  await verify(source, replica);
   const received = await Promise.all(urls.map(url => sum(url, /^etcd_network_snapshot_receive_s/)));
-  const figures = {
+  return {
     seconds_s,
-    peak_mb,
     database_mb: (await sum(endpoint, /^etcd_mvcc_db_total_size_in_bytes/)) / 1e6,
     source_transfers: (await snapshotsSent(endpoint)) - before,
     member_transfers: Math.max(...received),
+    ...used,
   };
-  const { member_id = '' } = (await syncer.status()).source;
-  await syncer.kill('SIGTERM');
-  await source.etcdctl(['member', 'remove', member_id]);
-  return figures;
-}
-
-async function seedLearner(source: EtcdCluster, links: Links | undefined): Promise<Figures> {
-  await using learner = await startLearner(source, [LARGE_QUOTA], links?.learner);
-  return { seconds_s: await timeUntilServed(source, [learner.readUrl]) };
 }
 
 /**
@@ -164,7 +113,7 @@ async function seedLearner(source: EtcdCluster, links: Links | undefined): Promi
  */
 async function timeUntilServed(source: EtcdCluster, urls: readonly string[]): Promise<number> {
   const startedMs = performance.now();
-  const writer = new RawClient(source.endpoints[0] ?? '');
+  using writer = new RawClient(source);
   const readers = urls.map(url => new RawClient(url));
   let isServed = false;
   const repeat = async (intervalMs: number, work: () => Promise<unknown>): Promise<void> => {
@@ -190,7 +139,7 @@ async function timeUntilServed(source: EtcdCluster, urls: readonly string[]): Pr
   } finally {
     isServed = true;
     await load;
-    for (const client of [writer, ...readers]) client.close();
+    for (const reader of readers) reader[Symbol.dispose]();
   }
 }
 

@@ -1,71 +1,55 @@
-import { EtcdCluster } from '../../test/kit/cluster.ts';
 import { FaultLink } from '../../test/kit/fault-link.ts';
-import { putsOnly } from '../backlog.ts';
-import { type Proxies, startSyncer } from '../replicas.ts';
-import { rounds } from '../rounds.ts';
+import { type Contender, MAKE_MIRROR, SYNCER } from '../contenders.ts';
+import { CATCH_UP_FIGURES, measureCatchUp } from '../measure-catch-up.ts';
+import { LAG_FIGURES, measureLag } from '../measure-lag.ts';
+import { rounds, scaled } from '../rounds.ts';
 import type { Scenario, ScenarioOptions } from '../types.ts';
-import { fill, mirror, syncer, WHOLE_LOG } from './catch-up.ts';
-import { measure } from './steady.ts';
+import { putsOnly } from '../workloads.ts';
+import { BACKLOG } from './catch-up.ts';
 
-const BACKLOG = 300_000;
+/** make-mirror writes one key per round trip. */
+const MAKE_MIRROR_BACKLOG = 300;
 const ROUND_TRIP_MS = 30;
 const STEADY_RATE = 5_000;
 
 export const wan: Scenario = {
   name: 'wan',
   what: `A backlog of single 128 B puts, then a steady rate, with a ${ROUND_TRIP_MS} ms round trip to the source or the destination. All traffic goes through proxies, even when there is no delay.`,
-  ratio: { figure: 'rate_per_s', of: 'no delay' },
+  compared: [...CATCH_UP_FIGURES, ...LAG_FIGURES],
   run,
 };
 
 async function run(options: ScenarioOptions): Promise<void> {
-  await using toSource = await FaultLink.start();
-  await using toPeer = await FaultLink.start();
-  await using toDestination = await FaultLink.start();
-  const keys = Math.max(1_000, Math.round(BACKLOG * options.scale));
-  // Members are dialed at their advertised URL. There is one proxy, so the source has one member.
-  await using source = await EtcdCluster.start({
-    programs: options.source,
-    flags: [
-      ...WHOLE_LOG,
-      `--initial-advertise-peer-urls=${toSource.url}`,
-      `--initial-cluster=m0=${toSource.url}`,
-    ],
-  });
-  toSource.target = source.members[0]?.peerUrl ?? '';
-  const backlog = putsOnly(keys);
-  await fill(options, source, backlog);
-
-  const delayOnly = (proxies: readonly FaultLink[]): void => {
-    for (const proxy of [toSource, toPeer, toDestination]) {
-      proxy.set({ delayMs: proxies.includes(proxy) ? ROUND_TRIP_MS / 2 : 0 });
-    }
+  await using source = await FaultLink.start();
+  await using peer = await FaultLink.start();
+  await using destination = await FaultLink.start();
+  const delayOnly = (far: readonly FaultLink[]): void => {
+    for (const proxy of [source, peer, destination])
+      proxy.set({ delayMs: far.includes(proxy) ? ROUND_TRIP_MS / 2 : 0 });
   };
-  const to = (destination: EtcdCluster): FaultLink => {
-    toDestination.target = destination.endpoints[0] ?? '';
-    return toDestination;
-  };
-  const setUpProxies = (destination: EtcdCluster): Proxies => ({
-    destination: to(destination),
-    peer: toPeer,
-  });
-  const catchUp = (proxies: readonly FaultLink[]) => () => {
-    delayOnly(proxies);
-    return syncer(options, source, backlog, setUpProxies);
-  };
-  await rounds(options, {
-    'no delay': catchUp([]),
-    'source far': catchUp([toSource, toPeer]),
-    'destination far': catchUp([toDestination]),
-    'make-mirror, destination far': () => {
-      delayOnly([toDestination]);
-      return mirror(options, source, to);
+  const catchUp =
+    (far: readonly FaultLink[], contender: Contender = SYNCER, entries = BACKLOG) =>
+    (run: ScenarioOptions) => {
+      delayOnly(far);
+      const proxies = { sourcePeers: [source], peer, destination };
+      return measureCatchUp(run, contender, putsOnly(scaled(run, entries, 30)), proxies);
+    };
+  const baselines = ['no delay'];
+  await rounds(options, [
+    { name: 'no delay', isSyncer: true, measure: catchUp([]) },
+    { name: 'source far', isSyncer: true, baselines, measure: catchUp([source, peer]) },
+    { name: 'destination far', isSyncer: true, baselines, measure: catchUp([destination]) },
+    {
+      name: 'make-mirror, destination far',
+      measure: catchUp([destination], MAKE_MIRROR, MAKE_MIRROR_BACKLOG),
     },
-    [`steady ${STEADY_RATE}/s, destination far`]: () => {
-      delayOnly([toDestination]);
-      return measure(options, STEADY_RATE, (from, destination) =>
-        startSyncer(from, destination, options.profileDir, { destination: to(destination) }),
-      );
+    {
+      name: `steady ${STEADY_RATE}/s, destination far`,
+      isSyncer: true,
+      measure: run => {
+        delayOnly([destination]);
+        return measureLag(run, SYNCER, { rate: STEADY_RATE }, { destination });
+      },
     },
-  });
+  ]);
 }

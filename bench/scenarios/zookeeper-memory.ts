@@ -17,10 +17,10 @@ import { Shell } from '../../test/sources/zookeeper/kit/java-client.ts';
 import { startDestination } from '../clusters.ts';
 import { cpuSeconds, peakRssBytes } from '../measure.ts';
 import { MemoryLimit, NoCgroup } from '../memory-limit.ts';
-import { rounds } from '../rounds.ts';
+import { rounds, scaled } from '../rounds.ts';
 import type { Figures, Scenario, ScenarioOptions } from '../types.ts';
+import { expectProviders, observerArgs, SESSIONS } from '../zookeeper-registry.ts';
 
-const SESSIONS = 2_000;
 const MIB = 1024 ** 2;
 const LIMIT_MIB = 512;
 /** The share of the limit that the Helm chart gives to the heap. */
@@ -31,6 +31,7 @@ const TIMEOUT_MS = 600_000;
 export const zookeeperMemory: Scenario = {
   name: 'zookeeper-memory',
   what: `The first copy of a Dubbo registry, and a restart after it has changed, with and without a memory cgroup of ${LIMIT_MIB} MiB; the destination's memory and disk.`,
+  compared: ['first_s', 'restart_s'],
   run,
 };
 
@@ -40,13 +41,16 @@ async function run(options: ScenarioOptions): Promise<void> {
     options.progress(`not run: ${skipReason}`);
     return;
   }
-  const limited = async (): Promise<Figures> => {
+  const limited = async (run: ScenarioOptions): Promise<Figures> => {
     using limit = new MemoryLimit(LIMIT_MIB * MIB);
-    const figures = await measure(options, limit);
+    const figures = await measure(run, limit);
     return { ...figures, cgroup_peak_mb: limit.peakBytes / MIB };
   };
   try {
-    await rounds(options, { limited, unlimited: () => measure(options) });
+    await rounds(options, [
+      { name: 'limited', isSyncer: true, baselines: ['unlimited'], measure: limited },
+      { name: 'unlimited', isSyncer: true, measure },
+    ]);
   } catch (error) {
     if (!(error instanceof NoCgroup)) throw error;
     options.progress(`not run: ${error.message}; --variant unlimited needs no cgroup`);
@@ -54,17 +58,15 @@ async function run(options: ScenarioOptions): Promise<void> {
 }
 
 async function measure(options: ScenarioOptions, limit?: MemoryLimit): Promise<Figures> {
-  const sessions = Math.max(1, Math.round(SESSIONS * options.scale));
+  const sessions = scaled(options, SESSIONS, 1);
   await using ensemble = await Ensemble.start(BIG_ENSEMBLE);
   using _sessions = await fillRegistry(ensemble, sessions);
   await using destination = await startDestination(options);
-  await using syncer = await Syncer.create(
-    [...ensemble.flags(), '--prefix=/dubbo', `--dest-endpoints=${destination.endpoints.join(',')}`],
-    {
-      launcher: limit?.launcher ?? [],
-      env: { NODE_OPTIONS: `--max-old-space-size=${LIMIT_MIB * HEAP_SHARE}` },
-    },
-  );
+  await using syncer = await Syncer.create(observerArgs(ensemble, destination), {
+    ...options.build,
+    launcher: [...(limit?.launcher ?? []), ...(options.build.launcher ?? [])],
+    env: { NODE_OPTIONS: `--max-old-space-size=${LIMIT_MIB * HEAP_SHARE}` },
+  });
   const [member] = destination.members;
   if (member === undefined) throw new Error('the destination has no member');
   const destinationMemory = new MemorySampler(() => member.pid);
@@ -76,14 +78,17 @@ async function measure(options: ScenarioOptions, limit?: MemoryLimit): Promise<F
     await shell.run('open a 30000');
     await shell.run(`create a PERSISTENT ${providersOf(0)}/new`);
     const restart = await measureStart('restart', syncer, destination, nodesOf(sessions) + 1);
-    return {
+    const figures = {
       ...first,
       ...restart,
+      destination_cpu_s: cpuSeconds(member.pid),
       destination_rss_mb: peakRssBytes(member.pid) / MIB,
       destination_anonymous_mb: destinationMemory.max.anonymous / MIB,
       destination_database_mb: statSync(join(member.dataDir, 'member/snap/db')).size / MIB,
       destination_wal_mb: walBytes(join(member.dataDir, 'member/wal')) / MIB,
     };
+    await expectProviders(destination, sessions);
+    return figures;
   } finally {
     destinationMemory.stop();
   }

@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
 import { MemorySampler } from '../../test/drills/memory.ts';
 import type { EtcdCluster } from '../../test/kit/cluster.ts';
+import { Syncer } from '../../test/kit/syncer.ts';
 import {
   BIG_ENSEMBLE,
   fillRegistry,
@@ -13,15 +14,15 @@ import {
 import { Ensemble } from '../../test/sources/zookeeper/kit/ensemble.ts';
 import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../../test/sources/zookeeper/kit/jars.ts';
 import { Shell } from '../../test/sources/zookeeper/kit/java-client.ts';
-import { startDestination } from '../clusters.ts';
-import { Meter } from '../measure.ts';
-import { type Replica, startObserver, startZk2etcd } from '../replicas.ts';
-import { rounds } from '../rounds.ts';
+import { pidsOf, startDestination } from '../clusters.ts';
+import { Meter, nowMs } from '../measure.ts';
+import { LAG_FIGURES, lagFigures } from '../measure-lag.ts';
+import { type Running, runSyncer, runTool } from '../processes.ts';
+import { rounds, scaled } from '../rounds.ts';
 import type { Figures, Scenario, ScenarioOptions } from '../types.ts';
 import { until } from '../until.ts';
-import { lagFigures } from './steady.ts';
+import { expectProviders, observerArgs, SESSIONS } from '../zookeeper-registry.ts';
 
-const SESSIONS = 2_000;
 /** The number of new providers whose lag is measured, one per service. */
 const SAMPLES = 100;
 const SAMPLE_GAP_MS = 100;
@@ -30,12 +31,12 @@ const COUNT_MS = 250;
 /** A process counts as idle if it uses less CPU time than this per second. */
 const IDLE_CPU_S = 0.1;
 
-type Start = (ensemble: Ensemble, destination: EtcdCluster) => Promise<Replica>;
+type Start = (ensemble: Ensemble, destination: EtcdCluster) => Promise<Running>;
 
 export const zookeeper: Scenario = {
   name: 'zookeeper',
   what: "A Dubbo registry with 100 providers per session: the time from start-up until all are in etcd, then the lag from ZooKeeper's acknowledgement until a watch sees a new provider.",
-  ratio: { figure: 'whole_s', of: 'etcd-syncer' },
+  compared: ['whole_s', ...LAG_FIGURES],
   run,
 };
 
@@ -45,12 +46,34 @@ async function run(options: ScenarioOptions): Promise<void> {
     options.progress(`not run: ${skipReason}`);
     return;
   }
-  const zk2etcdPath = findZk2etcd(options);
-  const zk2etcd: Start = (from, to) => startZk2etcd(zk2etcdPath ?? '', from, to);
-  await rounds(options, {
-    'etcd-syncer': () => measure(options, startObserver),
-    ...(zk2etcdPath === undefined ? {} : { zk2etcd: () => measure(options, zk2etcd) }),
-  });
+  const program = findZk2etcd(options);
+  const zk2etcd = {
+    name: 'zk2etcd',
+    baselines: ['etcd-syncer'],
+    measure: () => measure(options, (from, to) => runTool(program ?? '', zk2etcdArgs(from, to))),
+  };
+  await rounds(options, [
+    { name: 'etcd-syncer', isSyncer: true, measure: measureObserver },
+    ...(program === undefined ? [] : [zk2etcd]),
+  ]);
+}
+
+function measureObserver(options: ScenarioOptions): Promise<Figures> {
+  return measure(options, async (from, to) =>
+    runSyncer(await Syncer.create(observerArgs(from, to), options.build)),
+  );
+}
+
+/** Runs zk2etcd 1.3.0 for /dubbo, standalone: without Kubernetes, Redis or periodic full syncs. */
+function zk2etcdArgs(ensemble: Ensemble, destination: EtcdCluster): string[] {
+  return [
+    'sync',
+    '--leader-elect=false',
+    '--log-level=error',
+    '--fullsync-interval=0s',
+    `--zookeeper-servers=${ensemble.clients}`,
+    `--etcd-servers=${destination.endpoints.join(',')}`,
+  ];
 }
 
 /**
@@ -68,22 +91,24 @@ function findZk2etcd({ progress }: ScenarioOptions): string | undefined {
 
 /** Each run starts its own ensemble, because the registry's sessions expire after ten minutes. */
 async function measure(options: ScenarioOptions, start: Start): Promise<Figures> {
-  const sessions = Math.max(1, Math.round(SESSIONS * options.scale));
+  const sessions = scaled(options, SESSIONS, 1);
   await using ensemble = await Ensemble.start(BIG_ENSEMBLE);
   using _sessions = await fillRegistry(ensemble, sessions);
   await using destination = await startDestination(options);
-  const started = performance.now();
   await using replica = await start(ensemble, destination);
-  const meter = new Meter({ replica: replica.pid });
+  const meter = new Meter({ replica: replica.pid, destination: pidsOf(destination) });
   const memory = new MemorySampler(() => replica.pid);
   const client = new Etcd3({ hosts: destination.endpoints });
   try {
     const count = (): Promise<number> => client.getAll().prefix('/dubbo').count();
     await until(async () => (await count()) === nodesOf(sessions), COUNT_MS);
-    const whole_s = (performance.now() - started) / 1_000;
+    const whole_s = (nowMs() - replica.startedMs) / 1_000;
     await untilIdle(replica);
     const lags = lagFigures(await sampleLags(ensemble, client));
-    return { whole_s, ...lags, ...meter.read(), anonymous_mb: memory.max.anonymous / 1024 ** 2 };
+    const used = { ...meter.read(), anonymous_mb: memory.max.anonymous / 1024 ** 2 };
+    // zk2etcd does not map sessions to leases, so only its keys are counted.
+    if (replica.syncer !== undefined) await expectProviders(destination, sessions);
+    return { whole_s, ...lags, ...used };
   } finally {
     memory.stop();
     client.close();
@@ -94,7 +119,7 @@ async function measure(options: ScenarioOptions, start: Start): Promise<Figures>
  * Waits for start-up to finish. zk2etcd sets its watches after its initial copy, and misses earlier
  * changes.
  */
-async function untilIdle({ pid }: Replica): Promise<void> {
+async function untilIdle({ pid }: Running): Promise<void> {
   await until(async () => {
     const meter = new Meter({ replica: pid });
     await sleep(1_000);
