@@ -77,11 +77,7 @@ export default defineConfig({
       {
         test: {
           name: 'etcd',
-          globalSetup: [
-            'test/kit/in-memory.ts',
-            'test/kit/lines.setup.ts',
-            'test/kit/joined-program.ts',
-          ],
+          globalSetup: ['test/kit/in-memory.ts', 'test/kit/lines.setup.ts'],
           include: PART === 'quick' ? QUICK : WITH_SERVERS,
           exclude: PART === 'rest' ? QUICK : [],
           sequence: { groupOrder: 1 },

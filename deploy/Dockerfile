@@ -14,9 +14,9 @@ ARG NODE_IMAGE=node:24-bookworm-slim
 FROM ${NODE_IMAGE} AS build
 WORKDIR /build
 COPY package.json package-lock.json .npmrc ./
-COPY scripts/build.mjs scripts/finish-build.mjs scripts/
+COPY scripts/build.mjs scripts/bundle.mjs scripts/
 RUN ["npm", "ci", "--no-audit", "--no-fund"]
-COPY tsconfig.json tsconfig.build.json ./
+COPY tsconfig.json ./
 COPY src src
 RUN ["npm", "run", "build"]
 RUN ["npm", "prune", "--omit=dev", "--no-audit", "--no-fund"]

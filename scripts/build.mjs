@@ -8,8 +8,10 @@ import { fileURLToPath } from 'node:url';
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const stamp = join(root, 'dist', '.built');
-const compiler = join(root, 'node_modules', 'typescript');
-const inputs = ['src', 'tsconfig.json', 'tsconfig.build.json'].map(name => join(root, name));
+const compiler = join(root, 'node_modules', 'esbuild');
+const inputs = ['src', 'tsconfig.json', 'package-lock.json', 'scripts/bundle.mjs'].map(name =>
+  join(root, name),
+);
 
 // An image build installs before it copies the sources, and `npm ci --omit=dev` installs no
 // compiler. Both get dist/ from elsewhere.

@@ -77,7 +77,7 @@ describe('the image', () => {
 
   test('the build stage copies every file that the build script needs', () => {
     const named = scripts.build?.match(/\S+\.(?:json|mjs)/g) ?? [];
-    expect(named).toHaveLength(2);
+    expect(named).toHaveLength(1);
     expect(copied).toEqual(
       expect.arrayContaining([
         ...named,

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { longTest } from '../kit/long.ts';
 import { ROOT } from './files.ts';
 
-test('the package contains the program, its status page and its codecs', () => {
+test('the package contains the program, its source maps, its status page and the licenses', () => {
   const listing = execFileSync('npm', ['pack', '--dry-run', '--json', '--ignore-scripts'], {
     cwd: ROOT,
     encoding: 'utf8',
@@ -16,7 +16,14 @@ test('the package contains the program, its status page and its codecs', () => {
   const modes = new Map(files.map(({ path, mode }) => [path, mode]));
   expect((modes.get('dist/cli/main.js') ?? 0) & 0o111).toBe(0o111);
   expect([...modes.keys()]).toEqual(
-    expect.arrayContaining(['dist/server/page/index.html', 'README.md', 'LICENSE', 'package.json']),
+    expect.arrayContaining([
+      'dist/cli/main.js.map',
+      'dist/page/index.html',
+      'dist/THIRD-PARTY-LICENSES.txt',
+      'README.md',
+      'LICENSE',
+      'package.json',
+    ]),
   );
 });
 

@@ -3,12 +3,9 @@ import { fileURLToPath } from 'node:url';
 
 const ROOT = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 
-/**
- * The program's entry point: this run's bundle from joined-program.ts if there is one, or else the
- * compiled file.
- */
+/** The program's entry point, unless a test has replaced it (test-bundle.ts). */
 export function mainFile(): string {
-  return process.env.JOINED_PROGRAM ?? join(ROOT, 'dist', 'cli', 'main.js');
+  return process.env.TEST_PROGRAM ?? join(ROOT, 'dist', 'cli', 'main.js');
 }
 
 export const MAIN = mainFile();

@@ -2,7 +2,6 @@ import { parseArgs } from 'node:util';
 import { quantile } from '../../bench/measure.ts';
 import { KubernetesProgram } from '../drills/kubernetes-clients.ts';
 import { binariesFor } from '../kit/binaries.ts';
-import bundleProgram from '../kit/joined-program.ts';
 import { runHostile } from './hostile-run.ts';
 import { runFailover, runSwitchover } from './promotion-runs.ts';
 
@@ -77,10 +76,5 @@ async function runFaultInjection(runs: number): Promise<void> {
   }
 }
 
-const removeProgram = await bundleProgram();
-try {
-  if (Number(values.moves) > 0) await runPromotions(Number(values.moves));
-  await runFaultInjection(Number(values.runs));
-} finally {
-  removeProgram();
-}
+if (Number(values.moves) > 0) await runPromotions(Number(values.moves));
+await runFaultInjection(Number(values.runs));

@@ -3,7 +3,6 @@ import { parseArgs } from 'node:util';
 import { Etcd3 } from 'etcd3';
 import { quantile } from '../../bench/measure.ts';
 import { binariesFor } from '../kit/binaries.ts';
-import bundleProgram from '../kit/joined-program.ts';
 import { until } from '../kit/until.ts';
 import { HaInstances } from './ha-instances.ts';
 
@@ -116,9 +115,4 @@ async function campaign(): Promise<boolean> {
   }
 }
 
-const removeProgram = await bundleProgram();
-try {
-  if (!(await campaign())) process.exitCode = 1;
-} finally {
-  removeProgram();
-}
+if (!(await campaign())) process.exitCode = 1;

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Route } from './routes.ts';
 
-/** The page's files are shipped unmodified next to the compiled code. */
+/** The page's files are shipped unmodified next to the bundled program. */
 const FOLDER = new URL('../page/', import.meta.url);
 
 const JAVASCRIPT = 'text/javascript; charset=utf-8';

@@ -1,3 +1,4 @@
+import { join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
 import { CheckpointWatch } from '../../drills/checkpoint-watch.ts';
 import { availableReleases } from '../../kit/binaries.ts';
@@ -5,6 +6,7 @@ import { fill } from '../../kit/bulk.ts';
 import type { EtcdCluster } from '../../kit/cluster.ts';
 import { HaPair, isActive, isWarm } from '../../kit/ha-pair.ts';
 import { Load, PAUSE_MS } from '../../kit/load.ts';
+import { bundleForTest } from '../../kit/test-bundle.ts';
 
 const release = (await availableReleases()).at(-1);
 if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
@@ -17,28 +19,10 @@ async function keysOfLease(cluster: EtcdCluster, id: string): Promise<string> {
   return String(keys?.length ?? 0);
 }
 
-/**
- * Preloaded to make the state slow to close after SIGTERM, as it is while a passive instance is
- * copying it.
- */
-const SLOW_TO_CLOSE = `
-import { Store } from '${new URL('../../../dist/storage/state/store.js', import.meta.url)}';
-const { close } = Store.prototype;
-process.once('SIGTERM', () => {
-  Store.prototype.close = async function () {
-    await new Promise(resolve => setTimeout(resolve, 15_000));
-    await close.call(this);
-  };
-});
-`;
-
 describe('an active instance', () => {
   test('allows a takeover before it has closed its state', async () => {
     await using instances = await HaPair.start({ source: release, destination: release });
-    const preload = `data:text/javascript,${encodeURIComponent(SLOW_TO_CLOSE)}`;
-    vi.stubEnv('NODE_OPTIONS', `--import=${preload}`);
-    // The preload patches the compiled module, so the joined program cannot be used.
-    vi.stubEnv('JOINED_PROGRAM', undefined);
+    vi.stubEnv('TEST_PROGRAM', await bundleForTest(join(import.meta.dirname, 'slow-to-close.ts')));
     const starting = instances.startActive(0);
     vi.unstubAllEnvs();
     const writer = await starting;

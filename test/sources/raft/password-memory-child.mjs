@@ -4,9 +4,9 @@
  * in place, so it leaves no copies of its own.
  */
 
-import { FrameBuffer } from '../../../dist/etcd/wire/frame-buffer.js';
-import { redactEntries } from '../../../dist/etcd/wire/redact-passwords.js';
-import { hashPasswords } from '../../../dist/sources/raft/hash-passwords.js';
+import { FrameBuffer } from '../../../src/etcd/wire/frame-buffer.ts';
+import { redactEntries } from '../../../src/etcd/wire/redact-passwords.ts';
+import { hashPasswords } from '../../../src/sources/raft/hash-passwords.ts';
 
 const ENTRIES = 20;
 const PASSWORD_BYTES = 32;

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { searchProcessMemory } from '../../kit/process-memory.ts';
+import { bundleForTest } from '../../kit/test-bundle.ts';
 
 const ENTRIES = 20;
 const PASSWORD_BYTES = 32;
@@ -22,7 +23,7 @@ test.runIf(process.platform === 'linux')(
   async () => {
     const child = spawn(
       process.execPath,
-      [join(import.meta.dirname, 'password-memory-child.mjs')],
+      [await bundleForTest(join(import.meta.dirname, 'password-memory-child.mjs'))],
       { stdio: ['ignore', 'pipe', 'inherit'] },
     );
     try {

@@ -1,0 +1,1 @@
+export function bundle(folder: string, main?: string): Promise<string>;
