@@ -1,16 +1,17 @@
 // Usage: tsx bench/profile.ts FILE.cpuprofile
 // Prints self time by function, in descending order.
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
+import { SourceMap } from 'node:module';
+
+interface CallFrame {
+  readonly functionName: string;
+  readonly url: string;
+  readonly lineNumber: number;
+  readonly columnNumber: number;
+}
 
 interface Profile {
-  readonly nodes: readonly {
-    readonly id: number;
-    readonly callFrame: {
-      readonly functionName: string;
-      readonly url: string;
-      readonly lineNumber: number;
-    };
-  }[];
+  readonly nodes: readonly { readonly id: number; readonly callFrame: CallFrame }[];
   readonly samples: readonly number[];
   readonly timeDeltas: readonly number[];
 }
@@ -19,12 +20,10 @@ const SHOWN = 45;
 const [path] = process.argv.slice(2);
 if (path === undefined) throw new Error('usage: profile.ts FILE.cpuprofile');
 const { nodes, samples, timeDeltas } = JSON.parse(readFileSync(path, 'utf8')) as Profile;
-const names = new Map(
-  nodes.map(({ id, callFrame: { functionName, url, lineNumber } }) => {
-    const file = url.replace(/^.*\/(?=dist\/|node_modules\/)/, '');
-    return [id, `${functionName || '(anonymous)'}  ${file}:${lineNumber + 1}`];
-  }),
+const sourceMaps = new Map(
+  [...new Set(nodes.map(({ callFrame }) => callFrame.url))].map(url => [url, readSourceMap(url)]),
 );
+const names = new Map(nodes.map(({ id, callFrame }) => [id, describe(callFrame)]));
 const self = new Map<string, number>();
 let total = 0;
 for (const [i, id] of samples.entries()) {
@@ -38,4 +37,18 @@ for (const [name, time] of [...self].toSorted((a, b) => b[1] - a[1]).slice(0, SH
   console.log(
     `${(time / 1e3).toFixed(0).padStart(7)} ms ${((100 * time) / total).toFixed(1).padStart(5)} %  ${name}`,
   );
+}
+
+function readSourceMap(url: string): SourceMap | undefined {
+  const file = url.startsWith('file:') ? new URL(`${url}.map`) : undefined;
+  if (file === undefined || !existsSync(file)) return undefined;
+  return new SourceMap(JSON.parse(readFileSync(file, 'utf8')));
+}
+
+/** Names a function by its place in the sources, not in the bundle. */
+function describe({ functionName, url, lineNumber, columnNumber }: CallFrame): string {
+  const entry = sourceMaps.get(url)?.findEntry(lineNumber, columnNumber);
+  const { originalSource = url, originalLine = lineNumber } = entry ?? {};
+  const file = originalSource.replace(/^.*?\/(?=src\/|dist\/|node_modules\/)/, '');
+  return `${functionName || '(anonymous)'}  ${file}:${originalLine + 1}`;
 }
