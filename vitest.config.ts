@@ -27,6 +27,20 @@ const QUICK = [
   'sources/zookeeper/follow',
 ].map(files => `test/${files}.etcd.test.ts`);
 
+/**
+ * The files that only `npm run test:all` runs, so that CI ends within an hour on a slow machine.
+ * Most of them take minutes to go through the variants of one topic.
+ */
+const EXTENDED = [
+  'mirror/ha/{graceful-takeover,zookeeper}',
+  'mirror/promote/hostile-source',
+  'replication/bad-input-{destination,local,source}',
+  'replication/{auth-logins,lift,moved-clients,new-standby,other-history,snapshot-faults}',
+  'sources/watch/{diverged-history,ha,permissions,side-by-side}',
+  'sources/zookeeper/{histories,preflight,registry,server-faults,stopped}',
+  'transport/hostile-process',
+].map(files => `test/${files}.etcd.test.ts`);
+
 /** The files without servers that `npm test` leaves to `test:rest`: each needs over five seconds of CPU. */
 const SLOW = [
   'deploy/{helm-switchover,package,promtool}',
@@ -47,7 +61,7 @@ const MOCKING = readdirSync(join(import.meta.dirname, 'test'), {
   .map(file => join('test', file))
   .filter(file => readFileSync(join(import.meta.dirname, file), 'utf8').includes('vi.mock('));
 
-/** `quick` for `npm test`, `rest` for `npm run test:rest`; without it both run. */
+/** `quick` for `npm test`, `rest` for `npm run test:rest`; without it, all files run. */
 const PART = process.env.TEST_PART;
 
 const WITHOUT_SERVERS = {
@@ -79,7 +93,7 @@ export default defineConfig({
           name: 'etcd',
           globalSetup: ['test/kit/in-memory.ts', 'test/kit/lines.setup.ts'],
           include: PART === 'quick' ? QUICK : WITH_SERVERS,
-          exclude: PART === 'rest' ? QUICK : [],
+          exclude: PART === 'rest' ? [...QUICK, ...EXTENDED] : [],
           sequence: { groupOrder: 1 },
           // These files mostly wait for real servers, so more run at once than there are cores.
           maxWorkers: 6,

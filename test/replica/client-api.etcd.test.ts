@@ -28,6 +28,7 @@ const HANG_MS = 300;
 const REFUSAL_BATCH = 24;
 
 const minors = RUNS_ALL_VERSIONS ? ['3.5', '3.6', '3.7'] : ['3.5'];
+const authKinds = RUNS_ALL_VERSIONS ? AUTH_KINDS : (['simple tokens'] as const);
 const releases = await Promise.all(minors.map(minor => binariesFor(minor)));
 
 interface Outcome {
@@ -115,8 +116,10 @@ test('the table has a row for every RPC', () => {
   expect(new Set(TABLE.map(({ rpc }) => rpc))).toEqual(new Set(RPCS));
 });
 
-test.concurrent.for(releases.flatMap(programs => AUTH_KINDS.map(auth => ({ programs, auth }))))(
+test.concurrent.for(releases.flatMap(programs => authKinds.map(auth => ({ programs, auth }))))(
   'etcd $programs.line with $auth: the standby answers as a follower does',
+  // Each sends every row of the table in turn, twice.
+  { timeout: 600_000 },
   async ({ programs, auth }, { expect }) => {
     await using servers = await Servers.start(programs, auth);
     await servers.createUsers();
