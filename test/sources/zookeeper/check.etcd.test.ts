@@ -104,7 +104,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('check with ZooK
     expect((await check(pair, '--only-prefix=/dubbo/s2')).code).toBe(0);
     const repaired = await check(pair, '--repair', '--yes');
     expect(repaired).toMatchObject({ code: 0, report: { differences: 0, repair: { found: 2 } } });
-    expect(await pair.differences()).toEqual([]);
+    await pair.waitUntilEqual();
     await syncer.kill();
     expect(await check(pair, '--wait=1')).toMatchObject({ code: 3, report: { stale: true } });
   });
