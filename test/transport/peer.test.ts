@@ -1,5 +1,6 @@
 import type { ServerResponse } from 'node:http';
 import { PassThrough } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
 import { expect, test, vi } from 'vitest';
 import { createLogger } from '../../src/base/logger.ts';
 import { encodeMessageFrame } from '../../src/etcd/wire/message-stream.ts';
@@ -12,7 +13,7 @@ import { newTransportStats } from '../../src/transport/types.ts';
 const ignore = (): void => undefined;
 const ack = (index: number) => message({ type: MessageType.AppResp, from: 9n, to: 1n, index });
 
-test('messages that wait behind a slow POST move to the stream that the member opens', () => {
+test('messages that wait behind a slow POST move to the stream that the member opens', async () => {
   const post = vi.fn(() => new Promise(ignore));
   const peer = new Peer({
     member: { id: 1n, peerUrls: ['http://127.0.0.1:1'] },
@@ -33,7 +34,7 @@ test('messages that wait behind a slow POST move to the stream that the member o
   const stream = new PassThrough();
   peer.attach('msgapp', new PassThrough() as unknown as ServerResponse);
   peer.attach('message', stream as unknown as ServerResponse);
-  const written: unknown = stream.read();
+  const written = await buffer(stream.end());
   peer.stop();
   expect(written).toEqual(Buffer.concat([2, 3].map(index => encodeMessageFrame(ack(index)))));
   expect(post).toHaveBeenCalledOnce();
