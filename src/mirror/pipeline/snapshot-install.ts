@@ -200,6 +200,7 @@ export class SnapshotInstall {
       state: storeReader(store),
       before: () => (this.#destinationMatchesState() ? state.confirmedReader : undefined),
       owned: () => state.confirmedReader,
+      ownedIndex: state.confirmed.index,
       former: await former?.read(logger),
       releaseMapped: () => store.releaseMapped(),
       onProgress: (compared, writes) => this.#progress.report(compared, writes),

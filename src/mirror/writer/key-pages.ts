@@ -64,7 +64,8 @@ async function* pagesUnder(prefix: ByteString, options: KeyPagesOptions): AsyncG
       last = key;
       bytes += key.length + value.length;
       const name = nameOf(key, kv);
-      if (name !== undefined) page.push([name, { value, lease: toBigInt(kv.lease) }]);
+      if (name === undefined) continue;
+      page.push([name, { value, lease: toBigInt(kv.lease), revision: toNumber(kv.mod_revision) }]);
     }
     if (page.length > 0) yield page;
     pager.advance({

@@ -15,8 +15,9 @@ import type { DestinationParts } from './parts.ts';
 import { PipelinedBatches } from './pipelined-batches.ts';
 import { type DifferenceChunk, difference } from './planner/difference.ts';
 import { fitsRequest, type KeyOp, OpBuffer, splitOps } from './planner/key-op.ts';
-import type { KeyPage } from './planner/page-cursor.ts';
+import type { KeyContent, KeyPage } from './planner/page-cursor.ts';
 import { renamedAuth } from './planner/renamed-auth.ts';
+import { revisionsAfterState } from './recent-writes.ts';
 import { RowFill, type Rows } from './row-fill.ts';
 import { chooseBase, NO_KEY } from './seeding-base.ts';
 import { statePages } from './state-pages.ts';
@@ -53,6 +54,8 @@ export interface SeedingTarget {
    * contains was replicated, and so may be deleted at the destination.
    */
   readonly owned?: () => ConfirmedState | undefined;
+  /** The last entry in `owned`. Keys that were written for later entries count as replicated too. */
+  readonly ownedIndex?: number;
   /**
    * The source's data from before the last `resync`, as far as it was written to the destination.
    * Used like `owned`.
@@ -99,6 +102,10 @@ export class Seeding {
   readonly #target: SeedingTarget;
   /** Leases whose TTL differs in the snapshot. etcd cannot change a TTL, so they are recreated. */
   readonly #changedLeases = new Set<bigint>();
+  /** The destination revisions that this pair has written, but that no state reflects. */
+  #recentRevisions: ReadonlySet<number> = new Set();
+  /** The leases of the keys that were found with such a revision. */
+  readonly #recentLeases = new Set<bigint>();
   #mark: SeedingMark;
   /** The state that the destination is known to hold; undefined if its keys must be read. */
   #destinationState: ConfirmedState | undefined;
@@ -292,15 +299,16 @@ export class Seeding {
     return seeding.index < this.#target.position.index ? seeding.index : undefined;
   }
 
-  #mayDelete(key: ByteString, lease: bigint): boolean {
+  #mayDelete(key: ByteString, { lease, revision = 0 }: KeyContent): boolean {
     if (this.#destinationState !== undefined || this.#ownership.keys) return true;
+    if (this.#recentRevisions.has(revision)) return true;
     if (isSessionLease(lease, this.#destination.filter, this.#target.state)) return true;
     return this.#replicatedState?.getKey(this.#destination.filter.unmap(key)) !== undefined;
   }
 
-  /** Returns true if the operation's key is bound to a lease that no local state has. */
+  /** Returns true if the operation's key is bound to a lease of another client. */
   #isForeign({ expectedLease = 0n }: KeyOp): boolean {
-    if (expectedLease === 0n) return false;
+    if (expectedLease === 0n || this.#recentLeases.has(expectedLease)) return false;
     return ![this.#target.state, this.#replicatedState, this.#destinationState].some(
       state => state?.getLease(expectedLease) !== undefined,
     );
@@ -347,22 +355,16 @@ export class Seeding {
   }
 
   async #writeKeys(): Promise<void> {
-    const { client, filter } = this.#destination;
-    const { commits, signal } = this.#options;
+    const { filter } = this.#destination;
+    const { signal } = this.#options;
     const { state, onProgress } = this.#target;
     const { reached } = this.#mark;
     const existing =
       this.#destinationState === undefined
-        ? targetPages({
-            client,
-            filter,
-            after: reached,
-            keysOnly: false,
-            retry: (what, attempt) => commits.retry(what, attempt),
-          })
+        ? this.#readDestination(reached)
         : statePages(this.#destinationState, filter, reached);
     const wanted = this.#unbindChangedLeases(statePages(state, filter, reached));
-    const mayDelete = (key: ByteString, lease: bigint): boolean => this.#mayDelete(key, lease);
+    const mayDelete = this.#mayDelete.bind(this);
     for await (const chunk of difference(existing, wanted, mayDelete, filter.sharesKeys)) {
       for (const [key, op] of chunk.ops) {
         if (this.#isForeign(op)) continue;
@@ -376,6 +378,25 @@ export class Seeding {
     }
     await this.#flush(this.#mark.reached);
     await this.#batches.drain();
+  }
+
+  /** Yields the destination's keys, and notes which of them this pair wrote just before a crash. */
+  async *#readDestination(after: ByteString): AsyncGenerator<KeyPage> {
+    const { client, filter, checkpointKey } = this.#destination;
+    const { ownedIndex } = this.#target;
+    const { commits } = this.#options;
+    const retry = commits.retry.bind(commits);
+    if (ownedIndex !== undefined && (filter.sharesKeys || !this.#ownership.keys)) {
+      this.#recentRevisions = await retry('read earlier checkpoints', () =>
+        revisionsAfterState(client, checkpointKey, ownedIndex),
+      );
+    }
+    for await (const page of targetPages({ client, filter, after, keysOnly: false, retry })) {
+      for (const [, { lease, revision = 0 }] of page) {
+        if (this.#recentRevisions.has(revision)) this.#recentLeases.add(lease);
+      }
+      yield page;
+    }
   }
 
   async #releaseMapped(): Promise<void> {

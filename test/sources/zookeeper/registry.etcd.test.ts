@@ -1,6 +1,7 @@
-import { rmSync } from 'node:fs';
+import { cpSync, rmSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { until } from '../../kit/until.ts';
+import { Folder } from '../../storage/snapshot/file.ts';
 import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from './kit/jars.ts';
 import { Shell } from './kit/java-client.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
@@ -61,6 +62,44 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('a registry in Z
     }, "the session's lease to be revoked");
     expect(await pair.differences()).toEqual([]);
   });
+
+  test.each(['observer', 'client'] as const)(
+    "as %s, does not mistake keys that it wrote just before a crash for another client's",
+    async way => {
+      await using pair = await RegistryPair.start({ way, args: ['--on-nonempty=merge'] });
+      const { syncer, destination } = pair;
+      await destination.etcdctl(['put', '/r/theirs', 'x', `--lease=${await grant(pair, 600)}`]);
+      await using shell = new Shell(pair.ensemble);
+      await shell.run('open a 30000');
+      await shell.run('create a PERSISTENT /r');
+      syncer.start();
+      await syncer.caughtUp();
+      await syncer.kill('SIGTERM');
+      using older = new Folder();
+      cpSync(syncer.dataDir, older.path('data'), { recursive: true });
+      syncer.start();
+      await syncer.caughtUp();
+      await shell.run('open b 30000');
+      await shell.run('create b EPHEMERAL /r/replaced old');
+      await shell.run('create b EPHEMERAL /r/ephemeral');
+      await shell.run('create b PERSISTENT /r/persistent');
+      await until(async () => (await pair.keys()).has('/r/persistent'), 'the last node');
+      // The crash: the destination has these nodes, and the state does not.
+      await syncer.kill();
+      rmSync(syncer.dataDir, { recursive: true });
+      cpSync(older.path('data'), syncer.dataDir, { recursive: true });
+      await destination.etcdctl(['put', '/r/theirs-too', 'x']);
+      await shell.run('close b');
+      await shell.run('delete a /r/persistent');
+      await shell.run('create a PERSISTENT /r/replaced new');
+      syncer.start();
+      await syncer.caughtUp();
+      expect(await pair.differences()).toEqual([
+        '/r/theirs: unexpected key',
+        '/r/theirs-too: unexpected key',
+      ]);
+    },
+  );
 
   test('applies a multi as one etcd transaction', async () => {
     await using pair = await RegistryPair.start();

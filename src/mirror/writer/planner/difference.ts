@@ -23,7 +23,7 @@ export interface DifferenceChunk {
 export async function* difference(
   existing: AsyncIterable<KeyPage>,
   wanted: AsyncIterable<KeyPage>,
-  mayDelete: (key: ByteString, lease: bigint) => boolean,
+  mayDelete: (key: ByteString, current: KeyContent) => boolean,
   sharesKeys = false,
 ): AsyncGenerator<DifferenceChunk> {
   const before = new PageCursor(existing);
@@ -39,7 +39,7 @@ export async function* difference(
         if (current !== undefined && isSame(current, target)) return;
         const put = { kind: 'put', value: target.value, lease: target.lease } as const;
         ops.push([key, sharesKeys ? { ...put, expectedLease: current?.lease ?? 0n } : put]);
-      } else if (current !== undefined && mayDelete(key, current.lease)) {
+      } else if (current !== undefined && mayDelete(key, current)) {
         ops.push([key, deleteOf(sharesKeys ? current.lease : undefined)]);
       }
     });

@@ -5,6 +5,8 @@ import type { ByteString } from '../../../base/model/bytes.ts';
 export interface KeyContent {
   readonly value: Uint8Array;
   readonly lease: bigint;
+  /** The mod_revision, if the key was read from a cluster. It is not compared. */
+  readonly revision?: number;
 }
 
 /** Destination keys in ascending order, with their contents. */
