@@ -38,6 +38,8 @@ export interface RecordedConnection {
   readonly sent: Buffer[];
   /** From the server. */
   readonly answered: Buffer[];
+  /** True if the server closed or reset the connection before the client did. */
+  isClosedByServer: boolean;
 }
 
 export interface LinkOptions {
@@ -152,7 +154,7 @@ export class FaultLink {
     const { hostname: host, port } = new URL(this.target);
     const server = connect({ host, port: Number(port), allowHalfOpen: true });
     const { random = Math.random, records = false } = this.#options;
-    const recorded = records ? { sent: [], answered: [] } : undefined;
+    const recorded = records ? { sent: [], answered: [], isClosedByServer: false } : undefined;
     if (recorded !== undefined) this.recorded.push(recorded);
     const connection = new Connection(client, server, {
       faultsOf: from => this.#faultsOf(from),
@@ -200,6 +202,12 @@ class Connection {
     this.#client = client;
     this.#server = server;
     this.#options = options;
+    for (const event of ['end', 'error']) {
+      server.once(event, () => {
+        const isFirst = !client.readableEnded && !client.destroyed;
+        if (isFirst && options.recorded !== undefined) options.recorded.isClosedByServer = true;
+      });
+    }
     for (const socket of [client, server]) {
       socket.setNoDelay(true);
       socket.on('error', () => this.#onSocketClosed());

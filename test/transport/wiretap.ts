@@ -67,11 +67,10 @@ export class Wiretap {
    * and a request in flight would look unanswered.
    */
   async settled(learnerId: bigint): Promise<Sent> {
-    const isWaiting = ({ path, status }: Exchange): boolean => path === '/version' && status === 0;
     let sent = this.sent(learnerId);
     await until(() => {
       sent = this.sent(learnerId);
-      return !sent.answers.some(isWaiting);
+      return !sent.answers.some(isUnansweredVersion);
     }, 'a response to /version');
     return sent;
   }
@@ -113,12 +112,19 @@ export class Wiretap {
 
 /**
  * Returns all requests so far with their responses. Throws if a connection's bytes are not
- * HTTP/1.1.
+ * HTTP/1.1. Omits a /version request that the server ended by closing the connection, as it may when
+ * it is flooded. Such a request fails immediately, and cannot block the member.
  */
 function exchangesOn({ recorded }: FaultLink): Exchange[] {
-  return recorded.flatMap(({ sent, answered }) =>
-    readExchanges(Buffer.concat(sent), Buffer.concat(answered)),
+  return recorded.flatMap(({ sent, answered, isClosedByServer }) =>
+    readExchanges(Buffer.concat(sent), Buffer.concat(answered)).filter(
+      exchange => !(isClosedByServer && isUnansweredVersion(exchange)),
+    ),
   );
+}
+
+function isUnansweredVersion({ path, status }: Exchange): boolean {
+  return path === '/version' && status === 0;
 }
 
 /** One member's part of `etcdctl endpoint status -w fields`. */
