@@ -1,4 +1,3 @@
-import { setFlagsFromString } from 'node:v8';
 import type { Command } from 'commander';
 import { captureRuntimeWarnings } from '../base/console-capture.ts';
 import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
@@ -9,6 +8,7 @@ import { contextOf } from '../config/context.ts';
 import { configWarnings } from '../config/warnings.ts';
 import { Server } from '../server/server.ts';
 import { addOptions, settingsOf } from './command-options.ts';
+import { limitHeapGrowth } from './heap.ts';
 import { completeConfig } from './load-config.ts';
 import { logPreflight } from './log-preflight.ts';
 import { modeOf } from './modes.ts';
@@ -34,20 +34,12 @@ function examplesFor(configuration: Configuration): string {
 `;
 }
 
-/**
- * Limits the growth of V8's heap. The objects that Node.js and gRPC allocate per call live long
- * enough to reach old space, which therefore fills with garbage. By default V8 lets it grow to four
- * times the live data. This flag allows 200% growth, or three times, which costs no measurable CPU;
- * a limit of two times costs 10% more CPU.
- */
-const HEAP_GROWTH = '--heap-growing-percent=200';
-
 export function runCommand(parent: Command): void {
   addOptions(parent.command('run'), 'run')
     .description('replicate from the source to the destination until stopped')
     .addHelpText('before', ({ command }) => examplesFor(chosenConfiguration(command)))
     .action(async options => {
-      setFlagsFromString(HEAP_GROWTH);
+      limitHeapGrowth();
       const loaded = settingsOf(options);
       const config = await completeConfig(loaded.config);
       const logger = createLogger({ level: config.logLevel, format: config.logFormat });
