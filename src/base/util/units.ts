@@ -11,9 +11,10 @@ export function formatBytes(bytes: number): string {
   return `${unit === 0 ? Math.round(value) : value.toFixed(1)} ${UNITS[unit]}`;
 }
 
-/** "1,234,567". */
+/** "1,234,567". The first call of `toLocaleString` would block for tens of milliseconds. */
 export function formatCount(count: number): string {
-  return count.toLocaleString('en-US');
+  const text = String(Number(count.toFixed(3)));
+  return text.replace(/\d+/, whole => whole.replace(/\B(?=(\d{3})+$)/g, ','));
 }
 
 /** "1 key", "1,234 keys". Only for nouns whose plural ends in a plain "s". */
