@@ -10,7 +10,7 @@ import type { Message } from '../etcd/wire/types.ts';
 import { formatId, type PeerHttp, peerErrorCode, peerHeaders, peerUrl } from './peer-http.ts';
 import type { PeerMember, StreamKind, TransportIdentity, TransportStats } from './types.ts';
 
-/** The same redial interval as rafthttp. */
+/** The minimum time from one dial to the next, as in rafthttp. */
 const REDIAL_MS = 100;
 /**
  * A member responds with 404 until it has applied the addition of the local member. In a switchover
@@ -21,10 +21,14 @@ const MAX_QUICK_REDIALS = 15;
 /** rafthttp ConnReadTimeout, which spans three link heartbeats. */
 const READ_TIMEOUT_MS = 5_000;
 /**
- * While the local disk is behind, reading pauses briefly after this many bytes of entries. It
- * cannot stop, because a member drops a stream that is blocked for 5 s.
+ * Reading yields to the event loop after this many bytes of entries. Otherwise Node.js reads up to
+ * 2 MiB per turn during a catch-up, and passing the entries on, which takes several turns, starves.
  */
-const SLOW_READ_BYTES = 64 * 1_024;
+const READ_SLICE_BYTES = 64 * 1_024;
+/**
+ * The pause between slices while the local disk is behind. Reading cannot stop, because a member
+ * drops a stream that is blocked for 5 s.
+ */
 const SLOW_READ_MS = 10;
 const MAX_ERROR_BODY_BYTES = 1_024;
 const ERROR_BODY_TIMEOUT_MS = 2_000;
@@ -93,10 +97,12 @@ export class StreamReader {
   async run(): Promise<void> {
     const { signal } = this.#abort;
     while (!signal.aborted) {
+      const dialedMs = performance.now();
       const isQuick = (await this.#dial(signal)) === 404 && this.#quickRedials < MAX_QUICK_REDIALS;
       if (isQuick) this.#quickRedials += 1;
+      const nextMs = dialedMs + (isQuick ? QUICK_REDIAL_MS : REDIAL_MS);
       // `pause` rejects only on abort, which the loop checks.
-      await pause(isQuick ? QUICK_REDIAL_MS : REDIAL_MS, signal).catch(() => undefined);
+      await pause(Math.max(0, nextMs - performance.now()), signal).catch(() => undefined);
     }
   }
 
@@ -156,11 +162,11 @@ export class StreamReader {
           response.destroy(error as Error);
         }
         unpausedBytes += chunk.length;
-        if (kind === 'msgapp' && unpausedBytes >= SLOW_READ_BYTES && isCongested()) {
-          unpausedBytes = 0;
-          response.pause();
-          setTimeout(() => response.resume(), SLOW_READ_MS);
-        }
+        if (kind !== 'msgapp' || unpausedBytes < READ_SLICE_BYTES) return;
+        unpausedBytes = 0;
+        response.pause();
+        if (isCongested()) setTimeout(() => response.resume(), SLOW_READ_MS);
+        else setImmediate(() => response.resume());
       });
       await finished(response);
       this.#reportFailure('PEER_UNREACHABLE', 'closed by the member');
