@@ -1,6 +1,6 @@
 import { SyncerError } from '../base/errors/errors.ts';
 import { EMPTY_BYTES } from '../base/model/bytes.ts';
-import type { Change, KeyHead, StateReader } from '../base/model/changes.ts';
+import type { Change, StateReader } from '../base/model/changes.ts';
 import { attachedLease } from '../base/model/live-keys.ts';
 import { requestRange } from '../base/model/ranges.ts';
 import { putRecord, WriteTxn } from '../base/model/write-txn.ts';
@@ -18,8 +18,8 @@ import { Refusal } from './refusal.ts';
 /** Applies a Put outside a transaction (applierV3backend.Put). Throws Refusal or POISON_TXN. */
 export function applyPut(request: PutRequest, state: StateReader): Change[] {
   const { key } = request;
+  checkPut(request, state);
   const before = state.getKeyHead(key);
-  checkPut(request, before, state);
   const revision = state.revision + 1;
   const lease = request.ignoreLease ? (before?.lease ?? 0n) : request.lease;
   if (lease !== request.lease) checkKeptLease(lease, state);
@@ -74,13 +74,13 @@ function takenPath(request: TxnRequest, state: StateReader): PathOp[] {
 }
 
 function checkOp(op: PathOp, state: StateReader): void {
-  if (op.kind === 'put') checkPut(op, state.getKeyHead(op.key), state);
+  if (op.kind === 'put') checkPut(op, state);
   else if (op.kind === 'range') checkRange(op, state);
 }
 
 /** Checks that the key and lease that a put relies on exist (checkRequestPut, checkLease). */
-function checkPut(request: PutRequest, before: KeyHead | undefined, state: StateReader): void {
-  if ((request.ignoreValue || request.ignoreLease) && before === undefined) {
+function checkPut(request: PutRequest, state: StateReader): void {
+  if ((request.ignoreValue || request.ignoreLease) && state.getKeyHead(request.key) === undefined) {
     throw new Refusal('key not found');
   }
   if (request.lease !== 0n && state.getLease(request.lease) === undefined) {

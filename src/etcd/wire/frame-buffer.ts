@@ -1,5 +1,5 @@
 import { allocateOffHeap, uint64At } from '../../base/model/bytes.ts';
-import { WireError } from './cursor.ts';
+import { Reader, WireError } from './cursor.ts';
 
 /**
  * Buffers the chunks of a stream and returns byte ranges of a requested length. A range within one
@@ -50,6 +50,18 @@ export class FrameBuffer {
       this.#consume(part);
     }
     return joined;
+  }
+
+  /** Like `take`, but returns a reader for the bytes, which is cheaper to create than a slice. */
+  takeReader(count: number): Reader | undefined {
+    const first = this.#chunks[this.#head];
+    if (first === undefined || first.length - this.#offset < count) {
+      const joined = this.take(count);
+      return joined === undefined ? undefined : new Reader(joined);
+    }
+    const reader = new Reader(first, this.#offset, this.#offset + count);
+    this.#consume(count);
+    return reader;
   }
 
   /**

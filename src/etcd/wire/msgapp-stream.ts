@@ -126,9 +126,9 @@ export class MsgAppParser {
         return true;
       }
       case 'entry': {
-        const bytes = buffer.take(phase.length);
-        if (bytes === undefined) return false;
-        this.#entries.push(decodeEntry(new Reader(bytes)));
+        const reader = buffer.takeReader(phase.length);
+        if (reader === undefined) return false;
+        this.#entries.push(decodeEntry(reader));
         this.#remaining -= 1;
         this.#phase = this.#remaining === 0 ? COMMIT : ENTRY_LENGTH;
         return true;

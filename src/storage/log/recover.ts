@@ -106,10 +106,11 @@ class Recovery {
       );
     }
     let fault: string | undefined;
-    const { goodBytes, sizeBytes } =
+    const { size: sizeBytes } = await file.stat();
+    const goodBytes =
       found === undefined
-        ? { goodBytes: 0, sizeBytes: (await file.stat()).size }
-        : await scanSegment(file, SEGMENT_HEADER_BYTES, (record, offset) => {
+        ? 0
+        : await scanSegment(file, sizeBytes, SEGMENT_HEADER_BYTES, (record, offset) => {
             if (record.kind === 'base') {
               segment ??= { number, path, file, isDurable: false, base: record.base, sizeBytes: 0 };
               this.#beginSegment(segment);

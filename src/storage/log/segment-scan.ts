@@ -33,16 +33,17 @@ export async function readSegmentCluster(
 
 /**
  * Reads a segment's records starting at `offset`, `chunkBytes` at a time. `visit` receives each
- * record and its offset, and returns false to stop. Returns the offset after the last valid record,
- * and the file's size.
+ * record and its offset, and returns false to stop. Returns the offset after the last valid record.
+ *
+ * @param size the file's size, or more
  */
 export async function scanSegment(
   file: FileHandle,
+  size: number,
   offset: number,
   visit: (record: LogRecord, offset: number) => boolean,
   chunkBytes = CHUNK_BYTES,
-): Promise<{ goodBytes: number; sizeBytes: number }> {
-  const { size } = await file.stat();
+): Promise<number> {
   let buffer = Buffer.alloc(0);
   let bufferStart = offset;
   let at = offset;
@@ -53,23 +54,23 @@ export async function scanSegment(
       const available = buffer.length - inBuffer;
       if (available >= RECORD_HEADER_BYTES) {
         length = payloadLength(buffer, inBuffer);
-        if (length === undefined) return { goodBytes: at, sizeBytes: size };
+        if (length === undefined) return at;
         if (available >= RECORD_HEADER_BYTES + length) break;
       }
       const wanted = RECORD_HEADER_BYTES + (length ?? 0);
       // A length that exceeds the file is corrupt, so do not allocate memory for it.
-      if (at + wanted > size) return { goodBytes: at, sizeBytes: size };
+      if (at + wanted > size) return at;
       const next = Buffer.allocUnsafe(Math.max(chunkBytes, wanted));
       const { bytesRead } = await file.read(next, 0, Math.min(next.length, size - at), at);
-      if (bytesRead < wanted) return { goodBytes: at, sizeBytes: size };
+      if (bytesRead < wanted) return at;
       buffer = next.subarray(0, bytesRead);
       bufferStart = at;
     }
     const record = readRecord(buffer, at - bufferStart, length);
-    if (record === undefined) return { goodBytes: at, sizeBytes: size };
+    if (record === undefined) return at;
     const start = at;
     at += RECORD_HEADER_BYTES + length;
-    if (!visit(record, start)) return { goodBytes: at, sizeBytes: size };
+    if (!visit(record, start)) return at;
   }
 }
 

@@ -436,6 +436,7 @@ export class SegmentedLog {
       try {
         await scanSegment(
           segment.file,
+          segment.sizeBytes,
           offset,
           record => {
             if (record.kind !== 'entries') return true;
