@@ -39,6 +39,8 @@ import { StateCommitter } from './state-committer.ts';
  */
 
 const DRAIN_TIMEOUT_MS = 10_000;
+/** Above this many unconfirmed entries, throughput matters more than how recent the state is. */
+const MIN_BACKLOG_ENTRIES = 1_000;
 
 interface PipelineOptions {
   readonly source: OpenedSource;
@@ -119,7 +121,10 @@ export class Pipeline {
     this.#context = context;
     this.#options = options;
     this.storage = storage;
-    this.#stateCommitter = new StateCommitter(state);
+    this.#stateCommitter = new StateCommitter(state, () => {
+      const backlog = countEntriesBetween(this.confirmed, this.committed);
+      return backlog > MIN_BACKLOG_ENTRIES && state.gainsFromLaterCommit;
+    });
     this.#catchUp = new CatchUp(logger, () => {
       logLowRevision(this, this.#isNew, logger);
       logUnmatchedPrefixes(config, state, logger);

@@ -6,6 +6,8 @@ import type { State } from '../../storage/state/state.ts';
  * destination.
  */
 const MIN_INTERVAL_MS = 50;
+/** How many more intervals a commit waits at most, for as long as `shouldDefer` returns true. */
+const MAX_DEFERRALS = 9;
 
 /**
  * Rate-limits writes to the state, the local copy of the source's data. Entries are stored there
@@ -14,14 +16,17 @@ const MIN_INTERVAL_MS = 50;
  */
 export class StateCommitter {
   readonly #state: Pick<State, 'confirm'>;
+  readonly #shouldDefer: () => boolean;
   #index = 0;
   #checkpointIndex = 0;
   #nextMs = 0;
   #pending: Promise<void> | undefined;
   #last: Promise<void> = Promise.resolve();
 
-  constructor(state: Pick<State, 'confirm'>) {
+  /** @param shouldDefer returns true while a later commit would save work */
+  constructor(state: Pick<State, 'confirm'>, shouldDefer = (): boolean => false) {
     this.#state = state;
+    this.#shouldDefer = shouldDefer;
   }
 
   /** Resolves when the state has confirmed at least these indexes. */
@@ -43,7 +48,8 @@ export class StateCommitter {
 
   async #waitForInterval(): Promise<void> {
     const waitMs = this.#nextMs - performance.now();
-    if (waitMs > 0) await new Promise(resolve => setTimeout(resolve, waitMs));
+    if (waitMs > 0) await sleep(waitMs);
+    for (let i = 0; i < MAX_DEFERRALS && this.#shouldDefer(); i += 1) await sleep(MIN_INTERVAL_MS);
   }
 
   async #commit(): Promise<void> {
@@ -51,4 +57,8 @@ export class StateCommitter {
     this.#pending = undefined;
     await this.#state.confirm(this.#index, this.#checkpointIndex);
   }
+}
+
+function sleep(milliseconds: number): Promise<void> {
+  return new Promise(resolve => setTimeout(resolve, milliseconds));
 }

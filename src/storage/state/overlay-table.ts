@@ -61,8 +61,11 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
   readonly #pending: Cell<Value>[] = [];
   /** The sorted keys of all cells, except those still in `#unordered`. */
   readonly #ordered = new BTree<ByteString, undefined>(undefined, compare);
-  /** Keys added since the last scan. Some may have been dropped again. */
-  #unordered: ByteString[] = [];
+  /**
+   * Keys added since the last scan. Some may have been dropped again. undefined if there has been no
+   * scan for so long that the next one may as well sort all cells.
+   */
+  #unordered: ByteString[] | undefined;
   #bytes = 0;
 
   /**
@@ -77,6 +80,11 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
   /** The bytes of all pending changes, including superseded ones. */
   get bytes(): number {
     return this.#bytes;
+  }
+
+  /** True if at least a twentieth of the pending changes are superseded by later ones. */
+  get hasManyRewrites(): boolean {
+    return this.#cells.size < 0.95 * this.#pending.length;
   }
 
   /** True if a bulk delete is pending. */
@@ -179,7 +187,7 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
       const { key } = cell;
       this.#bytes -= cell.bytes;
       if (typeof key !== 'string') this.#deletes.shift();
-      else if (this.#cells.get(key) === cell) this.#removeCell(key);
+      else if (cell.next === undefined) this.#removeCell(key);
       dropped += 1;
       if (dropped % MAX_CHANGES_PER_TURN === 0) await yieldTurn();
     }
@@ -225,23 +233,23 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
 
   /** Queues the key of a new cell for sorting. */
   #addKey(key: ByteString): void {
+    if (this.#unordered === undefined) return;
     this.#unordered.push(key);
     // Without scans, nothing else would remove the keys of dropped changes.
-    if (this.#unordered.length > 2 * this.#cells.size + MIN_UNORDERED) {
-      const live = new Set(this.#unordered.filter(queued => this.#cells.has(queued)));
-      this.#unordered = [...live];
-    }
+    if (this.#unordered.length > 2 * this.#cells.size + MIN_UNORDERED) this.#unordered = undefined;
   }
 
   #sortKeys(): void {
-    for (const key of this.#unordered) if (this.#cells.has(key)) this.#ordered.set(key, undefined);
+    for (const key of this.#unordered ?? this.#cells.keys()) {
+      if (this.#cells.has(key)) this.#ordered.set(key, undefined);
+    }
     this.#unordered = [];
   }
 }
 
 /** The approximate memory overhead of a cell, for its map nodes and objects. */
 const CELL_BYTES = 160;
-/** Pruning `#unordered` is not worthwhile below this many keys. */
+/** Discarding `#unordered` is not worthwhile below this many keys. */
 const MIN_UNORDERED = 1_024;
 
 /**

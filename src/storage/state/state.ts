@@ -51,6 +51,8 @@ type TableChange = Exclude<
 
 /** The maximum number of changes to write to the store in one turn of the event loop. */
 const MAX_CHANGES_PER_TURN = 20_000;
+/** The size of the overlay up to which a commit is worth deferring. */
+const MAX_DEFERRED_BYTES = 16 * 1024 * 1024;
 /** The memory overhead of a key, in addition to its length. */
 const KEY_OVERHEAD_BYTES = 24;
 /**
@@ -159,6 +161,14 @@ export class State extends TableReader {
   get overlayBytes(): number {
     const { key, lease, attachment } = this.#overlay;
     return key.bytes + lease.bytes + attachment.bytes + this.#authBytes;
+  }
+
+  /**
+   * True if keys are being rewritten and the overlay has room. A commit writes only each key's last
+   * value, so a later one writes less per entry.
+   */
+  get gainsFromLaterCommit(): boolean {
+    return this.#overlay.key.hasManyRewrites && this.overlayBytes < MAX_DEFERRED_BYTES;
   }
 
   /** Throws TooManyKeys if the keys must be read with `readAhead` first. */

@@ -45,6 +45,23 @@ it('merges later confirmations into one commit 50 ms after the last, with the hi
   expect(commits).toHaveLength(3);
 });
 
+it('defers a commit while that saves work, for at most half a second', async () => {
+  let shouldDefer = true;
+  const stateCommits = new StateCommitter(state, () => shouldDefer);
+  void stateCommits.confirm(1, 1);
+  await vi.advanceTimersByTimeAsync(400);
+  void stateCommits.confirm(2, 2);
+  expect(commits).toEqual([]);
+  await vi.advanceTimersByTimeAsync(100);
+  expect(commits).toEqual([[2, 2]]);
+  void stateCommits.confirm(3, 3);
+  await vi.advanceTimersByTimeAsync(100);
+  expect(commits).toHaveLength(1);
+  shouldDefer = false;
+  await vi.advanceTimersByTimeAsync(50);
+  expect(commits).toHaveLength(2);
+});
+
 it('idle() waits for pending commits', async () => {
   const stateCommits = new StateCommitter(state);
   await stateCommits.idle();
