@@ -18,6 +18,12 @@ const BATCH_BYTES = 512 * 1024;
  * name and auth revision.
  */
 const ENVELOPE_BYTES = 4 * 1024;
+const ETCD_DEFAULT_REQUEST_BYTES = 1.5 * 1024 * 1024;
+/**
+ * Proxies such as nginx accept 1 MiB by default. A batch of several entries stays below that unless
+ * --max-request-bytes was raised.
+ */
+const PROXY_SAFE_BYTES = 1024 * 1024 - 2 * ENVELOPE_BYTES;
 
 /**
  * How many operations fit into one destination request. Nesting lets a request hold far more than
@@ -34,6 +40,8 @@ export interface TxnLimits {
   /** The size at which a batch stops taking more entries. */
   readonly batchOps: number;
   readonly batchBytes: number;
+  /** Replaces `batchBytes` if the entries overwrite each other: a larger batch merges more. */
+  readonly mergedBatchBytes: number;
 }
 
 /**
@@ -75,11 +83,13 @@ export function txnLimits(
   const nests = nestedMax > maxTxnOps - 1;
   const childOps = nests ? nestedOps : 0;
   const maxOps = nests ? nestedMax : maxTxnOps - 1;
+  const isRaised = maxRequestBytes > ETCD_DEFAULT_REQUEST_BYTES;
   return {
     childOps,
     maxOps,
     maxBytes,
     batchOps: Math.min(BATCH_OPS, maxOps),
     batchBytes: Math.min(BATCH_BYTES, maxBytes),
+    mergedBatchBytes: isRaised ? maxBytes : Math.min(PROXY_SAFE_BYTES, maxBytes),
   };
 }

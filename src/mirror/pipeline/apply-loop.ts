@@ -338,7 +338,7 @@ export class ApplyLoop {
       this.#writes += 1;
     }
     state.advance(effects.position, applied.changes);
-    writer.submit(effects);
+    writer.submit(effects, entry.index < this.#commitIndex);
   }
 
   async #replay(entry: SourceEntry, checkpoint: Checkpoint): Promise<void> {

@@ -1,6 +1,7 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { authBytes } from '../../base/model/auth.ts';
 import type { Position } from '../../base/model/position.ts';
+import type { TxnLimits } from '../../config/txn-limits.ts';
 import type { EntryEffects } from './types.ts';
 
 /** A little over two batches. Further entries wait in the log on disk, where they use no memory. */
@@ -16,6 +17,7 @@ export class EntryQueue {
   readonly #roomWaiters: (() => void)[] = [];
   #bytes = 0;
   #sent = 0;
+  #waitingBytes = 0;
 
   get entries(): readonly EntryEffects[] {
     return this.#entries;
@@ -30,13 +32,22 @@ export class EntryQueue {
     return this.#entries.length - this.#sent;
   }
 
+  /** True if enough entries are waiting for a batch of full size, unless they overwrite each other. */
+  fillsBatch({ batchOps, mergedBatchBytes }: TxnLimits): boolean {
+    const fullBytes = Math.min(mergedBatchBytes, MAX_BYTES / 2);
+    return this.waiting >= batchOps || this.#waitingBytes >= fullBytes;
+  }
+
   push(entry: EntryEffects): void {
+    const bytes = effectBytes(entry);
     this.#entries.push(entry);
-    this.#bytes += effectBytes(entry);
+    this.#bytes += bytes;
+    this.#waitingBytes += bytes;
   }
 
   /** Marks the next `count` entries as in flight. Each must be confirmed later. */
   markSent(count: number): void {
+    this.#waitingBytes -= totalBytes(this.#entries.slice(this.#sent, this.#sent + count));
     this.#sent += count;
     this.#wakeRoomWaiters();
   }
@@ -44,10 +55,12 @@ export class EntryQueue {
   /** Marks all unconfirmed entries as waiting again. No batch may be in flight. */
   requeue(): void {
     this.#sent = 0;
+    this.#waitingBytes = this.#bytes;
   }
 
   /**
-   * Removes the first `count` entries, which are confirmed. The last of them must be at `position`.
+   * Removes the first `count` entries in flight, which are confirmed. The last of them must be at
+   * `position`.
    */
   confirm(count: number, position: Position): void {
     const last = this.#entries[count - 1]?.position.index;
@@ -55,8 +68,8 @@ export class EntryQueue {
       const text = `entry ${position.index} was confirmed, but the queue expected entry ${last}`;
       throw new SyncerError('INTERNAL', text);
     }
-    for (const entry of this.#entries.splice(0, count)) this.#bytes -= effectBytes(entry);
-    this.#sent = Math.max(0, this.#sent - count);
+    this.#bytes -= totalBytes(this.#entries.splice(0, count));
+    this.#sent -= count;
     this.#wakeRoomWaiters();
   }
 
@@ -88,6 +101,10 @@ export class EntryQueue {
   #wakeRoomWaiters(): void {
     for (const resolve of this.#roomWaiters.splice(0)) resolve();
   }
+}
+
+function totalBytes(entries: readonly EntryEffects[]): number {
+  return entries.reduce((sum, entry) => sum + effectBytes(entry), 0);
 }
 
 function effectBytes({ effects }: EntryEffects): number {

@@ -46,6 +46,11 @@ export class PacedCommits {
     return this.#pacing.waitMs(this.#inFlight, performance.now());
   }
 
+  /** See `Pacing.isProbeDue`. */
+  get isProbeDue(): boolean {
+    return this.#pacing.isProbeDue(performance.now());
+  }
+
   /** Sends a batch, and resolves after passing its result to `onResult`. */
   async send(
     checkpoint: Checkpoint,
@@ -59,11 +64,12 @@ export class PacedCommits {
     const result = await this.#commits.commitPipelined(checkpoint, ops);
     this.#inFlight -= 1;
     const nowMs = performance.now();
-    if (result === 'there') this.#pacing.onCommitted(nowMs - sentMs, wasAlone, nowMs);
+    const tookMs = nowMs - sentMs;
+    if (result === 'there') this.#pacing.onCommitted({ tookMs, ops: ops.size, wasAlone }, nowMs);
     else {
       if (!this.#isRefused) this.#pacing.onOvertaken();
       this.#isRefused = this.#inFlight > 0;
     }
-    onResult(result, nowMs - sentMs);
+    onResult(result, tookMs);
   }
 }

@@ -13,6 +13,7 @@ import { type OnNonempty, planClaim } from './on-nonempty.ts';
 import { PacedCommits } from './paced-commits.ts';
 import type { DestinationParts } from './parts.ts';
 import { type Batch, isKeysOnly, type Planned, planBatch } from './planner/batch.ts';
+import { MAX_PROBE_OPS } from './planner/pacing.ts';
 import { renamedAuth } from './planner/renamed-auth.ts';
 import { Repair, type RepairReport, type RepairRequest } from './repair.ts';
 import { Seeding, type SeedingReport, type SeedingTarget } from './seeding.ts';
@@ -29,6 +30,12 @@ import type { LocalPosition } from './validate-checkpoint.ts';
  *
  * Read this file, then batch-sender.ts and guarded-commits.ts. planner/ holds the pure logic.
  */
+
+/**
+ * During a backlog, a batch that is not full is sent only this long after the previous one. Each
+ * batch has a fixed cost on both sides.
+ */
+const MAX_FILL_MS = 50;
 
 /** Monotonic counters for metrics and status. */
 interface WriterStats extends Readonly<CommitStats> {
@@ -80,7 +87,7 @@ export class DestinationWriter {
   /** Notified when the writer may have become idle, or has ended. */
   readonly #idleOrEnded = new Condition();
   #wake: (() => void) | undefined;
-  /** False while the loop is waiting for a response, or for the pacing to allow another batch. */
+  /** False while the loop is waiting for a response, for the pacing, or for a batch to fill. */
   #wakesOnSubmit = true;
   /** In order of request. A job stays in the list while it runs. */
   readonly #jobs: Job[] = [];
@@ -88,6 +95,9 @@ export class DestinationWriter {
   #stateUpdated: Promise<void> = Promise.resolve();
   #failure: SyncerError | undefined;
   #isRecovering = false;
+  /** True if more entries are about to be submitted. */
+  #hasMore = false;
+  #sentMs = Number.NEGATIVE_INFINITY;
   #revision = 0;
 
   constructor(options: WriterOptions) {
@@ -296,10 +306,16 @@ export class DestinationWriter {
     if (this.#sender.refreshInMs === 0) this.#wake?.();
   }
 
-  /** Queues the effects of the next entry. */
-  submit(entry: EntryEffects): void {
+  /**
+   * Queues the effects of the next entry.
+   *
+   * @param hasMore true if the entry after it is already available
+   */
+  submit(entry: EntryEffects, hasMore = false): void {
+    const wasFilling = this.#isFilling;
     this.#queue.push(entry);
-    if (this.#wakesOnSubmit) this.#wake?.();
+    this.#hasMore = hasMore;
+    if (this.#wakesOnSubmit || (wasFilling && !this.#isFilling)) this.#wake?.();
   }
 
   /** Resolves when the queue has room. Rejects if the writer is stopped. */
@@ -371,9 +387,9 @@ export class DestinationWriter {
    * flight, and `#priorityWork` then goes before the next batch.
    */
   async #nextStep(): Promise<void> {
-    const delayMs = this.#queue.waiting === 0 ? 0 : this.#paced.waitMs;
+    const delayMs = this.#queue.waiting === 0 ? 0 : Math.max(this.#paced.waitMs, this.#fillMs);
     if (delayMs > 0) return await this.#sleep(false, delayMs);
-    const planned = planBatch(this.#queue.entries, this.#options.limits, this.#queue.sent);
+    const planned = this.#planNext();
     const priorityWork = this.#priorityWork;
     const isNext = priorityWork === undefined && planned !== undefined && 'batch' in planned;
     if (isNext && this.#mayPipeline(planned.batch)) return this.#sendPipelined(planned.batch);
@@ -381,6 +397,32 @@ export class DestinationWriter {
     if (priorityWork !== undefined) return await priorityWork();
     if (planned === undefined) return await this.#idle();
     await this.#sendAlone(planned);
+  }
+
+  /** Plans the next batch. One that measures the round trip is kept small. */
+  #planNext(): Planned | undefined {
+    const { limits } = this.#options;
+    const { entries, sent } = this.#queue;
+    const planned = planBatch(entries, limits, sent);
+    const batch = planned !== undefined && 'batch' in planned ? planned.batch : undefined;
+    const isLarge = batch !== undefined && batch.ops.size > MAX_PROBE_OPS && isKeysOnly(batch);
+    return isLarge && this.#paced.isProbeDue
+      ? planBatch(entries, { ...limits, batchOps: 1 }, sent)
+      : planned;
+  }
+
+  get #isFilling(): boolean {
+    return this.#hasMore && !this.#queue.fillsBatch(this.#options.limits);
+  }
+
+  /** Milliseconds for which the next batch may still wait for more entries. */
+  get #fillMs(): number {
+    return this.#isFilling ? this.#sentMs + MAX_FILL_MS - performance.now() : 0;
+  }
+
+  #markSent({ entries }: Batch): void {
+    this.#queue.markSent(entries);
+    this.#sentMs = performance.now();
   }
 
   /** The work to do before the next batch, if any: a lease recovery, an auth recheck or a job. */
@@ -400,13 +442,11 @@ export class DestinationWriter {
   }
 
   async #sendAlone(planned: Planned): Promise<void> {
-    if ('batch' in planned) {
-      await this.#sender.send(planned.batch);
-      this.#confirm(planned.batch);
-    } else {
-      await this.#sender.sendOversize(planned.oversize);
-      this.#confirm(planned.oversize.batch);
-    }
+    const { batch } = 'batch' in planned ? planned : planned.oversize;
+    this.#markSent(batch);
+    if ('batch' in planned) await this.#sender.send(batch);
+    else await this.#sender.sendOversize(planned.oversize);
+    this.#confirm(batch);
   }
 
   #mayPipeline(batch: Batch): boolean {
@@ -415,7 +455,7 @@ export class DestinationWriter {
   }
 
   #sendPipelined(batch: Batch): void {
-    this.#queue.markSent(batch.entries);
+    this.#markSent(batch);
     this.#paced
       .send(this.#sender.checkpointOf(batch), batch.ops, (result, tookMs) => {
         if (result === 'refused') {

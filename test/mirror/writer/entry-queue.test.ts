@@ -36,6 +36,7 @@ test('weighs an auth change by all the users in the state that it carries', asyn
   }
   expect(count).toBeGreaterThan(20);
   expect(count).toBeLessThan(100);
+  queue.markSent(1);
   queue.confirm(1, { index: 1, term: 1 });
   await queue.waitForRoom(signal);
 });

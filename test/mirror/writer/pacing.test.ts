@@ -5,7 +5,7 @@ import { Pacing } from '../../../src/mirror/writer/planner/pacing.ts';
 function measured(answerMs: number, nowMs: number): Pacing {
   const pacing = new Pacing();
   pacing.onSent(nowMs - answerMs);
-  pacing.onCommitted(answerMs, true, nowMs);
+  pacing.onCommitted({ tookMs: answerMs, ops: 1, wasAlone: true }, nowMs);
   return pacing;
 }
 
@@ -28,8 +28,8 @@ test('keeps two batches in flight at low latency and more at high latency, a few
   expect(near.waitMs(2, 1_010)).toBe(Number.POSITIVE_INFINITY);
   const far = measured(32, 1_000);
   far.onSent(1_000);
-  expect([far.waitMs(7, 1_001), far.waitMs(7, 1_004)]).toEqual([3, 0]);
-  expect(far.waitMs(8, 1_010)).toBe(Number.POSITIVE_INFINITY);
+  expect([far.waitMs(8, 1_001), far.waitMs(8, 1_004)]).toEqual([3, 0]);
+  expect(far.waitMs(9, 1_010)).toBe(Number.POSITIVE_INFINITY);
   const further = measured(1_000, 1_000);
   expect(further.waitMs(16, 1_010)).toBe(Number.POSITIVE_INFINITY);
 });
@@ -41,7 +41,7 @@ test('spaces batches further apart after reordering, until many have kept their 
   expect(pacing.waitMs(1, 0)).toBe(8);
   for (let i = 0; i < 10; i += 1) pacing.onOvertaken();
   expect(pacing.waitMs(1, 0)).toBe(32);
-  for (let i = 0; i < 32; i += 1) pacing.onCommitted(100, false, 10);
+  for (let i = 0; i < 32; i += 1) pacing.onCommitted({ tookMs: 100, ops: 1, wasAlone: false }, 10);
   expect(pacing.waitMs(1, 0)).toBe(16);
 });
 
@@ -49,6 +49,25 @@ test('sends a batch alone to measure again after a second', () => {
   const pacing = measured(32, 0);
   expect(pacing.waitMs(1, 900)).toBe(0);
   expect(pacing.waitMs(1, 1_100)).toBe(Number.POSITIVE_INFINITY);
+});
+
+test("does not mistake the server's work on a large batch for distance", () => {
+  const pacing = measured(2, 0);
+  pacing.onCommitted({ tookMs: 40, ops: 2_000, wasAlone: true }, 40);
+  expect([pacing.waitMs(1, 50), pacing.waitMs(2, 50)]).toEqual([0, Number.POSITIVE_INFINITY]);
+});
+
+test('follows a destination that has moved further away, with the next probe', () => {
+  const pacing = measured(2, 0);
+  expect([pacing.isProbeDue(900), pacing.isProbeDue(1_100)]).toEqual([false, true]);
+  pacing.onCommitted({ tookMs: 32, ops: 1, wasAlone: true }, 1_132);
+  expect([pacing.isProbeDue(1_140), pacing.waitMs(8, 1_140)]).toEqual([false, 0]);
+});
+
+test('measures with a large batch if the caller sends no probe', () => {
+  const pacing = new Pacing();
+  pacing.onCommitted({ tookMs: 32, ops: 2_000, wasAlone: true }, 32);
+  expect(pacing.waitMs(8, 40)).toBe(0);
 });
 
 test('keeps two batches in flight at low latency, however often they are reordered', () => {

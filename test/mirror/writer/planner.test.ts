@@ -55,6 +55,25 @@ describe('batches', () => {
     }),
   );
 
+  test.each([
+    ['new keys', 1_572_864, false, 0.5],
+    ['overwrites', 1_572_864, true, 1],
+    ['overwrites and a raised limit', 4 * 1024 ** 2, true, 4],
+    ['overwrites and a low limit', 256 * 1024, true, 0.25],
+  ])('grow as far as it pays and fits: %s', (_, maxRequestBytes, hasHotKey, mebibytes) => {
+    const value = new Uint8Array(4_000);
+    const queue = Array.from({ length: 3_000 }, (_, i) => {
+      const name = key(hasHotKey && i % 4 === 0 ? 'hot' : `k${i}`);
+      return entry(i + 1, [{ kind: 'put', key: name, value, lease: 0n }]);
+    });
+    const limits = txnLimits(128, maxRequestBytes);
+    const { ops } = batchOf(queue, limits);
+    const txn = { checkpointKey: key('cp'), guardVersion: 1, checkpoint: new Uint8Array(400), ops };
+    const { length } = encodeTxn(txn, limits);
+    expect(length).toBeGreaterThan(0.95 * mebibytes * 1024 ** 2);
+    expect(length).toBeLessThan(Math.min(maxRequestBytes, mebibytes * 1024 ** 2 + 1_024));
+  });
+
   test('have the same effect as applying entries one by one, use each key once and respect the limits', () => {
     fc.assert(
       fc.property(

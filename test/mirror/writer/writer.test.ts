@@ -46,6 +46,38 @@ function writerTo(
   });
 }
 
+test('fills a batch while more entries are coming, but does not wait for them forever', async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const confirmed: number[] = [];
+  const limits = txnLimits(5, 1_572_864);
+  const writer = writerTo(new FakeDestination(), confirmed, { limits });
+  await writer.open(LOCAL);
+  const running = writer.run();
+  let index = 0;
+  const confirmedAfter = async (entries: number, hasMore: boolean): Promise<number[]> => {
+    for (let i = 0; i < entries; i += 1) {
+      index += 1;
+      const effects = [
+        { kind: 'put', key: bytes(`k${index}`), value: bytesOf(index), lease: 0n } as const,
+      ];
+      writer.submit({ position: { index, term: 1 }, revision: index, effects }, hasMore);
+    }
+    await vi.advanceTimersByTimeAsync(5);
+    return confirmed.splice(0);
+  };
+  expect(await confirmedAfter(1, true)).toEqual([1]);
+  expect(await confirmedAfter(2, true)).toEqual([]);
+  expect(await confirmedAfter(1, false)).toEqual([4]);
+  expect(await confirmedAfter(limits.batchOps - 1, true)).toEqual([]);
+  expect(await confirmedAfter(1, true)).toEqual([index]);
+  expect(await confirmedAfter(1, true)).toEqual([]);
+  await vi.advanceTimersByTimeAsync(50);
+  expect(confirmed).toEqual([index]);
+  writer.stop();
+  await running;
+});
+
 test('applies every batch once and in order when requests are reordered or lost', async () => {
   const fate = fc.constantFrom<Fate>(
     ...(['answered', 'answered', 'overtaken', 'overtaken', 'late', 'repeated'] as const),

@@ -10,6 +10,9 @@ import { deleteOf, fitsRequest, type KeyOp, mergeOps, opBytes } from './key-op.t
  * merged, because etcd refuses a transaction that puts a key twice.
  */
 
+/** A batch may exceed its target size if it has merged at least this many writes per operation. */
+const MIN_MERGED_RATIO = 0.05;
+
 /** The effects of consecutive entries, written in one destination transaction. */
 export interface Batch {
   /** Position of the last entry. */
@@ -95,6 +98,7 @@ class BatchBuilder {
   readonly #transient = new Set<bigint>();
   #auth: AuthEffect[] = [];
   #opBytes = 0;
+  #mergedWrites = 0;
   #compactRevision: number | undefined;
   #last: EntryEffects | undefined;
   entries = 0;
@@ -121,6 +125,7 @@ class BatchBuilder {
   wouldExceed({ effects }: EntryEffects, limits: TxnLimits): boolean {
     let bytes = this.#opBytes;
     let ops = this.ops.size;
+    const maxBytes = this.#maxBytes(limits);
     for (const effect of effects) {
       if (effect.kind === 'put') bytes += opBytes(effect.key, effect);
       else if (effect.kind === 'delete')
@@ -129,7 +134,7 @@ class BatchBuilder {
       else if (effect.kind === 'delete-keys') return true;
       else continue;
       ops += 1;
-      if (bytes > limits.batchBytes || ops > limits.batchOps) return true;
+      if (bytes > maxBytes || ops > limits.batchOps) return true;
     }
     return false;
   }
@@ -139,7 +144,11 @@ class BatchBuilder {
   }
 
   isFull(limits: TxnLimits): boolean {
-    return this.ops.size >= limits.batchOps || this.#opBytes >= limits.batchBytes;
+    return this.ops.size >= limits.batchOps || this.#opBytes >= this.#maxBytes(limits);
+  }
+
+  #maxBytes({ batchBytes, mergedBatchBytes }: TxnLimits): number {
+    return this.#mergedWrites > MIN_MERGED_RATIO * this.ops.size ? mergedBatchBytes : batchBytes;
   }
 
   add(entry: EntryEffects): void {
@@ -195,7 +204,10 @@ class BatchBuilder {
   #set(key: ByteString, op: KeyOp): void {
     const before = this.ops.get(key);
     const merged = before === undefined ? op : mergeOps(before, op);
-    if (before !== undefined) this.#opBytes -= opBytes(key, before);
+    if (before !== undefined) {
+      this.#opBytes -= opBytes(key, before);
+      this.#mergedWrites += 1;
+    }
     this.ops.set(key, merged);
     this.#opBytes += opBytes(key, merged);
   }
