@@ -23,13 +23,14 @@ const READ_TIMEOUT_MS = 5_000;
 /**
  * Reading yields to the event loop after this many bytes of entries. Otherwise Node.js reads up to
  * 2 MiB per turn during a catch-up, and passing the entries on, which takes several turns, starves.
+ * A much smaller slice would tie receiving to applying, and leave entries only at the source.
  */
-const READ_SLICE_BYTES = 64 * 1_024;
+const READ_SLICE_BYTES = 256 * 1_024;
 /**
  * The pause between slices while the local disk is behind. Reading cannot stop, because a member
  * drops a stream that is blocked for 5 s.
  */
-const SLOW_READ_MS = 10;
+const SLOW_READ_MS = 40;
 const MAX_ERROR_BODY_BYTES = 1_024;
 const ERROR_BODY_TIMEOUT_MS = 2_000;
 /**
