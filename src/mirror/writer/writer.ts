@@ -2,6 +2,7 @@ import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Position } from '../../base/model/position.ts';
 import { Condition } from '../../base/util/condition.ts';
 import { AuthRecheck } from './auth-recheck.ts';
+import { BatchScheduler } from './batch-scheduler.ts';
 import { BatchSender } from './batch-sender.ts';
 import { CompactionMirror } from './compaction-mirror.ts';
 import { EntryQueue } from './entry-queue.ts';
@@ -12,8 +13,7 @@ import { LeaseScope } from './lease-scope.ts';
 import { type OnNonempty, planClaim } from './on-nonempty.ts';
 import { PacedCommits } from './paced-commits.ts';
 import type { DestinationParts } from './parts.ts';
-import { type Batch, isKeysOnly, type Planned, planBatch } from './planner/batch.ts';
-import { MAX_PROBE_OPS } from './planner/pacing.ts';
+import { type Batch, isKeysOnly, type Planned } from './planner/batch.ts';
 import { renamedAuth } from './planner/renamed-auth.ts';
 import { Repair, type RepairReport, type RepairRequest } from './repair.ts';
 import { Seeding, type SeedingReport, type SeedingTarget } from './seeding.ts';
@@ -30,12 +30,6 @@ import type { LocalPosition } from './validate-checkpoint.ts';
  *
  * Read this file, then batch-sender.ts and guarded-commits.ts. planner/ holds the pure logic.
  */
-
-/**
- * During a backlog, a batch that is not full is sent only this long after the previous one. Each
- * batch has a fixed cost on both sides.
- */
-const MAX_FILL_MS = 50;
 
 /** Monotonic counters for metrics and status. */
 interface WriterStats extends Readonly<CommitStats> {
@@ -83,6 +77,7 @@ export class DestinationWriter {
   readonly #queue = new EntryQueue();
   readonly #standalonePut: StandalonePut;
   readonly #paced: PacedCommits;
+  readonly #scheduler: BatchScheduler;
   readonly #sender: BatchSender;
   /** Notified when the writer may have become idle, or has ended. */
   readonly #idleOrEnded = new Condition();
@@ -95,9 +90,6 @@ export class DestinationWriter {
   #stateUpdated: Promise<void> = Promise.resolve();
   #failure: SyncerError | undefined;
   #isRecovering = false;
-  /** True if more entries are about to be submitted. */
-  #hasMore = false;
-  #sentMs = Number.NEGATIVE_INFINITY;
   #revision = 0;
 
   constructor(options: WriterOptions) {
@@ -118,6 +110,7 @@ export class DestinationWriter {
     });
     this.#standalonePut = new StandalonePut(options, this.#commits);
     this.#paced = new PacedCommits(this.#commits);
+    this.#scheduler = new BatchScheduler(this.#queue, this.#paced, options.limits);
     this.#authRecheck = new AuthRecheck(options, {
       authRecheckMs: options.authRecheckMs,
       commits: this.#commits,
@@ -312,10 +305,8 @@ export class DestinationWriter {
    * @param hasMore true if the entry after it is already available
    */
   submit(entry: EntryEffects, hasMore = false): void {
-    const wasFilling = this.#isFilling;
-    this.#queue.push(entry);
-    this.#hasMore = hasMore;
-    if (this.#wakesOnSubmit || (wasFilling && !this.#isFilling)) this.#wake?.();
+    const endsFilling = this.#scheduler.add(entry, hasMore);
+    if (this.#wakesOnSubmit || endsFilling) this.#wake?.();
   }
 
   /** Resolves when the queue has room. Rejects if the writer is stopped. */
@@ -387,9 +378,9 @@ export class DestinationWriter {
    * flight, and `#priorityWork` then goes before the next batch.
    */
   async #nextStep(): Promise<void> {
-    const delayMs = this.#queue.waiting === 0 ? 0 : Math.max(this.#paced.waitMs, this.#fillMs);
+    const { delayMs } = this.#scheduler;
     if (delayMs > 0) return await this.#sleep(false, delayMs);
-    const planned = this.#planNext();
+    const planned = this.#scheduler.plan();
     const priorityWork = this.#priorityWork;
     const isNext = priorityWork === undefined && planned !== undefined && 'batch' in planned;
     if (isNext && this.#mayPipeline(planned.batch)) return this.#sendPipelined(planned.batch);
@@ -397,32 +388,6 @@ export class DestinationWriter {
     if (priorityWork !== undefined) return await priorityWork();
     if (planned === undefined) return await this.#idle();
     await this.#sendAlone(planned);
-  }
-
-  /** Plans the next batch. One that measures the round trip is kept small. */
-  #planNext(): Planned | undefined {
-    const { limits } = this.#options;
-    const { entries, sent } = this.#queue;
-    const planned = planBatch(entries, limits, sent);
-    const batch = planned !== undefined && 'batch' in planned ? planned.batch : undefined;
-    const isLarge = batch !== undefined && batch.ops.size > MAX_PROBE_OPS && isKeysOnly(batch);
-    return isLarge && this.#paced.isProbeDue
-      ? planBatch(entries, { ...limits, batchOps: 1 }, sent)
-      : planned;
-  }
-
-  get #isFilling(): boolean {
-    return this.#hasMore && !this.#queue.fillsBatch(this.#options.limits);
-  }
-
-  /** Milliseconds for which the next batch may still wait for more entries. */
-  get #fillMs(): number {
-    return this.#isFilling ? this.#sentMs + MAX_FILL_MS - performance.now() : 0;
-  }
-
-  #markSent({ entries }: Batch): void {
-    this.#queue.markSent(entries);
-    this.#sentMs = performance.now();
   }
 
   /** The work to do before the next batch, if any: a lease recovery, an auth recheck or a job. */
@@ -443,7 +408,7 @@ export class DestinationWriter {
 
   async #sendAlone(planned: Planned): Promise<void> {
     const { batch } = 'batch' in planned ? planned : planned.oversize;
-    this.#markSent(batch);
+    this.#scheduler.markSent(batch);
     if ('batch' in planned) await this.#sender.send(batch);
     else await this.#sender.sendOversize(planned.oversize);
     this.#confirm(batch);
@@ -455,7 +420,7 @@ export class DestinationWriter {
   }
 
   #sendPipelined(batch: Batch): void {
-    this.#markSent(batch);
+    this.#scheduler.markSent(batch);
     this.#paced
       .send(this.#sender.checkpointOf(batch), batch.ops, (result, tookMs) => {
         if (result === 'refused') {
