@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
-import type { Reporter } from 'vitest/node';
+import { BaseSequencer, type Reporter, type TestSpecification } from 'vitest/node';
 
 /** Prints why a test that passed at its second try had failed: Vitest only counts the tries. */
 const firstFailures: Reporter = {
@@ -13,6 +13,17 @@ const firstFailures: Reporter = {
     }
   },
 };
+
+/** Under `npm run test:all`, each of these files takes about a third of the whole run. */
+const LONGEST = /\/(planted|resync)\.etcd\.test\.ts$/;
+
+/** Starts the longest files first. In a new clone, Vitest knows only the files' sizes. */
+class LongestFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const rank = ({ moduleId }: TestSpecification): number => (LONGEST.test(moduleId) ? 0 : 1);
+    return (await super.sort(files)).sort((a, b) => rank(a) - rank(b));
+  }
+}
 
 const WITH_SERVERS = ['test/**/*.etcd.test.ts'];
 
@@ -75,6 +86,7 @@ const WITHOUT_SERVERS = {
 export default defineConfig({
   test: {
     reporters: ['default', firstFailures],
+    sequence: { sequencer: LongestFirst },
     projects: [
       {
         test: {
