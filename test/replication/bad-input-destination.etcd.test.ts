@@ -288,6 +288,33 @@ describe('a destination with existing data', () => {
     expect([code, report.foreign.keys]).toEqual([0, 1]);
   });
 
+  test("merge applies the source's deletes when it finishes the seeding of another instance", async () => {
+    await using pair = await Pair.start(both);
+    await pair.destination.etcdctl(['put', 'a/foreign', 'key']);
+    for (const key of ['a/one', 'a/range/1', 'a/range/2', 'a/recreated']) {
+      await pair.source.etcdctl(['put', key, 'old']);
+    }
+    pair.syncer.start(['--on-nonempty=merge']);
+    await waitForValue(pair.destination, 'a/recreated', 'old');
+    await pair.syncer.caughtUp();
+    const checkpointKey = `__etcd_syncer__/${(await pair.syncer.status()).source.cluster_id}`;
+    expect(await pair.syncer.kill('SIGTERM')).toBe(0);
+    await pair.source.etcdctl(['del', 'a/one']);
+    await pair.source.etcdctl(['del', '--prefix', 'a/r']);
+    await pair.source.etcdctl(['put', 'a/recreated', 'new']);
+    // The other instance received these entries as a snapshot, and died as it began to write it.
+    const [{ Status }] = JSON.parse(await pair.source.etcdctl(['endpoint', 'status', '-w=json']));
+    const seeding = { index: Status.raftIndex, term: Status.raftTerm, reached: '', base: 'state' };
+    const stored = await pair.destination.etcdctl(['get', checkpointKey, '--print-value-only']);
+    const marked = JSON.stringify({ ...JSON.parse(stored), seeding });
+    await pair.destination.etcdctl(['put', checkpointKey, marked]);
+    pair.syncer.start();
+    await until(() => pair.syncer.output.includes('"msg":"seeded"'), 'the comparison to finish');
+    await pair.syncer.caughtUp();
+    const found = await pair.destination.etcdctl(['get', '--prefix', 'a/']);
+    expect(found.trim().split('\n')).toEqual(['a/foreign', 'key', 'a/recreated', 'new']);
+  });
+
   longTest('prune deletes foreign keys', async () => {
     await using pair = await Pair.start(both);
     await pair.destination.etcdctl(['put', 'foreign', 'key']);

@@ -40,7 +40,7 @@ export interface ApplyLoopOptions {
    * the writer never saw them, so this is the only notice of that progress.
    */
   readonly onReady?: () => void;
-  readonly install: Pick<SnapshotInstall, 'isDue' | 'run' | 'compareWithState'>;
+  readonly install: Pick<SnapshotInstall, 'isDue' | 'run' | 'onSkipped' | 'compareWithState'>;
   /**
    * The commit index that the source's leader reported after the start; undefined until it has
    * responded.
@@ -342,7 +342,9 @@ export class ApplyLoop {
   }
 
   async #replay(entry: SourceEntry, checkpoint: Checkpoint): Promise<void> {
-    for (const change of await replayEntry(entry, checkpoint, this.#options)) {
+    const changes = await replayEntry(entry, checkpoint, this.#options);
+    if (entry.index > checkpoint.index) this.#options.install.onSkipped(changes);
+    for (const change of changes) {
       if (change.kind === 'lease-revoke') this.#replayedRevokes.add(change.id);
     }
   }

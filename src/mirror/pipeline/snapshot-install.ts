@@ -1,4 +1,5 @@
 import type { Logger } from '../../base/logger.ts';
+import type { Change } from '../../base/model/changes.ts';
 import type { Progress } from '../../server/status/phase.ts';
 import type { FormerState } from '../../storage/data-dir/former-state.ts';
 import { openKeySnapshot } from '../../storage/snapshot/key-snapshot-file.ts';
@@ -11,8 +12,10 @@ import type { KeySnapshot, SnapshotRow } from '../../storage/snapshot/snapshot-f
 import type { State } from '../../storage/state/state.ts';
 import { storeReader, type TableReader } from '../../storage/state/state-tables.ts';
 import type { Store } from '../../storage/state/store.ts';
+import type { SeedingTarget } from '../writer/seeding.ts';
 import type { DestinationWriter } from '../writer/writer.ts';
 import { BootstrapProgress } from './bootstrap-progress.ts';
+import { SkippedDeletes } from './skipped-deletes.ts';
 
 interface SnapshotInstallOptions {
   readonly pending: PendingSnapshots;
@@ -38,6 +41,7 @@ interface SnapshotInstallOptions {
 export class SnapshotInstall {
   readonly #options: SnapshotInstallOptions;
   readonly #progress: BootstrapProgress;
+  #skipped = new SkippedDeletes();
 
   constructor(options: SnapshotInstallOptions) {
     this.#options = options;
@@ -52,6 +56,11 @@ export class SnapshotInstall {
 
   get progress(): Progress | undefined {
     return this.#progress.current;
+  }
+
+  /** Records the changes of an entry that the next comparison covers, and that is not sent. */
+  onSkipped(changes: readonly Change[]): void {
+    if (this.#options.writer.checkpoint?.keepsForeign === true) this.#skipped.add(changes);
   }
 
   /**
@@ -120,17 +129,14 @@ export class SnapshotInstall {
    * interrupted, or the destination held keys that etcd-syncer did not write.
    */
   async compareWithState(): Promise<void> {
-    const { state, writer, former, logger } = this.#options;
+    const { state } = this.#options;
     await this.#progress.track(async () => {
       this.#progress.start('comparing', state.confirmed.index, state.keyCount);
-      await writer.seed({
+      await this.#writeDifference({
         position: state.confirmed,
         state: state.confirmedReader,
         before: () => undefined,
-        former: await former?.read(logger),
-        onProgress: (compared, writes) => this.#progress.report(compared, writes),
       });
-      await former?.drop();
     });
   }
 
@@ -191,20 +197,33 @@ export class SnapshotInstall {
    * destination matches that. Otherwise the state only shows which keys were replicated (`owned`).
    */
   async #seed({ position }: PendingSnapshot, store: Store): Promise<void> {
-    const { state, writer, former, logger } = this.#options;
+    const { state, writer } = this.#options;
     // The destination has already reached the snapshot's position through the log.
     if ((writer.checkpoint?.index ?? 0) >= position.index) return;
     this.#progress.start('comparing', position.index, store.key.count);
-    await writer.seed({
+    await this.#writeDifference({
       position,
       state: storeReader(store),
       before: () => (this.#destinationMatchesState() ? state.confirmedReader : undefined),
       owned: () => state.confirmedReader,
       ownedIndex: state.confirmed.index,
-      former: await former?.read(logger),
       releaseMapped: () => store.releaseMapped(),
+    });
+  }
+
+  /** Seeds the destination, with all that is known about which of its keys were replicated. */
+  async #writeDifference(target: Omit<SeedingTarget, 'onProgress'>): Promise<void> {
+    const { writer, former, logger } = this.#options;
+    if (!this.#skipped.isComplete) {
+      logger.warn('the source has deleted too many keys to track: some are kept as foreign keys');
+    }
+    await writer.seed({
+      ...target,
+      former: await former?.read(logger),
+      deleted: this.#skipped.keys,
       onProgress: (compared, writes) => this.#progress.report(compared, writes),
     });
+    this.#skipped = new SkippedDeletes();
     await former?.drop();
   }
 

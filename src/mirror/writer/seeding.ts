@@ -61,6 +61,8 @@ export interface SeedingTarget {
    * Used like `owned`.
    */
   readonly former?: ConfirmedState | undefined;
+  /** Source keys that were deleted by entries after the checkpoint. They count as replicated. */
+  readonly deleted?: ReadonlySet<ByteString>;
   /**
    * Only for an empty destination: the rows that make up `state`. `state` has its leases from the
    * start, and everything else once the rows have been read.
@@ -272,7 +274,7 @@ export class Seeding {
       );
     } else if (this.#hasWritten && this.#replicatedState === undefined && !this.#isAtCheckpoint) {
       logger.warn(
-        'keys that the source has deleted in the meantime look like foreign keys, and are kept',
+        'if the data directory was lost or this comparison was interrupted, keys that the source has deleted in the meantime look like foreign keys, and are kept',
       );
     }
   }
@@ -303,7 +305,9 @@ export class Seeding {
     if (this.#destinationState !== undefined || this.#ownership.keys) return true;
     if (this.#recentRevisions.has(revision)) return true;
     if (isSessionLease(lease, this.#destination.filter, this.#target.state)) return true;
-    return this.#replicatedState?.getKey(this.#destination.filter.unmap(key)) !== undefined;
+    const sourceKey = this.#destination.filter.unmap(key);
+    if (this.#target.deleted?.has(sourceKey) === true) return true;
+    return this.#replicatedState?.getKey(sourceKey) !== undefined;
   }
 
   /** Returns true if the operation's key is bound to a lease of another client. */

@@ -78,7 +78,12 @@ function loop(
       checkpointPrefix: utf8ToByteString('__etcd_syncer__/'),
     }),
     onApplied: () => undefined,
-    install: { isDue: false, run: async () => undefined, compareWithState: async () => undefined },
+    install: {
+      isDue: false,
+      run: async () => undefined,
+      onSkipped: () => undefined,
+      compareWithState: async () => undefined,
+    },
     sourceIndex: () => undefined,
     sleep: async () => undefined,
     ...more,
@@ -313,6 +318,7 @@ test('compares a destination that may have lost keys at its checkpoint, then sen
       install: {
         isDue: false,
         run: async () => undefined,
+        onSkipped: () => undefined,
         compareWithState: async () => {
           done.push(`compared at ${state.confirmed.index}`);
           checkpoint = atDestination;
@@ -355,6 +361,7 @@ test('defers the comparison until the state has caught up with the source, and k
       install: {
         isDue: false,
         run: async () => undefined,
+        onSkipped: () => undefined,
         compareWithState: async () => {
           compared.push(state.confirmed.index);
           expect(revokedLate).toEqual([]);
@@ -402,6 +409,7 @@ test('keeps leases alive before it waits for a snapshot, which may outlast them'
           expect(kept).toEqual([5n, 6n]);
           throw new Error('installed');
         },
+        onSkipped: () => undefined,
         compareWithState: async () => undefined,
       },
     },

@@ -82,7 +82,12 @@ const loop: ApplyLoop = new ApplyLoop({
     checkpointPrefix: CHECKPOINT_PREFIX,
   }),
   onApplied: () => undefined,
-  install: { isDue: false, run: async () => undefined, compareWithState: async () => undefined },
+  install: {
+    isDue: false,
+    run: async () => undefined,
+    onSkipped: () => undefined,
+    compareWithState: async () => undefined,
+  },
   sourceIndex: () => undefined,
 });
 let sent: Promise<string> | undefined;
