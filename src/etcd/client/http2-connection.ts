@@ -90,6 +90,8 @@ export class GrpcCall {
   readonly #stream: ClientHttp2Stream;
   readonly #listener: GrpcListener;
   readonly #frames: FrameReader;
+  /** Node.js can emit the body's first chunks just before the `response` event. */
+  readonly #earlyChunks: Buffer[] = [];
   #httpStatus: unknown;
   #status: number | undefined;
   #message: string | undefined;
@@ -104,9 +106,13 @@ export class GrpcCall {
     stream.on('response', headers => {
       this.#httpStatus = headers[':status'];
       this.#readStatus(headers);
+      for (const chunk of this.#earlyChunks.splice(0)) this.#read(chunk);
     });
     stream.on('trailers', trailers => this.#readStatus(trailers));
-    stream.on('data', (chunk: Buffer) => this.#read(chunk));
+    stream.on('data', (chunk: Buffer) => {
+      if (this.#httpStatus === undefined) this.#earlyChunks.push(chunk);
+      else this.#read(chunk);
+    });
     stream.on('error', error => {
       this.#message ??= error.message;
     });

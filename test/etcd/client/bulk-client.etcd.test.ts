@@ -66,6 +66,29 @@ test('the plain HTTP/2 client handles certificates, auth, errors and a restart l
   await expect(touch('there')).rejects.toThrow('the client is closed');
 }, 120_000);
 
+test('receives every response to many concurrent calls over TLS', async () => {
+  using certs = new CertificateFolder();
+  const authority = await Authority.create('the authority');
+  const ca = certs.write('ca.crt', authority.pem);
+  const { cert, key } = await certs.issue(authority, 'both', { name: 'both' });
+  const tls = { client: [`--cert-file=${cert}`, `--key-file=${key}`] };
+  await using cluster = await EtcdCluster.start({ programs, tls, ctlFlags: [`--cacert=${ca}`] });
+  const material = await TlsSource.open({ ca, cert, key }, pino({ level: 'silent' }));
+  const anonymous = { user: undefined, password: undefined };
+  using client = new EtcdClient({ endpoints: cluster.endpoints, tls: material, ...anonymous });
+  const put = new Writer(64);
+  writePutOp(put, utf8ToByteString('key'), Buffer.from('v'), 0n);
+  const request = put.finish();
+  const revisions = new Set<number>();
+  const sendMany = async (): Promise<void> => {
+    for (let i = 0; i < 40; i += 1) {
+      revisions.add(toNumber((await client.bulk.txn(request)).header?.revision));
+    }
+  };
+  await Promise.all(Array.from({ length: 128 }, sendMany));
+  expect(revisions.size).toBe(128 * 40);
+});
+
 test('replaces a connection to a member without a leader, since its address may lead to other members', async () => {
   await using broken = await EtcdCluster.start({ programs, size: 2 });
   await using healthy = await EtcdCluster.start({ programs });
