@@ -58,7 +58,7 @@ export class SnapshotInstall {
     return this.#progress.current;
   }
 
-  /** Records the changes of an entry that the next comparison covers, and that is not sent. */
+  /** Records the deletes of an entry that is not sent, so that the next comparison applies them. */
   onSkipped(changes: readonly Change[]): void {
     if (this.#options.writer.checkpoint?.keepsForeign === true) this.#skipped.add(changes);
   }
@@ -215,7 +215,9 @@ export class SnapshotInstall {
   async #writeDifference(target: Omit<SeedingTarget, 'onProgress'>): Promise<void> {
     const { writer, former, logger } = this.#options;
     if (!this.#skipped.isComplete) {
-      logger.warn('the source has deleted too many keys to track: some are kept as foreign keys');
+      logger.warn(
+        '--on-nonempty=merge: the source deleted too many keys to track, so some stay at the destination. Look for them there and delete them manually',
+      );
     }
     await writer.seed({
       ...target,

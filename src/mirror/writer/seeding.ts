@@ -274,7 +274,7 @@ export class Seeding {
       );
     } else if (this.#hasWritten && this.#replicatedState === undefined && !this.#isAtCheckpoint) {
       logger.warn(
-        'if the data directory was lost or this comparison was interrupted, keys that the source has deleted in the meantime look like foreign keys, and are kept',
+        '--on-nonempty=merge: keys that the source deleted recently may look like foreign keys, and stay at the destination. Look for them there and delete them manually',
       );
     }
   }
