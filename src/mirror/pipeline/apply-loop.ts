@@ -148,7 +148,7 @@ export class ApplyLoop {
       await this.#applyOutOfBand();
       const commit = this.#commitIndex;
       const entries = await this.#nextEntries(commit);
-      await this.#applyAll(entries);
+      await this.#applyAll(entries, commit);
       const waitMs = batchingDelayMs(entries.length);
       if (waitMs > 0 && state.resolved.index >= commit) await sleep(waitMs);
     }
@@ -283,7 +283,7 @@ export class ApplyLoop {
       await writer.drain(Number.POSITIVE_INFINITY);
     }
     if (this.#abort.signal.aborted) return;
-    this.#submit({ ...state.resolved, type: 0, data: EMPTY_BYTES }, outOfBand);
+    this.#submit({ ...state.resolved, type: 0, data: EMPTY_BYTES }, outOfBand, false);
   }
 
   async #waitForOverlayRoom(): Promise<void> {
@@ -293,14 +293,19 @@ export class ApplyLoop {
     }
   }
 
-  /** Applies entries in slices of TIME_SLICE_MS, and yields to the event loop in between. */
-  async #applyAll(entries: readonly SourceEntry[]): Promise<void> {
+  /**
+   * Applies entries in slices of TIME_SLICE_MS, and yields to the event loop in between.
+   *
+   * @param commit the commit index when the entries were read. The loop may pause after that entry
+   * even if more have been committed since, so the writer must not wait for those.
+   */
+  async #applyAll(entries: readonly SourceEntry[], commit: number): Promise<void> {
     let next = 0;
     while (next < entries.length) {
       // A few entries can produce large effects: each change to a user carries a copy of all users.
       await this.#options.writer.waitForRoom();
       if (this.#abort.signal.aborted) return;
-      next = await this.#applySlice(entries, next);
+      next = await this.#applySlice(entries, next, commit);
       await yieldTurn();
     }
   }
@@ -309,7 +314,11 @@ export class ApplyLoop {
    * Applies entries for up to TIME_SLICE_MS. Returns the array index of the first entry that was
    * not applied.
    */
-  async #applySlice(entries: readonly SourceEntry[], from: number): Promise<number> {
+  async #applySlice(
+    entries: readonly SourceEntry[],
+    from: number,
+    commit: number,
+  ): Promise<number> {
     const { signal } = this.#abort;
     const endMs = performance.now() + TIME_SLICE_MS;
     let next = from;
@@ -319,7 +328,7 @@ export class ApplyLoop {
       // Await only when necessary: an await costs more than applying a typical entry.
       const applied = resolving instanceof Promise ? await resolving : resolving;
       if (signal.aborted) break;
-      this.#submit(entry, applied);
+      this.#submit(entry, applied, entry.index < commit);
     }
     return next;
   }
@@ -328,7 +337,7 @@ export class ApplyLoop {
    * Updates the state and the writer's queue synchronously, so the writer always has the effects of
    * every entry in the state.
    */
-  #submit(entry: SourceEntry, applied: Applied): void {
+  #submit(entry: SourceEntry, applied: Applied, hasMore: boolean): void {
     const { state, filter, writer, onApplied } = this.#options;
     const position = { index: entry.index, term: entry.term };
     const effects = effectsOf(position, applied, filter, state, entry);
@@ -338,7 +347,7 @@ export class ApplyLoop {
       this.#writes += 1;
     }
     state.advance(effects.position, applied.changes);
-    writer.submit(effects, entry.index < this.#commitIndex);
+    writer.submit(effects, hasMore);
   }
 
   async #replay(entry: SourceEntry, checkpoint: Checkpoint): Promise<void> {

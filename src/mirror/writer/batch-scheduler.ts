@@ -52,13 +52,17 @@ export class BatchScheduler {
     return wasFilling && !this.#isFilling;
   }
 
-  /** Plans the next batch. One that measures the round trip is kept small. */
+  /**
+   * Plans the next batch. During a backlog, one that measures the round trip is kept small.
+   * Otherwise it takes all waiting entries, because the rest would lag by another round trip.
+   */
   plan(): Planned | undefined {
     const { entries, sent } = this.#queue;
     const planned = planBatch(entries, this.#limits, sent);
     const batch = planned !== undefined && 'batch' in planned ? planned.batch : undefined;
     const isLarge = batch !== undefined && batch.ops.size > MAX_PROBE_OPS && isKeysOnly(batch);
-    return isLarge && this.#paced.isProbeDue
+    const isBacklog = this.#hasMore || this.#queue.fillsBatch(this.#limits);
+    return isLarge && isBacklog && this.#paced.isProbeDue
       ? planBatch(entries, { ...this.#limits, batchOps: 1 }, sent)
       : planned;
   }

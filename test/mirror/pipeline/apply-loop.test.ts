@@ -455,3 +455,29 @@ test.each<[string, Partial<Checkpoint>]>([
   expect(sent).toEqual([4]);
   await empty.close();
 });
+
+test('does not let the writer wait for entries that are applied only after the batching delay', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
+  dirs.push(dir);
+  const state = await State.open(dir, CLUSTER);
+  const events: string[] = [];
+  const applying = loop(
+    state,
+    {
+      revokeOrphaned: async () => undefined,
+      reconcileLeases: async () => undefined,
+      waitForRoom: async () => undefined,
+      submit: ({ position }, hasMore) => {
+        events.push(`${position.index}, ${hasMore ? 'more' : 'last'}`);
+        if (position.index === 1) applying.committed(4);
+        if (position.index === 4) applying.stop();
+      },
+    },
+    ENTRIES,
+    { sourceIndex: () => 3, sleep: async () => events.push('delay') },
+  );
+  applying.committed(3);
+  await applying.run({ ...CHECKPOINT, index: 0, term: 0 });
+  expect(events).toEqual(['1, more', '2, more', '3, last', 'delay', '4, last']);
+  await state.close();
+});
