@@ -22,6 +22,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join, relative } from 'node:path';
+import { transformSync } from 'esbuild';
 
 const ROOT = join(import.meta.dirname, '..');
 const NOT_COPIED = new Set(['node_modules', '.git', 'dist', 'coverage']);
@@ -76,10 +77,10 @@ function withMutation({ what, file, search, replace }, act) {
   const text = readFileSync(path, 'utf8');
   const count = text.split(search).length - 1;
   if (count !== 1) throw new Error(`${what}: the search text occurs ${count} times in ${file}`);
-  writeFileSync(
-    path,
-    text.replace(search, () => replace),
-  );
+  const mutated = text.replace(search, () => replace);
+  // Throws on a syntax error, which would fail every test and so count as caught.
+  transformSync(mutated, { loader: 'ts', sourcefile: `${what}: ${file}` });
+  writeFileSync(path, mutated);
   try {
     return act();
   } finally {
