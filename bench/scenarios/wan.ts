@@ -10,7 +10,8 @@ import { BACKLOG } from './catch-up.ts';
 /** make-mirror writes one key per round trip. */
 const MAKE_MIRROR_BACKLOG = 300;
 const ROUND_TRIP_MS = 30;
-const STEADY_RATE = 5_000;
+/** Puts per second. The source on a slow machine cannot sustain the higher rate. */
+const STEADY_RATES = [2_000, 5_000];
 
 export const wan: Scenario = {
   name: 'wan',
@@ -43,13 +44,13 @@ async function run(options: ScenarioOptions): Promise<void> {
       name: 'make-mirror, destination far',
       measure: catchUp([destination], MAKE_MIRROR, MAKE_MIRROR_BACKLOG),
     },
-    {
-      name: `steady ${STEADY_RATE}/s, destination far`,
+    ...STEADY_RATES.map(rate => ({
+      name: `steady ${rate}/s, destination far`,
       isSyncer: true,
-      measure: run => {
+      measure: (run: ScenarioOptions) => {
         delayOnly([destination]);
-        return measureLag(run, SYNCER, { rate: STEADY_RATE }, { destination });
+        return measureLag(run, SYNCER, { rate }, { destination });
       },
-    },
+    })),
   ]);
 }
