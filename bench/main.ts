@@ -65,6 +65,10 @@ const DEFAULT_SET = new Map([
   [clientLatency, ['40 ms']],
 ]);
 
+const USAGE = `Usage: npm run bench -- [--scenario NAME] [--variant NAME] [--rounds N] [--checkout DIR]
+docs/internals/benchmarks.md describes all options.
+`;
+
 const { values } = parseArgs({
   options: {
     scenario: { type: 'string', multiple: true },
@@ -79,8 +83,14 @@ const { values } = parseArgs({
     checkout: { type: 'string', multiple: true, default: [] },
     node: { type: 'string', multiple: true, default: [] },
     'cpu-prof': { type: 'string' },
+    help: { type: 'boolean', short: 'h' },
   },
 });
+if (values.help) {
+  const scenarios = SCENARIOS.map(({ name, what }) => `${name}\n  ${what}\n`).join('');
+  process.stdout.write(`${USAGE}\n${scenarios}`);
+  process.exit(0);
+}
 
 const isDefaultSet = values.scenario === undefined && values.variant === undefined;
 const names = values.scenario?.flatMap(list => list.split(',')) ?? ['all'];
