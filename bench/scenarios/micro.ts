@@ -17,6 +17,7 @@ import { effectsOf } from '../../src/mirror/writer/planner/effects.ts';
 import { encodeTxn } from '../../src/mirror/writer/planner/encode.ts';
 import { SegmentedLog } from '../../src/storage/log/segmented-log.ts';
 import { State } from '../../src/storage/state/state.ts';
+import { measureInCheckout } from '../in-checkout.ts';
 import { benchKey, benchValue } from '../raw-client.ts';
 import { rounds } from '../rounds.ts';
 import type { Figures, Scenario, ScenarioOptions } from '../types.ts';
@@ -38,8 +39,8 @@ const FILTER = new KeyFilter({
 
 export const micro: Scenario = {
   name: 'micro',
-  what: `Each pipeline stage in isolation, in one process: CPU microseconds (all threads) per put, in batches of ${ENTRIES} single 128 B puts.`,
-  compared: [],
+  what: `Each pipeline stage in isolation, without servers: CPU microseconds (all threads) per put, in batches of ${ENTRIES} single 128 B puts.`,
+  compared: ['least_us', 'p50_us'],
   run,
 };
 
@@ -63,9 +64,15 @@ async function run(options: ScenarioOptions): Promise<void> {
       },
       'state commit': () => timed(() => outcomes(putEntries(1), state), commitTo(state)),
     };
+    // In a comparison, this build gets new processes too, or only its code would be warm.
+    const needsProcess = options.otherBuilds.size > 0 || options.build.launcher !== undefined;
     await rounds(
       options,
-      Object.entries(stages).map(([name, measure]) => ({ name, measure })),
+      Object.entries(stages).map(([name, measure]) => ({
+        name,
+        isSyncer: true,
+        measure: needsProcess ? ({ build }) => measureInCheckout(build, micro.name, name) : measure,
+      })),
     );
   } finally {
     await log.close();
