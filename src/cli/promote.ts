@@ -138,8 +138,11 @@ async function promote(
   using running = await openTarget(config, given, logger);
   try {
     await verifyTarget(running, config, given, logger);
+    // The process may still exit before it gets the request, often because of the same disaster.
+    const status = await promoteThroughRunning(running, request, flags, logger);
+    return { status, url: running.url };
   } catch (error) {
-    if (!isConnectionRefused(error)) throw error;
+    if (!isNotListening(error)) throw error;
     logger.info(
       { url: running.url },
       'no etcd-syncer is running at this address; promoting from --data-dir, which waits a few seconds if the source does not respond',
@@ -147,7 +150,6 @@ async function promote(
     const status = await promoteInProcess(config, request, logger);
     return { status: statusToReport(status, {}, request.dryRun) };
   }
-  return { status: await promoteThroughRunning(running, request, flags, logger), url: running.url };
 }
 
 /**
@@ -243,8 +245,13 @@ async function fetchStatusWithRetry(running: RunningSyncer, signal: AbortSignal)
     try {
       return await fetchStatus(running);
     } catch (error) {
-      const isUnreachable = toSyncerError(error).code === 'STATUS_UNREACHABLE';
-      if (!isUnreachable || performance.now() - startedMs > RESPONSE_TIMEOUT_MS) throw error;
+      if (toSyncerError(error).code !== 'STATUS_UNREACHABLE') throw error;
+      if (performance.now() - startedMs > RESPONSE_TIMEOUT_MS) {
+        // This error must not satisfy `isNotListening`: the operator may have killed the process to
+        // stop the promotion.
+        const text = `etcd-syncer stopped responding during the promotion (${errorText(error)}): run the same command again to finish it`;
+        throw new SyncerError('STATUS_UNREACHABLE', text);
+      }
     }
     await sleep(POLL_MS);
   }
@@ -320,12 +327,12 @@ function hasEnded({ step, error }: PromotionStatus): boolean {
 }
 
 /**
- * Returns true if the connection was refused, which shows that no process is listening. A hung or
- * unreachable process does not count.
+ * Returns true if the connection was refused or the admin socket is gone. A hung or unreachable
+ * process does not count.
  */
-function isConnectionRefused(error: unknown): boolean {
+function isNotListening(error: unknown): boolean {
   const code: ErrorCode = 'STATUS_UNREACHABLE';
   if (!(error instanceof SyncerError) || error.code !== code) return false;
   const causes = error.cause instanceof AggregateError ? error.cause.errors : [error.cause];
-  return causes.every(cause => systemCode(cause) === 'ECONNREFUSED');
+  return causes.every(cause => ['ECONNREFUSED', 'ENOENT'].includes(systemCode(cause) ?? ''));
 }
