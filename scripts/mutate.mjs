@@ -102,13 +102,17 @@ function firstFailure(tests) {
   if (!existsSync(output))
     throw new Error(`vitest produced no result file:\n${run.stdout}${run.stderr}`);
   const { testResults } = JSON.parse(readFileSync(output, 'utf8'));
-  for (const { name, assertionResults, message } of testResults) {
-    const file = relative(copy, name);
+  for (const { name, assertionResults } of testResults) {
     const failed = assertionResults.find(({ status }) => status === 'failed');
-    if (failed !== undefined) return `${file}: ${failed.fullName}`;
-    if (message) return `${file}: does not load`;
+    if (failed !== undefined) return `${relative(copy, name)}: ${failed.fullName}`;
   }
-  throw new Error(`vitest failed without a failing test:\n${run.stdout}${run.stderr}`);
+  // A file that fails to load does not show that any of its tests would catch the bug.
+  const errors = testResults.flatMap(({ name, message }) =>
+    message ? `${name}: ${message}\n` : [],
+  );
+  throw new Error(
+    `vitest failed without a failing test:\n${errors.join('')}${run.stdout}${run.stderr}`,
+  );
 }
 
 function report(table, results) {

@@ -58,14 +58,9 @@ function applyCapture(capture: Capture): { state: MemoryState; refused: string[]
   return { state, refused };
 }
 
-const runs = loadCaptures().map(capture => ({
-  line: capture.line,
-  capture,
-  ...applyCapture(capture),
-}));
-
-describe.each(runs)('applying the captured log of $line', ({ capture, state, refused }) => {
+describe.each(loadCaptures())('applying the captured log of $line', capture => {
   test('produces the keys that the workload left on the members', () => {
+    const { state, refused } = applyCapture(capture);
     const keys = [...state.scanKeys('' as ByteString, undefined)].map(
       ([key, { version, lease, value }]) =>
         `${key} version=${version} ${value.length} bytes${lease === 0n ? '' : ' leased'}`,
@@ -76,19 +71,21 @@ describe.each(runs)('applying the captured log of $line', ({ capture, state, ref
   });
 
   test('leaves the lease with the remaining TTL from its checkpoint', () => {
+    const { state } = applyCapture(capture);
     expect(state.leases().map(([, { ttl, remainingTtl }]) => [ttl, remainingTtl])).toEqual([
       [7_200, 6_900],
     ]);
   });
 
   test('leaves auth disabled, with only the root user and role', () => {
-    const { enabled, users, roles } = state.auth;
+    const { enabled, users, roles } = applyCapture(capture).state.auth;
     expect(enabled).toBe(false);
     expect([...users.keys()]).toEqual(['root']);
     expect([...roles.keys()]).toEqual(['root']);
   });
 
   test('produces the final membership, with the learner promoted', () => {
+    const { state } = applyCapture(capture);
     const members = [...state.membership.members.values()];
     expect(new Set(members.map(({ id }) => capture.names.get(id)))).toEqual(
       new Set(capture.names.values()),

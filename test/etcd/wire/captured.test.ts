@@ -44,19 +44,19 @@ function isMessage(item: Item): item is Message {
   return item !== 'link-heartbeat';
 }
 
-/** Returns every entry in the appends of a capture. */
-function entriesOf({ files, learnerId }: Capture): Entry[] {
+/** Returns every entry of one type in the appends of a capture. */
+function entriesOf({ files, learnerId }: Capture, entryType: number): Entry[] {
   return files
     .filter(isStream)
     .flatMap(file => parseStream(file, learnerId, [file.bytes]))
     .filter(isMessage)
     .filter(({ type }) => type === MessageType.App)
-    .flatMap(({ entries }) => entries);
+    .flatMap(({ entries }) => entries)
+    .filter(({ type }) => type === entryType);
 }
 
 describe.each(streams)('$name', ({ capture: { line, learnerId }, file }) => {
   const { bytes, kind, from } = file;
-  const unsplit = plain(parseStream(file, learnerId, [bytes]));
   const reference =
     kind === 'msgapp'
       ? referenceMsgAppStream(bytes, from, learnerId)
@@ -64,13 +64,13 @@ describe.each(streams)('$name', ({ capture: { line, learnerId }, file }) => {
   const bodies = 'messages' in reference ? reference.messages : reference.bodies;
 
   test('parses to the same messages as the reference decoder', () => {
-    expect(unsplit.length).toBeGreaterThan(0);
-    expect(unsplit).toEqual(reference.items);
+    expect(reference.items.length).toBeGreaterThan(0);
+    expect(plain(parseStream(file, learnerId, [bytes]))).toEqual(reference.items);
   });
 
   test('parses the same when fed one byte at a time', () => {
     const single = Array.from(bytes, byte => Uint8Array.of(byte));
-    expect(plain(parseStream(file, learnerId, single))).toEqual(unsplit);
+    expect(plain(parseStream(file, learnerId, single))).toEqual(reference.items);
   });
 
   test('parses the same however it is split into chunks', () => {
@@ -78,7 +78,7 @@ describe.each(streams)('$name', ({ capture: { line, learnerId }, file }) => {
       fc.property(fc.array(fc.nat(bytes.length), { maxLength: 30 }), cuts => {
         const at = [0, ...cuts.sort((a, b) => a - b), bytes.length];
         const chunks = at.slice(1).map((end, i) => Uint8Array.from(bytes.subarray(at[i], end)));
-        expect(plain(parseStream(file, learnerId, chunks))).toEqual(unsplit);
+        expect(plain(parseStream(file, learnerId, chunks))).toEqual(reference.items);
       }),
       { numRuns: 20 },
     );
@@ -111,11 +111,9 @@ describe.each(streams)('$name', ({ capture: { line, learnerId }, file }) => {
 
 describe.each(captures)('$line', capture => {
   const { line, version, files, v2Requests, learnerId, names } = capture;
-  const entries = entriesOf(capture);
-  const normal = entries.filter(({ type }) => type === EntryType.Normal);
 
   test('every entry decodes to the same request as with the reference decoder', () => {
-    for (const { data } of normal) {
+    for (const { data } of entriesOf(capture, EntryType.Normal)) {
       expect(plain(decodePayload(data, { v2Requests }))).toEqual(
         referencePayload(data, v2Requests),
       );
@@ -123,7 +121,7 @@ describe.each(captures)('$line', capture => {
   });
 
   test('conf changes survive re-encoding', () => {
-    const changes = entries.filter(({ type }) => type === EntryType.ConfChange);
+    const changes = entriesOf(capture, EntryType.ConfChange);
     expect(changes.length).toBeGreaterThanOrEqual(8);
     for (const { data } of changes) {
       const reencoded = encodeConfChange(decodeConfChange(data));
@@ -134,7 +132,7 @@ describe.each(captures)('$line', capture => {
 
   test('the capture covers every expected request kind and message type', () => {
     const kinds = new Set<string>(
-      normal.map(({ data }) => {
+      entriesOf(capture, EntryType.Normal).map(({ data }) => {
         const payload = decodePayload(data, { v2Requests });
         return payload.kind === 'v3' ? payload.request.kind : payload.kind;
       }),
