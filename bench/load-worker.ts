@@ -1,12 +1,14 @@
 // A load generator that runs in its own process, so that it does not distort the benchmark's
 // timing. It takes a Job as its argument, and prints a Report.
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import type { Timed } from './arrivals.ts';
 import { nowMs } from './measure.ts';
 import { forEachNumber, RawClient } from './raw-client.ts';
 import { type SteadyLoad, workloadOf } from './steady-load.ts';
 
 const HIGHEST_IN_FLIGHT = 32;
+/** etcd refuses writes once 5,000 committed entries are waiting to be applied. */
+const MAX_SCHEDULED_IN_FLIGHT = 1_000;
 
 export interface Job extends SteadyLoad {
   readonly endpoint: string;
@@ -31,12 +33,14 @@ async function request(number: number): Promise<void> {
   acknowledged[number] = [revision, nowMs()];
 }
 
-/** Sends each request on schedule, however long the responses take. */
+/** Sends each request on schedule, unless the source has fallen far behind. */
 async function sendAtRate(): Promise<void> {
   const inFlight = new Set<Promise<void>>();
   for (let number = 0; number < job.rate * job.seconds; number += 1) {
     const wait = startedMs + (1_000 * number) / job.rate - nowMs();
-    if (wait > 0) await sleep(wait);
+    // Yield even when late. Otherwise responses would be timed late, which understates the lag.
+    await (wait > 0 ? sleep(wait) : nextTurn());
+    if (inFlight.size >= MAX_SCHEDULED_IN_FLIGHT) await inFlight.values().next().value;
     const sent = request(number).finally(() => inFlight.delete(sent));
     inFlight.add(sent);
   }
