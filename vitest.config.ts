@@ -75,12 +75,17 @@ const MOCKING = readdirSync(join(import.meta.dirname, 'test'), {
 /** `quick` for `npm test`, `rest` for `npm run test:rest`; without it, all files run. */
 const PART = process.env.TEST_PART;
 
+/** By default, `expect.poll` gives up after a second. */
+const EXPECT = { poll: { timeout: 60_000 } };
+
 const WITHOUT_SERVERS = {
   sequence: { groupOrder: 0 },
   // Some files wait for sockets and timers.
   maxWorkers: availableParallelism() + 1,
   // Generous, because the machine may be busy with other work.
   testTimeout: 60_000,
+  hookTimeout: 60_000,
+  expect: EXPECT,
 };
 
 export default defineConfig({
@@ -113,6 +118,7 @@ export default defineConfig({
           maxConcurrency: 3,
           testTimeout: 240_000,
           hookTimeout: 120_000,
+          expect: EXPECT,
           // Thirty processes share a few cores. The report names each test that needed its retry.
           retry: process.env.CI === undefined ? 0 : 1,
         },

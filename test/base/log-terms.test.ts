@@ -1,9 +1,6 @@
 import fc from 'fast-check';
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { LogTerms } from '../../src/base/model/log-terms.ts';
-
-// Property tests can take seconds on a busy machine.
-vi.setConfig({ testTimeout: 60_000 });
 
 /** A model of `LogTerms` as a plain list. The first element is the base. */
 type PlainLog = { index: number; term: number }[];

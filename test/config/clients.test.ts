@@ -1,10 +1,11 @@
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { createLogger } from '../../src/base/logger.ts';
 import { openDestinationClient } from '../../src/config/destination-client.ts';
 import { loadConfig } from '../../src/config/load.ts';
 import { openSourceClient } from '../../src/config/source-client.ts';
 import { openSource } from '../../src/sources/raft/source-access.ts';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
+import { useFakeClock } from '../kit/clock.ts';
 
 const logger = createLogger({ level: 'silent', format: 'json' });
 
@@ -16,8 +17,7 @@ function watchers(): number {
 async function withFiles(use: (ca: string) => Promise<void>): Promise<void> {
   using certs = new CertificateFolder();
   const ca = certs.write('ca.crt', (await Authority.create('the authority')).pem);
-  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
-  onTestFinished(() => void vi.useRealTimers());
+  useFakeClock();
   await use(ca);
 }
 

@@ -141,7 +141,8 @@ test('connections share the bandwidth of an uplink, and delay does not reduce it
   for (const { socket } of pair) socket.write('x'.repeat(100_000));
   await until(() => received.length === 200_000);
   const ms = performance.now() - startedMs;
-  expect(ms).toBeGreaterThan(200 + 30);
+  // Timers round down, so each may fire slightly early.
+  expect(ms).toBeGreaterThan(200 + 30 - 5);
   expect(requests.bytes).toBe(200_000);
   pair[0]?.socket.write(' one ');
   link.set({});

@@ -1,5 +1,9 @@
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setTimeout } from 'node:timers/promises';
 import { throwIfCrashed } from './crashes.ts';
+
+// Captured at import, so that waiting takes real time under a fake clock too.
+const sleep = setTimeout;
+const { now } = Date;
 
 /** Each poll costs the program and the test a few milliseconds of the CPU that all tests share. */
 const POLL_MS = { first: 20, last: 100 };
@@ -9,7 +13,7 @@ const POLL_MS = { first: 20, last: 100 };
  * promptly.
  */
 export function pollMs(startedMs: number): number {
-  return Math.min(POLL_MS.last, POLL_MS.first + (Date.now() - startedMs) / 20);
+  return Math.min(POLL_MS.last, POLL_MS.first + (now() - startedMs) / 20);
 }
 
 /**
@@ -21,10 +25,10 @@ export async function until(
   what: string,
   timeoutMs = 60_000,
 ): Promise<void> {
-  const started = Date.now();
+  const started = now();
   const deadline = started + timeoutMs;
   let reason = 'the condition never held';
-  while (Date.now() < deadline) {
+  while (now() < deadline) {
     throwIfCrashed();
     try {
       if (await condition()) return;

@@ -1,13 +1,10 @@
 import fc from 'fast-check';
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { LogTerms } from '../../src/base/model/log-terms.ts';
 import { message } from '../../src/etcd/wire/raft-message.ts';
 import { EntryType, type Message, MessageType } from '../../src/etcd/wire/types.ts';
 import { Learner } from '../../src/raft/learner.ts';
 import { ReorderBuffer } from '../../src/raft/reorder-buffer.ts';
-
-// Property tests can take seconds on a busy machine.
-vi.setConfig({ testTimeout: 60_000 });
 
 function append(prev: number, count: number, bytes = 0): Message {
   const entries = Array.from({ length: count }, (_, i) => ({

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pino } from 'pino';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import type { ByteString } from '../../src/base/model/bytes.ts';
 import type { ClientStreams } from '../../src/mirror/source/database-sizes.ts';
 import type { DirectWrite } from '../../src/replica/promote/direct-writes.ts';
@@ -8,6 +8,7 @@ import { Promoter } from '../../src/replica/promote/promoter.ts';
 import { type Promotable, ReplicaPromotion } from '../../src/replica/promote/promotion.ts';
 import { FINISH_REQUEST, PromotionQueue } from '../../src/server/promotion/queue.ts';
 import type { PromotionRequest } from '../../src/server/promotion/types.ts';
+import { advanceUntil, useFakeClock } from '../kit/clock.ts';
 
 const streams = (open = {}) => ({ keepalives: 0, watches: 0, isPartial: false, ...open });
 
@@ -170,7 +171,15 @@ test('warns if watches could not be cancelled', async () => {
 
 const writtenAgo = (seconds: number): DirectWrite => {
   const key = '/registry/masterleases/a' as ByteString;
-  return { at: new Date(), atMs: performance.now() - 1_000 * seconds, kind: 'put', key };
+  return {
+    at: new Date(),
+    // A getter, because a table of cases is built long before its tests run.
+    get atMs() {
+      return performance.now() - 1_000 * seconds;
+    },
+    kind: 'put',
+    key,
+  };
 };
 
 test.concurrent.each<[string, Partial<CaughtUpStandby>, string, string | undefined]>([
@@ -257,18 +266,15 @@ test('a waiting promotion that was cancelled does not start with the session', a
 
 test('a queued promotion that times out names the cause, and an interrupted one still completes', async () => {
   const { queue, promoter } = promoterOf(undefined);
-  vi.useFakeTimers();
-  onTestFinished(() => void vi.useRealTimers());
+  useFakeClock();
   queue.begin({ ...FINISH_REQUEST });
   vi.runAllTimers();
-  vi.useRealTimers();
   expect(queue.current?.status?.error).toEqual({
     code: 'PROMOTE_INCONSISTENT',
     message: expect.stringMatching(/STANDBY_UNREACHABLE.*Without etcd-syncer/),
   });
   promoter.onSession(Object.assign(new CaughtUpStandby(0), { hasEnded: true }));
-  await queue.idle();
-  expect(queue.current?.status).toMatchObject({ step: 'done' });
+  await advanceUntil(() => queue.current?.status?.step === 'done', 'the promotion');
 });
 
 test('a dry run neither blocks a promotion nor cancels it', async () => {

@@ -1,13 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pino } from 'pino';
-import { expect, test } from 'vitest';
+import { beforeEach, expect, test, vi } from 'vitest';
 import type { SyncerError } from '../../src/base/errors/errors.ts';
 import { encodeMemberAttrSet } from '../../src/etcd/wire/member-attributes.ts';
 import { message } from '../../src/etcd/wire/raft-message.ts';
 import { EntryType, type Message, MessageType } from '../../src/etcd/wire/types.ts';
 import { StandbyNode } from '../../src/replica/standby-node.ts';
 import type { SegmentedLog } from '../../src/storage/log/segmented-log.ts';
-import { until } from '../kit/until.ts';
+import { advanceUntil, useFakeClock } from '../kit/clock.ts';
 import { RaftMember } from './raft-member.ts';
 
 const SELF = 9n;
@@ -121,6 +121,8 @@ function newStandby({ next, logEnd, committed, held, standbyRevision = 50, sendR
   return { node, signal: abort.signal, saved, sent, failures, notes, [Symbol.dispose]: stop };
 }
 
+beforeEach(useFakeClock);
+
 test('requests no second snapshot while the local log catches up with the first', async () => {
   let [end, committed] = [100, 100];
   using standby = newStandby({
@@ -132,11 +134,11 @@ test('requests no second snapshot while the local log catches up with the first'
     logEnd: () => end,
     committed: () => committed,
   });
-  await until(() => standby.saved.length > 0, 'a snapshot');
-  await sleep(2_500);
+  await advanceUntil(() => standby.saved.length > 0, 'a snapshot');
+  await vi.advanceTimersByTimeAsync(2_500);
   expect(standby.sent).toEqual([]);
   end = 10_000;
-  await until(() => standby.sent.length > 0, 'a snapshot for the member');
+  await advanceUntil(() => standby.sent.length > 0, 'a snapshot for the member');
   expect(standby.saved).toHaveLength(1);
 });
 
@@ -148,13 +150,13 @@ test('attributes that a member publishes before the log has started are not lost
     committed: () => 100,
   });
   const { node } = standby;
-  await until(() => standby.saved.length > 0, 'a snapshot that is too old');
+  await advanceUntil(() => standby.saved.length > 0, 'a snapshot that is too old');
   const name = { requestId: 1n, memberId: MEMBER.id, name: 's0', clientUrls: [] };
   const entries = [{ type: EntryType.Normal, term: 0, index: 0, data: encodeMemberAttrSet(name) }];
   node.received(message({ type: MessageType.Prop, from: MEMBER.id, to: SELF, entries }));
   index = 100;
   // The snapshot takes the index after the source's.
-  await until(() => node.leader.lastIndex === 102, 'the attributes to be appended', 10_000);
+  await advanceUntil(() => node.leader.lastIndex === 102, 'the attributes to be appended', 10_000);
 });
 
 test('a snapshot older than the commit index is not requested again at once', async () => {
@@ -163,8 +165,8 @@ test('a snapshot older than the commit index is not requested again at once', as
     logEnd: () => 100,
     committed: () => 100,
   });
-  await until(() => standby.saved.length > 0, 'a snapshot');
-  await sleep(500);
+  await advanceUntil(() => standby.saved.length > 0, 'a snapshot');
+  await vi.advanceTimersByTimeAsync(500);
   expect(standby.saved).toHaveLength(1);
   expect(standby.notes.map(({ code }) => code)).toEqual(['STANDBY_SNAPSHOT_OLD']);
 });
@@ -180,7 +182,7 @@ test.each([
     logEnd: () => 100,
     committed: () => 100,
   });
-  await until(() => standby.sent.length > 0, 'a snapshot for the member');
+  await advanceUntil(() => standby.sent.length > 0, 'a snapshot for the member');
   expect(standby.saved).toHaveLength(snapshots);
 });
 
@@ -191,7 +193,7 @@ test('a snapshot that the member does not install is reported', async () => {
     logEnd: () => 100,
     committed: () => 100,
   });
-  await until(() => standby.sent.length === 2, 'a second attempt');
+  await advanceUntil(() => standby.sent.length === 2, 'a second attempt');
   expect(standby.notes[0]).toMatchObject({ code: 'STANDBY_SNAPSHOT_REJECTED' });
 });
 
@@ -201,7 +203,7 @@ test('a standby that is ahead of the source is left unchanged', async () => {
     logEnd: () => 100,
     committed: () => 100,
   });
-  await until(() => standby.failures.length > 0, 'the node to fail');
+  await advanceUntil(() => standby.failures.length > 0, 'the node to fail');
   expect(standby.failures.map(({ code }) => code)).toEqual(['STANDBY_AHEAD']);
   expect(standby.sent).toEqual([]);
 });
@@ -214,7 +216,8 @@ test('a failover fails with the reason when the members cannot store its snapsho
     sendReset: () => Promise.reject(new Error('no space left on device')),
   });
   const { node, signal } = standby;
-  await until(() => node.leader.areAllCaughtUp, 'the member to follow');
+  await advanceUntil(() => node.leader.areAllCaughtUp, 'the member to follow');
+  vi.setTimerTickMode('nextTimerAsync');
   await node.promotion.end(1_000, signal);
   await node.promotion.resetWatches(signal);
   await expect(node.promotion.transferLeadership(() => [], signal)).rejects.toMatchObject({

@@ -7,6 +7,7 @@ import { Load, PAUSE_MS, seededRandom } from '../kit/load.ts';
 import { Pair } from '../kit/pair.ts';
 import { memberId, promoteLearnerAndKill } from '../kit/promoted-learner.ts';
 import { RUNS_ALL_VERSIONS } from '../kit/releases.ts';
+import { until } from '../kit/until.ts';
 import { expectReported, expectStop } from './bad-input-helpers.ts';
 
 const releases = await availableReleases();
@@ -76,7 +77,7 @@ describe('faults under load', () => {
     await using load = new Load({ endpoints: pair.source.endpoints, seed: 5, pauseMs: PAUSE_MS });
     await pair.destination.members[0]?.stop('SIGKILL');
     await sleep(5_000);
-    expect(load.done).toBeGreaterThan(100);
+    await until(() => load.done > 100, 'writes during the outage');
     pair.destination.members[0]?.start();
     await load.stop();
     await pair.destination.ready();

@@ -2,13 +2,14 @@ import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { get } from 'node:https';
 import { connect } from 'node:net';
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
 import { Connections } from '../../src/base/http/connections.ts';
 import { createLogger } from '../../src/base/logger.ts';
 import { TlsSource } from '../../src/base/tls/tls.ts';
 import { ALL_PEERS, isAllowedPeer } from '../../src/transport/allowed-peers.ts';
 import { PeerServer } from '../../src/transport/server.ts';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
+import { useFakeClock } from '../kit/clock.ts';
 import { freePort } from '../kit/ports.ts';
 
 const HOSTS = ['m0.example', '*.peers.example', '127.0.0.1'];
@@ -56,13 +57,16 @@ describe('the peer port', () => {
   const warn = vi.fn();
   const handled = vi.fn();
   const onUntrustedPeer = vi.fn();
-  const folder = new CertificateFolder();
   const logger = { ...createLogger({ level: 'fatal', format: 'json' }), warn, debug: vi.fn() };
+  let folder: CertificateFolder;
   let tls: TlsSource;
   let server: PeerServer;
   let url: string;
 
-  beforeAll(async () => {
+  beforeEach(async () => {
+    useFakeClock();
+    vi.clearAllMocks();
+    folder = new CertificateFolder();
     const serverFiles = await folder.issue(authority, 'own', { name: 'seat' });
     tls = await TlsSource.open(
       { ca: folder.write('ca.crt', authority.pem), ...serverFiles },
@@ -81,7 +85,7 @@ describe('the peer port', () => {
     await server.listen([url]);
   });
 
-  afterAll(async () => {
+  afterEach(async () => {
     await server.close();
     tls.close();
     folder[Symbol.dispose]();
@@ -113,13 +117,12 @@ describe('the peer port', () => {
   });
 
   test('reports a refusal again after a while, and ignores port probes', async () => {
+    await expect(requestWith(other)).rejects.toThrow();
     onUntrustedPeer.mockClear();
-    const now = performance.now.bind(performance);
-    const later = vi.spyOn(performance, 'now').mockImplementation(() => now() + 11 * 60_000);
+    vi.advanceTimersByTime(11 * 60_000);
     const socket = connect(Number(new URL(url).port), '127.0.0.1', () => socket.end());
     await once(socket, 'close');
     await expect(requestWith(other)).rejects.toThrow();
-    later.mockRestore();
     const message = expect.stringContaining('the certificate of m0.example');
     expect(onUntrustedPeer.mock.calls).toMatchObject([[{ code: 'TLS_PEER_REFUSED', message }]]);
   });

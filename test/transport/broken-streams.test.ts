@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { encodeMessage, message } from '../../src/etcd/wire/raft-message.ts';
 import { MessageType } from '../../src/etcd/wire/types.ts';
 import { FakePeer } from '../kit/fake-peer.ts';
@@ -10,8 +10,6 @@ import { Follower } from './follower.ts';
 const LEADER = 0xa1n;
 const LEARNER = 0x5ea7n;
 const TERM = 7;
-
-vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 
 let leader: FakePeer;
 let follower: Follower;

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { encodeMessage, message } from '../../src/etcd/wire/raft-message.ts';
 import type { Entry, Message } from '../../src/etcd/wire/types.ts';
 import { MessageType } from '../../src/etcd/wire/types.ts';
@@ -14,8 +14,6 @@ const LEARNER = 0x5ea7n;
 const TERM = 7;
 /** Several of etcd's election timeouts (1 s). */
 const ELECTIONS_MS = 4_000;
-
-vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 
 let leader: FakePeer;
 let follower: Follower;
@@ -243,9 +241,12 @@ describe('a learner with a fake leader', () => {
     ['an entry with index 0', { entries: entries(0, 1) }],
   ])('neither stores nor acknowledges an append with %s', async (_, fields) => {
     leader.sendAppend(fromLeader({ type: MessageType.App, commit: 9, ...fields }));
+    await until(
+      () => follower.events.some(({ kind }) => kind === 'malformed'),
+      'the append to be reported',
+    );
     await heartbeatAnswered();
     expect(follower.log.lastIndex).toBe(0);
-    expect(follower.events.map(({ kind }) => kind)).toContain('malformed');
     expect(acks()).toEqual([]);
     expectOnlyResponses();
   });

@@ -3,7 +3,7 @@ import { type AddressInfo, connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { createLogger } from '../../src/base/logger.ts';
 import { TlsSource } from '../../src/base/tls/tls.ts';
 import { encodeMessageFrame } from '../../src/etcd/wire/message-stream.ts';
@@ -12,8 +12,6 @@ import type { Message } from '../../src/etcd/wire/types.ts';
 import { PeerHttp } from '../../src/transport/peer-http.ts';
 import { Transport } from '../../src/transport/transport.ts';
 import { freePort } from '../kit/ports.ts';
-
-vi.setConfig({ testTimeout: 60_000 });
 
 const VERSION = '{"etcdserver":"3.5.30","etcdcluster":"3.5.0"}';
 const MEMBERS = '[{"id":18446744073709551615,"peerURLs":["http://127.0.0.1:1"],"name":"m0"}]';

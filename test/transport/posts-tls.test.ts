@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { request } from 'node:https';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { encodeMessage, message } from '../../src/etcd/wire/raft-message.ts';
 import { MessageType } from '../../src/etcd/wire/types.ts';
 import { FakePeer } from '../kit/fake-peer.ts';
@@ -18,8 +18,6 @@ const [ca, member, stranger] = [
   { cert: readFileSync(file('member.pem')), key: readFileSync(file('member.key')) },
   { cert: readFileSync(file('stranger.pem')), key: readFileSync(file('stranger.key')) },
 ];
-
-vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 
 let leader: FakePeer;
 let follower: Follower;

@@ -1,10 +1,12 @@
 import { EventEmitter } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { tmpdir } from 'node:os';
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { beforeEach, expect, test, vi } from 'vitest';
 import { createLogger } from '../../src/base/logger.ts';
 import { SnapshotRoute, type SnapshotRouteOptions } from '../../src/transport/snapshot-route.ts';
 import { TermVerifier } from '../../src/transport/term-verifier.ts';
+import { useFakeClock } from '../kit/clock.ts';
+import { until } from '../kit/until.ts';
 import { requestOf } from './request-of.ts';
 
 const BUSY_MS = 5_000;
@@ -14,13 +16,9 @@ const refusals: number[] = [];
 const statuses: number[] = [];
 
 beforeEach(() => {
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  useFakeClock();
   refusals.length = 0;
   statuses.length = 0;
-});
-
-afterEach(() => {
-  vi.useRealTimers();
 });
 
 function route(options: Partial<SnapshotRouteOptions> = {}): SnapshotRoute {
@@ -62,16 +60,16 @@ test('holds off the leader while the disk hangs on a snapshot whose sender has d
 });
 
 test.each([
-  ['the transfer took', 0, 1],
+  ['the transfer took', 0, 50],
   ['the requested pause', 20_000, 20_000],
 ])(
-  'after the caller aborts a snapshot, refuses further ones for at least as long as %s',
-  async (_, pauseMs, minWaitMs) => {
+  'after the caller aborts a snapshot, refuses further ones for as long as %s',
+  async (_, pauseMs, expectedMs) => {
     let isEnded = false;
     const reasons: unknown[] = [];
     const snapshots = route({
       refusalMs: 0,
-      onRefused: (error, waitMs) => reasons.push(error, waitMs >= minWaitMs),
+      onRefused: (error, waitMs) => reasons.push(error, waitMs),
       onStarted: transfer => {
         transfer.ended.addEventListener('abort', () => {
           isEnded = true;
@@ -93,7 +91,8 @@ test.each([
     };
     snapshots.handle(requestOf(body(), socket), new EventEmitter() as ServerResponse);
     await vi.advanceTimersByTimeAsync(50);
-    await vi.waitFor(() => expect(reasons).toEqual([new Error('enough'), true]));
-    expect([isEnded, snapshots.isBusy, statuses]).toEqual([true, false, []]);
+    await until(() => !snapshots.isBusy, 'the transfer to end');
+    expect(reasons).toEqual([new Error('enough'), expectedMs]);
+    expect([isEnded, statuses]).toEqual([true, []]);
   },
 );

@@ -1,18 +1,13 @@
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { beforeEach, expect, test, vi } from 'vitest';
 import { createLogger } from '../../src/base/logger.ts';
 import { message } from '../../src/etcd/wire/raft-message.ts';
 import { MessageType } from '../../src/etcd/wire/types.ts';
 import { TermVerifier } from '../../src/transport/term-verifier.ts';
+import { useFakeClock } from '../kit/clock.ts';
 
 const logger = createLogger({ level: 'silent', format: 'json' });
 
-beforeEach(() => {
-  vi.useFakeTimers();
-});
-
-afterEach(() => {
-  vi.useRealTimers();
-});
+beforeEach(useFakeClock);
 
 test.each([
   ['is reported if no member confirms it', 8, ['PEER_FORGED']],

@@ -1,16 +1,12 @@
 import { createServer } from 'node:http2';
 import { type AddressInfo, createServer as createTcpServer, type Socket } from 'node:net';
 import type { Client } from '@grpc/grpc-js';
-import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { Endpoints } from '../../../src/etcd/client/endpoints.ts';
+import { useFakeClock } from '../../kit/clock.ts';
+import { until } from '../../kit/until.ts';
 
-beforeEach(() => {
-  vi.useFakeTimers({ toFake: ['performance'] });
-});
-
-afterEach(() => {
-  vi.useRealTimers();
-});
+beforeEach(useFakeClock);
 
 /** Starts a server that never responds, and counts its connections. */
 async function silentServer() {
@@ -28,7 +24,7 @@ async function silentServer() {
 
 async function connected(client: Client): Promise<void> {
   await new Promise<void>((resolve, reject) =>
-    client.waitForReady(Date.now() + 5_000, error => (error ? reject(error) : resolve())),
+    client.waitForReady(Number.POSITIVE_INFINITY, error => (error ? reject(error) : resolve())),
   );
 }
 
@@ -93,7 +89,7 @@ test('replaces a connection that was accepted but never answered', async () => {
   });
   const first = endpoints.client;
   first.getChannel().getConnectivityState(true);
-  await vi.waitFor(() => expect(accepted.length).toBe(1));
+  await until(() => accepted.length === 1, 'the first connection');
   vi.advanceTimersByTime(15_000);
   endpoints.failOver(url);
   expect(endpoints.client).toBe(first);

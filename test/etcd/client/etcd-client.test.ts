@@ -1,9 +1,15 @@
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
+import { useFakeClock } from '../../kit/clock.ts';
+import { until } from '../../kit/until.ts';
 import { fakeMember } from '../../mirror/check/fake-member.ts';
 
+const DEADLINE_MS = 300;
+
 test('renews a token on which a server restored from a backup hangs', async () => {
+  useFakeClock();
+  const tokens: unknown[] = [];
   let logins = 0;
   const logIn = (): Uint8Array => {
     logins += 1;
@@ -14,7 +20,12 @@ test('renews a token on which a server restored from a backup hangs', async () =
     {
       'Cluster/MemberList': stream => {
         stream.on('error', () => undefined);
-        if (stream.metadata.get('token')[0] === 'token.1') return;
+        tokens.push(stream.metadata.get('token')[0]);
+        // The first call hangs until its deadline.
+        if (tokens.length === 1) {
+          vi.advanceTimersByTime(DEADLINE_MS);
+          return;
+        }
         stream.write(new Uint8Array(0));
         stream.end();
       },
@@ -25,10 +36,14 @@ test('renews a token on which a server restored from a backup hangs', async () =
     tls: undefined,
     user: 'root',
     password: 'secret',
-    deadlineMs: 300,
+    deadlineMs: DEADLINE_MS,
   });
   onTestFinished(() => client.close());
   await expect(client.memberList()).rejects.toMatchObject({ code: 'DEST_UNREACHABLE' });
-  await expect.poll(() => client.memberList().then(() => 'answered')).toBe('answered');
+  // The client keeps using the old token until the new one arrives.
+  await until(async () => {
+    await client.memberList();
+    return tokens.at(-1) === 'token.2';
+  }, 'a call with the new token');
   expect(logins).toBe(2);
 });

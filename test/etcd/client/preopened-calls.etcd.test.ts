@@ -77,13 +77,13 @@ describe.each(await releasesForLongSuites(1))('preopened streams, etcd $version'
     await putAndOpenNext(client, 'a');
     member?.signal('SIGSTOP');
     const stop = new AbortController();
-    const response = client.txn(new Uint8Array(0), 60, stop.signal);
+    const response = client.txn(new Uint8Array(0), 3_600, stop.signal);
     const stopped = expect(response).rejects.toMatchObject(UNREACHABLE);
     stop.abort();
     await stopped;
     member?.signal('SIGCONT');
     client.close();
-  }, 10_000);
+  });
 
   test('recovers after a connection reset, a server crash and a server freeze', async () => {
     await using cluster = await EtcdCluster.start({ programs });

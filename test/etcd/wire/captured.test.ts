@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { decodeConfChange, encodeConfChange } from '../../../src/etcd/wire/conf-change.ts';
 import { Reader, Writer } from '../../../src/etcd/wire/cursor.ts';
 import { decodeEntry, encodeEntry, entrySize } from '../../../src/etcd/wire/entry.ts';
@@ -21,9 +21,6 @@ import {
   referenceMsgAppStream,
   referencePayload,
 } from './reference-decoder.ts';
-
-// Property tests can take seconds on a busy machine.
-vi.setConfig({ testTimeout: 60_000 });
 
 const captures = loadCaptures();
 const streams = captures.flatMap(capture =>

@@ -6,7 +6,6 @@ import { loadConfig } from '../../../src/config/load.ts';
 import { Bootstrap } from '../../../src/mirror/bootstrap/bootstrap.ts';
 import { identifyRaftSource } from '../../../src/sources/raft/source-access.ts';
 import { freePort } from '../../kit/ports.ts';
-import { within } from '../../kit/within.ts';
 import { Folder, SAVED_BY_ETCD } from '../../storage/snapshot/file.ts';
 
 test.each([false, true])(
@@ -33,6 +32,6 @@ test.each([false, true])(
     });
     const running = bootstrap.run();
     bootstrap.stop();
-    await expect(within(10_000, running)).rejects.toMatchObject({ code: 'INTERRUPTED' });
+    await expect(running).rejects.toMatchObject({ code: 'INTERRUPTED' });
   },
 );

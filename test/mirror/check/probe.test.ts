@@ -97,6 +97,10 @@ test('the wait ends with an error when the watch is cancelled', async () => {
 
 test('a signal shortens the wait, and missing keys are reported', async () => {
   const stop = new AbortController();
-  const endpoint = await cluster(() => setTimeout(() => stop.abort(), LATE_MS));
+  let puts = 0;
+  const endpoint = await cluster(() => {
+    puts += 1;
+    if (puts === 3) setTimeout(() => stop.abort(), LATE_MS);
+  });
   expect(await probe([endpoint], stop.signal)).toMatchObject({ sent: 3, visible: 0 });
 });

@@ -7,6 +7,7 @@ import {
   ScheduledCheck,
   type ScheduledCheckOptions,
 } from '../../../src/mirror/check/scheduled-check.ts';
+import { advanceUntil, useFakeClock } from '../../kit/clock.ts';
 import { until } from '../../kit/until.ts';
 
 const keys = { compared: 4, values: 4, foreign: 0, unknown: 0, total: 4, pairs: [] };
@@ -37,8 +38,8 @@ function started(options: Pick<ScheduledCheckOptions, 'intervalSeconds' | 'compa
   return { check, errors, metric };
 }
 
-// The test would time out if the first check waited a full interval.
-test('runs the first check as soon as replication has caught up', { timeout: 15_000 }, async () => {
+test('runs the first check as soon as replication has caught up', async () => {
+  useFakeClock();
   const runs: number[] = [];
   const { check, metric } = started({
     intervalSeconds: 20,
@@ -47,7 +48,7 @@ test('runs the first check as soon as replication has caught up', { timeout: 15_
       return equal;
     },
   });
-  await until(() => check.last !== undefined, 'a check to complete');
+  await advanceUntil(() => check.last !== undefined, 'a check before a full interval', 15_000);
   expect(runs).toEqual([0]);
   expect([await metric('interval_seconds'), await metric('failures_total')]).toEqual([20, 0]);
   expect(await metric('last_success_timestamp_seconds')).toBeGreaterThan(0);

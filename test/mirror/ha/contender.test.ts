@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, expect, test, vi } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { ErrorLog } from '../../../src/base/errors/error-log.ts';
 import { createLogger } from '../../../src/base/logger.ts';
 import { Metrics } from '../../../src/base/metrics.ts';
@@ -16,6 +16,7 @@ import { LOG_PATH } from '../../../src/sources/raft/ha/log-feed.ts';
 import { PassiveFollower } from '../../../src/sources/raft/ha/passive-follower.ts';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
 import { closeStorage, openStorage } from '../../../src/storage/data-dir/storage.ts';
+import { useFakeClock } from '../../kit/clock.ts';
 import { until } from '../../kit/until.ts';
 
 const CLUSTER = 0xf00dn;
@@ -23,10 +24,6 @@ const LEASE_SECONDS = 10;
 
 const logger = createLogger({ level: 'silent', format: 'json' });
 const tls = { ca: undefined, cert: undefined, key: undefined };
-
-afterEach(() => {
-  vi.restoreAllMocks();
-});
 
 /** A destination at which another instance is active until `leader` is set to undefined. */
 class Destination {
@@ -57,6 +54,7 @@ test.each([
 ])(
   "after a dead active instance's lease expires, a passive instance that %s",
   async (_, seconds, isFirst) => {
+    useFakeClock();
     const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-replica-'));
     const httpTokenFile = join(dataDir, 'token');
     writeFileSync(httpTokenFile, 'correct-horse-battery-staple\n');
@@ -102,9 +100,10 @@ test.each([
     const leading = contender.run(async ({ data }) => await closeStorage(data));
     await until(() => contender.isWarm, 'the passive instance to follow the active one');
     await http.close();
-    const now = performance.now.bind(performance);
-    vi.spyOn(performance, 'now').mockImplementation(() => now() + seconds * 1_000);
     destination.leader = undefined;
+    vi.advanceTimersByTime(seconds * 1_000);
+    // Long enough for an instance that waits for the others to campaign too.
+    await vi.advanceTimersByTimeAsync(1_000);
     await leading;
     expect(destination.polls === 1).toBe(isFirst);
     rmSync(dataDir, { recursive: true });

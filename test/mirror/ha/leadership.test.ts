@@ -3,8 +3,10 @@ import { createLogger } from '../../../src/base/logger.ts';
 import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { Leadership } from '../../../src/mirror/ha/leadership.ts';
+import { useFakeClock } from '../../kit/clock.ts';
 
 test('revokes the lease only once, however often an instance resigns', async () => {
+  useFakeClock();
   const leaseRevoke = vi.fn(async () => undefined);
   const leadership = new Leadership(
     {

@@ -7,9 +7,11 @@ import { createLogger } from '../../../src/base/logger.ts';
 import { loadConfig } from '../../../src/config/load.ts';
 import { StepDownRequester, stepDownRoute } from '../../../src/mirror/ha/step-down-requester.ts';
 import { HttpServer } from '../../../src/server/http/server.ts';
+import { useFakeClock } from '../../kit/clock.ts';
 import { until } from '../../kit/until.ts';
 
 test('backs off from challenging an active instance that still reaches the source', async () => {
+  useFakeClock();
   const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-challenge-'));
   onTestFinished(() => rmSync(dataDir, { recursive: true }));
   const httpTokenFile = join(dataDir, 'token');
@@ -31,8 +33,6 @@ test('backs off from challenging an active instance that still reaches the sourc
   onTestFinished(() => http.close());
 
   let second = 0;
-  vi.spyOn(performance, 'now').mockImplementation(() => second * 1_000);
-  onTestFinished(() => void vi.restoreAllMocks());
   let contacts: number[] = [];
   const challenge = new StepDownRequester({
     config: loadConfig({ dataDir, httpTokenFile }, {}),
@@ -55,6 +55,7 @@ test('backs off from challenging an active instance that still reaches the sourc
         'the active instance to respond',
       );
       await setImmediate();
+      vi.advanceTimersByTime(1_000);
     }
     return contacts.map(at => at - start);
   };

@@ -1,5 +1,6 @@
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { beforeEach, expect, it, vi } from 'vitest';
 import { StateCommitter } from '../../../src/mirror/pipeline/state-committer.ts';
+import { useFakeClock } from '../../kit/clock.ts';
 
 type Confirmed = readonly [index: number, checkpointIndex: number];
 
@@ -13,14 +14,10 @@ const state = {
 };
 
 beforeEach(() => {
-  vi.useFakeTimers();
+  useFakeClock();
   vi.advanceTimersByTime(1_000);
   commits = [];
   failure = undefined;
-});
-
-afterEach(() => {
-  vi.useRealTimers();
 });
 
 it('commits the first confirmation immediately', async () => {

@@ -1,14 +1,11 @@
-import { afterEach, expect, test, vi } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import type { PromotionPipeline } from '../../../src/mirror/promote/promotion-pipeline.ts';
 import { PromotionReadiness } from '../../../src/mirror/promote/readiness.ts';
-
-afterEach(() => {
-  vi.useRealTimers();
-});
+import { useFakeClock } from '../../kit/clock.ts';
 
 test('counts entries that a returning source commits as late writes, even if they were received earlier', async () => {
-  vi.useFakeTimers({ toFake: ['performance'] });
+  useFakeClock();
   const { signal } = new AbortController();
   let isSourceUp = false;
   const replication = {

@@ -1,7 +1,13 @@
-import { expect, test } from 'vitest';
+import { beforeEach, expect, test, vi } from 'vitest';
 import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import { settleLeases } from '../../../src/mirror/promote/settle-leases.ts';
+import { useFakeClock } from '../../kit/clock.ts';
+
+beforeEach(() => {
+  useFakeClock();
+  vi.setTimerTickMode('nextTimerAsync');
+});
 
 test('does not mistake a leader change at the destination for a refreshed lease', async () => {
   let term = 0n;

@@ -1,16 +1,18 @@
 import { EventEmitter } from 'node:events';
-import { setTimeout as sleep } from 'node:timers/promises';
 import Long from 'long';
-import { expect, onTestFinished, test } from 'vitest';
+import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { createLogger } from '../../../src/base/logger.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { LeaseKeeper } from '../../../src/mirror/writer/lease-keeper.ts';
+import { advanceUntil, useFakeClock } from '../../kit/clock.ts';
 
 const LEASES = 5_000;
 const STREAMS = 8;
 const MAX_IN_FLIGHT = 2_000;
 const TTL = 600;
+
+beforeEach(useFakeClock);
 
 /** A keepalive stream that responds only when the test calls `answer`. */
 class SlowStream extends EventEmitter {
@@ -66,13 +68,13 @@ function slowDestination(floor = TTL) {
 test('limits the keepalives in flight and still renews every lease', async () => {
   const { streams, lost, adopt, unanswered } = slowDestination();
   adopt(LEASES);
-  while (unanswered().length < MAX_IN_FLIGHT) await sleep(20);
+  await advanceUntil(() => unanswered().length >= MAX_IN_FLIGHT, 'the keepalives');
   // Lets several ticks pass, so that every lease is due.
-  await sleep(1_500);
+  await vi.advanceTimersByTimeAsync(1_500);
   const requested = () => new Set(streams.flatMap(stream => [...stream.requested]));
   while (requested().size < LEASES) {
     for (const stream of streams) stream.answer(20);
-    await sleep(5);
+    await vi.advanceTimersByTimeAsync(5);
   }
   expect(streams.map(({ maxInFlight }) => maxInFlight)).toEqual(
     Array(STREAMS).fill(MAX_IN_FLIGHT / STREAMS),
@@ -84,19 +86,19 @@ test('limits the keepalives in flight and still renews every lease', async () =>
 test('uses a single stream for a few leases', async () => {
   const { streams, adopt, unanswered } = slowDestination();
   adopt(10);
-  while (unanswered().length < 10) await sleep(20);
-  await sleep(300);
+  await advanceUntil(() => unanswered().length >= 10, 'the keepalives');
+  await vi.advanceTimersByTimeAsync(300);
   expect(streams).toHaveLength(1);
 });
 
 test('resends all pending keepalives on new streams when one stream breaks', async () => {
   const { streams, adopt, unanswered } = slowDestination();
   adopt(1_000);
-  while (unanswered().length < 1_000) await sleep(20);
+  await advanceUntil(() => unanswered().length >= 1_000, 'the keepalives');
   const broken = streams.splice(0);
   expect(broken.length).toBeGreaterThan(1);
   broken[1]?.emit('error', new Error('reset'));
-  while (unanswered().length < 1_000) await sleep(20);
+  await advanceUntil(() => unanswered().length >= 1_000, 'the keepalives');
   expect(new Set(unanswered()).size).toBe(1_000);
 });
 
@@ -128,8 +130,9 @@ test('learns the actual TTL of a lease that was granted under a lower floor', as
   keeper.adopt(1n, 60);
   expect(keeper.ttlOf(1n, 60)).toBe(3_600);
   const renewed = keeper.renew([1n], new AbortController().signal);
-  while (unanswered().length === 0) await sleep(20);
+  await advanceUntil(() => unanswered().length > 0, 'a keepalive');
   streams[0]?.answer(1);
+  await vi.advanceTimersByTimeAsync(1_000);
   await renewed;
   expect(keeper.ttlOf(1n, 60)).toBe(TTL);
 });

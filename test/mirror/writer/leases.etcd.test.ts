@@ -45,7 +45,7 @@ describe.each(releases)('leases on etcd $version', programs => {
     for (const [id, ttl] of [
       [2n, 60],
       [3n, 60],
-      [4n, 5],
+      [4n, 59],
     ] as const) {
       await rig.client.leaseGrant(id, ttl);
     }

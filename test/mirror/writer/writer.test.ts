@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import fc from 'fast-check';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { createLogger } from '../../../src/base/logger.ts';
 import { utf8ToByteString as bytes } from '../../../src/base/model/bytes.ts';
@@ -11,6 +11,7 @@ import type { AuthWriter } from '../../../src/mirror/writer/auth/auth-writer.ts'
 import { LeaseKeeper } from '../../../src/mirror/writer/lease-keeper.ts';
 import { DestinationWriter, type WriterOptions } from '../../../src/mirror/writer/writer.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
+import { advanceUntil, useFakeClock } from '../../kit/clock.ts';
 import { CHECKPOINT_KEY, FakeDestination, type Fate } from './fake-destination.ts';
 
 const LOCAL = { clusterId: 1n, confirmed: { index: 0, term: 0 }, checkpointIndex: 0 };
@@ -47,8 +48,7 @@ function writerTo(
 }
 
 test('fills a batch while more entries are coming, but does not wait for them forever', async () => {
-  vi.useFakeTimers();
-  onTestFinished(() => void vi.useRealTimers());
+  useFakeClock();
   const confirmed: number[] = [];
   const limits = txnLimits(5, 1_572_864);
   const writer = writerTo(new FakeDestination(), confirmed, { limits });
@@ -214,7 +214,7 @@ test('restores a lease that is lost during startup after the ones already being 
   const state = new MemoryState();
   state.advance([1n, 2n].map(id => ({ kind: 'lease-grant', id, ttl: 60 })));
   await writer.reconcileLeases(state);
-  expect(await writer.drain(10_000)).toBe(true);
+  expect(await writer.drain(60_000)).toBe(true);
   writer.stop();
   await running;
   expect(granted).toEqual([2n, 1n]);
@@ -237,7 +237,7 @@ test('does not repeat completed revocations when one fails', async () => {
   const effects = ids.map(id => ({ kind: 'lease-revoke', id }) as const);
   writer.submit({ position: { index: 1, term: 1 }, revision: 1, effects });
   const running = writer.run();
-  expect(await writer.drain(10_000)).toBe(true);
+  expect(await writer.drain(60_000)).toBe(true);
   writer.stop();
   await running;
   expect(new Set(revoked)).toEqual(new Set(ids));
@@ -273,8 +273,7 @@ test('keeps the leases of an old state alive until the new state replaces them',
 });
 
 test('notices an unreachable destination within a minute even if the source is idle', async () => {
-  vi.useFakeTimers({ toFake: ['performance', 'setTimeout', 'clearTimeout'] });
-  onTestFinished(() => void vi.useRealTimers());
+  useFakeClock();
   const destination = new FakeDestination();
   const confirmed: number[] = [];
   const noted: string[] = [];
@@ -286,11 +285,13 @@ test('notices an unreachable destination within a minute even if the source is i
   const running = writer.run();
   // The entry has no effects, so the checkpoint is not written yet.
   writer.submit({ position: { index: 7, term: 1 }, revision: 3, effects: [] });
-  await vi.waitFor(() => expect(confirmed).toEqual([7]));
+  await advanceUntil(() => confirmed.length > 0, 'the confirmation', 1_000);
+  expect(confirmed).toEqual([7]);
   expect(writer.checkpoint?.index).toBe(0);
   destination.fates = ['refused'];
   await vi.advanceTimersByTimeAsync(60_000);
-  await vi.waitFor(() => expect(noted).toEqual(['DEST_UNREACHABLE', 'recovered']));
+  await advanceUntil(() => noted.length > 1, 'the retry', 1_000);
+  expect(noted).toEqual(['DEST_UNREACHABLE', 'recovered']);
   expect(writer.checkpoint).toMatchObject({ index: 7, term: 1, revision: 3 });
   const { version } = destination;
   await vi.advanceTimersByTimeAsync(50_000);

@@ -1,15 +1,16 @@
-import { setTimeout as sleep } from 'node:timers/promises';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { semanticsOf } from '../../../src/apply/semantics.ts';
 import { LogTerms } from '../../../src/base/model/log-terms.ts';
 import { Learner } from '../../../src/raft/learner.ts';
 import { LearnerWatch } from '../../../src/sources/raft/learner-watch.ts';
 import { PeerTracker } from '../../../src/sources/raft/peer-tracker.ts';
+import { useFakeClock } from '../../kit/clock.ts';
 
 /** Longer than the interval between two proposals. */
 const NEXT_MS = 700;
 
 test('a learner promoted to voter keeps proposing its own removal until it is stopped', async () => {
+  useFakeClock();
   let proposals = 0;
   const watch = new LearnerWatch({
     memberId: 9n,
@@ -32,11 +33,13 @@ test('a learner promoted to voter keeps proposing its own removal until it is st
     onPeers: () => undefined,
   });
   watch.handlePromoted();
-  expect(await watch.leave(50, new AbortController().signal)).toBe(false);
+  const left = watch.leave(50, new AbortController().signal);
+  await vi.advanceTimersByTimeAsync(50);
+  expect(await left).toBe(false);
   expect(proposals).toBe(2);
-  await sleep(NEXT_MS);
+  await vi.advanceTimersByTimeAsync(NEXT_MS);
   expect(proposals).toBe(3);
   watch.stop();
-  await sleep(NEXT_MS);
+  await vi.advanceTimersByTimeAsync(NEXT_MS);
   expect(proposals).toBe(3);
 });

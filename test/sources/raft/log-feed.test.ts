@@ -4,16 +4,14 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
-import { afterEach, expect, test, vi } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import { partFrame } from '../../../src/sources/raft/ha/feed-frames.ts';
 import { LogFeed } from '../../../src/sources/raft/ha/log-feed.ts';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
 import { closeStorage, openStorage } from '../../../src/storage/data-dir/storage.ts';
-
-afterEach(() => {
-  vi.useRealTimers();
-});
+import { useFakeClock } from '../../kit/clock.ts';
+import { until } from '../../kit/until.ts';
 
 /** Sets up the active instance's feed and a fake HTTP response to send its state to. */
 async function setUpFeed(dataDir: string) {
@@ -35,7 +33,7 @@ test('retains the log after a state copy until the passive instance has had time
   const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-feed-'));
   const { storage, response, feed, send } = await setUpFeed(dataDir);
   response.resume();
-  vi.useFakeTimers({ toFake: ['setTimeout'] });
+  useFakeClock();
   await send();
   vi.advanceTimersByTime(30_000);
   expect(feed.unneededUpTo).toBe(7);
@@ -69,7 +67,8 @@ test('sends the passive instance a keepalive while the state copy is being made'
     return await copyTo(dir);
   };
   const sent = send();
-  await vi.waitFor(() => expect(firstFrame).toEqual(partFrame(Buffer.alloc(0))));
+  await until(() => firstFrame !== undefined, 'a frame');
+  expect(firstFrame).toEqual(partFrame(Buffer.alloc(0)));
   response.resume();
   await sent;
   await closeStorage(storage);

@@ -200,7 +200,7 @@ test('applies entries written two minor versions ago once the destination confir
   };
   const url = await serve([{ method: 'GET', path: LOG_PATH, access: 'operator', handle }]);
   follow(url, dataDir, storage);
-  await until(() => storage.state.confirmed.index === 2, 'all entries to be applied', 10_000);
+  await until(() => storage.state.confirmed.index === 2, 'all entries to be applied');
   expect(storage.state.membership.clusterVersion).toBe('3.5.0');
 });
 

@@ -1,13 +1,14 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { Writer } from '../../../src/etcd/wire/cursor.ts';
 import { message } from '../../../src/etcd/wire/raft-message.ts';
 import { EntryType, type Message, MessageType } from '../../../src/etcd/wire/types.ts';
 import { Learner } from '../../../src/raft/learner.ts';
 import { RaftNode } from '../../../src/sources/raft/raft-node.ts';
 import { SegmentedLog } from '../../../src/storage/log/segmented-log.ts';
+import { until } from '../../kit/until.ts';
 
 const LEARNER_ID = 7n;
 const LEADER = 1n;
@@ -54,7 +55,7 @@ test('acknowledges an entry with a password without writing the password to disk
     node.receive(message({ ...append, entries }));
     // A leader that gets no response resends the append, which must count as the same entry.
     node.receive(message({ ...append, entries }));
-    await vi.waitFor(() => expect(sent).not.toHaveLength(0));
+    await until(() => sent.length > 0, 'a response');
     await node.stop();
     expect(sent.at(-1)).toMatchObject({ type: MessageType.AppResp, index: 1, reject: false });
     expect(sent.every(({ reject }) => !reject)).toBe(true);

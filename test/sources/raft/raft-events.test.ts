@@ -1,4 +1,4 @@
-import { afterEach, expect, test, vi } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { ErrorLog } from '../../../src/base/errors/error-log.ts';
 import type { SyncerError } from '../../../src/base/errors/errors.ts';
 import { createLogger } from '../../../src/base/logger.ts';
@@ -6,13 +6,10 @@ import { Metrics } from '../../../src/base/metrics.ts';
 import { loadConfig } from '../../../src/config/load.ts';
 import { RaftEvents } from '../../../src/sources/raft/raft-events.ts';
 import type { ReadIndex } from '../../../src/sources/raft/read-index.ts';
-
-afterEach(() => {
-  vi.useRealTimers();
-});
+import { useFakeClock } from '../../kit/clock.ts';
 
 test('fails with LOG_LOST only once a member has dialed this instance', () => {
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  useFakeClock();
   const logger = createLogger({ level: 'silent', format: 'json' });
   const metrics = new Metrics();
   const failures: SyncerError[] = [];

@@ -8,6 +8,8 @@ import { EntryType, type Message, MessageType } from '../../../src/etcd/wire/typ
 import { Learner } from '../../../src/raft/learner.ts';
 import { RaftNode, type RaftNodeOptions } from '../../../src/sources/raft/raft-node.ts';
 import { SegmentedLog } from '../../../src/storage/log/segmented-log.ts';
+import { useFakeClock } from '../../kit/clock.ts';
+import { until } from '../../kit/until.ts';
 
 function append(index: number, bytes = 10): Message {
   const entries = [{ type: EntryType.Normal, term: 1, index, data: new Uint8Array(bytes) }];
@@ -176,7 +178,8 @@ test.each([
       },
     });
     other.node.receive(append(6));
-    await expect.poll(() => sent).toMatchObject([{ reject: true, index: 5, rejectHint: 4 }]);
+    await until(() => sent.length > 0, 'a rejection');
+    expect(sent).toMatchObject([{ reject: true, index: 5, rejectHint: 4 }]);
     const [next] = append(6).entries;
     const shown = { type: EntryType.Normal, term: 1, index: 5, data: Uint8Array.of(8, Number(id)) };
     const entries = [shown, ...(next === undefined ? [] : [next])];
@@ -210,17 +213,13 @@ test('appends that wait for the checkpoint are released when it is claimed', asy
   const send = vi.fn();
   await using other = await startNode({ learner, log, checkpoint, send });
   // With the timeout disabled, only the notification can end the wait.
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
-  try {
-    other.node.receive(append(6));
-    while (checkpoint.mock.calls.length === 0) await new Promise(setImmediate);
-    expect(send).not.toHaveBeenCalled();
-    const claimed = { clusterId: 1n, index: 5, term: 1, revision: 4, writer: 'w', partsDone: 0 };
-    checkpoint.mockReturnValue({ ...claimed, known: { index: 5, id: 77n } });
-    other.node.checkpointClaimed();
-    await other.node.stop();
-  } finally {
-    vi.useRealTimers();
-  }
+  useFakeClock();
+  other.node.receive(append(6));
+  while (checkpoint.mock.calls.length === 0) await new Promise(setImmediate);
+  expect(send).not.toHaveBeenCalled();
+  const claimed = { clusterId: 1n, index: 5, term: 1, revision: 4, writer: 'w', partsDone: 0 };
+  checkpoint.mockReturnValue({ ...claimed, known: { index: 5, id: 77n } });
+  other.node.checkpointClaimed();
+  await other.node.stop();
   expect(send).toHaveBeenCalledWith([expect.objectContaining({ reject: true, rejectHint: 4 })]);
 });

@@ -1,8 +1,9 @@
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { beforeEach, expect, test, vi } from 'vitest';
 import type { SyncerError } from '../../../src/base/errors/errors.ts';
 import type { Member } from '../../../src/base/model/changes.ts';
 import type { DatabaseSize } from '../../../src/mirror/source/database-sizes.ts';
 import { SnapshotGuard } from '../../../src/sources/raft/snapshot-guard.ts';
+import { useFakeClock } from '../../kit/clock.ts';
 
 const MB = 1_000_000;
 const SENDER = 0xa1n;
@@ -15,15 +16,11 @@ let committed: number;
 let caughtUpAtMs: number | undefined;
 
 beforeEach(() => {
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
+  useFakeClock();
   reported = [];
   asked = [];
   committed = 0;
   caughtUpAtMs = undefined;
-});
-
-afterEach(() => {
-  vi.useRealTimers();
 });
 
 function guard(): SnapshotGuard {

@@ -1,14 +1,9 @@
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { beforeEach, expect, test, vi } from 'vitest';
 import { Condition } from '../../../src/base/util/condition.ts';
 import { backlogReceived, snapshotBackoffMs } from '../../../src/sources/raft/snapshot-guard.ts';
+import { useFakeClock } from '../../kit/clock.ts';
 
-beforeEach(() => {
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
-});
-
-afterEach(() => {
-  vi.useRealTimers();
-});
+beforeEach(useFakeClock);
 
 /**
  * Returns the seconds until the leader gets its response. `writes` and `link` are the source's

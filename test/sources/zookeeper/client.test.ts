@@ -3,6 +3,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
 import { ZooKeeperClient } from '../../../src/sources/zookeeper/client.ts';
 import type { Address } from '../../../src/sources/zookeeper/connection.ts';
+import { useFakeClock } from '../../kit/clock.ts';
 
 vi.mock('node:dns/promises', () => ({
   lookup: async () => ['127.0.0.2', '127.0.0.1'].map(address => ({ address, family: 4 })),
@@ -179,8 +180,7 @@ test('the server of a failed session is tried last', async () => {
 
 test('times out on a hung server that still accepts pings', async () => {
   const address = await serve(socket => socket.once('data', () => socket.write(GRANTED)));
-  vi.useFakeTimers();
-  onTestFinished(() => void vi.useRealTimers());
+  useFakeClock();
   const client = await open(address);
   const asked = expect(client.sync()).rejects.toThrow('sent nothing');
   await vi.advanceTimersByTimeAsync(30_000);

@@ -115,7 +115,7 @@ test('does not resume from a snapshot older than the local state after its conne
   const ended = async (link: EnsembleLink, errors: ErrorLog): Promise<void> => {
     await until(() => errors.recent.length > 0, 'the connection to close');
     // The next leader would send a DIFF from that zxid, and its history would never be verified.
-    await until(() => link.history.zxid === 0, 'the tree to be discarded', 5_000);
+    await until(() => link.history.zxid === 0, 'the tree to be discarded');
   };
   await follow(leader, () => 0, ended, undefined, [], 2 ** 40);
 });
@@ -127,7 +127,7 @@ test('finds the leader although other services answer at other addresses', async
   await using leader = await FakeLeader.start(recorded('3.9.6'), { stays: true });
   const others = [addressOf(proxy), addressOf(web)];
   const joined = (link: EnsembleLink): Promise<void> =>
-    until(() => link.snapshots > 0, 'a snapshot', 15_000);
+    until(() => link.snapshots > 0, 'a snapshot');
   await follow(leader, () => 0, joined, undefined, others);
 });
 
@@ -188,7 +188,7 @@ test('a complete snapshot is applied although the digests after it differ', asyn
   await using leader = await FakeLeader.start(bytes, { stays: true });
   const snapshotIndexes: number[] = [];
   const applied = async (link: EnsembleLink): Promise<void> => {
-    await until(() => snapshotIndexes.length > 0, 'the snapshot', 5_000);
+    await until(() => snapshotIndexes.length > 0, 'the snapshot');
     expect([link.history.digestDiffers, link.snapshots]).toEqual([true, 1]);
   };
   await follow(

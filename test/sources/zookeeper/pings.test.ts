@@ -1,6 +1,7 @@
-import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { Heartbeat } from '../../../src/sources/zookeeper/heartbeat.ts';
 import { PingProgress } from '../../../src/sources/zookeeper/ping-progress.ts';
+import { useFakeClock } from '../../kit/clock.ts';
 
 const EPOCH = 2 ** 32;
 
@@ -24,8 +25,7 @@ describe('the ping interval', () => {
 });
 
 describe("the leader's position", () => {
-  beforeEach(() => void vi.useFakeTimers());
-  afterEach(() => void vi.useRealTimers());
+  beforeEach(useFakeClock);
 
   const { signal } = new AbortController();
   const progressWith = (isResponsive: boolean): PingProgress =>

@@ -8,6 +8,7 @@ import { History } from '../../../src/sources/zookeeper/history.ts';
 import { StateScope, WHOLE_TREE } from '../../../src/sources/zookeeper/scope.ts';
 import { EnsembleSnapshotIntake } from '../../../src/sources/zookeeper/snapshot-intake.ts';
 import { PendingSnapshots } from '../../../src/storage/snapshot/pending-snapshots.ts';
+import { until } from '../../kit/until.ts';
 
 const AT_FIVE = { clusterId: 1n, index: 5, term: 0, revision: 1, writer: '', partsDone: 0 };
 
@@ -93,15 +94,13 @@ test('blocks reading past a snapshot from a different history', async () => {
 test('a snapshot that is behind the destination is accepted when the ensemble catches up', async () => {
   const { snapshotIndexes, failed } = await withDestinationDown(
     async (intake, history, connectDestination) => {
-      const until = vi.spyOn(history.advanced, 'until');
+      const wait = vi.spyOn(history.advanced, 'until');
       connectDestination(AT_FIVE);
       await take(intake, history, 4);
-      await vi.waitFor(() => expect(until).toHaveBeenCalled(), 10_000);
+      await until(() => wait.mock.calls.length > 0, 'the intake to wait for the history');
       history.applyBatch({ zxid: 5, nodes: new Map() });
       // Without a notification, the wait would still be pending until its timeout.
-      expect(await Promise.race([until.mock.results[0]?.value, setImmediate('pending')])).toBe(
-        true,
-      );
+      expect(await Promise.race([wait.mock.results[0]?.value, setImmediate('pending')])).toBe(true);
     },
   );
   expect([snapshotIndexes, failed]).toEqual([[4], []]);

@@ -3,6 +3,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
+import { useFakeClock } from '../../kit/clock.ts';
+import { until } from '../../kit/until.ts';
+
+const RECORDED_MS = Date.UTC(2020, 0, 1);
 
 let dataDir: string;
 
@@ -10,7 +14,6 @@ beforeEach(() => {
   dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-heard-'));
 });
 afterEach(() => {
-  vi.useRealTimers();
   rmSync(dataDir, { recursive: true });
 });
 
@@ -21,13 +24,12 @@ test.each([
 ])(
   'reports the time since the last contact with the source when the clock %s',
   async (_, elapsedMs, expected) => {
+    useFakeClock();
+    vi.setSystemTime(RECORDED_MS);
     new DataDir(dataDir).lastContact.record();
-    await vi.waitFor(async () =>
-      expect(await new DataDir(dataDir).lastContact.sinceMs()).toBeDefined(),
-    );
-    vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + elapsedMs });
-    const since = await new DataDir(dataDir).lastContact.sinceMs();
-    if (expected === undefined) expect(since).toBeUndefined();
-    else expect(Math.abs((since ?? Number.NaN) - expected)).toBeLessThan(1_000);
+    const { lastContact } = new DataDir(dataDir);
+    await until(async () => (await lastContact.sinceMs()) === 0, 'the time to be recorded');
+    vi.setSystemTime(RECORDED_MS + elapsedMs);
+    expect(await lastContact.sinceMs()).toBe(expected);
   },
 );

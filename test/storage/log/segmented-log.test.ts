@@ -23,6 +23,7 @@ import { lockDirectory } from '../../../src/storage/log/lock.ts';
 import { BASE_RECORD_BYTES, SEGMENT_HEADER_BYTES } from '../../../src/storage/log/records.ts';
 import { readLogCluster } from '../../../src/storage/log/recover.ts';
 import { SegmentedLog } from '../../../src/storage/log/segmented-log.ts';
+import { useFakeClock } from '../../kit/clock.ts';
 
 const CLUSTER = 0xfedc_ba98_7654_3210n;
 const dirs: string[] = [];
@@ -342,23 +343,19 @@ describe('the raft log', () => {
   test('writes a commit index after one second if no append follows, in a single write', async () => {
     const dir = folder();
     const log = await open(dir);
-    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
-    try {
-      log.append([entry(1, 1), entry(2, 1)]);
-      await log.sync();
-      log.setHardState({ term: 0, vote: 0n, commit: 1 });
-      log.append([entry(3, 1)]);
-      await log.sync();
-      expect(vi.getTimerCount()).toBe(0);
-      log.setHardState({ term: 0, vote: 0n, commit: 2 });
-      log.setHardState({ term: 0, vote: 0n, commit: 3 });
-      expect(vi.getTimerCount()).toBe(1);
-      vi.advanceTimersByTime(1_000);
-      await log.sync();
-      expect(vi.getTimerCount()).toBe(0);
-    } finally {
-      vi.useRealTimers();
-    }
+    useFakeClock();
+    log.append([entry(1, 1), entry(2, 1)]);
+    await log.sync();
+    log.setHardState({ term: 0, vote: 0n, commit: 1 });
+    log.append([entry(3, 1)]);
+    await log.sync();
+    expect(vi.getTimerCount()).toBe(0);
+    log.setHardState({ term: 0, vote: 0n, commit: 2 });
+    log.setHardState({ term: 0, vote: 0n, commit: 3 });
+    expect(vi.getTimerCount()).toBe(1);
+    vi.advanceTimersByTime(1_000);
+    await log.sync();
+    expect(vi.getTimerCount()).toBe(0);
     const killed = folder();
     cpSync(dir, killed, { recursive: true });
     const again = await open(killed);
@@ -376,14 +373,13 @@ describe('the raft log', () => {
     const full = vi.spyOn(Object.getPrototypeOf(file) as FileHandle, 'writev');
     await file.close();
     full.mockRejectedValue(new Error('no space left'));
-    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    useFakeClock();
     try {
       log.setHardState({ term: 0, vote: 0n, commit: 1 });
       vi.advanceTimersByTime(1_000);
       await expect(log.sync()).rejects.toMatchObject({ code: 'LOG_WRITE' });
       expect(() => log.append([entry(2, 1)])).toThrow('no space left');
     } finally {
-      vi.useRealTimers();
       full.mockRestore();
     }
     await log.close();
