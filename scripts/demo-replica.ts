@@ -2,7 +2,7 @@
 // leader, etcd-syncer and each standby member in turn, then switches over and back with clients
 // writing to both clusters.
 import { setTimeout as sleep } from 'node:timers/promises';
-import { binariesFor } from '../test/kit/binaries.ts';
+import type { EtcdBinaries } from '../test/kit/binaries-types.ts';
 import { Load } from '../test/kit/load.ts';
 import { Program } from '../test/kit/program.ts';
 import { ReplicaPair } from '../test/kit/replica-pair.ts';
@@ -22,8 +22,7 @@ async function printHashes(pair: ReplicaPair, print: Print): Promise<void> {
 }
 
 /** Returns the exit code: 0 only if all hashes were equal, and no acknowledged write was lost. */
-export async function demoReplica(print: Print): Promise<number> {
-  const programs = await binariesFor('3.5.30');
+export async function demoReplica(programs: EtcdBinaries, print: Print): Promise<number> {
   print(`etcd ${programs.version}: starting a source and a standby of three members each`);
   const options = { sourceSize: 3, size: 3, syncerArgs: ['--forward-writes'] };
   await using pair = await ReplicaPair.start({ programs, ...options });

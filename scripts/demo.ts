@@ -2,10 +2,12 @@
 // clusters with an independent client. Exits with 0 only if they end up equal. With --keep,
 // everything keeps running until Ctrl-C. With --mode=replica, runs demo-replica.ts instead.
 import { setTimeout as sleep } from 'node:timers/promises';
-import { binariesFor } from '../test/kit/binaries.ts';
+import { anyBinaries, HOW_TO_PROVIDE_ETCD } from '../test/kit/binaries.ts';
+import type { EtcdBinaries } from '../test/kit/binaries-types.ts';
 import { readContents } from '../test/kit/compare.ts';
 import { Load } from '../test/kit/load.ts';
 import { Pair } from '../test/kit/pair.ts';
+import { demoReplica } from './demo-replica.ts';
 
 const started = Date.now();
 
@@ -20,11 +22,7 @@ async function printLag(pair: Pair): Promise<void> {
   );
 }
 
-async function main(): Promise<number> {
-  const release = await binariesFor('3.5.30').catch((error: Error) => {
-    console.error(`${error.message}\nPut etcd on the PATH, or set ETCD_BIN_DIR to its directory.`);
-  });
-  if (release === undefined) return 3;
+async function demoMirror(release: EtcdBinaries): Promise<number> {
   print(`etcd ${release.version}: starting a source of three members and a destination`);
   await using pair = await Pair.start({ source: release, destination: release, sourceSize: 3 });
   print(
@@ -103,7 +101,13 @@ async function keepRunning(pair: Pair, etcdctl: string): Promise<void> {
   await stopped;
 }
 
-if (process.argv.includes('--mode=replica')) {
-  const { demoReplica } = await import('./demo-replica.ts');
-  process.exitCode = await demoReplica(print);
-} else process.exitCode = await main();
+async function main(): Promise<number> {
+  const isReplica = process.argv.includes('--mode=replica');
+  const release = await anyBinaries(isReplica ? '3.5' : '3.4', '3.5.30').catch((error: Error) => {
+    console.error(`${error.message}\n${HOW_TO_PROVIDE_ETCD}`);
+  });
+  if (release === undefined) return 3;
+  return isReplica ? demoReplica(release, print) : demoMirror(release);
+}
+
+process.exitCode = await main();

@@ -1,5 +1,5 @@
 // Fetches the etcd releases that the tests and the demo run against, and prints their locations.
-import { ensureAllBinaries } from '../test/kit/binaries.ts';
+import { ensureAllBinaries, HOW_TO_PROVIDE_ETCD } from '../test/kit/binaries.ts';
 
 const rows: string[][] = [['LINE', 'VERSION', 'FROM', 'FOLDER']];
 const missing: string[] = [];
@@ -21,4 +21,5 @@ for (const row of rows) {
   process.stdout.write(`${cells.join('  ').trimEnd()}\n`);
 }
 for (const message of missing) process.stderr.write(`${message}\n`);
+if (missing.length > 0) process.stderr.write(`${HOW_TO_PROVIDE_ETCD}\n`);
 process.exitCode = missing.length === 0 ? 0 : 1;

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { cp, mkdir, mkdtemp, readdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { minorVersionOf, progress, type WantedRelease } from './binaries-types.ts';
+import { type Fetched, minorVersionOf, progress, type WantedRelease } from './binaries-types.ts';
 import { runCommand } from './run-command.ts';
 
 const MACHINE_APT_PARTS = '/etc/apt/apt.conf.d';
@@ -45,7 +45,7 @@ export async function fetchFromDebian(
   wanted: WantedRelease,
   target: string,
   anyPatch: boolean,
-): Promise<{ version: string; origin: string }> {
+): Promise<Fetched> {
   if (wanted.debianSuites.length === 0) throw new Error('no Debian suite has this minor version');
   for (const tool of ['apt-get', 'apt-cache', 'dpkg-deb']) {
     if (!existsSync(`/usr/bin/${tool}`)) throw new Error(`${tool} is not installed`);

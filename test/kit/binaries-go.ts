@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { progress, type WantedRelease } from './binaries-types.ts';
+import { type Fetched, progress, type WantedRelease } from './binaries-types.ts';
 import { runCommand } from './run-command.ts';
 
 const PROGRESS_EVERY_MS = 30_000;
@@ -17,7 +17,7 @@ const MAIN_PACKAGES = [
  * Builds etcd's executables from its Go module into `target`. The build runs in an empty module, so
  * it uses the dependency versions that the release requires. Throws with the reason on failure.
  */
-export async function buildWithGo(wanted: WantedRelease, target: string): Promise<string> {
+export async function buildWithGo(wanted: WantedRelease, target: string): Promise<Fetched> {
   if (!wanted.goModule) throw new Error('this minor version cannot be built by Go import path');
   const env: NodeJS.ProcessEnv = { ...process.env, GOWORK: 'off' };
   let goVersion: string;
@@ -42,7 +42,7 @@ export async function buildWithGo(wanted: WantedRelease, target: string): Promis
     for (const [name, path] of MAIN_PACKAGES) {
       await runCommand('go', ['build', '-o', join(target, name), path], { cwd: folder, env });
     }
-    return `Go module, ${goVersion}`;
+    return { version: wanted.version, origin: `Go module, ${goVersion}` };
   } finally {
     clearInterval(ticker);
     await rm(folder, { recursive: true, force: true });

@@ -22,6 +22,18 @@ export interface WantedRelease {
   readonly goModule: boolean;
 }
 
+/** What a download or a build produced. */
+export type Fetched = Pick<EtcdBinaries, 'version' | 'origin'>;
+
+const GO_ARCHS: Readonly<Record<string, string>> = { x64: 'amd64', ppc64: 'ppc64le' };
+
+/** This machine's architecture, as Go and etcd name it. */
+export const GO_ARCH: string = GO_ARCHS[process.arch] ?? process.arch;
+
+/** Without this variable, etcd 3.4 refuses to run on arm64, even to print its version. */
+export const ARCH_ENV: NodeJS.ProcessEnv =
+  GO_ARCH === 'amd64' ? {} : { ETCD_UNSUPPORTED_ARCH: GO_ARCH };
+
 /** The releases that the suites run against. */
 export const WANTED_RELEASES: readonly WantedRelease[] = [
   { line: '3.4', version: '3.4.23', debianSuites: ['bookworm'], goModule: false },

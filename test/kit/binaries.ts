@@ -2,12 +2,17 @@ import { existsSync } from 'node:fs';
 import { chmod, mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { delimiter, join } from 'node:path';
+import { errorText } from '../../src/base/errors/errors.ts';
+import { isSupported } from '../../src/etcd/client/supported-releases.ts';
 import { fetchFromDebian } from './binaries-debian.ts';
 import { buildWithGo } from './binaries-go.ts';
 import {
+  ARCH_ENV,
   compareVersions,
   type EtcdBinaries,
+  type Fetched,
   minorVersionOf,
+  progress,
   WANTED_RELEASES,
   type WantedRelease,
 } from './binaries-types.ts';
@@ -22,6 +27,10 @@ export type ReleaseResult =
 /** Binaries found on the machine that are not yet matched to a release. */
 type Found = readonly EtcdBinaries[];
 
+/** What to do if no way of obtaining etcd worked. */
+export const HOW_TO_PROVIDE_ETCD =
+  "Set ETCD_DOWNLOAD_URL to a mirror of etcd's releases, HTTPS_PROXY to your proxy, or ETCD_BIN_DIR to a directory with etcd and etcdctl.";
+
 /** The cache of downloaded and built binaries, with one directory per version. */
 export function cacheFolder(): string {
   const base = process.env.XDG_CACHE_HOME || join(homedir(), '.cache');
@@ -31,8 +40,9 @@ export function cacheFolder(): string {
 let allResults: Promise<readonly ReleaseResult[]> | undefined;
 
 /**
- * Obtains every wanted release from `ETCD_BIN_DIR`, the `PATH`, the cache, Debian packages or the
- * Go module. An unavailable release is returned with the reason. Runs once per process.
+ * Obtains every wanted release from `ETCD_BIN_DIR`, the `PATH`, the cache, etcd's release archives,
+ * Debian packages or the Go module, in that order. An unavailable release is returned with the
+ * reason. Runs once per process.
  */
 export function ensureAllBinaries(): Promise<readonly ReleaseResult[]> {
   allResults ??= ensureEach();
@@ -52,6 +62,31 @@ export async function binariesFor(versionOrMinor: string): Promise<EtcdBinaries>
   const result = await ensureRelease(wanted);
   if ('reason' in result) throw new Error(`etcd ${versionOrMinor}: ${result.reason}`);
   return result.binaries;
+}
+
+/**
+ * Returns any supported release from the minor version `oldest` on. Fetches one only if none is
+ * installed or cached, and tries the version `preferred` first. Throws with the reasons on failure.
+ */
+export async function anyBinaries(oldest: string, preferred: string): Promise<EtcdBinaries> {
+  const isRecent = ({ line }: { line: string }): boolean => compareVersions(line, oldest) >= 0;
+  const local = (await findLocalBinaries()).find(isRecent);
+  if (local !== undefined) return local;
+  const rank = ({ version }: WantedRelease): number => (version === preferred ? 0 : 1);
+  const candidates = WANTED_RELEASES.filter(isRecent).sort(
+    (a, b) => rank(a) - rank(b) || compareVersions(b.version, a.version),
+  );
+  for (const wanted of candidates) {
+    const cached = await fromCache(wanted);
+    if (cached !== undefined) return cached;
+  }
+  let firstReason: string | undefined;
+  for (const wanted of candidates) {
+    const result = await ensureRelease(wanted);
+    if ('binaries' in result) return result.binaries;
+    firstReason ??= result.reason;
+  }
+  throw new Error(`could not find or fetch etcd ${oldest} or newer:\n${firstReason}`);
 }
 
 /**
@@ -87,28 +122,27 @@ async function findOrFetch(wanted: WantedRelease): Promise<ReleaseResult> {
     // Another process may have cached the release while this one waited for the lock.
     const made = await fromCache(wanted);
     if (made !== undefined) return { wanted, binaries: made };
-    const reasons: string[] = [];
+    // Imported on demand, because loading undici replaces the dispatcher of the global fetch.
+    const { fetchOfficial } = await import('./binaries-official.ts');
+    const reasons = new Set<string>();
     for (const attempt of [
+      (folder: string) => fetchOfficial(wanted, folder),
       (folder: string) => fetchFromDebian(wanted, folder, false),
-      (folder: string) => goBuild(wanted, folder),
+      (folder: string) => buildWithGo(wanted, folder),
       (folder: string) => fetchFromDebian(wanted, folder, true),
     ]) {
       try {
         return { wanted, binaries: await intoCache(wanted, attempt) };
       } catch (error) {
-        const reason = error instanceof Error ? error.message : String(error);
-        if (!reasons.includes(reason)) reasons.push(reason);
+        // Always report why the download failed: a fallback must not hide a wrong checksum.
+        if (reasons.size === 0) {
+          progress(`${wanted.version}: ${errorText(error)}; trying Debian packages and Go`);
+        }
+        reasons.add(errorText(error));
       }
     }
-    return { wanted, reason: reasons.join('\n') };
+    return { wanted, reason: [...reasons].join('\n') };
   });
-}
-
-async function goBuild(
-  wanted: WantedRelease,
-  folder: string,
-): Promise<{ version: string; origin: string }> {
-  return { version: wanted.version, origin: await buildWithGo(wanted, folder) };
 }
 
 /**
@@ -117,7 +151,7 @@ async function goBuild(
  */
 async function intoCache(
   wanted: WantedRelease,
-  make: (folder: string) => Promise<{ version: string; origin: string }>,
+  make: (folder: string) => Promise<Fetched>,
 ): Promise<EtcdBinaries> {
   await mkdir(cacheFolder(), { recursive: true });
   const folder = await mkdtemp(join(cacheFolder(), `.making-${wanted.version}-`));
@@ -159,7 +193,7 @@ async function originOf(folder: string): Promise<string> {
 
 let localBinaries: Promise<Found> | undefined;
 
-/** The binaries in `ETCD_BIN_DIR` and on the `PATH`, in that order. */
+/** The supported releases in `ETCD_BIN_DIR` and on the `PATH`, in that order. */
 function findLocalBinaries(): Promise<Found> {
   localBinaries ??= (async () => {
     const found: EtcdBinaries[] = [];
@@ -178,7 +212,7 @@ function findLocalBinaries(): Promise<Found> {
       const binaries = folder === '' ? undefined : await inspectFolder(folder, 'PATH');
       if (binaries !== undefined) found.push(binaries);
     }
-    return found;
+    return found.filter(({ version }) => isSupported(version));
   })();
   return localBinaries;
 }
@@ -203,7 +237,7 @@ async function inspectFolder(folder: string, origin: string): Promise<EtcdBinari
   const etcd = join(folder, 'etcd');
   const etcdctl = join(folder, 'etcdctl');
   if (!existsSync(etcd) || !existsSync(etcdctl)) return undefined;
-  const output = await runCommand(etcd, ['--version']);
+  const output = await runCommand(etcd, ['--version'], { env: { ...process.env, ...ARCH_ENV } });
   const version = /etcd Version: (\d+\.\d+\.\d+)/.exec(output)?.[1];
   if (version === undefined)
     throw new Error(`unexpected output from ${etcd} --version: ${output.trim()}`);

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { killOnExit } from './at-end.ts';
+import { ARCH_ENV } from './binaries-types.ts';
 import { monitorForCrash, throwIfCrashed } from './crashes.ts';
 import { freePort } from './ports.ts';
 
@@ -44,7 +45,7 @@ async function expectListening(url: string): Promise<void> {
 /** The environment without the ETCD* variables, which would reconfigure the servers. */
 export function cleanEnvironment(): NodeJS.ProcessEnv {
   const kept = Object.entries(process.env).filter(([name]) => !name.startsWith('ETCD'));
-  return { ...Object.fromEntries(kept), ETCDCTL_API: '3' };
+  return { ...Object.fromEntries(kept), ...ARCH_ENV, ETCDCTL_API: '3' };
 }
 
 /** One etcd server process on loopback. */
