@@ -8,7 +8,6 @@ import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { FaultLink } from '../test/kit/fault-link.ts';
 import { runCommand } from '../test/kit/run-command.ts';
-import type { Syncer } from '../test/kit/syncer.ts';
 import { until } from '../test/kit/until.ts';
 import { Shell } from '../test/sources/zookeeper/kit/java-client.ts';
 import {
@@ -20,6 +19,23 @@ import {
   SAMPLES,
   Sample,
 } from '../test/upgrade/sample.ts';
+import {
+  failedOver,
+  failedOverWithPassive,
+  interruptedFailback,
+  interruptedSwitchover,
+  reversed,
+  takenOver,
+  withPassive,
+} from './replica-recipes.ts';
+import {
+  BULK_KEYS,
+  BULK_VALUE,
+  fillSource,
+  leaveBacklog,
+  replicate,
+  stop,
+} from './sample-steps.ts';
 import { programOf } from './surface.ts';
 
 interface Recipe extends Partial<Pick<Manifest, 'flags'>>, Pick<Manifest, 'configuration'> {
@@ -44,14 +60,33 @@ const RECIPES: Readonly<Record<string, Recipe>> = {
   check: { configuration: 'raft', record: interruptedCheck },
   promoted: { configuration: 'raft', record: promoted },
   promoting: { configuration: 'raft', record: interruptedPromotion },
+  reversed: { configuration: 'replica-switchover', record: reversed },
+  'switchover-fencing': {
+    configuration: 'replica-switchover',
+    record: interruptedSwitchover('fencing'),
+  },
+  'switchover-claiming': {
+    configuration: 'replica-switchover',
+    record: interruptedSwitchover('claiming'),
+  },
+  'switchover-promoting': {
+    configuration: 'replica-switchover',
+    record: interruptedSwitchover('promoting'),
+  },
+  'failed-over': { configuration: 'replica-switchover', record: failedOver },
+  'failback-saving': { configuration: 'replica-switchover', record: interruptedFailback('saving') },
+  'failback-seeding': {
+    configuration: 'replica-switchover',
+    record: interruptedFailback('seeding'),
+  },
+  'replica-ha': { configuration: 'replica-ha', record: withPassive },
+  'replica-ha-taken-over': { configuration: 'replica-ha', record: takenOver },
+  'replica-ha-failed-over': { configuration: 'replica-ha', record: failedOverWithPassive },
 };
 const FIRST_PORT = 31_000;
 const PORTS_APART = 20;
 /** One-way delay to the destination, long enough to kill the process between two of its requests. */
 const SLOW = { delayMs: 250 };
-
-const BULK_KEYS = Array.from({ length: BULK.keys }, (_, i) => `${BULK.prefix}${1_000 + i}`);
-const BULK_VALUE = 'x'.repeat(BULK.valueBytes);
 
 const [given, ...selected] = process.argv.slice(2);
 if (given === undefined) throw new Error('usage: record-samples.ts BUILT_CHECKOUT [SAMPLE...]');
@@ -74,42 +109,9 @@ for (const name of selected.length > 0 ? selected : Object.keys(RECIPES)) {
   console.log(`recorded ${name}`);
 }
 
-async function fillSource({ source }: Sample): Promise<void> {
-  for (const key of BULK_KEYS) await source.put(key, BULK_VALUE);
-  const { ID } = await source.call<{ ID: string }>('lease/grant', { TTL: LEASE_TTL });
-  await source.put(LEASED, 'leased', ID);
-  await source.put(`${DATA}deleted`, 'soon');
-}
-
-/** Fills the source, and replicates that and one later write. */
-async function replicate(sample: Sample, overrides: readonly string[] = []): Promise<Syncer> {
-  await fillSource(sample);
-  await sample.source.call('auth/user/add', { name: 'alice', password: 'a-password-of-the-tests' });
-  const syncer = await sample.run(0, overrides);
-  await syncer.caughtUp();
-  await sample.source.put(`${DATA}followed`, 'yes');
-  await sample.destination.untilValue(`${DATA}followed`, 'yes');
-  return syncer;
-}
-
-async function stop(syncer: Syncer): Promise<void> {
-  assert.equal(await syncer.kill('SIGTERM'), 0, syncer.output);
-}
-
-/** Leaves changes in the local log that the destination lacks, and that the source has compacted. */
 async function withBacklog(sample: Sample): Promise<void> {
-  const { source, destination } = sample;
   await stop(await replicate(sample));
-  const syncer = await sample.run();
-  await syncer.caughtUp();
-  await destination.stop();
-  const before = (await syncer.status()).positions.durable;
-  await source.put(`${DATA}backlog`, 'first');
-  await source.delete(`${DATA}deleted`);
-  const revision = await source.put(`${DATA}backlog`, 'second');
-  await syncer.until(({ positions }) => positions.durable >= before + 3);
-  await source.call('kv/compaction', { revision, physical: true });
-  await syncer.kill('SIGKILL');
+  await leaveBacklog(await sample.run(), sample.source, sample.destination);
 }
 
 /**

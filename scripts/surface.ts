@@ -1,6 +1,6 @@
 // Reads the public surface of a built checkout from the outside: from its generated pages, its
 // deploy files and its program.
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parse } from 'yaml';
@@ -40,9 +40,7 @@ export function programOf(checkout: string): string {
 
 /** Reads the pages that are generated from the tables of options, error codes and metrics. */
 export function readDocumentedSurface(checkout: string): DocumentedSurface {
-  const reference = join(checkout, 'docs', 'reference');
-  // Release 370c6cc has these pages directly in docs/.
-  const folder = existsSync(reference) ? reference : join(checkout, 'docs');
+  const folder = join(checkout, 'docs', 'reference');
   const [errors = '', metrics = '', options = ''] = ['errors', 'metrics', 'options'].map(name =>
     readFileSync(join(folder, `${name}.md`), 'utf8'),
   );
@@ -120,6 +118,12 @@ export async function listRoutes(program: string): Promise<Record<string, Routes
   const unused = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
   const [source, destination] = [await unused(), await unused()];
   const mirror = [`--source-endpoints=${source}`, `--dest-endpoints=${destination}`];
+  const replica = [
+    '--mode=replica',
+    `--source-endpoints=${source}`,
+    `--standby-peers=http://${destination}`,
+    `--standby-listen-peer-urls=http://${await unused()},http://${await unused()}`,
+  ];
   const configurations = {
     raft: ['--join', ...mirror],
     'raft --ha': ['--ha', '--join', ...mirror],
@@ -127,12 +131,8 @@ export async function listRoutes(program: string): Promise<Record<string, Routes
     'watch --ha': ['--ha', '--source=watch', ...mirror],
     zookeeper: ['--source=zookeeper', ...mirror],
     'zookeeper --ha': ['--ha', '--source=zookeeper', ...mirror],
-    replica: [
-      '--mode=replica',
-      `--source-endpoints=${source}`,
-      `--standby-peers=http://${destination}`,
-      `--standby-listen-peer-urls=http://${await unused()},http://${await unused()}`,
-    ],
+    replica,
+    'replica --ha': ['--ha', '--join', ...replica],
   };
   const routes: Record<string, Routes> = {};
   for (const [name, flags] of Object.entries(configurations)) {

@@ -6,20 +6,22 @@ import { BULK, Sample } from './sample.ts';
 /** Maps each path, such as `pairs[].index`, to its JSON type. */
 export type Fields = Readonly<Record<string, string>>;
 
-export const CONFIGURATIONS = ['raft', 'watch', 'zookeeper', 'replica'] as const;
+export const CONFIGURATIONS = ['raft', 'watch', 'zookeeper', 'replica', 'failed-over'] as const;
 type Configuration = (typeof CONFIGURATIONS)[number];
 
 /**
  * Fields that depend on timing, or appear only when something is wrong, such as a nearly full disk.
+ * The type of a setting's value depends on the option.
  */
-const OCCASIONAL = /^(findings\[\]\.code|warnings\[\]|progress|leases\.)/;
+const VARYING = /^(findings\[\]\.code|warnings\[\]|progress|leases\.|settings\[\]\.value$)/;
 
 /** Runs every command that prints JSON on a restored sample, and returns the fields of each. */
 export async function listJsonFields(
   configuration: Configuration,
   program?: string,
 ): Promise<Record<string, Fields>> {
-  await using sample = await Sample.restore(`370c6cc/${configuration}`, program);
+  await using sample = await Sample.restore(`10dfc38/${configuration}`, program);
+  if (configuration === 'failed-over') return await listRoleChangeFields(sample);
   const syncer = await sample.run();
   await syncer.caughtUp();
   // Plant a difference, so that `check` prints the fields that describe one.
@@ -32,8 +34,21 @@ export async function listJsonFields(
       throw new Error(`${name} exited with ${exitCode}: ${stdout}${stderr}`);
     // `log dump` prints one object per line.
     const json = name === 'log dump' ? (stdout.split('\n')[0] ?? '') : stdout;
-    const found = fieldsOf(JSON.parse(json), '').filter(([path]) => !OCCASIONAL.test(path));
-    fields[name] = Object.fromEntries(found);
+    fields[name] = stableFieldsOf(json);
+  }
+  return fields;
+}
+
+/** Fails back, and then switches over. */
+async function listRoleChangeFields(sample: Sample): Promise<Record<string, Fields>> {
+  await sample.run(0, ['--after-promote']);
+  const fields: Record<string, Fields> = {};
+  for (const operation of ['failback', 'switchover'] as const) {
+    await sample.untilReadyFor(operation);
+    for (const flag of ['--dry-run', '--yes']) {
+      const json = await sample.operate([operation, flag, '--json']);
+      fields[`${operation} ${flag}`] = stableFieldsOf(json);
+    }
   }
   return fields;
 }
@@ -66,6 +81,7 @@ async function commandsOfRaft(sample: Sample): Promise<Record<string, readonly s
   await runCommand(etcdctl, [`--endpoints=${source}`, 'snapshot', 'save', file]);
   const bootstrap = ['bootstrap', `--snapshot=${file}`, `--source-endpoints=${source}`];
   return {
+    config: ['config', ...sample.runFlags()],
     lift: ['lift', ...sample.runFlags()],
     'log dump': ['log', 'dump', `--from-wal=${sample.source.dataDir}`],
     'snapshot inspect': ['snapshot', 'inspect', file],
@@ -79,6 +95,11 @@ async function commandsOfRaft(sample: Sample): Promise<Record<string, readonly s
       `--initial-cluster=s1=${sample.destination.peerUrl}`,
     ],
   };
+}
+
+function stableFieldsOf(json: string): Fields {
+  const fields = fieldsOf(JSON.parse(json), '');
+  return Object.fromEntries(fields.filter(([path]) => !VARYING.test(path)));
 }
 
 function fieldsOf(value: unknown, path: string): [string, string][] {

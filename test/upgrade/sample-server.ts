@@ -12,6 +12,14 @@ interface RangeResponse {
   readonly kvs?: readonly { key: string; value?: string; mod_revision: string; lease?: string }[];
 }
 
+interface Membership {
+  readonly voters: number;
+  readonly learnerUrls: readonly string[];
+}
+
+/** A member that has had no leader since its start accepts connections, but does not respond. */
+const REQUEST_TIMEOUT_MS = 30_000;
+
 const encode = (text: string): string => Buffer.from(text).toString('base64');
 const decode = (base64 = ''): string => Buffer.from(base64, 'base64').toString();
 
@@ -24,14 +32,19 @@ export class SampleServer extends EtcdMember {
       method: 'POST',
       headers: { connection: 'close' },
       body: JSON.stringify(request),
+      signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
     });
     if (!response.ok) throw new Error(`${this.name}: ${path}: ${await response.text()}`);
     return (await response.json()) as Response;
   }
 
+  /** With virtual members, it waits only for the peer port: clients are served once etcd-syncer runs. */
   async startAndWait(): Promise<void> {
     this.start();
-    await until(async () => (await this.keys('ready')).size === 0, `${this.name} to serve`);
+    await until(
+      async () => (await this.membership()).voters > 1 || (await this.keys('ready')).size === 0,
+      `${this.name} to serve`,
+    );
   }
 
   /** Returns the new revision. */
@@ -68,6 +81,21 @@ export class SampleServer extends EtcdMember {
   async memberIds(): Promise<string[]> {
     const { members } = await this.call<{ members: { ID: string }[] }>('cluster/member/list', {});
     return members.map(({ ID }) => ID);
+  }
+
+  /** Needs no leader. */
+  async membership(): Promise<Membership> {
+    const response = await fetch(`${this.peerUrl}/members`, { headers: { connection: 'close' } });
+    const members = (await response.json()) as { peerURLs: string[]; isLearner?: boolean }[];
+    const learners = members.filter(({ isLearner }) => isLearner);
+    return {
+      voters: members.length - learners.length,
+      learnerUrls: learners.flatMap(({ peerURLs }) => peerURLs),
+    };
+  }
+
+  async isLeader(): Promise<boolean> {
+    return (await this.#sumOf('etcd_server_is_leader')) === 1;
   }
 
   /** Bytes sent to clients and peers since the server started, including snapshots. */

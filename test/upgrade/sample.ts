@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
@@ -31,18 +32,37 @@ export const BULK = { prefix: `${DATA}bulk/`, keys: 200, valueBytes: 4_096 };
 export const LEASED = `${DATA}leased`;
 /** In seconds; below the default of --lease-ttl-floor, so that a promotion has to grant the lease again. */
 export const LEASE_TTL = 300;
+/** A snapshot, or a comparison of values, transfers at least twice this. */
+export const FAR_LESS_THAN_A_COPY = (BULK.keys * BULK.valueBytes) / 2;
 
 const ETCD_VERSION = '3.5.30';
 const MANIFEST = 'sample.json';
 /**
- * Offsets from a sample's first port. Instances share the peer port, where only the active one
- * listens. Each has its own HTTP port, counting up from `http`.
+ * Offsets from a sample's first port. In mirror mode, instances share the peer port, where only the
+ * active one listens. Each has its own HTTP port, counting up from `http`.
  */
-const PORTS = { lock: 0, source: 1, destination: 3, virtualMembers: 5, peer: 7, http: 8 };
-const PORT_COUNT = 10;
+const PORTS = {
+  lock: 0,
+  source: 1,
+  destination: 3,
+  virtualMembers: 5,
+  peer: 7,
+  http: 8,
+  switchover: 10,
+  secondPeer: 12,
+};
+const PORT_COUNT = 13;
 
 export interface Manifest {
-  readonly configuration: 'raft' | 'watch' | 'zookeeper' | 'zookeeper-client' | 'replica';
+  /** The last two have ports for a switchover, which `replica-ha` divides between two instances. */
+  readonly configuration:
+    | 'raft'
+    | 'watch'
+    | 'zookeeper'
+    | 'zookeeper-client'
+    | 'replica'
+    | 'replica-switchover'
+    | 'replica-ha';
   /**
    * Member URLs are stored in both etcd's and etcd-syncer's data, so a sample always runs on the
    * ports that it was recorded on. They are above the range of freePort() and below the system's
@@ -52,6 +72,8 @@ export interface Manifest {
   /** Extra flags for both `run` and `check`. */
   readonly flags: readonly string[];
 }
+
+export type Operation = 'switchover' | 'failback';
 
 export interface CommandResult {
   readonly exitCode: number | null;
@@ -88,7 +110,7 @@ export class Sample implements AsyncDisposable {
       const flags = [`--initial-cluster=${members.join(',')}`, '--unsafe-no-fsync'];
       return new SampleServer(name, etcd, dir, port, port + 1, flags);
     };
-    const virtualMembers = this.#virtualMemberUrls.map((url, i) => `syncer${i}=${url}`);
+    const virtualMembers = this.#twoUrls(PORTS.virtualMembers).map((url, i) => `syncer${i}=${url}`);
     this.source = server('source', []);
     this.destination = server('destination', this.#isReplicaMode ? virtualMembers : []);
     writeFileSync(join(dir, 'token'), 'a-token-of-the-tests', { mode: 0o600 });
@@ -115,16 +137,19 @@ export class Sample implements AsyncDisposable {
     const { etcd } = await binariesFor(ETCD_VERSION);
     const sample = new Sample(dir, manifest, program, etcd, await lockPorts(manifest.firstPort));
     try {
-      // A standby in replica mode has no leader, and so does not serve, until etcd-syncer runs.
-      if (sample.#isReplicaMode) sample.destination.start();
-      else await sample.destination.startAndWait();
-      if (manifest.configuration.startsWith('zookeeper')) await sample.#startEnsemble();
-      else await sample.source.startAndWait();
+      await sample.#startServers();
     } catch (error) {
       await sample[Symbol.asyncDispose]();
       throw error;
     }
     return sample;
+  }
+
+  async #startServers(): Promise<void> {
+    const isZooKeeper = this.#manifest.configuration.startsWith('zookeeper');
+    const servers = isZooKeeper ? [this.destination] : [this.source, this.destination];
+    await Promise.all(servers.map(server => server.startAndWait()));
+    if (isZooKeeper) await this.#startEnsemble();
   }
 
   async #startEnsemble(): Promise<void> {
@@ -167,21 +192,36 @@ export class Sample implements AsyncDisposable {
   /** All flags of `run`. */
   runFlags(instance = 0): string[] {
     const { configuration, flags } = this.#manifest;
-    const replica = [
-      '--mode=replica',
-      `--source-endpoints=${this.source.clientUrl}`,
-      `--standby-peers=${this.destination.peerUrl}`,
-      `--standby-listen-peer-urls=${this.#virtualMemberUrls.join(',')}`,
-    ];
-    const hasLearner = configuration === 'raft' || configuration === 'replica';
+    const hasLearner = configuration === 'raft' || this.#isReplicaMode;
     return [
-      ...(this.#isReplicaMode ? replica : this.clusterFlags),
+      ...(this.#isReplicaMode ? this.#replicaFlags(instance) : this.clusterFlags),
       ...(configuration === 'zookeeper' ? [`--source-endpoints=${this.ensemble.quorum}`] : []),
-      ...(hasLearner ? ['--join', `--listen-peer-urls=${this.#url(PORTS.peer)}`] : []),
+      ...(hasLearner ? ['--join', `--listen-peer-urls=${this.learnerUrl(instance)}`] : []),
       ...this.operatorFlags(instance),
       `--data-dir=${this.dataDir(instance)}`,
       ...flags,
     ];
+  }
+
+  #replicaFlags(instance: number): string[] {
+    const { configuration } = this.#manifest;
+    const isHa = configuration === 'replica-ha';
+    const ownUrls = (offset: number): string =>
+      isHa ? this.#url(offset + instance) : this.#twoUrls(offset).join();
+    return [
+      '--mode=replica',
+      `--source-endpoints=${this.source.clientUrl}`,
+      `--standby-peers=${this.destination.peerUrl}`,
+      `--standby-listen-peer-urls=${ownUrls(PORTS.virtualMembers)}`,
+      ...(configuration === 'replica'
+        ? []
+        : [`--switchover-listen-peer-urls=${ownUrls(PORTS.switchover)}`]),
+      ...(isHa ? ['--ha', `--instance-name=i${instance}`] : []),
+    ];
+  }
+
+  learnerUrl(instance = 0): string {
+    return this.#url(this.#isReplicaMode && instance === 1 ? PORTS.secondPeer : PORTS.peer);
   }
 
   dataDir(instance = 0): string {
@@ -195,7 +235,7 @@ export class Sample implements AsyncDisposable {
     const syncer = await Syncer.create(flags, {
       main: this.#program,
       dataDir: this.dataDir(instance),
-      peerUrl: this.#url(PORTS.peer),
+      peerUrl: this.learnerUrl(instance),
       httpAddress: this.#address(PORTS.http + instance),
     });
     this.#instances.push(syncer);
@@ -214,6 +254,30 @@ export class Sample implements AsyncDisposable {
     const outputs = [text(child.stdout), text(child.stderr)] as const;
     const [stdout, stderr] = await Promise.all([...outputs, once(child, 'close')]);
     return { exitCode: child.exitCode, stdout, stderr };
+  }
+
+  /** Runs an admin command against an instance, and returns its output. Throws if it fails. */
+  async operate(args: readonly string[], instance = 0): Promise<string> {
+    const { exitCode, stdout, stderr } = await this.command([
+      ...args,
+      ...this.operatorFlags(instance),
+    ]);
+    assert.equal(exitCode, 0, `${args.join(' ')}: ${stdout}${stderr}`);
+    return stdout;
+  }
+
+  /** Waits until a dry run of the operation finds no blocker. */
+  async untilReadyFor(operation: Operation, instance = 0): Promise<void> {
+    await until(async () => {
+      await this.operate([operation, '--dry-run'], instance);
+      return true;
+    }, `a ${operation} to be possible`);
+  }
+
+  /** Runs the operation to completion, as soon as nothing blocks it. */
+  async perform(operation: Operation, instance = 0): Promise<void> {
+    await this.untilReadyFor(operation, instance);
+    await this.operate([operation, '--yes'], instance);
   }
 
   /** The format number of the checkpoint at the destination. */
@@ -261,11 +325,11 @@ export class Sample implements AsyncDisposable {
   }
 
   get #isReplicaMode(): boolean {
-    return this.#manifest.configuration === 'replica';
+    return this.#manifest.configuration.startsWith('replica');
   }
 
-  get #virtualMemberUrls(): string[] {
-    return [this.#url(PORTS.virtualMembers), this.#url(PORTS.virtualMembers + 1)];
+  #twoUrls(offset: number): string[] {
+    return [this.#url(offset), this.#url(offset + 1)];
   }
 
   #address(offset: number): string {

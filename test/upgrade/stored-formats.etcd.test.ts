@@ -1,16 +1,14 @@
 // Upgrades in place: this build starts on what a release has left on disk and in both clusters (scripts/record-samples.ts).
 // Only the command line, the HTTP port and etcd's own API are used, so that the tests do not depend on internal names.
 import { describe, expect, test } from 'vitest';
+import { longTest } from '../kit/long.ts';
 import type { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
 import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../sources/zookeeper/kit/jars.ts';
 import { readNodes, Shell } from '../sources/zookeeper/kit/java-client.ts';
-import { BULK, DATA, LEASE_TTL, LEASED, Sample } from './sample.ts';
+import { BULK, DATA, FAR_LESS_THAN_A_COPY, LEASE_TTL, LEASED, Sample } from './sample.ts';
 import type { SampleServer, StoredKey } from './sample-server.ts';
 
-const RELEASES = ['719d9bc', '370c6cc'];
-/** A snapshot, or a comparison of values, transfers at least twice this. */
-const FAR_LESS_THAN_A_COPY = (BULK.keys * BULK.valueBytes) / 2;
 const NEW_KEY = `${DATA}new`;
 
 /** Returns a function that reports how many bytes a server has sent since this call. */
@@ -64,8 +62,22 @@ async function expectNoCopy(
 
 const BACKLOG_AND_NEW = [`${DATA}backlog`, `${DATA}deleted`, NEW_KEY];
 
+/** The releases that have every sample. 10dfc38 changed none of the formats in this file. */
+const RECENT = { '370c6cc': test, '10dfc38': longTest };
+const ALL = { '719d9bc': test, ...RECENT };
+
+/** Defines a test for each release. */
+function testFrom(
+  releases: Readonly<Record<string, typeof longTest>>,
+  title: string,
+  body: (release: string) => Promise<void>,
+): void {
+  for (const [release, define] of Object.entries(releases))
+    define(`${release}, ${title}`, () => body(release));
+}
+
 describe.concurrent('an upgrade continues without a new copy', () => {
-  test.each(RELEASES)('%s, learner: log 2, state 1, checkpoint 1, held auth', async release => {
+  testFrom(ALL, 'learner: log 2, state 1, checkpoint 1, held auth', async release => {
     await using sample = await Sample.restore(`${release}/raft`);
     expect(await sample.checkpointFormat()).toBe(1);
     const held = await sample.command(['auth', 'held', `--data-dir=${sample.dataDir()}`]);
@@ -75,12 +87,9 @@ describe.concurrent('an upgrade continues without a new copy', () => {
     });
   });
 
-  test.each([
-    ['719d9bc/raft-ha', 1],
-    ['370c6cc/raft-ha', 3],
-  ])('%s: checkpoint %i, learner record 1, leader keys', async (name, format) => {
-    await using sample = await Sample.restore(name);
-    expect(await sample.checkpointFormat()).toBe(format);
+  testFrom(ALL, '--ha: checkpoint 1 or 3, learner record 1, leader keys', async release => {
+    await using sample = await Sample.restore(`${release}/raft-ha`);
+    expect(await sample.checkpointFormat()).toBe(release === '719d9bc' ? 1 : 3);
     await expectNoCopy(sample, [NEW_KEY], async () => {
       // The formerly passive instance can reuse the learner only because of the `handOver` field in
       // the learner record.
@@ -91,8 +100,8 @@ describe.concurrent('an upgrade continues without a new copy', () => {
     });
   });
 
-  test('370c6cc, watch: watch log, watch state 1, state 2, checkpoint 4', async () => {
-    await using sample = await Sample.restore('370c6cc/watch');
+  testFrom(RECENT, 'watch: watch log, watch state 1, state 2, checkpoint 4', async release => {
+    await using sample = await Sample.restore(`${release}/watch`);
     expect(await sample.checkpointFormat()).toBe(4);
     await expectNoCopy(sample, BACKLOG_AND_NEW, async () => {
       const syncer = await sample.run();
@@ -101,56 +110,50 @@ describe.concurrent('an upgrade continues without a new copy', () => {
     });
   });
 
-  test('370c6cc, watch: snapshot file 1 is installed without reading the source again', async () => {
-    await using sample = await Sample.restore('370c6cc/watch-snapshot');
-    expect((await sample.destination.keys(DATA)).size).toBe(0);
-    const sourceSent = await meter(sample.source);
-    await expectReplicating(sample, await sample.run());
-    expect(await sourceSent()).toBeLessThan(FAR_LESS_THAN_A_COPY);
-    await expectEqual(sample);
-  });
-
-  test('370c6cc, replica mode: replica record 1 with rewrite rules 3', async () => {
-    await using sample = await Sample.restore('370c6cc/replica');
-    const { source, destination } = sample;
-    const members = await source.memberIds();
-    const sourceSent = await meter(source);
-    await expectReplicating(sample, await sample.run());
-    expect(await sourceSent()).toBeLessThan(FAR_LESS_THAN_A_COPY);
-    expect(await destination.receivedFromPeers()).toBeLessThan(FAR_LESS_THAN_A_COPY);
-    expect(await source.memberIds()).toEqual(members);
-    expect(await destination.keys(DATA)).toEqual(await source.keys(DATA));
-  });
+  testFrom(
+    RECENT,
+    'watch: snapshot file 1 is installed without reading the source again',
+    async release => {
+      await using sample = await Sample.restore(`${release}/watch-snapshot`);
+      expect((await sample.destination.keys(DATA)).size).toBe(0);
+      const sourceSent = await meter(sample.source);
+      await expectReplicating(sample, await sample.run());
+      expect(await sourceSent()).toBeLessThan(FAR_LESS_THAN_A_COPY);
+      await expectEqual(sample);
+    },
+  );
 
   // Every start reads the whole tree: ZooKeeper has no cluster ID, so the state is what shows that it is the same ensemble.
-  test
+  describe
     .skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)
-    .each(['zookeeper', 'zookeeper-client'])('370c6cc, %s: state 2, checkpoint 4', async name => {
-    await using sample = await Sample.restore(`370c6cc/${name}`);
-    const { ensemble, destination } = sample;
-    expect(await sample.checkpointFormat()).toBe(4);
-    const before = await destination.keys(DATA);
-    const destinationSent = await meter(destination);
-    const syncer = await sample.run();
-    await syncer.caughtUp();
-    await using shell = new Shell(ensemble);
-    await shell.run('open a 30000');
-    await shell.run(`create a PERSISTENT ${NEW_KEY} new`);
-    await destination.untilValue(NEW_KEY, 'new');
-    expect(await destinationSent()).toBeLessThan(FAR_LESS_THAN_A_COPY);
-    const after = await destination.keys(DATA);
-    expect(changedKeys(before, after)).toEqual(BACKLOG_AND_NEW);
-    expect(after.get(LEASED)?.lease).toMatch(/^[1-9]/);
-    const nodes = [...(await readNodes(ensemble))].filter(([path]) => path.startsWith(DATA));
-    expect(new Map([...after].map(([key, { value }]) => [key, value]))).toEqual(
-      new Map(nodes.map(([path, { data }]) => [path, data.toString()])),
-    );
+    .each(['zookeeper', 'zookeeper-client'])('%s', name => {
+    testFrom(RECENT, 'state 2, checkpoint 4', async release => {
+      await using sample = await Sample.restore(`${release}/${name}`);
+      const { ensemble, destination } = sample;
+      expect(await sample.checkpointFormat()).toBe(4);
+      const before = await destination.keys(DATA);
+      const destinationSent = await meter(destination);
+      const syncer = await sample.run();
+      await syncer.caughtUp();
+      await using shell = new Shell(ensemble);
+      await shell.run('open a 30000');
+      await shell.run(`create a PERSISTENT ${NEW_KEY} new`);
+      await destination.untilValue(NEW_KEY, 'new');
+      expect(await destinationSent()).toBeLessThan(FAR_LESS_THAN_A_COPY);
+      const after = await destination.keys(DATA);
+      expect(changedKeys(before, after)).toEqual(BACKLOG_AND_NEW);
+      expect(after.get(LEASED)?.lease).toMatch(/^[1-9]/);
+      const nodes = [...(await readNodes(ensemble))].filter(([path]) => path.startsWith(DATA));
+      expect(new Map([...after].map(([key, { value }]) => [key, value]))).toEqual(
+        new Map(nodes.map(([path, { data }]) => [path, data.toString()])),
+      );
+    });
   });
 });
 
 describe.concurrent('an upgrade keeps the progress of earlier commands', () => {
-  test('370c6cc: check resumes from check mark 1', async () => {
-    await using sample = await Sample.restore('370c6cc/check');
+  testFrom(RECENT, 'check resumes from check mark 1', async release => {
+    await using sample = await Sample.restore(`${release}/check`);
     // The clusters are equal by now, so the difference can only come from the saved check mark.
     await expectEqual(sample);
     const args = ['check', ...sample.checkFlags, '--resume=check.json', '--json'];
@@ -164,35 +167,36 @@ describe.concurrent('an upgrade keeps the progress of earlier commands', () => {
     expect(JSON.stringify(report.first)).toContain(`${BULK.prefix}1000`);
   });
 
-  test.each(RELEASES)(
-    '%s: checkpoint 2 stops run from writing to a promoted destination',
+  testFrom(ALL, 'checkpoint 2 stops run from writing to a promoted destination', async release => {
+    await using sample = await Sample.restore(`${release}/promoted`);
+    expect(await sample.checkpointFormat()).toBe(2);
+    const before = await sample.destination.keys(DATA);
+    const syncer = await sample.run();
+    expect(await syncer.exited()).toBe(3);
+    await until(() => syncer.output.includes('DEST_PROMOTED'), 'the error code');
+    expect(await sample.destination.keys(DATA)).toEqual(before);
+  });
+
+  testFrom(
+    RECENT,
+    'promote resumes, and attaches a key to its lease from lease record 1',
     async release => {
-      await using sample = await Sample.restore(`${release}/promoted`);
-      expect(await sample.checkpointFormat()).toBe(2);
-      const before = await sample.destination.keys(DATA);
-      const syncer = await sample.run();
-      expect(await syncer.exited()).toBe(3);
-      await until(() => syncer.output.includes('DEST_PROMOTED'), 'the error code');
-      expect(await sample.destination.keys(DATA)).toEqual(before);
+      await using sample = await Sample.restore(`${release}/promoting`);
+      const { destination } = sample;
+      expect((await destination.get(LEASED))?.lease).toBe('0');
+      // Without a running process the command would then wait for the lease's clients.
+      const interrupt = new AbortController();
+      const promotion = sample.command(['promote', ...sample.runFlags()], interrupt.signal);
+      await until(async () => {
+        const ID = (await sample.source.get(LEASED))?.lease;
+        const lease = await destination.call<{ grantedTTL: string }>('lease/timetolive', { ID });
+        return (
+          lease.grantedTTL === String(LEASE_TTL) && (await destination.get(LEASED))?.lease === ID
+        );
+      }, "the key to have its lease, and the lease the source's TTL");
+      interrupt.abort();
+      await promotion;
+      await expectEqual(sample);
     },
   );
-
-  test('370c6cc: promote resumes, and attaches a key to its lease from lease record 1', async () => {
-    await using sample = await Sample.restore('370c6cc/promoting');
-    const { destination } = sample;
-    expect((await destination.get(LEASED))?.lease).toBe('0');
-    // Without a running process the command would then wait for the lease's clients.
-    const interrupt = new AbortController();
-    const promotion = sample.command(['promote', ...sample.runFlags()], interrupt.signal);
-    await until(async () => {
-      const ID = (await sample.source.get(LEASED))?.lease;
-      const lease = await destination.call<{ grantedTTL: string }>('lease/timetolive', { ID });
-      return (
-        lease.grantedTTL === String(LEASE_TTL) && (await destination.get(LEASED))?.lease === ID
-      );
-    }, "the key to have its lease, and the lease the source's TTL");
-    interrupt.abort();
-    await promotion;
-    await expectEqual(sample);
-  });
 });

@@ -1,0 +1,50 @@
+// The steps that the recipes of record-samples.ts have in common.
+import assert from 'node:assert/strict';
+import type { Syncer } from '../test/kit/syncer.ts';
+import { BULK, DATA, LEASE_TTL, LEASED, type Sample } from '../test/upgrade/sample.ts';
+import type { SampleServer } from '../test/upgrade/sample-server.ts';
+
+export const BULK_KEYS = Array.from({ length: BULK.keys }, (_, i) => `${BULK.prefix}${1_000 + i}`);
+export const BULK_VALUE = 'x'.repeat(BULK.valueBytes);
+
+export async function fillSource({ source }: Sample): Promise<void> {
+  for (const key of BULK_KEYS) await source.put(key, BULK_VALUE);
+  const { ID } = await source.call<{ ID: string }>('lease/grant', { TTL: LEASE_TTL });
+  await source.put(LEASED, 'leased', ID);
+  await source.put(`${DATA}deleted`, 'soon');
+}
+
+/** Fills the source, and replicates that and one later write. */
+export async function replicate(
+  sample: Sample,
+  overrides: readonly string[] = [],
+): Promise<Syncer> {
+  await fillSource(sample);
+  await sample.source.call('auth/user/add', { name: 'alice', password: 'a-password-of-the-tests' });
+  const syncer = await sample.run(0, overrides);
+  await syncer.caughtUp();
+  await sample.source.put(`${DATA}followed`, 'yes');
+  await sample.destination.untilValue(`${DATA}followed`, 'yes');
+  return syncer;
+}
+
+export async function stop(syncer: Syncer): Promise<void> {
+  assert.equal(await syncer.kill('SIGTERM'), 0, syncer.output);
+}
+
+/** Leaves changes in the local log that the destination lacks, and that the source has compacted. */
+export async function leaveBacklog(
+  syncer: Syncer,
+  source: SampleServer,
+  destination: SampleServer,
+): Promise<void> {
+  await syncer.caughtUp();
+  await destination.stop();
+  const before = (await syncer.status()).positions.durable;
+  await source.put(`${DATA}backlog`, 'first');
+  await source.delete(`${DATA}deleted`);
+  const revision = await source.put(`${DATA}backlog`, 'second');
+  await syncer.until(({ positions }) => positions.durable >= before + 3);
+  await source.call('kv/compaction', { revision, physical: true });
+  await syncer.kill('SIGKILL');
+}
