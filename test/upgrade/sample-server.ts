@@ -38,13 +38,15 @@ export class SampleServer extends EtcdMember {
     return (await response.json()) as Response;
   }
 
-  /** With virtual members, it waits only for the peer port: clients are served once etcd-syncer runs. */
   async startAndWait(): Promise<void> {
     this.start();
-    await until(
-      async () => (await this.membership()).voters > 1 || (await this.keys('ready')).size === 0,
-      `${this.name} to serve`,
-    );
+    await until(async () => (await this.keys('ready')).size === 0, `${this.name} to serve`);
+  }
+
+  /** Waits only until the ports are open. Client requests then wait for a leader. */
+  async startListening(): Promise<void> {
+    this.start();
+    await until(async () => (await this.membership()).voters > 0, `${this.name} to listen`);
   }
 
   /** Returns the new revision. */

@@ -146,10 +146,15 @@ export class Sample implements AsyncDisposable {
   }
 
   async #startServers(): Promise<void> {
-    const isZooKeeper = this.#manifest.configuration.startsWith('zookeeper');
-    const servers = isZooKeeper ? [this.destination] : [this.source, this.destination];
-    await Promise.all(servers.map(server => server.startAndWait()));
-    if (isZooKeeper) await this.#startEnsemble();
+    if (this.#isReplicaMode) {
+      // Either cluster may have virtual members, and then has no leader until etcd-syncer runs.
+      await this.destination.startListening();
+      await this.source.startListening();
+      return;
+    }
+    await this.destination.startAndWait();
+    if (this.#manifest.configuration.startsWith('zookeeper')) await this.#startEnsemble();
+    else await this.source.startAndWait();
   }
 
   async #startEnsemble(): Promise<void> {
