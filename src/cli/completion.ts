@@ -37,7 +37,7 @@ function offeredOptions({ options }: Command): Command['options'] {
 function bash(program: Command, isZsh: boolean): string {
   const cases = nextWords(program).map(([names, next]) => `    '${names}'*) next='${next}' ;;`);
   return `${isZsh ? 'autoload -U +X bashcompinit && bashcompinit\n' : ''}_etcd_syncer() {
-  local next before=("\${COMP_WORDS[@]:1:COMP_CWORD-1}")
+  local next before=("\${COMP_WORDS[@]:1:$((COMP_CWORD-1))}")
   case "\${before[*]}" in
 ${cases.join('\n')}
   esac
