@@ -1,13 +1,15 @@
-// Compiles the program if any source is newer than the last build. npm runs this as `prepare`:
-// after an install in the project, and before packing, since a package without dist/ cannot run.
-// Plain JavaScript.
+// Compiles the program if a source or the commit changed since the last build. npm runs this as
+// `prepare`: after an install in the project, and before packing, since a package without dist/
+// cannot run. Plain JavaScript.
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { commitOf } from './commit.mjs';
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const stamp = join(root, 'dist', '.built');
+const commit = commitOf(root);
 const compiler = join(root, 'node_modules', 'esbuild');
 const inputs = ['src', 'tsconfig.json', 'package-lock.json', 'scripts/bundle.mjs'].map(name =>
   join(root, name),
@@ -18,7 +20,11 @@ const inputs = ['src', 'tsconfig.json', 'package-lock.json', 'scripts/bundle.mjs
 if (existsSync(compiler) && inputs.every(existsSync) && !isBuilt()) build();
 
 function isBuilt() {
-  return existsSync(stamp) && statSync(stamp).mtimeMs > Math.max(...inputs.map(newestChange));
+  return (
+    existsSync(stamp) &&
+    readFileSync(stamp, 'utf8') === commit &&
+    statSync(stamp).mtimeMs > Math.max(...inputs.map(newestChange))
+  );
 }
 
 function build() {
@@ -33,7 +39,7 @@ function build() {
     process.exit(1);
   }
   mkdirSync(dirname(stamp), { recursive: true });
-  writeFileSync(stamp, '');
+  writeFileSync(stamp, commit);
 }
 
 /** The latest modification time of a file, or of anything in a directory tree, in milliseconds. */

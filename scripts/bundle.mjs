@@ -4,12 +4,15 @@ import { chmodSync, cpSync, readdirSync, readFileSync, rmSync, writeFileSync } f
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
+import { commitOf } from './commit.mjs';
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
 /** The bundled CommonJS packages load Node.js modules with `require`. */
 const REQUIRE =
   "import { createRequire as requireOf } from 'node:module'; const require = requireOf(import.meta.url);";
+
+export const LICENSE_SEPARATOR = `\n\n${'-'.repeat(80)}\n\n`;
 
 /**
  * Writes the program to `folder`/cli, and returns the path of its entry point. The folder must be
@@ -32,6 +35,7 @@ export async function bundle(folder, main = join(root, 'src/cli/main.ts')) {
     target: 'node20.19',
     format: 'esm',
     external: ['lmdb'],
+    define: { BUILD_COMMIT: JSON.stringify(commitOf(root)) },
     banner: { js: REQUIRE },
     sourcemap: true,
     sourcesContent: false,
@@ -50,15 +54,16 @@ function licensesOf(files) {
   const folders = files.flatMap(file => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(file) ?? []);
   return [...new Set(folders)]
     .sort()
-    .map(folder => {
-      const read = name => readFileSync(join(root, folder, name), 'utf8').trim();
-      const { name, version, license } = JSON.parse(read('package.json'));
-      const texts = readdirSync(join(root, folder)).filter(file =>
-        /^(licen[cs]e|notice)/i.test(file),
-      );
-      return [`${name} ${version} (${license})`, ...texts.map(read)].join('\n\n');
-    })
-    .join(`\n\n${'-'.repeat(80)}\n\n`);
+    .map(folder => licenseOf(join(root, folder)))
+    .join(LICENSE_SEPARATOR);
+}
+
+/** Returns the name, version and license texts of the npm package in `folder`. */
+export function licenseOf(folder) {
+  const read = name => readFileSync(join(folder, name), 'utf8').trim();
+  const { name, version, license } = JSON.parse(read('package.json'));
+  const texts = readdirSync(folder).filter(file => /^(licen[cs]e|notice)/i.test(file));
+  return [`${name} ${version} (${license})`, ...texts.map(read)].join('\n\n');
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {

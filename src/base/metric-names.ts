@@ -43,7 +43,7 @@ function appliesTo<Rows extends Record<string, object>>(
  */
 export const METRICS = {
   ...appliesTo(APPLIES.always, {
-    etcd_syncer_build_info: gauge('Always 1; the version is a label.', 'version'),
+    etcd_syncer_build_info: gauge('Always 1; the labels identify the build.', 'version', 'commit'),
     etcd_syncer_phase: gauge(
       '1 for the current phase. `stalled` means that the source is ahead and the destination makes no progress.',
       'phase',

@@ -1,14 +1,14 @@
 import type { Command } from 'commander';
-import { VERSION } from '../base/version.ts';
+import { COMMIT, VERSION } from '../base/version.ts';
 import { acceptOptions } from './command-options.ts';
 
 export function versionCommand(parent: Command): void {
   acceptOptions(parent.command('version'))
-    .description('print the versions of etcd-syncer and Node.js')
+    .description('print the version and commit of etcd-syncer, and the version of Node.js')
     .action(() => {
       const { versions, platform, arch } = process;
       process.stdout.write(
-        `etcd-syncer ${VERSION} (Node.js ${versions.node}, ${platform} ${arch})\n`,
+        `etcd-syncer ${VERSION} (Node.js ${versions.node}, ${platform} ${arch}), commit ${COMMIT}\n`,
       );
     });
 }

@@ -1,7 +1,7 @@
 import type { RecordedError } from '../../base/errors/error-log.ts';
 import type { ModeName } from '../../base/model/configuration.ts';
 import type { SourceKind } from '../../base/model/position.ts';
-import { VERSION } from '../../base/version.ts';
+import { COMMIT, VERSION } from '../../base/version.ts';
 import { unavailableFigures } from './figures.ts';
 import { NO_THROUGHPUT, type Throughput } from './history.ts';
 import type { Phase } from './phase.ts';
@@ -9,6 +9,7 @@ import type { Status } from './status.ts';
 
 type ServerField =
   | 'version'
+  | 'commit'
   | 'verdict'
   | 'mode'
   | 'unavailable'
@@ -29,6 +30,7 @@ export function buildStatus(
 ): Status {
   return {
     version: VERSION,
+    commit: COMMIT,
     ...EMPTY_STATUS,
     ...modeStatus,
     ...(phase === 'promoted' && withoutLeadership(modeStatus)),

@@ -1,6 +1,6 @@
 import type { Metrics } from '../../base/metrics.ts';
 import type { Outcome } from '../../base/model/changes.ts';
-import { VERSION } from '../../base/version.ts';
+import { COMMIT, VERSION } from '../../base/version.ts';
 import { hasOutcome } from './failback-text.ts';
 import { figureFilter, isConnected, POSITIONS } from './figures.ts';
 import type { HaStatus } from './ha-status.ts';
@@ -14,7 +14,7 @@ const OUTCOMES: readonly Outcome['kind'][] = ['applied', 'refused', 'none', 'amb
 
 /** Derives the metrics from the status on every scrape. */
 export function exportMetrics(metrics: Metrics, status: () => Status): void {
-  metrics.set('etcd_syncer_build_info', 1, { version: VERSION });
+  metrics.set('etcd_syncer_build_info', 1, { version: VERSION, commit: COMMIT });
   // Start counters at 0: Prometheus sees no increase in a series that first appears with its first
   // event.
   for (const granted of ['true', 'false']) metrics.add('etcd_syncer_votes_total', 0, { granted });

@@ -112,6 +112,8 @@ export type Figure =
  */
 export interface Status extends SourceSections {
   readonly version: string;
+  /** The commit of the build; undefined = the process runs an older release. */
+  readonly commit?: string;
   /** undefined = the process runs an older release. */
   readonly verdict?: Verdict;
   /** The value of --mode; undefined = the process runs an older release. */
