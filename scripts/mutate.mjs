@@ -25,7 +25,7 @@ import { basename, dirname, join, relative } from 'node:path';
 import { transformSync } from 'esbuild';
 
 const ROOT = join(import.meta.dirname, '..');
-const NOT_COPIED = new Set(['node_modules', '.git', 'dist', 'coverage']);
+const NOT_COPIED = new Set(['node_modules', 'release', '.git', 'dist', 'coverage']);
 
 const args = process.argv.slice(2);
 const write = args.includes('--write');

@@ -9,6 +9,7 @@ import { VERSION } from '../src/base/version.ts';
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const PAGES = [
   'README.md',
+  'CHANGELOG.md',
   'CONTRIBUTING.md',
   'SECURITY.md',
   ...readdirSync(join(root, 'src'), { withFileTypes: true })

@@ -13,6 +13,7 @@ import { learner } from './learner.ts';
 import { leases } from './leases.ts';
 import { lockedOut } from './locked-out.ts';
 import { outage } from './outage.ts';
+import { packages, packagesArm64 } from './packages/drill.ts';
 import { passwords } from './passwords.ts';
 import { patroni } from './patroni.ts';
 import { promote } from './promote.ts';
@@ -50,6 +51,8 @@ const DRILLS: readonly Drill[] = [
   switchoverTakeovers,
   switchoverRecovery,
   controlPlaneSwitchover,
+  packages,
+  packagesArm64,
 ];
 
 const OPTIONS = {

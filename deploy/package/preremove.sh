@@ -1,0 +1,11 @@
+#!/bin/sh
+# Also runs during an upgrade. For a removal, dpkg passes "remove" and rpm passes 0.
+set -e
+
+case "$1" in
+  remove | 0)
+    if [ -d /run/systemd/system ]; then
+      systemctl disable --now etcd-syncer.service
+    fi
+    ;;
+esac
