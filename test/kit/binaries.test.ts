@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { GO_ARCH } from './binaries-types.ts';
+import { useFakeClock } from './clock.ts';
 import { download } from './download.ts';
 import { findProgram } from './find-program.ts';
 import { runCommandBytes } from './run-command.ts';
@@ -55,7 +56,6 @@ beforeEach(async () => {
 });
 
 afterEach(() => {
-  vi.useRealTimers();
   vi.restoreAllMocks();
   vi.unstubAllEnvs();
   rmSync(dir, { recursive: true });
@@ -116,6 +116,17 @@ describe('an official release', () => {
     await reloadKit();
     expect(await kit.binariesFor(version)).toMatchObject({ etcd, version });
     expect(requested).toHaveLength(2);
+  });
+
+  test('prints its progress if the download is slow', async () => {
+    const archive = await publish('3.5.30');
+    useFakeClock();
+    routes.set(ARCHIVE, (_, response) => {
+      vi.advanceTimersByTime(2_000);
+      response.end(archive);
+    });
+    await kit.binariesFor('3.5.30');
+    expect(printed).toContain(` B of ${archive.length} B\n`);
   });
 
   const cut: RequestListener = (_, response) => {
@@ -191,7 +202,7 @@ describe('an official release', () => {
 
 describe('download', () => {
   test('waits for a slow transfer, reports its progress, and fails once it stalls', async () => {
-    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    useFakeClock();
     const { server, url } = await listen();
     const reports: string[] = [];
     const result = download(url, {
@@ -209,7 +220,7 @@ describe('download', () => {
   });
 
   test('fails if the server never responds', async () => {
-    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    useFakeClock();
     const { url } = await listen(() => vi.advanceTimersByTime(30_000));
     await expect(download(url, { maxBytes: 100 })).rejects.toThrow('no data for 30.0 s');
   });
