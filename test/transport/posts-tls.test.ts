@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { request } from 'node:https';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { encodeMessage, message } from '../../src/etcd/wire/raft-message.ts';
 import { MessageType } from '../../src/etcd/wire/types.ts';
 import { FakePeer } from '../kit/fake-peer.ts';
@@ -22,7 +22,7 @@ const [ca, member, stranger] = [
 let leader: FakePeer;
 let follower: Follower;
 
-beforeAll(async () => {
+beforeEach(async () => {
   leader = await FakePeer.start({ id: LEADER, clusterId: 0xc1n });
   const listenUrl = `https://127.0.0.1:${await freePort()}`;
   leader.learner = { id: LEARNER, url: listenUrl };
@@ -34,7 +34,7 @@ beforeAll(async () => {
   await until(() => leader.isDialed, 'the learner to dial the leader');
 });
 
-afterAll(async () => {
+afterEach(async () => {
   await follower[Symbol.asyncDispose]();
   await leader[Symbol.asyncDispose]();
 });
@@ -66,6 +66,6 @@ describe('POST requests over mutual TLS', () => {
   test('a client with no certificate, or one from another CA, cannot connect', async () => {
     await expect(post(1_000, {})).rejects.toThrow();
     await expect(post(1_000, stranger)).rejects.toThrow();
-    expect(follower.log.hardState.term).toBe(7);
+    expect(follower.log.hardState.term).toBe(0);
   });
 });

@@ -116,6 +116,7 @@ test('does not resume from a snapshot older than the local state after its conne
     await until(() => errors.recent.length > 0, 'the connection to close');
     // The next leader would send a DIFF from that zxid, and its history would never be verified.
     await until(() => link.history.zxid === 0, 'the tree to be discarded');
+    expect(leader.connections).toBe(1);
   };
   await follow(leader, () => 0, ended, undefined, [], 2 ** 40);
 });
