@@ -38,7 +38,7 @@ export async function forwardLeaseRequest(
 ): Promise<LeaseResponse> {
   const leader = dialedMembers.find(({ id }) => id === learner.leader);
   if (leader === undefined) return undefined;
-  const url = peerUrl(leader.peerUrls[0] ?? '', path);
+  const url = peerUrl(await http.urlOf(leader), path);
   const { status, body } = await http.post(url, {}, requestBody);
   if (status === 200) return body;
   // Check the body, because a proxy or another server may also respond with 404.

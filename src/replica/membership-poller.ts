@@ -39,7 +39,7 @@ export class MembershipPoller {
     const following = cluster.real.filter(({ id }) => isFollowing(id));
     try {
       const views = await Promise.all(
-        following.map(({ peerUrls: [url = ''] }) => fetchStandbyMembers(http, url)),
+        following.map(async member => await fetchStandbyMembers(http, await http.urlOf(member))),
       );
       const [view] = views;
       const known = [...cluster.real, ...cluster.virtual];

@@ -9,6 +9,7 @@ import { pipeline } from 'node:stream/promises';
 import { type ConnectionOptions, createSecureContext } from 'node:tls';
 import type { ErrorCode } from '../base/errors/error-codes.ts';
 import { errorText, SyncerError, systemCode } from '../base/errors/errors.ts';
+import type { Member } from '../base/model/changes.ts';
 import type { TlsSource } from '../base/tls/tls.ts';
 import type { TransportIdentity } from './types.ts';
 
@@ -40,6 +41,8 @@ export class PeerHttp {
   #http = new HttpAgent({ keepAlive: true, timeout: IDLE_MS });
   #https: HttpsAgent | undefined;
   #tlsOptions: ConnectionOptions | undefined;
+  /** The URLs that `urlOf` has chosen. A failed request removes its URL. */
+  readonly #chosen = new Set<string>();
 
   constructor(tls: TlsSource) {
     this.#tls = tls;
@@ -53,6 +56,27 @@ export class PeerHttp {
   close(): void {
     this.#http.destroy();
     this.#https?.destroy();
+  }
+
+  /**
+   * Returns the peer URL at which a member can be reached. If it has several, they are probed in
+   * parallel, so that the caller's request is sent only once. Throws if none leads to its cluster.
+   */
+  async urlOf({ id, peerUrls }: Pick<Member, 'id' | 'peerUrls'>): Promise<string> {
+    if (peerUrls.length <= 1) return peerUrls[0] ?? '';
+    const known = peerUrls.find(url => this.#chosen.has(url));
+    if (known !== undefined) return known;
+    const probe = async (url: string): Promise<string> => {
+      // From this host, a private address may lead to another cluster.
+      const { body } = await this.get(peerUrl(url, '/members'));
+      if (body.includes(`"id":${id},`)) return url;
+      throw unreachable(url, new Error(`it does not list member ${formatId(id)}`));
+    };
+    const url = await Promise.any(peerUrls.map(probe)).catch(({ errors }: AggregateError) => {
+      throw new SyncerError('PEER_UNREACHABLE', errors.map(errorText).join('; '));
+    });
+    this.#chosen.add(url);
+    return url;
   }
 
   /**
@@ -152,6 +176,8 @@ export class PeerHttp {
 
   /** Converts a failure to a SyncerError, with a TLS diagnosis if there is one. */
   async #explainError(url: string, error: unknown): Promise<SyncerError> {
+    for (const base of this.#chosen)
+      if (url.startsWith(peerUrl(base, '/'))) this.#chosen.delete(base);
     const found = await this.#tls.explain(new URL(url).origin, error);
     return found ?? unreachable(url, error);
   }

@@ -61,8 +61,11 @@ export function requireNoPromotion(
       const text = `could not read the member list from a majority of the standby: ${errorText(error)}`;
       if (++failed >= real.length / 2) reject(new SyncerError('STANDBY_UNREACHABLE', text));
     };
-    for (const { peerUrls } of real)
-      fetchStandbyMembers(http, peerUrls[0] ?? '').then(onMembers, onError);
+    for (const member of real)
+      http
+        .urlOf(member)
+        .then(url => fetchStandbyMembers(http, url))
+        .then(onMembers, onError);
   });
 }
 

@@ -79,10 +79,10 @@ export class PostingLink {
 
   async #postAll(): Promise<void> {
     const { http, identity, member, version, stats, logger, onConnected } = this.#options;
-    const url = peerUrl(member.peerUrls[0] ?? '', '/raft');
     this.#isPosting = true;
     for (let body = this.#queue.shift(); body !== undefined; body = this.#queue.shift()) {
       try {
+        const url = peerUrl(await http.urlOf(member), '/raft');
         await http.post(url, peerHeaders(identity, version()), body);
         stats.sentMessages += 1;
       } catch (error) {

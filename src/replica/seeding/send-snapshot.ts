@@ -37,7 +37,7 @@ export async function sendSnapshot(
   const message = encodeSnapshotMessage(snapshot);
   const lengthPrefix = Buffer.alloc(8);
   lengthPrefix.writeUInt32BE(message.length, 4);
-  const url = peerUrl(to.peerUrls[0] ?? '', '/raft/snapshot');
+  const url = peerUrl(await http.urlOf(to), '/raft/snapshot');
   const body = async function* (): AsyncGenerator<Uint8Array> {
     yield lengthPrefix;
     yield message;

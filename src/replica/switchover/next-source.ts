@@ -1,4 +1,5 @@
 import { errorText } from '../../base/errors/errors.ts';
+import type { Member } from '../../base/model/changes.ts';
 import type { RunContext } from '../../config/context.ts';
 import { openSource, type SourceAccess } from '../../sources/raft/source-access.ts';
 import { peerUrl } from '../../transport/peer-http.ts';
@@ -22,8 +23,9 @@ export async function openNextSource(
 ): Promise<SourceAccess> {
   const source = await openSource(context, error => void context.errors.record(error));
   const timeout = { limitMs: CONNECT_TIMEOUT_MS, signal: until };
-  const connect = async (url: string): Promise<void> => {
+  const connect = async (member: Member): Promise<void> => {
     try {
+      const url = await source.http.urlOf(member);
       await source.http.get(peerUrl(url, '/version'), {}, undefined, timeout);
     } catch (error) {
       context.logger.debug(
@@ -32,7 +34,8 @@ export async function openNextSource(
       );
     }
   };
-  const urls = real.flatMap(({ peerUrls }) => peerUrls.slice(0, 1));
-  await Promise.all(urls.flatMap(url => Array(CONNECTIONS_PER_MEMBER).fill(url)).map(connect));
+  await Promise.all(
+    real.flatMap(member => Array(CONNECTIONS_PER_MEMBER).fill(member)).map(connect),
+  );
   return source;
 }
