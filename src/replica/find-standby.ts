@@ -4,7 +4,8 @@ import { retry } from '../base/util/retry.ts';
 import type { RunContext } from '../config/context.ts';
 import { removeLearner, removeStoredLearner } from '../sources/raft/remove-learner.ts';
 import { PeerHttp } from '../transport/peer-http.ts';
-import { discoverStandby, type StandbyCluster } from './cluster.ts';
+import { makePromotionDurable } from './adoption/adopter.ts';
+import { discoverStandby, fetchStandbyMembers, isVirtual, type StandbyCluster } from './cluster.ts';
 import { markStandbyPromoted } from './end-markers.ts';
 import { readRecordedClusters, readRecordSummary } from './record-file.ts';
 
@@ -45,6 +46,7 @@ export async function findStandby(
     });
   } catch (error) {
     if (toSyncerError(error).code === 'STANDBY_REMOVED') {
+      if (hasEnded) await finishPromotion(context, http, signal);
       await removePromotedLearner(context, sourceId);
       await markStandbyPromoted(dataDir);
     }
@@ -52,6 +54,20 @@ export async function findStandby(
   } finally {
     http.close();
   }
+}
+
+/** The process that removed the last virtual member may have died before that was durable. */
+async function finishPromotion(
+  { config, logger }: RunContext,
+  http: PeerHttp,
+  signal: AbortSignal,
+): Promise<void> {
+  const { clusterId, members } = await Promise.any(
+    config.standbyPeers.map(url => fetchStandbyMembers(http, url)),
+  );
+  const real = members.filter(member => !(member.isLearner || isVirtual(member)));
+  const cluster = { clusterId, real, virtual: members.filter(isVirtual) };
+  await makePromotionDurable({ cluster, http, logger }, signal);
 }
 
 /** Removes the learner of the recorded promotion, which under --ha may be another instance's. */

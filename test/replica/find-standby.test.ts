@@ -6,6 +6,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { TlsSource } from '../../src/base/tls/tls.ts';
 import type { RunContext } from '../../src/config/context.ts';
 import { loadConfig, standbyFilesOf } from '../../src/config/load.ts';
+import { makePromotionDurable } from '../../src/replica/adoption/adopter.ts';
 import { findStandby } from '../../src/replica/find-standby.ts';
 import { writeRecord } from '../../src/replica/record-file.ts';
 import { removeLearner } from '../../src/sources/raft/remove-learner.ts';
@@ -14,6 +15,7 @@ const [SOURCE, STANDBY, LEARNER] = [1n, 2n, 3n];
 const PEER = 'http://127.0.0.1:2380';
 
 vi.mock('../../src/sources/raft/remove-learner.ts');
+vi.mock('../../src/replica/adoption/adopter.ts');
 // The standby has no virtual members left.
 vi.mock('../../src/transport/discovery.ts', () => ({
   fetchMembers: async () => ({
@@ -61,6 +63,7 @@ test("a successor removes the record's learner, and warns if it cannot", async (
     isPromoted: true,
     warnings: [expect.stringContaining('the source is down')],
   });
+  expect(makePromotionDurable).toHaveBeenCalled();
   const learner = { clusterId: SOURCE, memberId: LEARNER };
   expect(removeLearner).toHaveBeenCalledExactlyOnceWith(expect.anything(), learner);
 });

@@ -6,7 +6,7 @@ import {
   fromByteString,
   toByteString,
 } from '../../base/model/bytes.ts';
-import { Reader } from '../wire/cursor.ts';
+import { Reader, Writer } from '../wire/cursor.ts';
 import { etcdserverpb as pb } from '../wire/generated/rpc.js';
 import { notEtcd } from './cluster-identity.ts';
 import { type Decoder, EtcdConnection, encode, type StreamListener } from './connection.ts';
@@ -213,6 +213,15 @@ export class EtcdClient extends EtcdConnection {
       encode(pb.MemberRemoveRequest, { ID: toLong(id) }),
       pb.MemberRemoveResponse,
     );
+  }
+
+  /**
+   * Throws unless this client may take a snapshot. Unlike the Auth methods it adds no raft entry: it
+   * asks for the hash at a future revision, which etcd refuses right after checking the role.
+   */
+  async requireRoot(): Promise<void> {
+    const request = new Writer().uintField(1, Number.MAX_SAFE_INTEGER).finish();
+    await ignoreEtcdError('future revision', this.call('Maintenance/HashKV', request, AS_BYTES));
   }
 
   status(): Promise<pb.StatusResponse> {

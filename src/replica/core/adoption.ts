@@ -1,5 +1,6 @@
 import type { Member } from '../../base/model/changes.ts';
 import { ConfChangeType, decodeConfChange, encodeConfChange } from '../../etcd/wire/conf-change.ts';
+import { Writer } from '../../etcd/wire/cursor.ts';
 import { message as raftMessage } from '../../etcd/wire/raft-message.ts';
 import { type Entry, EntryType, type Message, MessageType } from '../../etcd/wire/types.ts';
 import { isSyncerTerm } from './terms.ts';
@@ -13,25 +14,58 @@ import { isSyncerTerm } from './terms.ts';
  * Virtual members are added in a fixed order and removed in the reverse order. In each of the
  * resulting configurations, a quorum is all its neutral members plus a majority of the real ones.
  * So the real members decide exactly as they did alone, whichever processes play the neutral ones.
+ *
+ * Operators and their tools may change the members meanwhile. An adoption then fails. A release
+ * continues with whatever is listed, and chooses the neutral members so that the rule above holds.
  */
 
-/** What one real member has applied of an adoption or release. */
+export type AdoptionGoal = 'adopt' | 'release';
+
+export interface AdoptionPlan {
+  readonly real: readonly bigint[];
+  /** In the order of addition. */
+  readonly virtual: readonly bigint[];
+}
+
+/** What one real member has applied. etcd never adds an ID again once it has removed it. */
 export interface AdoptionView {
-  /** True if the last virtual member has been removed. Read this before `listed`. */
-  readonly isReleasing: boolean;
-  /** How many of the virtual members it lists. */
-  readonly listed: number;
+  /** It may be incomplete, but must have been read before `voters`. */
+  readonly removed: readonly bigint[];
+  readonly voters: readonly bigint[];
 }
 
 export interface MembershipStep {
   readonly action: 'add' | 'remove';
-  /** The virtual member's position in the order of addition. */
-  readonly position: number;
+  readonly id: bigint;
 }
 
-/** Selects the neutral ones among all n + 1 virtual members, given in the order of addition. */
-export function neutralMembers<M>(virtual: readonly M[]): readonly M[] {
-  return virtual.filter((_, position) => (virtual.length - position) % 2 === 0);
+/** Combines the views of several members, some of which may lag, into the most advanced one. */
+export function mergeViews(views: readonly AdoptionView[]): AdoptionView {
+  const removed = new Set(views.flatMap(view => view.removed));
+  const voters = new Set(views.flatMap(view => view.voters).filter(id => !removed.has(id)));
+  return { removed: [...removed], voters: [...voters] };
+}
+
+export function realVoters({ virtual }: AdoptionPlan, { voters }: AdoptionView): readonly bigint[] {
+  return voters.filter(id => !virtual.includes(id));
+}
+
+/** Returns them in the order of addition. */
+export function virtualVoters(
+  { virtual }: AdoptionPlan,
+  { voters }: AdoptionView,
+): readonly bigint[] {
+  return virtual.filter(id => voters.includes(id));
+}
+
+/** Selects the virtual members that must respond to a real member with this view. */
+export function neutralMembers(plan: AdoptionPlan, view: AdoptionView): readonly bigint[] {
+  const { virtual } = plan;
+  const rank = (id: bigint): number => (virtual.length - virtual.indexOf(id)) % 2;
+  const count = quorumOf(view.voters.length) - quorumOf(realVoters(plan, view).length);
+  return virtualVoters(plan, view)
+    .toSorted((a, b) => rank(a) - rank(b))
+    .slice(0, count);
 }
 
 /**
@@ -73,42 +107,46 @@ export function neutralResponse(received: Message, termLimit: number): Message |
  * Returns the membership change to propose next, or undefined if there is none. It is derived only
  * from facts that stay true, so a proposal is safe however late or often it arrives.
  *
- * A release first completes the adoption. An addition that is still in flight could otherwise take
- * effect after the release, whereas etcd never adds an ID that it has removed.
- *
- * @param total the number of virtual members
- * @param views from the real members that responded
+ * A release first completes the adoption, if that is still possible. An addition that is in flight
+ * could otherwise take effect after the release.
  */
 export function nextMembershipStep(
-  goal: 'adopt' | 'release',
-  total: number,
-  views: readonly AdoptionView[],
+  goal: AdoptionGoal,
+  plan: AdoptionPlan,
+  view: AdoptionView,
 ): MembershipStep | undefined {
-  if (views.length === 0) return undefined;
-  const releasing = views.filter(({ isReleasing }) => isReleasing);
-  if (releasing.length > 0) {
-    const remaining = Math.min(...releasing.map(({ listed }) => listed));
-    const isDue = goal === 'release' && remaining > 0;
-    return isDue ? { action: 'remove', position: remaining - 1 } : undefined;
-  }
-  const added = Math.max(...views.map(({ listed }) => listed));
-  if (added < total) return { action: 'add', position: added };
-  return goal === 'release' ? { action: 'remove', position: total - 1 } : undefined;
+  const missing = plan.virtual.find(id => !view.voters.includes(id));
+  if (missing !== undefined && isAdoptable(plan, view)) return { action: 'add', id: missing };
+  if (goal === 'adopt') return undefined;
+  // A neutral member goes exactly when the quorum shrinks, so the others keep their parts.
+  const neutral = neutralMembers(plan, view);
+  const shrinksQuorum = view.voters.length % 2 === 0;
+  const id = virtualVoters(plan, view).findLast(each => neutral.includes(each) === shrinksQuorum);
+  return id === undefined ? undefined : { action: 'remove', id };
 }
 
-/** True if every real member lists all virtual members. There are `total - 1` real members. */
-export function isAdopted(total: number, views: readonly AdoptionView[]): boolean {
-  const complete = views.filter(({ isReleasing, listed }) => !isReleasing && listed === total);
-  return complete.length === total - 1;
+/** False once a release has begun, or the real members differ from the plan. */
+export function isAdoptable(plan: AdoptionPlan, view: AdoptionView): boolean {
+  const real = realVoters(plan, view);
+  const hasPlannedMembers =
+    real.length === plan.real.length && real.every(id => plan.real.includes(id));
+  return hasPlannedMembers && !plan.virtual.some(id => view.removed.includes(id));
 }
 
-/**
- * True if a majority of the real members responded, and all of those have removed every virtual
- * member. One that still listed some would need their votes in an election.
- */
-export function isReleased(total: number, views: readonly AdoptionView[]): boolean {
-  const isMajority = views.length > (total - 1) / 2;
-  return isMajority && views.every(({ isReleasing, listed }) => isReleasing && listed === 0);
+/** True if every real member has responded, and lists all virtual members. */
+export function isAdopted(plan: AdoptionPlan, views: readonly AdoptionView[]): boolean {
+  const isComplete = (view: AdoptionView): boolean =>
+    isAdoptable(plan, view) && nextMembershipStep('adopt', plan, view) === undefined;
+  return views.length === plan.real.length && views.every(isComplete);
+}
+
+/** True if a member has applied the whole release. It may still forget that in a crash. */
+export function isReleased(plan: AdoptionPlan, view: AdoptionView): boolean {
+  return nextMembershipStep('release', plan, view) === undefined;
+}
+
+export function quorumOf(voters: number): number {
+  return Math.floor(voters / 2) + 1;
 }
 
 /**
@@ -137,4 +175,14 @@ export function encodeAddition(member: Member, requestId: bigint): Uint8Array {
     nodeId: id,
     context: new TextEncoder().encode(`{"id":${id},${rest.slice(1)}`),
   });
+}
+
+/**
+ * Encodes a request that changes nothing: it lists the alarms. An empty entry would not do, because
+ * members repeat a pending ReadIndex request after each, which stalls them (read-responses.ts).
+ */
+export function encodeNoOp(requestId: bigint): Uint8Array {
+  // InternalRaftRequest { 10 alarm {}, 100 header { 1 ID } }
+  const header = new Writer().int64Field(1, requestId).finish();
+  return Uint8Array.of(0x52, 0, ...new Writer().bytesField(100, header).finish());
 }

@@ -2,7 +2,12 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { type ClientPort, ClientPorts, type ClientPortsOptions } from '../promote/client-ports.ts';
+import {
+  type ClientPort,
+  ClientPorts,
+  type ClientPortsOptions,
+  connectAsRoot,
+} from '../promote/client-ports.ts';
 
 export interface MemberClient {
   readonly member: Member;
@@ -26,9 +31,7 @@ export class MemberClients implements Disposable {
   static async open(context: Context, options: ClientPortsOptions): Promise<MemberClients> {
     const clients = new MemberClients(new ClientPorts(context, options));
     try {
-      const ports = await clients.#ports.find();
-      for (const [i, member] of options.members.entries())
-        clients.#all.push(await logIn(member, ports[i] ?? []));
+      for (const member of options.members) clients.#all.push(await logIn(member, clients.#ports));
       return clients;
     } catch (error) {
       clients[Symbol.dispose]();
@@ -46,22 +49,15 @@ export class MemberClients implements Disposable {
   }
 }
 
-async function logIn(member: Member, ports: readonly ClientPort[]): Promise<MemberClient> {
-  let reason = `could not read /metrics at ${member.clientUrls.join(', ')}`;
-  for (const port of ports) {
-    const client = port.connect();
-    try {
-      // Like a snapshot, this needs the root role. It also needs a leader.
-      await client.userNames();
-      client.requiresLeader = false;
-      return { member, port, client };
-    } catch (error) {
-      client.close();
-      reason = errorText(error);
-    }
+async function logIn(member: Member, ports: ClientPorts): Promise<MemberClient> {
+  try {
+    const { port, client } = await connectAsRoot(await ports.findFor(member));
+    client.requiresLeader = false;
+    return { member, port, client };
+  } catch (error) {
+    throw new SyncerError(
+      'FAILBACK_FAILED',
+      `saving the old source's data needs root access to the client port of ${member.name}: ${errorText(error)}`,
+    );
   }
-  throw new SyncerError(
-    'FAILBACK_FAILED',
-    `saving the old source's data needs root access to the client port of ${member.name}: ${reason}`,
-  );
 }

@@ -2,13 +2,12 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import { pause, withTimeout } from '../../base/util/pause.ts';
 import type { RunContext } from '../../config/context.ts';
-import { type Entry, EntryType } from '../../etcd/wire/types.ts';
+import { EntryType } from '../../etcd/wire/types.ts';
 import { requestId } from '../../sources/raft/request-id.ts';
 import { fetchMembers } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
-import { encodeName } from '../core/claim.ts';
+import { Adopter } from '../adoption/adopter.ts';
 import { encodeRemoval } from '../core/leadership-transfer.ts';
-import { Adopter } from '../switchover/adopter.ts';
 import { Fencer } from '../switchover/fencer.ts';
 import type { SwitchoverPlan } from '../switchover/record.ts';
 import { type MemberClient, MemberClients } from './member-clients.ts';
@@ -55,7 +54,7 @@ export class OldSource implements Disposable {
     await this.#within(
       () => `the old source to add the virtual members: ${this.#adopter.summary}`,
       signal,
-      until => this.#adopter.reach('adopt', until),
+      until => this.#adopter.adopt(until),
     );
     await this.#within(
       () => "the old source to remove etcd-syncer's learner",
@@ -67,7 +66,12 @@ export class OldSource implements Disposable {
     await fencer.connect(TIMEOUT_MS, signal).finally(() => fencer.stop());
     this.waitingFor = () => 'a login at each member of the old source';
     const members = cluster.real;
-    this.#clients = await MemberClients.open(this.#context, { members, http, peerTls: tls });
+    this.#clients = await MemberClients.open(this.#context, {
+      members,
+      http,
+      peerTls: tls,
+      isSource: true,
+    });
   }
 
   /** Returns the member that has applied the most, and therefore has every acknowledged write. */
@@ -89,7 +93,7 @@ export class OldSource implements Disposable {
     this.waitingFor = () =>
       `the old source to remove the virtual members: ${this.#adopter.summary}`;
     this.#adopter.isSilent = false;
-    await this.#adopter.reach('release', signal);
+    await this.#adopter.release(signal);
   }
 
   /** Leaves an adopted cluster without a quorum. */
@@ -101,20 +105,13 @@ export class OldSource implements Disposable {
   /** Names the virtual members and removes the learner, as the claim of a switchover does. */
   async #replaceLearner(signal: AbortSignal): Promise<void> {
     const { real, virtual, learner } = this.#plan.source;
-    const id = (): bigint => requestId(virtual[0].id);
-    const entry = (type: Entry['type'], data: Uint8Array): Entry => ({
-      type,
-      term: 0,
-      index: 0,
-      data,
-    });
+    await this.#adopter.proposeNames();
     for (const member of real) {
-      const names = virtual.map(each => entry(EntryType.Normal, encodeName(each, id())));
-      await this.#adopter.propose(member, names);
       for (;;) {
-        const { members } = await fetchMembers(this.#http, member.peerUrls[0] ?? '');
+        const { members } = await fetchMembers(this.#http, await this.#http.urlOf(member));
         if (!members.some(each => each.id === learner.id)) break;
-        const removal = entry(EntryType.ConfChange, encodeRemoval(learner.id, id()));
+        const data = encodeRemoval(learner.id, requestId(virtual[0].id));
+        const removal = { type: EntryType.ConfChange, term: 0, index: 0, data };
         await this.#adopter.propose(member, [removal]);
         await pause(POLL_MS, signal);
       }

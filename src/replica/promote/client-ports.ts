@@ -3,6 +3,7 @@ import type { Member } from '../../base/model/changes.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
 import type { Context } from '../../config/context.ts';
 import { loadLogin, tlsFilesOf } from '../../config/load.ts';
+import { urlOf } from '../../etcd/client/endpoints.ts';
 import { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { MemberMetrics } from '../../mirror/source/member-metrics.ts';
 import { fetchMembers } from '../../transport/discovery.ts';
@@ -14,6 +15,8 @@ export interface ClientPortsOptions {
   /** The HTTP client and certificates for the standby's peer ports. */
   readonly http: PeerHttp;
   readonly peerTls: TlsSource;
+  /** True for the old source in a failback, to which the --dest-* options do not apply. */
+  readonly isSource?: boolean;
 }
 
 /** A client port that has been verified to belong to the expected member. */
@@ -30,14 +33,16 @@ export interface ClientPort {
  * Discovers the client ports of the standby's members. Replication needs only the peer ports, so
  * these may be unreachable.
  *
- * The standby has the source's users, so the source's credentials are valid there. Two certificates
- * are tried: the peer certificate, in case the standby has its own CA, and the source's client
- * certificate, in case both clusters share one.
+ * The standby has the source's users, so the source's credentials are valid there. Up to three
+ * certificates are tried: --dest-cert, the source's client certificate in case both clusters share a
+ * CA, and the peer certificate.
  */
 export class ClientPorts implements Disposable {
   readonly #context: Context;
   readonly #options: ClientPortsOptions;
-  #sourceTls: TlsSource | undefined;
+  readonly #opened: TlsSource[] = [];
+  #clientTls: Promise<readonly TlsSource[]> | undefined;
+  #isClosed = false;
 
   constructor(context: Context, options: ClientPortsOptions) {
     this.#context = context;
@@ -49,52 +54,59 @@ export class ClientPorts implements Disposable {
    * unreachable member.
    */
   async find(): Promise<readonly (readonly ClientPort[])[]> {
-    const { config, logger } = this.#context;
-    const { members, peerTls } = this.#options;
-    this.#sourceTls ??= await TlsSource.open(tlsFilesOf('source', config), logger);
-    const both = [this.#sourceTls, peerTls];
-    const identities = (url: string): readonly TlsSource[] => (isSecure(url) ? both : [peerTls]);
-    return await Promise.all(
-      members.map(async member => {
-        const urls = await this.#clientUrls(member);
-        const probes = urls.flatMap(url =>
-          identities(url).map(tls => this.#probe(member, url, tls)),
-        );
-        return (await Promise.all(probes)).filter(port => port !== undefined);
-      }),
-    );
+    const findOrNone = (member: Member): Promise<readonly ClientPort[]> =>
+      this.findFor(member).catch((error: unknown) => {
+        this.#context.logger.info({ reason: errorText(error) }, 'client port is unreachable');
+        return [];
+      });
+    return await Promise.all(this.#options.members.map(findOrNone));
+  }
+
+  /** Returns a member's usable ports, or throws with the reason why it has none. */
+  async findFor(member: Member): Promise<readonly [ClientPort, ...ClientPort[]]> {
+    const { http, peerTls } = this.#options;
+    const { destEndpoints, sourceEndpoints } = this.#context.config;
+    this.#clientTls ??= this.#openClientTls();
+    const identities = [...(await this.#clientTls), peerTls];
+    // A member publishes its client URLs only after it has joined, so they are not cached.
+    const { members } = await fetchMembers(http, await http.urlOf(member));
+    const advertised = members.find(({ id }) => id === member.id)?.clientUrls ?? [];
+    const configured = (this.#options.isSource ? sourceEndpoints : destEndpoints).map(urlOf);
+    const reasons = new Set(advertised.length === 0 ? ['it has published no client URL'] : []);
+    for (const urls of [advertised, configured.filter(url => !advertised.includes(url))]) {
+      const probes = urls.flatMap(url =>
+        (isSecure(url) ? identities : [peerTls]).map(tls =>
+          this.#probe(member, url, tls).catch(
+            (error: unknown) => void reasons.add(errorText(error)),
+          ),
+        ),
+      );
+      const [first, ...others] = (await Promise.all(probes)).filter(port => port !== undefined);
+      if (first !== undefined) return [first, ...others];
+    }
+    throw new SyncerError('STANDBY_UNREACHABLE', [...reasons].join('; '));
   }
 
   [Symbol.dispose](): void {
-    this.#sourceTls?.close();
+    this.#isClosed = true;
+    for (const tls of this.#opened) tls.close();
   }
 
-  /** A member publishes its client URLs only after it has joined, so they are not cached. */
-  async #clientUrls({ id, peerUrls: [url = ''] }: Member): Promise<readonly string[]> {
-    const { logger } = this.#context;
-    const { http } = this.#options;
-    try {
-      const { members } = await fetchMembers(http, url);
-      return members.find(member => member.id === id)?.clientUrls ?? [];
-    } catch (error) {
-      logger.info(
-        { url, reason: errorText(error) },
-        'could not read the client URLs of a standby member',
-      );
-      return [];
-    }
+  async #openClientTls(): Promise<readonly TlsSource[]> {
+    const { config, logger } = this.#context;
+    const dest = tlsFilesOf('dest', config);
+    const hasDest = !this.#options.isSource && Object.values(dest).some(file => file !== undefined);
+    for (const files of [...(hasDest ? [dest] : []), tlsFilesOf('source', config)])
+      this.#opened.push(await TlsSource.open(files, logger));
+    if (this.#isClosed) this[Symbol.dispose]();
+    return this.#opened;
   }
 
-  async #probe({ id }: Member, url: string, tls: TlsSource): Promise<ClientPort | undefined> {
+  async #probe({ id }: Member, url: string, tls: TlsSource): Promise<ClientPort> {
     const metrics = (): Promise<MemberMetrics> => MemberMetrics.fetch(url, tls);
-    try {
-      // From this host, an advertised URL may lead to a different server, which must not receive
-      // the password.
-      if ((await metrics()).memberId !== id) return undefined;
-    } catch (error) {
-      this.#context.logger.debug({ url, reason: errorText(error) }, 'client port is unreachable');
-      return undefined;
-    }
+    // From this host, an advertised URL may lead to a different server, which must not receive
+    // the password.
+    if ((await metrics()).memberId !== id) throw new Error(`${url} leads to another server`);
     return { metrics, connect: () => this.#connect(url, tls) };
   }
 
@@ -131,6 +143,28 @@ export async function tryEachPort<T>(
     }
   }
   throw failure;
+}
+
+export interface RootConnection {
+  readonly port: ClientPort;
+  /** The caller must close it. */
+  readonly client: EtcdClient;
+}
+
+/** Logs in at the first port that grants the root role. Throws the last error if none does. */
+export async function connectAsRoot([port, next, ...others]: readonly [
+  ClientPort,
+  ...ClientPort[],
+]): Promise<RootConnection> {
+  const client = port.connect();
+  try {
+    await client.requireRoot();
+    return { port, client };
+  } catch (error) {
+    client.close();
+    if (next === undefined) throw error;
+    return await connectAsRoot([next, ...others]);
+  }
 }
 
 /** Returns true if the standby has a CORRUPT alarm, which makes it reject all reads and writes. */

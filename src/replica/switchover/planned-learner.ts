@@ -4,13 +4,12 @@ import { TlsSource } from '../../base/tls/tls.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { Context } from '../../config/context.ts';
 import { standbyFilesOf } from '../../config/load.ts';
-import { message as raftMessage } from '../../etcd/wire/raft-message.ts';
-import { EntryType, MessageType } from '../../etcd/wire/types.ts';
+import { EntryType } from '../../etcd/wire/types.ts';
 import { knowsMember } from '../../sources/raft/former-learner.ts';
 import { requestId } from '../../sources/raft/request-id.ts';
 import { PeerHttp } from '../../transport/peer-http.ts';
 import { encodeAddition } from '../core/adoption.ts';
-import { postMessage } from './neutral-link.ts';
+import { PeerPorts } from '../peer/peer-ports.ts';
 import type { PlannedCluster } from './record.ts';
 
 const RETRY_MS = 100;
@@ -29,8 +28,10 @@ export async function ensurePlannedLearner(
 ): Promise<void> {
   const tls = await TlsSource.open(standbyFilesOf(config), logger);
   const http = new PeerHttp(tls);
-  const knowsLearner = async ({ id, peerUrls: [url = ''] }: Member): Promise<void> => {
-    const query = { clusterId, memberId: learner.id, laterMemberId: id };
+  const ports = new PeerPorts(http, clusterId, logger);
+  const knowsLearner = async (member: Member): Promise<void> => {
+    const url = await http.urlOf(member);
+    const query = { clusterId, memberId: learner.id, laterMemberId: member.id };
     if (!(await knowsMember(http, url, query))) throw new Error(`${url} does not know the learner`);
   };
   const deadlineMs = performance.now() + TIMEOUT_MS;
@@ -44,10 +45,7 @@ export async function ensurePlannedLearner(
       }
       const data = encodeAddition(learner, requestId(learner.id));
       const entries = [{ type: EntryType.ConfChange, term: 0, index: 0, data }];
-      for (const member of real) {
-        const proposal = { type: MessageType.Prop, from: member.id, to: member.id, entries };
-        void postMessage(http, clusterId, member, raftMessage(proposal), logger);
-      }
+      for (const member of real) void ports.tryPropose(member, entries);
       await pause(RETRY_MS, signal);
     }
   } finally {

@@ -26,7 +26,7 @@ import { readRecordSummary, writeRecord } from '../record-file.ts';
 import type { Replication } from '../replication.ts';
 import type { ReplicaSession } from '../session.ts';
 import type { Supervisor } from '../supervisor.ts';
-import { Adopter } from './adopter.ts';
+import { Adopter } from '../adoption/adopter.ts';
 import { Fencer } from './fencer.ts';
 import { openNextSource } from './next-source.ts';
 import { ensurePlannedLearner } from './planned-learner.ts';
@@ -126,7 +126,7 @@ export class ClusterSteps implements SwitchoverSteps {
     const signal = AbortSignal.any([until, this.#options.signal]);
     this.#checkedIndex = this.#session.link.node.commit;
     this.waitingFor = () => `the source to add the virtual members: ${this.#adopter.summary}`;
-    await this.#adopter.reach('adopt', withTimeout(signal, ADOPT_TIMEOUT_MS)).catch(error => {
+    await this.#adopter.adopt(withTimeout(signal, ADOPT_TIMEOUT_MS)).catch(error => {
       throw error instanceof SyncerError || signal.aborted ? error : this.#timeout();
     });
     this.waitingFor = () => "the source's members to connect to the virtual members";
@@ -139,7 +139,7 @@ export class ClusterSteps implements SwitchoverSteps {
     const last = Math.max(index ?? Number.POSITIVE_INFINITY, log.lastIndex);
     // A member syncs its commit index only with an entry. Without one more, a member that restarts
     // behind the fence would forget the last virtual member, and could never be led.
-    this.#adopter.proposeNoOp();
+    void this.#adopter.proposeNames();
     await this.#catchUp(last + 1, ADOPT_TIMEOUT_MS, signal);
     await this.#requireNoForeignChange(last + 1);
   }
@@ -242,7 +242,7 @@ export class ClusterSteps implements SwitchoverSteps {
     });
     this.#outgoing.session?.node.releaseWrites();
     try {
-      await adopter.reach('release', signal);
+      await adopter.release(signal);
     } finally {
       adopter.stop();
     }

@@ -3,14 +3,18 @@ import type { Member } from '../../../src/base/model/changes.ts';
 import { message as raftMessage } from '../../../src/etcd/wire/raft-message.ts';
 import { type Entry, EntryType, type Message, MessageType } from '../../../src/etcd/wire/types.ts';
 import {
+  type AdoptionPlan,
   type AdoptionView,
   encodeAddition,
+  isAdoptable,
   isAdopted,
   isReleased,
   type MembershipStep,
+  mergeViews,
   neutralMembers,
   neutralResponse,
   nextMembershipStep,
+  quorumOf,
 } from '../../../src/replica/core/adoption.ts';
 import { encodeRemoval } from '../../../src/replica/core/leadership-transfer.ts';
 import type { Plan } from './directory.ts';
@@ -43,7 +47,7 @@ export class ModelAdopter {
   readonly #virtual: readonly Member[];
   readonly #termLimit: number;
   #ports: Port[] | undefined;
-  #hasOtherMembers = false;
+  readonly #plan: AdoptionPlan;
   #proposals = 0;
 
   constructor(process: ModelProcess, cluster: Cluster, plan: Plan) {
@@ -51,22 +55,31 @@ export class ModelAdopter {
     this.#cluster = cluster;
     this.#virtual = virtualMembers(plan).toReversed();
     this.#termLimit = plan.termLimit;
+    this.#plan = {
+      real: cluster.members.map(({ id }) => id),
+      virtual: plan.sourceVirtual.toReversed(),
+    };
   }
 
   /** Returns false if the goal was not reached. */
   async reach(goal: 'adopt' | 'release', timeoutMs?: number, signal?: AbortSignal) {
     const { network } = this.#process.world;
-    this.#ports ??= neutralMembers(this.#virtual).map(({ id }) => this.#playNeutral(id));
+    const plan = this.#plan;
+    const adopted = { removed: [], voters: [...plan.real, ...plan.virtual] };
+    this.#ports ??= neutralMembers(plan, adopted).map(id => this.#playNeutral(id));
     const views = new Map<ModelMember, AdoptionView>();
-    const total = this.#virtual.length;
-    const hasReached = (): boolean =>
-      (goal === 'adopt' ? isAdopted : isReleased)(total, [...views.values()]);
+    const hasReached = (all = [...views.values()]): boolean =>
+      goal === 'adopt'
+        ? isAdopted(plan, all)
+        : all.length >= quorumOf(plan.real.length) && all.every(view => isReleased(plan, view));
+    const hasFailed = (): boolean =>
+      goal === 'adopt' && ![...views.values()].every(view => isAdoptable(plan, view));
     let proposed = { step: '', atMs: 0 };
     let isPolling = true;
     const poll = (): void => {
       for (const member of this.#cluster.members) this.#readView(member, views);
-      const step = nextMembershipStep(goal, total, [...views.values()]);
-      const next = { step: `${step?.action} ${step?.position}`, atMs: network.now };
+      const step = nextMembershipStep(goal, plan, mergeViews([...views.values()]));
+      const next = { step: `${step?.action} ${step?.id}`, atMs: network.now };
       const isDue = next.step !== proposed.step || next.atMs - proposed.atMs >= REPROPOSE_MS;
       if (step === undefined || !isDue) return;
       proposed = next;
@@ -74,7 +87,7 @@ export class ModelAdopter {
     };
     network.every(POLL_MS, this.#process, () => isPolling, poll);
     try {
-      const isOver = (): boolean => hasReached() || (goal === 'adopt' && this.#hasOtherMembers);
+      const isOver = (): boolean => hasReached() || hasFailed();
       await this.#process.until(isOver, timeoutMs, signal);
       return hasReached();
     } finally {
@@ -107,12 +120,12 @@ export class ModelAdopter {
     return port;
   }
 
-  #proposeStep({ action, position }: MembershipStep, responding: readonly ModelMember[]): void {
+  #proposeStep(step: MembershipStep, responding: readonly ModelMember[]): void {
     const via = responding[this.#proposals++ % responding.length];
-    const member = this.#virtual[position];
+    const member = this.#virtual.find(({ id }) => id === step.id);
     if (via === undefined || member === undefined) return;
     const id = this.#process.world.newId();
-    const data = action === 'add' ? encodeAddition(member, id) : encodeRemoval(member.id, id);
+    const data = step.action === 'add' ? encodeAddition(member, id) : encodeRemoval(member.id, id);
     this.propose(via, [{ type: EntryType.ConfChange, term: 0, index: 0, data }]);
   }
 
@@ -123,12 +136,9 @@ export class ModelAdopter {
       views.delete(member);
       return;
     }
-    const isReleasing = member.membership.removed.includes(this.#virtual.at(-1)?.id ?? 0n);
+    const { removed } = member.membership;
     network.after(2 * member.latencyMs, member, () => {
-      const { voters } = member.membership;
-      const listed = this.#virtual.filter(({ id }) => voters.includes(id)).length;
-      if (voters.length !== this.#cluster.members.length + listed) this.#hasOtherMembers = true;
-      views.set(member, { isReleasing, listed });
+      views.set(member, { removed, voters: member.membership.voters });
     });
   }
 }

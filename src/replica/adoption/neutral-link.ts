@@ -1,20 +1,15 @@
-import { errorText } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
-import { encodeMessage } from '../../etcd/wire/raft-message.ts';
 import type { Message } from '../../etcd/wire/types.ts';
-import { type PeerHttp, peerHeaders, peerUrl } from '../../transport/peer-http.ts';
 import { StreamReader } from '../../transport/stream-reader.ts';
 import { newTransportStats, type TransportIdentity } from '../../transport/types.ts';
-
-/** The server version sent in peer headers. Any that all supported releases accept will do. */
-export const PEER_VERSION = '3.5.0';
+import { PEER_VERSION, type PeerPorts } from '../peer/peer-ports.ts';
 
 interface NeutralLinkOptions {
   readonly identity: TransportIdentity;
   /** The real member. */
   readonly member: Member;
-  readonly http: PeerHttp;
+  readonly ports: PeerPorts;
   readonly logger: Logger;
   readonly respond: (received: Message) => Message | undefined;
 }
@@ -35,6 +30,7 @@ export class NeutralLink {
     this.#options = options;
     this.#reader = new StreamReader({
       ...options,
+      http: options.ports.http,
       // The stream always ends with the member's removal, which is no reason for a warning.
       logger: options.logger.child({}, { level: 'error' }),
       kind: 'message',
@@ -68,29 +64,13 @@ export class NeutralLink {
   }
 
   async #postAll(): Promise<void> {
-    const { http, identity, member, logger } = this.#options;
+    const { ports, member } = this.#options;
     this.#isPosting = true;
     // The iterator also visits responses that are added while it waits.
     for (const [type, response] of this.#unsent) {
       this.#unsent.delete(type);
-      await postMessage(http, identity.clusterId, member, response, logger);
+      await ports.tryPost(member, response);
     }
     this.#isPosting = false;
-  }
-}
-
-/** Posts a raft message to a member. Never rejects: raft tolerates the loss of any message. */
-export async function postMessage(
-  http: PeerHttp,
-  clusterId: bigint,
-  { peerUrls: [url = ''] }: Member,
-  message: Message,
-  logger: Logger,
-): Promise<void> {
-  const headers = peerHeaders({ clusterId, memberId: message.from, peerUrls: [] }, PEER_VERSION);
-  try {
-    await http.post(peerUrl(url, '/raft'), headers, encodeMessage(message));
-  } catch (error) {
-    logger.debug({ reason: errorText(error) }, 'could not post a raft message');
   }
 }

@@ -1,0 +1,90 @@
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import type { Member } from '../../base/model/changes.ts';
+import { encodeMessage, message as raftMessage } from '../../etcd/wire/raft-message.ts';
+import { type Entry, type Message, MessageType } from '../../etcd/wire/types.ts';
+import { type ClusterView, fetchMembers } from '../../transport/discovery.ts';
+import { formatId, type PeerHttp, peerHeaders, peerUrl } from '../../transport/peer-http.ts';
+
+/** The server version sent in peer headers. Any that all supported releases accept will do. */
+export const PEER_VERSION = '3.5.0';
+
+/**
+ * Requests to the peer ports of one cluster's members. They need neither a login nor a membership
+ * in that cluster. Failures are thrown as PEER_* or TLS_*.
+ */
+export class PeerPorts {
+  readonly http: PeerHttp;
+  readonly clusterId: bigint;
+  readonly #logger: Logger;
+
+  constructor(http: PeerHttp, clusterId: bigint, logger: Logger) {
+    this.http = http;
+    this.clusterId = clusterId;
+    this.#logger = logger;
+  }
+
+  /** Returns the members that `member` lists. Throws PEER_CLUSTER_MISMATCH for another cluster. */
+  async listAt(member: Member): Promise<ClusterView['members']> {
+    const url = await this.http.urlOf(member);
+    const { clusterId, members } = await fetchMembers(this.http, url);
+    if (clusterId === this.clusterId) return members;
+    const text = `${url} now belongs to cluster ${formatId(clusterId)}`;
+    throw new SyncerError('PEER_CLUSTER_MISMATCH', text);
+  }
+
+  /** A member refuses the stream of a removed ID with 410. Without X-Raft-To, it opens none. */
+  async hasRemoved(member: Member, id: bigint): Promise<boolean> {
+    const url = await this.#url(member, `/raft/stream/message/${formatId(id)}`);
+    return (await this.http.get(url, this.#headers(id))).status === 410;
+  }
+
+  /**
+   * Resolves once the member has applied everything that was committed before this call. etcd
+   * serves this path with a linearizable read, so it also needs a leader.
+   */
+  async awaitApplied(member: Member): Promise<void> {
+    const url = await this.#url(member, '/downgrade/enabled');
+    requireStatus(url, 200, await this.http.get(url));
+  }
+
+  /** Hands entries to a member, and resolves once it has a leader to forward them to. */
+  async propose(member: Member, entries: readonly Entry[]): Promise<void> {
+    await this.#post(member, proposalTo(member, entries));
+  }
+
+  /** Like `propose`, but never rejects. */
+  async tryPropose(member: Member, entries: readonly Entry[]): Promise<void> {
+    await this.tryPost(member, proposalTo(member, entries));
+  }
+
+  /** Posts a raft message. Never rejects: raft tolerates the loss of any message. */
+  async tryPost(member: Member, message: Message): Promise<void> {
+    await this.#post(member, message).catch((error: unknown) => {
+      this.#logger.debug({ reason: errorText(error) }, 'could not post a raft message');
+    });
+  }
+
+  async #post(member: Member, message: Message): Promise<void> {
+    const url = await this.#url(member, '/raft');
+    const response = await this.http.post(url, this.#headers(message.from), encodeMessage(message));
+    requireStatus(url, 204, response);
+  }
+
+  async #url(member: Member, path: string): Promise<string> {
+    return peerUrl(await this.http.urlOf(member), path);
+  }
+
+  #headers(memberId: bigint): Record<string, string> {
+    return peerHeaders({ clusterId: this.clusterId, memberId, peerUrls: [] }, PEER_VERSION);
+  }
+}
+
+function proposalTo({ id }: Member, entries: readonly Entry[]): Message {
+  return raftMessage({ type: MessageType.Prop, from: id, to: id, entries });
+}
+
+function requireStatus(url: string, wanted: number, { status }: { readonly status: number }): void {
+  if (status !== wanted)
+    throw new SyncerError('PEER_UNREACHABLE', `${url} returned status ${status}`);
+}
