@@ -67,6 +67,9 @@ export const METRICS = {
     etcd_syncer_last_confirmed_timestamp_seconds: gauge(
       'Unix time of the last confirmation from the destination. Alert on its age only in combination with the lag.',
     ),
+    etcd_syncer_consistent: gauge(
+      "0 while a split transaction is only partly written to the destination or, in replica mode, while the standby's revision or hash differs from the source's; otherwise 1.",
+    ),
     etcd_syncer_leases: gauge(
       'Leases kept alive at the destination; in replica mode, the leases of the standby.',
     ),
@@ -142,9 +145,6 @@ export const METRICS = {
     etcd_syncer_destination_retries_total: counter('Retried requests to the destination.'),
     etcd_syncer_split_entries_total: counter(
       'Source transactions that were split into several destination transactions.',
-    ),
-    etcd_syncer_consistent: gauge(
-      '0 while a split transaction is only partly written to the destination; otherwise 1.',
     ),
     etcd_syncer_bootstrap_done: gauge(
       'Rows read or keys compared so far while a snapshot is written to the destination; otherwise 0.',
@@ -233,6 +233,9 @@ export const METRICS = {
   ...appliesTo(['replica'], {
     etcd_syncer_source_direct_write_timestamp_seconds: gauge(
       "Unix time of the last client write to the source's own endpoints; 0 if there was none since etcd-syncer caught up.",
+    ),
+    etcd_syncer_replica_problems: gauge(
+      'Problems that a failover now would suffer from. `etcd-syncer status` lists them.',
     ),
     etcd_syncer_replica_members_absent: gauge(
       'Real members of the standby that are disconnected or waiting for a snapshot.',

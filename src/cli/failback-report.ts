@@ -8,7 +8,7 @@ import type {
 } from '../server/status/switchover-status.ts';
 
 export function planText(plan: FailbackCheck): string {
-  const { old_source: old, promoted, common_revision, revision, blockers } = plan;
+  const { old_source: old, promoted, common_revision, revision, blockers, warnings = [] } = plan;
   return textOf([
     `Old source: cluster ${old.cluster_id} (${old.client_urls.join(', ')}), at revision ${revision ?? 'unknown'}`,
     `Promoted:   cluster ${promoted.cluster_id} (${promoted.client_urls.join(', ')}), at revision ${plan.promoted_revision ?? 'unknown'}`,
@@ -20,6 +20,7 @@ export function planText(plan: FailbackCheck): string {
     "  3. Overwrite it with the promoted cluster's data, and keep it as that cluster's standby.",
     '',
     'Stop the clients that still use the old source: their revisions, leases and locks become invalid.',
+    ...warnings.map(text => `Warning: ${text}.`),
     '',
     ...(blockers.length === 0
       ? ['Ready.']
@@ -27,11 +28,11 @@ export function planText(plan: FailbackCheck): string {
   ]);
 }
 
-export function endText({ from, to, saved, error }: FailbackStatus): string {
+export function endText({ from, to, saved, error, fenced }: FailbackStatus): string {
   if (saved === undefined)
     return textOf([
       error === undefined ? 'The failback was rolled back.' : `${error.code}: ${error.message}`,
-      `Cluster ${from} has all its data and accepts writes again, so keep clients away from it.`,
+      `Cluster ${from} has all its data and ${fenced ? 'keeps its virtual members' : 'accepts writes again'}, so keep clients away from it.`,
     ]);
   return textOf([
     `Failback complete. Cluster ${from} is now the standby of cluster ${to}.`,

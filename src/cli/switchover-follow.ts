@@ -4,7 +4,11 @@ import { printable } from '../base/util/printable.ts';
 import { SWITCHOVER_PATHS } from '../replica/switchover/routes.ts';
 import type { RunningSyncer } from '../server/admin-client.ts';
 import type { Status } from '../server/status/status.ts';
-import { activeSwitchover, describeSwitchoverStep } from '../server/status/switchover-text.ts';
+import {
+  activeSwitchover,
+  describeSwitchoverStep,
+  ROLLBACK_SUSPENDED,
+} from '../server/status/switchover-text.ts';
 import { fetchStatus } from './status.ts';
 import type { SwitchoverEnd } from './switchover-report.ts';
 import { describeActiveInstance } from './target.ts';
@@ -70,6 +74,8 @@ function endOf(status: Status, { from, to, count }: Followed): SwitchoverEnd | u
     if (step !== 'completed' && step !== 'rolled-back') return undefined;
     return { outcome: step, from, to, ...(seconds && { seconds }), ...(error && { error }) };
   }
+  if (switchover?.rollback_suspended)
+    throw new SyncerError('SWITCHOVER_FAILED', ROLLBACK_SUSPENDED);
   if (ha?.role === 'standby') {
     const text = `this instance became passive during the switchover; ${describeActiveInstance(ha)}`;
     throw new SyncerError('INTERRUPTED', text);

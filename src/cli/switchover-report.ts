@@ -8,11 +8,12 @@ export interface SwitchoverEnd
 }
 
 /** Formats what a switchover would do, or why it cannot start. */
-export function planText({ source, standby, blockers }: SwitchoverCheck): string {
+export function planText({ source, standby, blockers, warnings = [] }: SwitchoverCheck): string {
   const describe = ({ cluster_id, members, client_urls }: typeof source): string =>
     `cluster ${cluster_id}: ${members.join(', ')} (${client_urls.join(', ')})`;
   const steps = [
     `  1. Add ${source.virtual_peer_urls.length} virtual members to the source, at ${source.virtual_peer_urls.join(', ')}.`,
+    '     From here on, the source needs etcd-syncer: if the link between them fails, writes stop until it returns.',
     '  2. Fence the source, and drain its last writes to the standby. Writes pause at both clusters.',
     '  3. Make the fence permanent. This is the point of no return.',
     '  4. Promote the standby, and replicate from it to the old source. Writes resume.',
@@ -23,6 +24,7 @@ export function planText({ source, standby, blockers }: SwitchoverCheck): string
     `  source   ${describe(source)}`,
     `  standby  ${describe(standby)}`,
     ...(blockers.length === 0 ? steps : blockers.map(text => `  blocker: ${text}`)),
+    ...warnings.map(text => `  warning: ${text}`),
   ]);
 }
 

@@ -17,8 +17,8 @@ import { describeActiveInstance, givenOptions, openTarget, verifyTarget } from '
  * this command is killed.
  */
 
-/** Planning contacts every member of both clusters, each with a timeout of its own. */
-const PLAN_TIMEOUT_MS = 60_000;
+/** Planning contacts every member of both clusters, and has them hash all their keys. */
+const PLAN_TIMEOUT_MS = 300_000;
 const EXIT_NOT_DONE = 3;
 
 const EXAMPLES = `

@@ -3,6 +3,7 @@ import type { Logger } from '../base/logger.ts';
 import type { Member } from '../base/model/changes.ts';
 import { pause } from '../base/util/pause.ts';
 import { formatId, type PeerHttp, peerUrl } from '../transport/peer-http.ts';
+import { findRevisionDifference } from './core/readiness.ts';
 
 /**
  * Delays between a compaction and the attempts to compare its hash. Members compact in the
@@ -27,6 +28,8 @@ export interface HashedCluster {
   readonly clusterId: bigint;
   readonly http: PeerHttp;
   readonly members: () => readonly Member[];
+  /** It is asked last, because a member applies no writes while it computes a hash. */
+  readonly leader?: () => bigint;
 }
 
 export interface HashCheckerOptions {
@@ -52,6 +55,8 @@ interface Hash {
   readonly current: number;
   readonly compacted: number;
 }
+
+type MemberHash = readonly [Member, Hash];
 
 /** A compaction whose hashes have not been compared yet. */
 interface Compaction {
@@ -136,6 +141,44 @@ export class HashChecker {
     this.#compactions = [...kept, newest];
   }
 
+  /**
+   * Compares the members with the source's current hash, without stopping replication. Returns the
+   * first difference, and throws if any of them cannot be compared.
+   *
+   * @param awaitApplied resolves once a member has applied what the source has committed
+   */
+  async findDifference(
+    members: readonly Member[],
+    awaitApplied: (member: Member) => Promise<void>,
+  ): Promise<string | undefined> {
+    const { source, standby } = this.#options;
+    for (let attempt = 0; attempt < MAX_FAILURES; attempt += 1) {
+      const expected = await this.#fetchFromAny(source, 0);
+      const isComparable = ({ revision, compacted }: Hash): boolean =>
+        revision === expected.revision && compacted === expected.compacted;
+      const hashOf = async (member: Member): Promise<MemberHash> => {
+        await awaitApplied(member);
+        // This fails if the member lacks the revision or has compacted it. The next request tells.
+        const hash = await this.#fetchHash(standby, member, expected.revision).catch(
+          () => undefined,
+        );
+        return [
+          member,
+          hash && isComparable(hash) ? hash : await this.#fetchHash(standby, member, 0),
+        ];
+      };
+      const hashes = await Promise.all(members.map(hashOf));
+      const revisions = hashes.map(([{ name }, { current }]) => ({ name, revision: current }));
+      const lower = findRevisionDifference(revisions, expected.revision, Number.POSITIVE_INFINITY);
+      if (lower !== undefined) return lower;
+      if (hashes.every(([, hash]) => isComparable(hash)))
+        return await this.#compare(hashes, expected);
+    }
+    throw new Error(
+      'the source and the standby were compacted at different revisions in each attempt',
+    );
+  }
+
   /** Compares hashes until the signal is aborted. */
   async run(): Promise<void> {
     const { standby, isFollowing, signal, intervalSeconds } = this.#options;
@@ -185,7 +228,7 @@ export class HashChecker {
   async #compareCompacted(members: readonly Member[], revision: number): Promise<boolean> {
     const { source, standby } = this.#options;
     const isCached = ({ compacted }: Hash): boolean => compacted < revision;
-    const hashes: (readonly [Member, Hash])[] = [];
+    const hashes: MemberHash[] = [];
     for (const member of members) {
       const hash = await this.#fetchHash(standby, member, revision).catch(() => undefined);
       // A member without the cached hash has restarted since, or is still compacting.
@@ -202,7 +245,7 @@ export class HashChecker {
   async #compareAll(members: readonly Member[]): Promise<void> {
     const { source, standby, signal } = this.#options;
     const expected = await this.#fetchFromAny(source, 0);
-    const hashes: (readonly [Member, Hash])[] = [];
+    const hashes: MemberHash[] = [];
     for (const member of members) {
       const untilMs = performance.now() + CATCH_UP_TIMEOUT_MS;
       for (;;) {
@@ -220,22 +263,28 @@ export class HashChecker {
     await this.#verifyHashes(hashes, expected);
   }
 
-  async #verifyHashes(hashes: readonly (readonly [Member, Hash])[], expected: Hash): Promise<void> {
+  async #verifyHashes(hashes: readonly MemberHash[], expected: Hash): Promise<void> {
+    const difference = await this.#compare(hashes, expected);
+    if (difference !== undefined)
+      this.#options.onDiverged(new SyncerError('STANDBY_DIVERGED', `standby ${difference}`));
+  }
+
+  /** Returns the first difference, or counts a success. */
+  async #compare(hashes: readonly MemberHash[], expected: Hash): Promise<string | undefined> {
     // Hashes with different compact revisions cover different keys.
     const comparable = hashes.filter(([, { compacted }]) => compacted === expected.compacted);
     for (const [{ id, name }, { hash }] of comparable) {
       if (hash === expected.hash || (await this.#isSourceInconsistent(hash, expected))) continue;
       const memberName = name === '' ? id.toString(16) : name;
-      const text = `standby member ${memberName} has hash ${hash} at revision ${expected.revision}, but the source has ${expected.hash}`;
-      this.#options.onDiverged(new SyncerError('STANDBY_DIVERGED', text));
-      return;
+      return `member ${memberName} has hash ${hash} at revision ${expected.revision}, but the source has ${expected.hash}`;
     }
-    if (comparable.length === 0) return;
+    if (comparable.length === 0) return undefined;
     this.#compared += 1;
     this.#failures = 0;
     this.#lastSuccess = new Date();
     const fields = { revision: expected.revision, members: comparable.length };
     this.#options.logger.debug(fields, 'standby and source hashes match');
+    return undefined;
   }
 
   /**
@@ -261,8 +310,11 @@ export class HashChecker {
   async #fetchFromAny(cluster: HashedCluster, revision: number): Promise<Hash> {
     const voters = cluster.members().filter(({ isLearner }) => !isLearner);
     let failure: unknown = new Error('the cluster has no voting member to query');
-    for (const member of voters) {
+    const rank = ({ id }: Member): number => Number(id === cluster.leader?.());
+    for (const member of voters.toSorted((a, b) => rank(a) - rank(b))) {
       try {
+        // A member that hangs would otherwise take up the whole timeout for a hash.
+        await cluster.http.get(peerUrl(await cluster.http.urlOf(member), '/version'));
         return await this.#fetchHash(cluster, member, revision);
       } catch (error) {
         failure = error;
@@ -277,7 +329,7 @@ export class HashChecker {
     member: Member,
     revision: number,
   ): Promise<Hash> {
-    const url = peerUrl(member.peerUrls[0] ?? '', '/members/hashkv');
+    const url = peerUrl(await http.urlOf(member), '/members/hashkv');
     const headers = { 'X-Etcd-Cluster-ID': formatId(clusterId) };
     const request = Buffer.from(JSON.stringify({ revision }));
     const { signal } = this.#options;

@@ -1,20 +1,14 @@
 import { SyncerError } from '../base/errors/errors.ts';
-import { utf8ToByteString } from '../base/model/bytes.ts';
 import type { RunContext } from '../config/context.ts';
-import type { EtcdClient } from '../etcd/client/etcd-client.ts';
-import { readHeader } from '../etcd/client/header.ts';
-import { toNumber } from '../etcd/client/int64.ts';
 import type { Traffic } from '../server/status/history.ts';
 import type { Stall, StallSample } from '../server/status/stall.ts';
 import { StallMonitor } from '../server/status/stall-monitor.ts';
 import type { SourceLink } from '../sources/raft/source-link.ts';
 import type { SegmentedLog } from '../storage/log/segmented-log.ts';
-import { KeyspacePoller, type KeyspaceStats } from './keyspace-poller.ts';
 import type { Seeder } from './seeding/seeder.ts';
 import type { SnapshotSender } from './seeding/snapshot-sender.ts';
 import type { StandbyNode } from './standby-node.ts';
 
-const READ_INDEX_TIMEOUT_MS = 5_000;
 /**
  * Minimum gap between dropped appends for LOG_FULL to be reported again, so that a log hovering at
  * its limit is reported only once.
@@ -22,8 +16,6 @@ const READ_INDEX_TIMEOUT_MS = 5_000;
 const LOG_FULL_QUIET_MS = 60_000;
 
 interface MonitoredParts {
-  /** A client for the source. */
-  readonly client: EtcdClient;
   readonly log: SegmentedLog;
   readonly link: SourceLink;
   readonly node: StandbyNode;
@@ -42,28 +34,16 @@ export class ReplicaMonitor {
   readonly #context: RunContext;
   readonly #parts: MonitoredParts;
   readonly #stalls: StallMonitor;
-  readonly #keyspace: KeyspacePoller;
   #confirmed = 0;
   #confirmedEntries = 0;
   #confirmedAt: Date | undefined;
   #droppedMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: RunContext, parts: MonitoredParts) {
-    const { config, errors, logger } = context;
-    const { client, link, node, signal } = parts;
+    const { errors, logger } = context;
     this.#context = context;
     this.#parts = parts;
     this.#stalls = new StallMonitor(() => this.#stallSample(), errors, logger);
-    const readable = utf8ToByteString(config.checkpointPrefix);
-    this.#keyspace = new KeyspacePoller({
-      revision: async () => toNumber((await readHeader(client, readable)).revision),
-      leaseCount: async () => (await client.leases()).leases?.length ?? 0,
-      readIndex: async () =>
-        node.leader.hasEnded ? undefined : await link.readIndex(READ_INDEX_TIMEOUT_MS, signal),
-      hasEnded: () => node.leader.hasEnded,
-      confirmed: () => node.leader.confirmed,
-      logger,
-    });
   }
 
   /** Starts monitoring until the session ends. The link to the source must have been started. */
@@ -71,15 +51,10 @@ export class ReplicaMonitor {
     const { signal } = this.#parts;
     if (signal.aborted) return;
     this.#stalls.start(signal);
-    void this.#keyspace.run(signal);
   }
 
   get stall(): Stall | undefined {
     return this.#parts.node.leader.hasEnded ? undefined : this.#stalls.stall;
-  }
-
-  get keyspace(): KeyspaceStats {
-    return this.#keyspace.atStandby;
   }
 
   get traffic(): Traffic {

@@ -50,7 +50,8 @@ export async function* replicaPreflight(given: SourcePreflightOptions): AsyncGen
     return ok('direction', 'reversed by a switchover: the configured standby is now the source');
   });
   if (record.pending !== undefined) {
-    const text = 'a switchover is unfinished, so the clusters were not checked: `run` ends it';
+    const text =
+      'a switchover is unfinished, so the clusters were not checked: `run` ends it or, after a failover, `failback` does';
     yield warning('switchover', 'SWITCHOVER_UNDER_WAY', text);
     return;
   }
@@ -181,7 +182,10 @@ async function checkVersions(
 }
 
 /** Returns the distinct etcd versions that the members run. */
-async function versionsOf(http: PeerHttp, members: readonly Member[]): Promise<readonly string[]> {
+export async function versionsOf(
+  http: PeerHttp,
+  members: readonly Member[],
+): Promise<readonly string[]> {
   const cache = new VersionCache(http, () => members, { onVersions: () => undefined });
   await cache.poll();
   return [...new Set(members.flatMap(({ id }) => cache.versionOf(id) ?? []))];

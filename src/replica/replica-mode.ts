@@ -82,6 +82,7 @@ export class ReplicaMode implements Mode {
     if (current !== undefined) current.startPromotion(request);
     // The request waits in the queue, where the first session finds it.
     else new Promoter(this.#context).start(request, undefined);
+    void this.#switchovers.reviewRollback();
   }
 
   async run(): Promise<void> {

@@ -34,6 +34,7 @@ import { type StandbyHandlers, StandbyLink } from './peer/standby-link.ts';
 import { DirectWrites } from './promote/direct-writes.ts';
 import { PromotableStandby } from './promote/promotable-standby.ts';
 import { WatchReset } from './promote/watch-reset.ts';
+import { Readiness } from './readiness/readiness.ts';
 import { readRecord, writeRecord } from './record-file.ts';
 import { Seeder } from './seeding/seeder.ts';
 import { SnapshotSender } from './seeding/snapshot-sender.ts';
@@ -109,6 +110,7 @@ export class ReplicaSession {
   readonly directWrites: DirectWrites;
   readonly promotable: PromotableStandby;
   readonly monitor: ReplicaMonitor;
+  readonly readiness: Readiness;
   readonly #context: RunContext;
   readonly #options: ReplicaSessionOptions;
   readonly #lag = new LagClock();
@@ -209,6 +211,7 @@ export class ReplicaSession {
         clusterId: learner.clusterId,
         http: source.http,
         members: () => this.link.dialedMembers,
+        leader: () => this.link.learner.leader,
       },
       standby: { clusterId: cluster.clusterId, http, members: () => cluster.real },
       isFollowing: member => this.node.leader.isFollowing(member),
@@ -308,8 +311,15 @@ export class ReplicaSession {
       onFailed: fail,
       signal: until,
     });
+    this.readiness = new Readiness(context, {
+      source: { clusterId: learner.clusterId, client },
+      standby: { clusterId: cluster.clusterId, ...clientPorts },
+      node: this.node,
+      hashes: this.hashes,
+      feed: ha?.feed,
+      signal: until,
+    });
     this.monitor = new ReplicaMonitor(context, {
-      client,
       log: storage.log,
       link: this.link,
       node: this.node,
@@ -326,6 +336,7 @@ export class ReplicaSession {
       link: this.link,
       node: this.node,
       hashes: this.hashes,
+      readiness: this.readiness,
       directWrites: this.directWrites,
       watchReset,
       clientPorts,
@@ -431,6 +442,7 @@ export class ReplicaSession {
       this.#advanceCommit();
       if (!signal.aborted && this.#failure === undefined) this.node.start();
       hashChecks = this.hashes.run();
+      void this.readiness.run();
       onConnected();
       await this.#untilStopped;
     } finally {

@@ -191,6 +191,13 @@ export class StandbyNode {
 
   disconnected(id: bigint): void {
     this.leader.disconnected(id);
+    // It may return with a higher quota.
+    this.#overQuota.delete(id);
+  }
+
+  /** True if the member has proposed a NOSPACE alarm since it connected. */
+  wantsSpaceAlarm(id: bigint): boolean {
+    return this.#overQuota.has(id);
   }
 
   /** The bytes of all entries sent, summed over all members. */

@@ -12,15 +12,16 @@ import type { ReplicaSession } from './session.ts';
  */
 
 export function replicaStatus(session: ReplicaSession): ModeStatus {
-  const { link, node, monitor } = session;
+  const { link, node, monitor, readiness } = session;
   const { leader } = node;
   const { commit: committed, received } = link.node;
   const { confirmed } = leader;
   const { count, at } = session.hashes.successes;
   const directWrite = session.directWrites.last;
   const { stall } = monitor;
-  const { revision = 0, leases } = monitor.keyspace;
-  const isReplicating = leader.isLeading && confirmed > 0 && session.isCaughtUp;
+  const { revision = 0, sourceRevision = 0, leases } = readiness.figures;
+  const isReplicating =
+    leader.isLeading && confirmed > 0 && session.isCaughtUp && readiness.hasSettled;
   const entries = Math.max(0, monitor.sourceCommitted - confirmed);
   return {
     phase: isReplicating ? 'replicating' : 'catching-up',
@@ -33,7 +34,7 @@ export function replicaStatus(session: ReplicaSession): ModeStatus {
       durable: session.log.durableIndex,
       resolved: committed,
       confirmed,
-      source_revision: revision,
+      source_revision: sourceRevision,
     },
     lag: {
       entries,
@@ -46,6 +47,7 @@ export function replicaStatus(session: ReplicaSession): ModeStatus {
       endpoint: session.cluster.real[0]?.peerUrls[0] ?? '',
       revision,
       leases: leases ?? 0,
+      consistent: !readiness.hasDifference,
       blocked: monitor.isBlocked,
     },
     log_bytes: session.log.sizeBytes,
@@ -59,6 +61,7 @@ export function replicaStatus(session: ReplicaSession): ModeStatus {
       ...(at === undefined ? {} : { compared_at: at.toISOString() }),
       ...(directWrite === undefined ? {} : { last_direct_write_at: directWrite.at.toISOString() }),
       ...(leases === undefined ? {} : { leases }),
+      problems: readiness.problems.map(({ code, text }) => ({ code, text })),
       members: leader.members.map(({ id, state, match }) => ({
         id: id.toString(16),
         state,

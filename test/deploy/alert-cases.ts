@@ -203,6 +203,10 @@ export const ALERT_CASES: readonly AlertCase[] = [
     change: { [series('etcd_syncer_zookeeper_snapshots_total')]: '0+0.1x180' },
   },
   {
+    alert: 'EtcdSyncerStandbyUnfit',
+    change: { [series('etcd_syncer_replica_problems')]: '1x180' },
+  },
+  {
     alert: 'EtcdSyncerMemberAbsent',
     change: { [series('etcd_syncer_replica_members_absent')]: '1x180' },
   },

@@ -7,9 +7,9 @@ import type { FailbackStatus, SavedData } from '../../src/server/status/switchov
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { SnapshotFile } from '../../src/storage/snapshot/snapshot-file.ts';
 import { binariesFor } from '../kit/binaries.ts';
-import { Program } from '../kit/program.ts';
 import { ReplicaPair, type ReplicaPairOptions } from '../kit/replica-pair.ts';
 import { until } from '../kit/until.ts';
+import { command, succeed } from './operator.ts';
 
 /* A is the configured source, and B is the configured standby. */
 
@@ -26,18 +26,6 @@ async function replicate(pair: ReplicaPair, args: readonly string[] = []): Promi
   pair.syncer.start(args);
   await pair.syncer.caughtUp();
   await pair.untilEqual();
-}
-
-async function command(pair: ReplicaPair, ...args: string[]) {
-  await using program = new Program([...args, ...pair.operatorArgs]);
-  const code = await program.exited();
-  return { code, stdout: program.stdout, output: program.stdout + program.stderr };
-}
-
-async function succeed(pair: ReplicaPair, ...args: string[]): Promise<string> {
-  const { code, stdout, output } = await command(pair, ...args);
-  expect(code, output).toBe(0);
-  return stdout;
 }
 
 async function failBack(pair: ReplicaPair, ...args: string[]): Promise<SavedData> {

@@ -17,7 +17,8 @@ function clusterOf(...states: { hash: number; revision: number }[]): HashedClust
     const { hash, revision } = states[Number(new URL(url).port) - 2380] ?? {};
     return { status: 200, body: Buffer.from(JSON.stringify({ hash, header: { revision } })) };
   };
-  return { clusterId: 1n, http: { get } as unknown as PeerHttp, members: () => members };
+  const urlOf = async ({ peerUrls }: { peerUrls: string[] }) => peerUrls[0];
+  return { clusterId: 1n, http: { get, urlOf } as unknown as PeerHttp, members: () => members };
 }
 
 test('a member that is not seeded yet is not compared, but its revision counts', async () => {

@@ -3,6 +3,7 @@ import { pino } from 'pino';
 import { expect, test, vi } from 'vitest';
 import type { ByteString } from '../../src/base/model/bytes.ts';
 import type { ClientStreams } from '../../src/mirror/source/database-sizes.ts';
+import type { Problem } from '../../src/replica/core/readiness.ts';
 import type { DirectWrite } from '../../src/replica/promote/direct-writes.ts';
 import { Promoter } from '../../src/replica/promote/promoter.ts';
 import { type Promotable, ReplicaPromotion } from '../../src/replica/promote/promotion.ts';
@@ -55,6 +56,8 @@ class CaughtUpStandby implements Promotable {
     return 0;
   }
 
+  problems: Problem[] = [];
+  proveReady = async () => this.problems;
   lastDirectWrite = async () => this.directWrite;
   clientStreams = async () => this.streams;
   hasCorruptAlarm = async () => this.isCorrupt;

@@ -45,6 +45,20 @@ export async function runUntilStep(pair: ReplicaPair, step: Step): Promise<void>
     : Promise.race([requested.then(() => logged), logged]));
 }
 
+/**
+ * Begins a switchover, and runs `act` once the source has all its virtual members. The standby is
+ * frozen meanwhile, which keeps the switchover in `adopting` for up to 15 s.
+ */
+export async function whileAdopted(pair: ReplicaPair, act: () => Promise<unknown>): Promise<void> {
+  const { members } = pair.source;
+  await beginSwitchover(pair);
+  for (const member of pair.members) member.signal('SIGSTOP');
+  for (const member of members)
+    await until(async () => (await extraMembers(member)).virtual > members.length, 'the adoption');
+  await act();
+  for (const member of pair.members) member.signal('SIGCONT');
+}
+
 /** What the data directory says about the first switchover. */
 export function recordedStep({ syncer }: Pick<ReplicaPair, 'syncer'>): Step | 'completed' | 'none' {
   const path = join(syncer.dataDir, 'switchover.json');

@@ -27,13 +27,15 @@ import { type CheckedFailback, planFailback, refused } from './plan.ts';
 import { saveOldSource } from './save.ts';
 
 const POLL_MS = 100;
+const LIFTS_FENCE =
+  'an interrupted switchover has left virtual members in the old source. It gets a leader for a moment, and any writes in that moment are saved with the others';
 
 /** The owner of the switchover record. */
 export interface FailbackHost {
   readonly supervisor: Supervisor;
   readonly record: () => SwitchoverRecord;
   readonly write: (record: SwitchoverRecord) => Promise<void>;
-  /** Throws if a switchover is in progress. Gives a rollback a moment to finish first. */
+  /** Throws if a switchover is in progress. A suspended rollback does not count. */
   readonly requireNoSwitchover: () => Promise<void>;
   readonly surveyInstances: () => Promise<InstanceSurvey>;
 }
@@ -53,7 +55,7 @@ interface Attempt {
  * and starts replication in the next direction, which seeds it.
  *
  * Each step is recorded before it is taken. The record of `seeding` also reverses the direction, and
- * is the point of no return. Until then the old source's data is untouched: a failure releases it,
+ * is the point of no return. Until then the old source's data is untouched: a failure restores it,
  * and a restart begins again with the adoption, because a login needs a leader.
  */
 export class FailbackCoordinator {
@@ -83,6 +85,7 @@ export class FailbackCoordinator {
       started_at: startedAt.toISOString(),
       ...(outcome === undefined && { step_seconds: (performance.now() - stepStartedMs) / 1_000 }),
       ...(waitingFor !== undefined && { waiting_for: waitingFor }),
+      ...(outcome === 'rolled-back' && this.#wasFenced(pending.plan) && { fenced: true }),
       ...(pending.saved && { saved: pending.saved }),
       ...(error && { error: { code: error.code, message: error.message } }),
     };
@@ -105,6 +108,7 @@ export class FailbackCoordinator {
       ...(found.revision !== undefined && { revision: found.revision }),
       ...(found.promotedRevision !== undefined && { promoted_revision: found.promotedRevision }),
       blockers,
+      warnings: [...found.warnings, ...(this.#wasFenced(plan) ? [LIFTS_FENCE] : [])],
     };
   }
 
@@ -186,6 +190,12 @@ export class FailbackCoordinator {
     });
   }
 
+  /** True if the plan reuses the virtual members of a switchover that a failover has overtaken. */
+  #wasFenced({ source }: SwitchoverPlan): boolean {
+    const earlier = this.#host.record().pending?.plan.source.virtual ?? [];
+    return source.virtual.some(({ id }) => earlier.some(member => member.id === id));
+  }
+
   #contextWith(config: Config): RunContext {
     const { environment, logger, errors, metrics } = this.#context;
     return { config, environment, logger, errors, metrics };
@@ -198,7 +208,12 @@ export class FailbackCoordinator {
     if (promotion?.phase !== undefined && !promotion.hasEnded)
       throw refused('the promotion has not finished: wait for `etcd-syncer promote` to exit');
     const context = this.#contextWith(this.#config);
-    return await planFailback(context, instances, plan => this.#configAfter(plan), commonRevision);
+    return await planFailback(context, {
+      instances,
+      configAfter: plan => this.#configAfter(plan),
+      givenRevision: commonRevision,
+      interrupted: this.#host.record().pending?.plan,
+    });
   }
 
   async #run(attempt: Attempt): Promise<void> {
@@ -245,7 +260,7 @@ export class FailbackCoordinator {
       // Deleting the folder first frees the disk, in case it was full.
       await rm(folder, { recursive: true, force: true });
       await this.#enter(attempt, 'rolling-back');
-      await source.release(halt);
+      if (!this.#wasFenced(plan)) await source.release(halt);
     } finally {
       http.close();
       tls.close();

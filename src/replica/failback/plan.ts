@@ -1,19 +1,18 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
-import { TlsSource } from '../../base/tls/tls.ts';
 import type { Context } from '../../config/context.ts';
 import { peerFilesOf, standbyFilesOf } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
 import { advertiseUrls, standbyAdvertiseUrls } from '../../config/own-urls.ts';
 import { openSourceClient } from '../../config/source-client.ts';
-import { toNumber } from '../../etcd/client/int64.ts';
 import { findCluster } from '../../sources/raft/learner-member.ts';
 import { ownMember } from '../../sources/raft/source-members.ts';
 import { type ClusterView, discover } from '../../transport/discovery.ts';
-import { formatId, PeerHttp } from '../../transport/peer-http.ts';
+import { formatId, type PeerHttp } from '../../transport/peer-http.ts';
 import { isVirtual, requireDistinctIdSuffixes } from '../cluster.ts';
 import { termLimitAfter } from '../core/claim.ts';
 import { checkListenUrls } from '../peer/listen-check.ts';
+import { openPeerClient } from '../peer/peer-client.ts';
 import { readRecordedClusters, readRecordSummary } from '../record-file.ts';
 import {
   type InstanceSurvey,
@@ -24,9 +23,7 @@ import {
   surveyMembers,
 } from '../switchover/plan.ts';
 import type { PlannedCluster, SwitchoverPlan } from '../switchover/record.ts';
-import { requireCompatibleVersions } from '../versions.ts';
-import { MemberClients } from './member-clients.ts';
-import { type PromotedState, readPromoted, seedingProblems } from './promoted.ts';
+import { checkClusters } from './check-clusters.ts';
 import { readPromotionFacts } from './promotion-facts.ts';
 
 /*
@@ -44,20 +41,27 @@ export interface CheckedFailback {
   readonly promotedRevision: number | undefined;
   /** The reasons why the failback must not start, each with its remedy. */
   readonly blockers: readonly string[];
+  readonly warnings: readonly string[];
+}
+
+export interface FailbackRequest {
+  readonly instances: InstanceSurvey;
+  /** Returns the configuration of the direction after the failback. */
+  readonly configAfter: (plan: SwitchoverPlan) => Config;
+  /** The value of --common-revision. */
+  readonly givenRevision: number | undefined;
+  /** The switchover that the promotion overtook. It may have left the old source without a leader. */
+  readonly interrupted: SwitchoverPlan | undefined;
 }
 
 /**
  * Throws FAILBACK_REFUSED if there was no promotion, or a cluster cannot be identified.
  *
  * @param context its configuration is that of the direction that the promotion ended
- * @param configAfter returns the configuration of the direction after the failback
- * @param givenRevision the value of --common-revision
  */
 export async function planFailback(
   context: Context,
-  instances: InstanceSurvey,
-  configAfter: (plan: SwitchoverPlan) => Config,
-  givenRevision: number | undefined,
+  { instances, configAfter, givenRevision, interrupted }: FailbackRequest,
 ): Promise<CheckedFailback> {
   const { config, logger } = context;
   const { dataDir } = config;
@@ -69,85 +73,79 @@ export async function planFailback(
   if (recorded === undefined)
     throw refused(`${dataDir.standby} is missing or corrupt, so the clusters cannot be identified`);
   const facts = await readPromotionFacts(dataDir);
-  const sourceTls = await TlsSource.open(peerFilesOf(config), logger);
-  const standbyTls = await TlsSource.open(standbyFilesOf(config), logger);
-  const [sourceHttp, standbyHttp] = [new PeerHttp(sourceTls), new PeerHttp(standbyTls)];
-  try {
-    const source = await survey('old source', recorded.source, sourceHttp, async () => {
-      using client = await openSourceClient(context);
-      const { sourcePeers } = config;
-      return await findCluster({ http: sourceHttp, source: client, sourcePeers });
-    });
-    const standby = await survey('promoted cluster', recorded.standby, standbyHttp, async () =>
-      (await discover(standbyHttp, config.standbyPeers)).at(0),
-    );
-    const clusters = {
-      source: plannedCluster(
-        config,
-        source,
-        newVirtualMembers(instances, recorded.standby, source.real),
-        (await readRecordSummary(dataDir.standby))?.learner,
-      ),
-      standby: plannedCluster(config, standby, formerVirtualMembers(config, facts.virtualUrls)),
-    };
-    const draft = { ...clusters, termLimit: 0 };
-    const members = { members: source.real, http: sourceHttp, peerTls: sourceTls };
-    const found = {
-      revision: undefined as number | undefined,
-      term: 0,
-      databaseBytes: 0,
-      versions: [] as string[],
-      promoted: undefined as PromotedState | undefined,
-    };
-    const readOldSource = async (): Promise<void> => {
-      using clients = await MemberClients.open(context, members);
-      for (const { client } of clients.all) {
-        const { header, version, dbSize } = await client.status();
-        found.revision = Math.max(found.revision ?? 0, toNumber(header?.revision));
-        found.term = Math.max(found.term, toNumber(header?.raft_term));
-        found.databaseBytes = Math.max(found.databaseBytes, toNumber(dbSize));
-        found.versions.push(version);
-      }
-    };
-    // Uses the client API as replication will.
-    const checkPromoted = async (): Promise<void> => {
-      const next = configAfter(draft);
-      using client = await openSourceClient({ ...context, config: next });
-      found.promoted = await readPromoted(client, next);
-      await client.userNames();
-      if (found.versions.length > 0)
-        requireCompatibleVersions([found.promoted.version], found.versions);
-    };
-    const commonRevision = givenRevision ?? facts.commonRevision;
-    const problems = [
-      ...source.problems,
-      ...membershipProblems(source, standby, clusters.standby),
-      ...planProblems(instances, draft, source.members),
-      ...revisionProblems(givenRevision, facts.commonRevision),
-      await problemOf(() => requireDistinctIdSuffixes(clusters.source, standby.real)),
-      await problemOf(() => checkListenUrls(config.switchoverListenPeerUrls, sourceTls, logger)),
-      await problemOf(readOldSource),
-      await problemOf(checkPromoted, 'the promoted cluster cannot become the source: '),
-    ];
-    if (found.promoted !== undefined) {
-      const needs = {
-        clusterId: standby.clusterId,
-        commonRevision: commonRevision ?? 0,
-        dir: dataDir.path,
-        unsavedBytes: found.databaseBytes,
-      };
-      problems.push(...(await seedingProblems(found.promoted, needs)));
-    }
-    return {
-      plan: { ...clusters, termLimit: termLimitAfter(found.term) },
-      commonRevision,
-      revision: found.revision,
-      promotedRevision: found.promoted?.revision,
-      blockers: problems.filter(problem => typeof problem === 'string'),
-    };
-  } finally {
-    for (const opened of [sourceHttp, standbyHttp, sourceTls, standbyTls]) opened.close();
-  }
+  using sourcePeers = await openPeerClient(peerFilesOf(config), logger);
+  using standbyPeers = await openPeerClient(standbyFilesOf(config), logger);
+  const findSource = async (): Promise<ClusterView | undefined> => {
+    const { http } = sourcePeers;
+    const known = interrupted?.source.real.flatMap(({ peerUrls }) => peerUrls);
+    if (known !== undefined) return (await discover(http, [...known, ...config.sourcePeers])).at(0);
+    using client = await openSourceClient(context);
+    return await findCluster({ http, source: client, sourcePeers: config.sourcePeers });
+  };
+  const source = await survey(
+    'old source',
+    recorded.source,
+    sourcePeers.http,
+    findSource,
+    interrupted?.source.virtual,
+  );
+  const standby = await survey('promoted cluster', recorded.standby, standbyPeers.http, async () =>
+    (await discover(standbyPeers.http, config.standbyPeers)).at(0),
+  );
+  const virtual = withLeftovers(
+    newVirtualMembers(instances, recorded.standby, source.real),
+    source.leftovers,
+  );
+  const draft = {
+    source: plannedCluster(
+      config,
+      source,
+      virtual,
+      (await readRecordSummary(dataDir.standby))?.learner,
+    ),
+    standby: plannedCluster(config, standby, formerVirtualMembers(config, facts.virtualUrls)),
+    termLimit: interrupted?.termLimit ?? 0,
+  };
+  const commonRevision = givenRevision ?? facts.commonRevision;
+  const { term, ...found } = await checkClusters(context, {
+    plan: draft,
+    nextConfig: configAfter(draft),
+    sourcePeers,
+    standbyPeers,
+    isFenced: source.leftovers.length > 0,
+    commonRevision: commonRevision ?? 0,
+  });
+  const problems = [
+    ...source.problems,
+    ...membershipProblems(source, standby, draft),
+    ...planProblems(instances, draft, source.members),
+    ...revisionProblems(givenRevision, facts.commonRevision),
+    await problemOf(() => requireDistinctIdSuffixes(draft.source, standby.real)),
+    await problemOf(() =>
+      checkListenUrls(config.switchoverListenPeerUrls, sourcePeers.tls, logger),
+    ),
+    ...found.blockers,
+  ];
+  return {
+    ...found,
+    plan: { ...draft, termLimit: Math.max(draft.termLimit, termLimitAfter(term)) },
+    commonRevision,
+    blockers: problems.filter(problem => typeof problem === 'string'),
+  };
+}
+
+/** Puts the virtual members that the cluster already has last, so that the adoption continues. */
+function withLeftovers(
+  fresh: PlannedCluster['virtual'],
+  leftovers: readonly Member[],
+): PlannedCluster['virtual'] {
+  const missing = fresh.filter(member => !leftovers.some(other => sharesUrl(member, other)));
+  const [first = fresh[0], ...others] = [...missing, ...leftovers].slice(-fresh.length);
+  return [first, ...others];
+}
+
+function sharesUrl(a: Member, b: Member): boolean {
+  return a.peerUrls.some(url => b.peerUrls.includes(url));
 }
 
 export function refused(reason: string): SyncerError {
@@ -156,6 +154,8 @@ export function refused(reason: string): SyncerError {
 
 interface Survey extends ClusterView {
   readonly real: readonly Member[];
+  /** The virtual members of an interrupted switchover, in the order of its plan. */
+  readonly leftovers: readonly Member[];
   readonly problems: readonly string[];
 }
 
@@ -164,18 +164,29 @@ async function survey(
   clusterId: bigint,
   http: PeerHttp,
   find: () => Promise<ClusterView | undefined>,
+  earlier: readonly Member[] = [],
 ): Promise<Survey> {
   const view = await find().catch((error: unknown) => {
     if (!(error instanceof SyncerError)) throw error;
-    throw refused(`the ${side} must be running and have a leader: ${error.message}`);
+    const need =
+      error.code === 'SOURCE_UNAUTHORISED'
+        ? 'accept the configured login, so repeat any change of that password there'
+        : 'be running and have a leader';
+    throw refused(`the ${side} must ${need}: ${error.message}`);
   });
   if (view?.clusterId !== clusterId)
     throw refused(
       `the ${side} was cluster ${formatId(clusterId)}, but its URLs now lead to cluster ${formatId(view?.clusterId ?? 0n)}`,
     );
-  const isReal = (member: Member): boolean => !(member.isLearner || isVirtual(member));
+  const isReal = (member: Member): boolean =>
+    !(member.isLearner || isVirtual(member) || earlier.some(other => sharesUrl(member, other)));
   const { members, problems } = await surveyMembers(side, http, view.members.filter(isReal));
-  return { clusterId, members, real: members.filter(isReal), problems };
+  // They are matched by URL, because a failback that was rolled back may have added some, and etcd 3.5
+  // forgets their names when it restarts.
+  const leftovers = earlier.flatMap(planned =>
+    members.filter(member => sharesUrl(member, planned)).map(({ id }) => ({ ...planned, id })),
+  );
+  return { clusterId, members, real: members.filter(isReal), leftovers, problems };
 }
 
 /** @param recordedLearner under --ha, it may be at another instance's URLs */
@@ -212,11 +223,14 @@ function formerVirtualMembers(
 function membershipProblems(
   source: Survey,
   standby: Survey,
-  { learner }: PlannedCluster,
+  plan: SwitchoverPlan,
 ): readonly (string | false)[] {
+  const { learner } = plan.standby;
+  const isPlanned = ({ id }: Member): boolean =>
+    plan.source.virtual.some(member => member.id === id);
   const other = standby.members.find(({ id, isLearner }) => isLearner && id !== learner.id);
   return [
-    source.members.some(isVirtual) &&
+    source.members.some(member => isVirtual(member) && !isPlanned(member)) &&
       'the old source already has virtual members: check that no other etcd-syncer is using it',
     standby.members.some(isVirtual) &&
       'the promoted cluster still has virtual members: run `etcd-syncer promote` again',

@@ -13,8 +13,10 @@ export type SharedFiles = Readonly<Record<string, string | null>>;
  * so that a marker is on disk before the record that it overrides is deleted.
  */
 function sharedFilesOf(dataDir: DataDir): readonly AtomicFile<string>[] {
-  const { sourceDiverged, standbyDiverged, standbyPromoted, standby } = dataDir;
-  const markers = [sourceDiverged, standbyDiverged, standbyPromoted].map(({ path }) => path);
+  const { sourceDiverged, standbyDiverged, standbyDiffers, standbyPromoted, standby } = dataDir;
+  const markers = [sourceDiverged, standbyDiverged, standbyDiffers, standbyPromoted].map(
+    ({ path }) => path,
+  );
   return [...markers, dataDir.promotionFacts, standby].map(
     path => new AtomicFile(path, TEXT_FORMAT),
   );

@@ -12,12 +12,15 @@ import { requestId } from '../../sources/raft/request-id.ts';
 import type { SourceAccess } from '../../sources/raft/source-access.ts';
 import type { SourceLink } from '../../sources/raft/source-link.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
+import { makePromotionDurable } from '../adoption/adopter.ts';
 import type { StandbyCluster } from '../cluster.ts';
+import type { Problem } from '../core/readiness.ts';
 import { markStandbyPromoted } from '../end-markers.ts';
 import { type PromotionFacts, storePromotionFacts } from '../failback/promotion-facts.ts';
 import type { Feed } from '../ha/feed.ts';
 import { encodePromotionMark } from '../ha/promotion-mark.ts';
 import type { HashChecker } from '../hash-checker.ts';
+import type { Readiness } from '../readiness/readiness.ts';
 import { READ_INDEX_TIMEOUT_MS } from '../seeding/snapshot-supply.ts';
 import type { StandbyNode } from '../standby-node.ts';
 import { ClientPorts, type ClientPortsOptions, hasCorruptAlarm } from './client-ports.ts';
@@ -44,6 +47,7 @@ interface SessionParts {
   readonly link: SourceLink;
   readonly node: StandbyNode;
   readonly hashes: HashChecker;
+  readonly readiness: Readiness;
   readonly directWrites: DirectWrites;
   readonly watchReset: WatchReset;
   readonly clientPorts: ClientPortsOptions;
@@ -153,6 +157,14 @@ export class PromotableStandby implements Promotable {
     return this.#parts.watchReset.failure;
   }
 
+  get problems(): readonly Problem[] {
+    return this.#parts.readiness.problems;
+  }
+
+  async proveReady(signal: AbortSignal): Promise<readonly Problem[]> {
+    return await this.#parts.readiness.prove('majority', signal);
+  }
+
   async prepareFailback(): Promise<void> {
     const virtualUrls = this.#parts.cluster.virtual.flatMap(({ peerUrls }) => peerUrls.slice(0, 1));
     // An attempt that crashed may already have sent its uncommitted entries to the members.
@@ -236,8 +248,8 @@ export class PromotableStandby implements Promotable {
     // the leader's record on disk.
     const running = AbortSignal.any([signal, ended]);
     const until = AbortSignal.any([running, removed]);
+    const { logger } = this.#context;
     try {
-      const { logger } = this.#context;
       const what = 'skip revisions';
       const skip = (count: number): Promise<readonly Uint8Array[]> =>
         retry(() => this.#skipRevisions(count), { logger, signal: until, what });
@@ -259,6 +271,7 @@ export class PromotableStandby implements Promotable {
       // members queried at startup had not applied that yet.
       if (!removed.aborted || signal.aborted) throw error;
     }
+    await makePromotionDurable({ cluster, http: this.#parts.clientPorts.http, logger }, running);
   }
 
   async removeLearner(timeoutMs: number, signal: AbortSignal): Promise<boolean> {

@@ -13,6 +13,7 @@ import type {
   PromotionStep,
 } from '../../server/promotion/types.ts';
 import type { Phase } from '../../server/status/phase.ts';
+import { describeProblem, describeProblems, type Problem } from '../core/readiness.ts';
 import type { DirectWrite } from './direct-writes.ts';
 import type { LostRevisions } from './skip-revisions.ts';
 
@@ -83,6 +84,8 @@ export interface Promotable {
   readonly endedAt: number | undefined;
   /** Why the watches that were open at the standby could not be cancelled during a failover. */
   readonly watchResetFailure: string | undefined;
+  /** The result of the latest readiness check. */
+  readonly problems: readonly Problem[];
   /** Stores what a later failback needs, as far as it is known already. Never rejects. */
   prepareFailback(): Promise<void>;
   readIndex(timeoutMs: number, signal: AbortSignal): Promise<number | undefined>;
@@ -90,6 +93,8 @@ export interface Promotable {
   writesAfter(index: number): Promise<number | undefined>;
   lastDirectWrite(): Promise<DirectWrite | undefined>;
   clientStreams(): Promise<ClientStreams>;
+  /** See `Readiness.prove`. */
+  proveReady(signal: AbortSignal): Promise<readonly Problem[]>;
   sourceRevision(): Promise<number>;
   /** Members may have to read all their keys to answer this. */
   standbyRevision(): Promise<number>;
@@ -250,6 +255,7 @@ export class ReplicaPromotion implements Promotion {
       if (!standby.hasEnded) {
         if (!this.request.dryRun) await standby.prepareFailback();
         await this.#drain(signal);
+        this.#warnAboutProblems();
         if (!this.#isSourceReachable) removalTimeoutMs = OFFLINE_REMOVAL_TIMEOUT_MS;
         if (this.request.dryRun) {
           // Keep this abortable: a real promotion cancels the dry run, and must not wait for the
@@ -403,6 +409,7 @@ export class ReplicaPromotion implements Promotion {
     const quietUpTo = standby.committed;
     await this.#requireNoWritesAfter(first);
     await this.#requireSourceUnused();
+    if (!acceptLoss) await this.#requireReady(signal);
     // From here on, writes from the standby's clients are held.
     if (!dryRun) standby.holdWrites();
     const second = await standby.readIndex(READ_INDEX_TIMEOUT_MS, signal);
@@ -424,8 +431,22 @@ export class ReplicaPromotion implements Promotion {
     await Promise.race([reading, pause(HELD_STRAGGLER_MS, signal)]);
   }
 
-  /**
-   * Throws PROMOTE_SOURCE_WRITTEN if the source has received direct writes after `index`, unless
+  /** Throws PROMOTE_INCONSISTENT unless the standby has the source's data, and can serve it. */
+  async #requireReady(signal: AbortSignal): Promise<void> {
+    const { blockers } = describeProblems(await this.#options.standby.proveReady(signal));
+    if (blockers.length > 0)
+      throw this.#recordBlocker(new SyncerError('PROMOTE_INCONSISTENT', blockers.join('; ')));
+  }
+
+  /** Uses the latest check, because a failover must not wait for a new one. */
+  #warnAboutProblems(): void {
+    // `#checkAlarm` has better advice, and a lost source cannot be compared.
+    const covered: readonly string[] = ['STANDBY_ALARM', 'STANDBY_UNCOMPARED'];
+    const problems = this.#options.standby.problems.filter(({ code }) => !covered.includes(code));
+    this.#extraWarnings.push(...problems.map(describeProblem));
+  }
+
+  /** Throws PROMOTE_SOURCE_WRITTEN if the source has received direct writes after `index`, unless
    * the loss is accepted.
    */
   async #requireNoWritesAfter(index: number): Promise<void> {

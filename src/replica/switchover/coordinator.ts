@@ -3,7 +3,7 @@ import { dirname } from 'node:path';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Position } from '../../base/model/position.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
-import { pause } from '../../base/util/pause.ts';
+import { pause, repeat } from '../../base/util/pause.ts';
 import { SerialQueue } from '../../base/util/serial-queue.ts';
 import type { RunContext } from '../../config/context.ts';
 import { peerFilesOf } from '../../config/load.ts';
@@ -19,6 +19,7 @@ import type { InstanceList } from '../ha/instance-list.ts';
 import type { Supervisor } from '../supervisor.ts';
 import { type Attempt, describeAttempt } from './attempt.ts';
 import { directedConfig } from './direction.ts';
+import { isStandbyPromoted } from './later-decisions.ts';
 import { type CheckedPlan, type InstanceSurvey, planSwitchover, problemOf } from './plan.ts';
 import { type InstanceState, isSuperseded } from './precedence.ts';
 import {
@@ -36,8 +37,8 @@ import { SwitchoverSync, type SyncHost } from './sync.ts';
 
 /** How long a stopping process keeps completing or rolling back a switchover. */
 const STOP_GRACE_MS = 10_000;
-/** How long a failback waits for a rollback, which ends soon after the old source is back. */
-const ROLLBACK_WAIT_MS = 15_000;
+/** How often an unfinished rollback checks whether the standby has been promoted. */
+const REVIEW_MS = 100;
 const RUNS_ELSEWHERE =
   'another instance began the switchover: repeat the command there or, if that instance has failed, on the one that takes over';
 
@@ -64,6 +65,8 @@ export class SwitchoverCoordinator {
   /** False until the record has been read, and again once the process is stopping. */
   #acceptsRecords = false;
   #hasStarted = false;
+  /** See `reviewRollback`. undefined if there is nothing to roll back, or before the first review. */
+  #rollback: 'allowed' | 'suspended' | undefined;
 
   constructor(context: ModeContext, supervisor: Supervisor, instances: InstanceList) {
     this.#context = context;
@@ -89,6 +92,7 @@ export class SwitchoverCoordinator {
 
   /** The step of the unfinished switchover, whichever instance runs it. */
   get step(): SwitchoverProgress['step'] | undefined {
+    if (this.#rollback === 'suspended') return 'rolling-back';
     return this.#active?.switchover.step ?? this.#record.pending?.progress.step;
   }
 
@@ -107,6 +111,7 @@ export class SwitchoverCoordinator {
       reversed: count % 2 === 1,
       ...(attempt && { attempt }),
       ...(failback && { failback }),
+      ...(this.#rollback === 'suspended' && { rollback_suspended: true }),
     };
   }
 
@@ -114,6 +119,7 @@ export class SwitchoverCoordinator {
     this.#record = (await this.#file.read()) ?? NO_SWITCHOVER;
     this.#acceptsRecords = true;
     await this.sync?.start();
+    await this.reviewRollback();
     await this.#changes.run(async () => {
       this.#hasStarted = true;
       const { pending, failback } = this.#record;
@@ -122,9 +128,36 @@ export class SwitchoverCoordinator {
         this.#context.promotions.current?.cancel();
       if (failback !== undefined) this.failback.resume(failback);
       // Under --ha, another instance may be running the switchover.
-      else if (pending === undefined || this.sync !== undefined) await this.#startReplication();
+      else if (pending === undefined || this.sync !== undefined || this.#rollback === 'suspended')
+        await this.#startReplication();
       else await this.#resume();
     });
+    void repeat(() => this.reviewRollback(), REVIEW_MS, this.#halt.signal);
+  }
+
+  /**
+   * A rollback makes the source writable, so it is suspended from the moment a failover is requested.
+   * It continues if that is refused. Otherwise it stays in the record until a failback. Never rejects.
+   */
+  async reviewRollback(): Promise<void> {
+    const plan = this.#planToRollBack;
+    if (plan === undefined) {
+      this.#rollback = undefined;
+      return;
+    }
+    try {
+      const isPromoted =
+        this.#isFailingOver || (await isStandbyPromoted(this.#directedContext, plan));
+      await this.#enqueue(async () => {
+        if (!isSamePlan(plan, this.#planToRollBack)) return;
+        this.#rollback = isPromoted || this.#isFailingOver ? 'suspended' : 'allowed';
+        if (this.#rollback === 'suspended')
+          await this.#haltAttempt('the standby is being promoted');
+        else if (this.sync === undefined) await this.#resume();
+      });
+    } catch (error) {
+      this.#supervisor.fail(error);
+    }
   }
 
   /** The source has no leader while a switchover is interrupted, so try to end it first. */
@@ -145,11 +178,12 @@ export class SwitchoverCoordinator {
   /** Plans a switchover without changing anything. */
   async check(): Promise<SwitchoverCheck> {
     this.#requireIdle();
-    const { plan, blockers } = await this.#plan();
+    const { plan, blockers, warnings } = await this.#plan();
     return {
       source: describeCluster(plan.source),
       standby: describeCluster(plan.standby),
       blockers,
+      warnings,
     };
   }
 
@@ -204,6 +238,17 @@ export class SwitchoverCoordinator {
     return this.#attempt?.outcome === undefined ? this.#attempt : undefined;
   }
 
+  /** The switchover that this process is rolling back, or would if it resumed it. */
+  get #planToRollBack(): SwitchoverPlan | undefined {
+    const step = this.#active?.switchover.step ?? 'rolling-back';
+    return step === 'rolling-back' && !cutOf(this.#record) ? this.#record.pending?.plan : undefined;
+  }
+
+  get #isFailingOver(): boolean {
+    const { current } = this.#context.promotions;
+    return current?.hasEnded === false && current.request.acceptLoss && !current.request.dryRun;
+  }
+
   get #state(): InstanceState {
     return { record: this.#record, isRunning: this.#active !== undefined };
   }
@@ -217,7 +262,7 @@ export class SwitchoverCoordinator {
 
   get #config(): Config {
     const config = directedConfig(this.#context.config, this.#record);
-    // Even if the standby was promoted meanwhile, a rollback has to release the old source.
+    // If the standby was promoted meanwhile, the old source needs this process for a failback.
     return this.#record.pending === undefined ? config : { ...config, afterPromote: true };
   }
 
@@ -235,8 +280,8 @@ export class SwitchoverCoordinator {
   }
 
   async #requireNoSwitchover(): Promise<void> {
-    if (this.#active?.switchover.step === 'rolling-back')
-      await Promise.race([this.#active.done, pause(ROLLBACK_WAIT_MS, this.#halt.signal)]);
+    await this.reviewRollback();
+    if (this.#rollback === 'suspended') return;
     if (!this.#isStarting && this.#record.pending === undefined) return;
     const waitingFor = this.#active?.steps.waitingFor() ?? 'its next step';
     const text = `a switchover has to end first, and is waiting for ${waitingFor}`;
@@ -245,6 +290,8 @@ export class SwitchoverCoordinator {
 
   #requireIdle(): void {
     this.failback.requireIdle();
+    if (this.#rollback === 'suspended')
+      throw refused('the standby has been promoted: run `etcd-syncer failback` first');
     if (this.#isStarting || this.#active !== undefined)
       throw new SyncerError('SWITCHOVER_UNDER_WAY', 'a switchover is already in progress');
     if (this.#record.pending !== undefined) throw refused(RUNS_ELSEWHERE);
@@ -296,7 +343,19 @@ export class SwitchoverCoordinator {
     const { pending } = this.#record;
     if (pending === undefined || this.#active !== undefined || !this.#hasStarted) return;
     if (cutOf(this.#record) !== undefined) await this.#supervisor.stopAll();
+    else if (this.#rollback !== 'allowed') return;
     await this.#run(pending.plan, pending.progress);
+  }
+
+  /** Stops the running attempt wherever it is, and forgets it unless it has just finished. */
+  async #haltAttempt(reason: string): Promise<void> {
+    const active = this.#active;
+    if (active === undefined) return;
+    this.#context.logger.warn({ reason }, 'this process stops working on the switchover');
+    active.halt.abort();
+    active.switchover.abort(active.halt.signal.reason);
+    await active.done;
+    if (active.outcome === undefined) this.#attempt = undefined;
   }
 
   /** Stores another instance's records if they are newer, and follows a change of direction. */
@@ -313,15 +372,9 @@ export class SwitchoverCoordinator {
   async #replaceRecord(record: SwitchoverRecord): Promise<void> {
     const { logger, promotions } = this.#context;
     const [active, previous] = [this.#active, this.#record];
-    if (active !== undefined) {
-      active.halt.abort();
-      active.switchover.abort(active.halt.signal.reason);
-      await active.done;
-      // It may have finished just now.
-      if (active.outcome !== undefined) return;
-    }
+    await this.#haltAttempt('another instance has ended the switchover');
+    if (active?.outcome !== undefined) return;
     await this.#write(record);
-    if (active !== undefined) this.#attempt = undefined;
     const { count, pending } = record;
     logger.info(
       { count, step: pending?.progress.step },
@@ -396,8 +449,7 @@ export class SwitchoverCoordinator {
     } catch (error) {
       const isOvertaken = attempt.halt.signal.aborted;
       if (!(isOvertaken || this.#halt.signal.aborted)) this.#supervisor.fail(error);
-      if (isOvertaken) logger.warn('another instance has ended the switchover');
-      else
+      if (!isOvertaken)
         logger.error(
           'the switchover is unfinished, and both clusters may be unavailable until etcd-syncer runs again',
         );

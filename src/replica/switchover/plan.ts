@@ -2,7 +2,6 @@ import { randomBytes } from 'node:crypto';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import type { Member } from '../../base/model/changes.ts';
-import { TlsSource } from '../../base/tls/tls.ts';
 import { type Context, contextOf } from '../../config/context.ts';
 import { peerFilesOf, standbyFilesOf } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
@@ -12,10 +11,12 @@ import { readHeader } from '../../etcd/client/header.ts';
 import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { hasUrl, ownMember } from '../../sources/raft/source-members.ts';
 import { fetchMembers } from '../../transport/discovery.ts';
-import { PeerHttp } from '../../transport/peer-http.ts';
+import type { PeerHttp } from '../../transport/peer-http.ts';
 import { hasSameMembers, requireDistinctIdSuffixes, virtualName } from '../cluster.ts';
 import { termLimitAfter } from '../core/claim.ts';
+import { describeProblems } from '../core/readiness.ts';
 import { checkListenUrls } from '../peer/listen-check.ts';
+import { openPeerClient } from '../peer/peer-client.ts';
 import type { ReplicaSession } from '../session.ts';
 import { oldestMinorVersion } from '../versions.ts';
 import type { SwitchoverPlan } from './record.ts';
@@ -28,6 +29,7 @@ export interface CheckedPlan {
   readonly plan: SwitchoverPlan;
   /** The reasons why the switchover must not start, each with its remedy. */
   readonly blockers: readonly string[];
+  readonly warnings: readonly string[];
 }
 
 /** What the instances contribute to a plan. Without --ha, there is one. */
@@ -49,39 +51,38 @@ export async function planSwitchover(
   signal: AbortSignal,
 ): Promise<CheckedPlan> {
   const { config, logger } = context;
-  const sourceTls = await TlsSource.open(peerFilesOf(config), logger);
-  const standbyTls = await TlsSource.open(standbyFilesOf(config), logger);
-  const [sourceHttp, standbyHttp] = [new PeerHttp(sourceTls), new PeerHttp(standbyTls)];
-  try {
-    const isSourceLive =
-      (await session.link.readIndex(READ_INDEX_TIMEOUT_MS, signal)) !== undefined;
-    const [source, standby] = await Promise.all([
-      surveyMembers(
-        'source',
-        sourceHttp,
-        session.link.members.filter(({ isLearner }) => !isLearner),
-      ),
-      surveyMembers('standby', standbyHttp, session.cluster.real),
-    ]);
-    const plan = planOf(instances, session, source.members, standby.members);
-    const problems = [
-      !isSourceLive &&
-        'the source has no leader: if it is down, use `etcd-syncer promote --accept-loss`',
-      ...source.problems,
-      ...standby.problems,
-      ...replicationProblems(session),
-      ...planProblems(instances, plan, source.members),
-      await problemOf(() => requireDistinctIdSuffixes(plan.standby, plan.source.real)),
-      await problemOf(() => checkListenUrls(config.switchoverListenPeerUrls, sourceTls, logger)),
-      await problemOf(
-        () => readFromSource(contextOf(configAfter(plan), logger)),
-        "the standby's client port is needed once it is the source (set --dest-endpoints, --dest-cacert, --dest-cert and --dest-key): ",
-      ),
-    ];
-    return { plan, blockers: problems.filter(problem => typeof problem === 'string') };
-  } finally {
-    for (const opened of [sourceHttp, standbyHttp, sourceTls, standbyTls]) opened.close();
-  }
+  using sourcePeers = await openPeerClient(peerFilesOf(config), logger);
+  using standbyPeers = await openPeerClient(standbyFilesOf(config), logger);
+  const isSourceLive = (await session.link.readIndex(READ_INDEX_TIMEOUT_MS, signal)) !== undefined;
+  const [source, standby] = await Promise.all([
+    surveyMembers(
+      'source',
+      sourcePeers.http,
+      session.link.members.filter(({ isLearner }) => !isLearner),
+    ),
+    surveyMembers('standby', standbyPeers.http, session.cluster.real),
+  ]);
+  const plan = planOf(instances, session, source.members, standby.members);
+  const problems = [
+    !isSourceLive &&
+      'the source has no leader: if it is down, use `etcd-syncer promote --accept-loss`',
+    ...source.problems,
+    ...standby.problems,
+    ...replicationProblems(session),
+    ...planProblems(instances, plan, source.members),
+    await problemOf(() => requireDistinctIdSuffixes(plan.standby, plan.source.real)),
+    await problemOf(() =>
+      checkListenUrls(config.switchoverListenPeerUrls, sourcePeers.tls, logger),
+    ),
+    await problemOf(
+      () => readFromSource(contextOf(configAfter(plan), logger)),
+      "the standby's client port is needed once it is the source (set --dest-endpoints, --dest-cacert, --dest-cert and --dest-key): ",
+    ),
+  ];
+  const blockers = problems.filter(problem => typeof problem === 'string');
+  // The comparison of hashes loads both clusters, so it runs only if nothing else is wrong.
+  if (blockers.length > 0) return { plan, blockers, warnings: [] };
+  return { plan, ...describeProblems(await session.readiness.prove('all', signal)) };
 }
 
 /** The URLs at which the source's members will dial their virtual members, from each instance in turn. */
@@ -156,7 +157,7 @@ export async function surveyMembers(
   known: readonly Member[],
 ): Promise<{ members: readonly Member[]; problems: readonly string[] }> {
   const results = await Promise.allSettled(
-    known.map(({ peerUrls: [url = ''] }) => fetchMembers(http, url)),
+    known.map(async member => await fetchMembers(http, await http.urlOf(member))),
   );
   const lists = results.flatMap(result =>
     result.status === 'fulfilled' ? [result.value.members] : [],
@@ -201,7 +202,10 @@ export function planProblems(
   const hasEachItsOwn =
     instances.virtualUrls.every(own => own.length > 0) &&
     instances.virtualUrls.flat().length === urls.length;
-  const taken = sourceMembers.flatMap(({ peerUrls }) => peerUrls);
+  const isPlanned = ({ id }: Member): boolean => source.virtual.some(member => member.id === id);
+  const taken = sourceMembers
+    .filter(member => !isPlanned(member))
+    .flatMap(({ peerUrls }) => peerUrls);
   const otherLearner = sourceMembers.find(
     ({ id, isLearner }) => isLearner && id !== source.learner.id,
   );

@@ -11,9 +11,11 @@ import { requestId } from '../../sources/raft/request-id.ts';
 import type { SourceAccess } from '../../sources/raft/source-access.ts';
 import { identityOf } from '../../storage/data-dir/identity.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
+import { Adopter } from '../adoption/adopter.ts';
 import type { StandbyCluster } from '../cluster.ts';
 import { encodeAddition, isForeignChange } from '../core/adoption.ts';
 import { claimOf, claimRecord } from '../core/claim.ts';
+import { describeProblems } from '../core/readiness.ts';
 import type {
   Cut,
   SwitchoverOutcome,
@@ -26,8 +28,8 @@ import { readRecordSummary, writeRecord } from '../record-file.ts';
 import type { Replication } from '../replication.ts';
 import type { ReplicaSession } from '../session.ts';
 import type { Supervisor } from '../supervisor.ts';
-import { Adopter } from '../adoption/adopter.ts';
 import { Fencer } from './fencer.ts';
+import { requireSourceFenced } from './later-decisions.ts';
 import { openNextSource } from './next-source.ts';
 import { ensurePlannedLearner } from './planned-learner.ts';
 import type { PlannedCluster, SwitchoverPlan } from './record.ts';
@@ -142,6 +144,7 @@ export class ClusterSteps implements SwitchoverSteps {
     void this.#adopter.proposeNames();
     await this.#catchUp(last + 1, ADOPT_TIMEOUT_MS, signal);
     await this.#requireNoForeignChange(last + 1);
+    await this.#requireReady(signal);
   }
 
   async fence(signal: AbortSignal): Promise<Position> {
@@ -210,6 +213,7 @@ export class ClusterSteps implements SwitchoverSteps {
     const { plan, signal } = this.#options;
     const { config, logger } = this.#context;
     this.waitingFor = () => "a majority of the standby's members to elect a leader";
+    if (this.#options.isResumed) await requireSourceFenced(this.#context, plan);
     this.#cut = cut;
     this.#sourceReady.abort();
     const live = this.#outgoing?.session;
@@ -312,6 +316,13 @@ export class ClusterSteps implements SwitchoverSteps {
     this.waitingFor = () => 'the standby to catch up';
     const hasCaughtUp = (): boolean => leader.confirmed >= index && leader.confirmedByAll >= index;
     if (!(await stepped.until(hasCaughtUp, { timeoutMs, signal }))) throw this.#timeout();
+  }
+
+  /** Repeats the plan's check at the last moment: a member may have begun to defragment since. */
+  async #requireReady(signal: AbortSignal): Promise<void> {
+    this.waitingFor = () => "the standby's members to apply their entries";
+    const { blockers } = describeProblems(await this.#session.readiness.check('all', signal));
+    if (blockers.length > 0) throw new SyncerError('SWITCHOVER_FAILED', blockers.join('; '));
   }
 
   async #requireNoForeignChange(last: number): Promise<void> {

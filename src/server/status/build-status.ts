@@ -48,7 +48,7 @@ export function buildStatus(
 function withoutLeadership({ replica, destination }: Partial<ModeStatus> = {}): Partial<Status> {
   if (replica === undefined || destination === undefined) return {};
   return {
-    replica: { ...replica, members: [] },
+    replica: { ...replica, members: [], problems: [] },
     destination: { ...destination, blocked: false },
     lag: EMPTY_STATUS.lag,
   };

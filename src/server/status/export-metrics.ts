@@ -118,9 +118,16 @@ function exportSwitchover(metrics: Metrics, status: SwitchoverStatus): void {
 
 function exportReplica(
   metrics: Metrics,
-  { members, index: lastIndex, compared_at, last_direct_write_at }: NonNullable<Status['replica']>,
+  {
+    members,
+    index: lastIndex,
+    compared_at,
+    last_direct_write_at,
+    problems,
+  }: NonNullable<Status['replica']>,
 ): void {
   const following = members.filter(({ state }) => state === 'following');
+  metrics.set('etcd_syncer_replica_problems', problems?.length);
   metrics.set('etcd_syncer_replica_members_absent', members.length - following.length);
   metrics.replace(
     'etcd_syncer_replica_member_state',

@@ -35,7 +35,6 @@ const NOT_APPLICABLE: Readonly<Record<Configuration, readonly Figure[]>> = {
     'destination.operations',
     'destination.guard_failures',
     'destination.retries',
-    'destination.consistent',
     'auth_held',
   ],
 };
@@ -50,6 +49,7 @@ const REPLICATION_FIGURES: readonly Figure[] = [
   'positions.source_revision',
   'destination.revision',
   'destination.leases',
+  'destination.consistent',
   'lag',
   'throughput',
   'log_bytes',
@@ -94,6 +94,9 @@ export function unavailableFigures(status: Status): readonly Figure[] {
   if (positions.source_revision === 0) figures.add('positions.source_revision');
   if (destination.revision === 0) figures.add('destination.revision');
   if (replica !== undefined && replica.leases === undefined) figures.add('destination.leases');
+  const isUnverified =
+    replica?.compared === 0 && destination.revision === 0 && destination.consistent;
+  if (isUnverified) figures.add('destination.consistent');
   if (replica !== undefined && status.phase === 'promoted') figures.add('lag');
   return [...figures];
 }

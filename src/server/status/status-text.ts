@@ -171,7 +171,7 @@ function describeDestination({ destination }: Status): string | undefined {
   const parts = [
     ...(destination.endpoint === '' ? [] : [destination.endpoint]),
     ...(destination.blocked ? ['NOT accepting writes'] : []),
-    ...(destination.consistent ? [] : ['NOT consistent: an entry is partly applied']),
+    ...(destination.consistent ? [] : ['NOT consistent with the source']),
   ];
   return parts.length === 0 ? undefined : parts.join(', ');
 }

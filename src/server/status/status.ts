@@ -67,10 +67,12 @@ interface ReplicaStatus {
    */
   readonly last_direct_write_at?: string;
   /**
-   * The number of leases at the standby, up to ten seconds old; undefined = the source has not
+   * The number of leases at the standby, up to ten seconds old; undefined if no member has
    * listed them.
    */
   readonly leases?: number;
+  /** What a failover now would suffer from, worst first. Older processes omit it. */
+  readonly problems?: readonly { readonly code: string; readonly text: string }[];
   readonly members: readonly {
     readonly id: string;
     /**

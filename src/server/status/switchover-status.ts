@@ -5,6 +5,11 @@ export interface SwitchoverStatus {
   /** True if the cluster that is configured as the standby is now the source. */
   readonly reversed: boolean;
   readonly attempt?: SwitchoverAttempt;
+  /**
+   * Present if the standby was promoted before a switchover had been rolled back. The old source keeps
+   * its virtual members until a failback.
+   */
+  readonly rollback_suspended?: true;
   /** This process's latest failback. Once it is `seeding`, it counts as a switchover. */
   readonly failback?: FailbackStatus;
 }
@@ -40,6 +45,8 @@ export interface SwitchoverCheck {
   readonly standby: CheckedCluster;
   /** The reasons why it cannot start; empty if it can. */
   readonly blockers: readonly string[];
+  /** Problems that do not stop it. Older processes omit them. */
+  readonly warnings?: readonly string[];
 }
 
 interface CheckedCluster {
@@ -72,6 +79,8 @@ export interface FailbackStatus {
   readonly waiting_for?: string;
   /** Present from `seeding` on. */
   readonly saved?: SavedData;
+  /** Present if the rollback has kept the virtual members of an interrupted switchover. */
+  readonly fenced?: true;
   /** Why it was rolled back. */
   readonly error?: { readonly code: string; readonly message: string };
 }
@@ -107,4 +116,6 @@ export interface FailbackCheck {
   readonly promoted_revision?: number;
   /** The reasons why it cannot start; empty if it can. */
   readonly blockers: readonly string[];
+  /** Problems that do not stop it. Older processes omit them. */
+  readonly warnings?: readonly string[];
 }

@@ -9,6 +9,9 @@ export const SWITCHOVER_STEPS = {
   'rolling-back': 'rolling back',
 } as const;
 
+export const ROLLBACK_SUSPENDED =
+  'a failover has overtaken the rollback of a switchover, so the old source keeps its virtual members until `etcd-syncer failback`';
+
 export type ActiveSwitchover = SwitchoverAttempt & { readonly step: keyof typeof SWITCHOVER_STEPS };
 
 /** Returns the switchover that is in progress, if any. */
@@ -33,6 +36,7 @@ export function describeSwitchovers(status: SwitchoverStatus): string | undefine
   const parts = [
     ...(active === undefined ? [] : [describeSwitchoverStep(active)]),
     ...(attempt?.step === 'rolled-back' ? [`rolled back, started at ${attempt.started_at}`] : []),
+    ...(status.rollback_suspended ? [ROLLBACK_SUSPENDED] : []),
     ...(count === 0 ? [] : [`${count} completed, roles are ${roles}`]),
   ];
   return parts.length === 0 ? undefined : parts.join('; ');

@@ -13,7 +13,7 @@ import type { Phase } from './phase.ts';
 import { describeStall } from './stall.ts';
 import type { SnapshotProgress, Status, Verdict } from './status.ts';
 import type { FailbackStatus } from './switchover-status.ts';
-import { activeSwitchover } from './switchover-text.ts';
+import { activeSwitchover, ROLLBACK_SUSPENDED } from './switchover-text.ts';
 import { assessSwitchover, recentRollback } from './switchover-verdict.ts';
 
 /*
@@ -170,9 +170,22 @@ function findFault(status: Status): Fault | undefined {
   if (atSource !== undefined) return atSource;
   if (isFull) return logFullFault(status, configuration);
   if (destination.blocked) return blockedFault(status);
-  if (stall === undefined) return undefined;
+  if (stall === undefined) return differenceFault(status);
   const action = ERROR_CODES.REPLICATION_STALLED.action;
   return { kind: 'stalled', ...stall, text: describeStall(stall), action };
+}
+
+function differenceFault({ replica }: Status): Fault | undefined {
+  const code = 'STANDBY_DIFFERS';
+  const text = replica?.problems?.find(problem => problem.code === code)?.text;
+  if (text === undefined) return undefined;
+  return {
+    kind: code,
+    side: 'destination',
+    text: capitalize(text),
+    code,
+    action: actionOf(code, 'replica'),
+  };
 }
 
 function sourceFault(status: Status): Fault | undefined {
@@ -233,8 +246,8 @@ function blockedFault({ destination, replica }: Status): Fault {
 /** Assesses replication that is keeping up, and lists any remaining problems. */
 function assessReplicating(status: Status, nowMs: number): Assessment {
   const { lag, destination, auth_held, check, v2_keys, replica } = status;
-  const problems: { readonly text: string; readonly action: string }[] = [];
-  if (!destination.consistent) {
+  const problems: { readonly text: string; readonly action: string; readonly code?: string }[] = [];
+  if (replica === undefined && !destination.consistent) {
     problems.push({
       text: 'a source transaction is only partly applied',
       action: 'Wait a moment.',
@@ -246,6 +259,11 @@ function assessReplicating(status: Status, nowMs: number): Assessment {
       text: `standby member ${absent.id} is not in sync (${absent.state})`,
       action: 'If the member is down, start it. It catches up automatically.',
     });
+  }
+  for (const { code, text } of replica?.problems ?? []) {
+    const isAboutAbsent = absent !== undefined && code === 'STANDBY_NOT_APPLYING';
+    if (isErrorCode(code) && !isAboutAbsent)
+      problems.push({ text, code, action: actionOf(code, 'replica') });
   }
   if (check !== undefined && check.differences > 0) {
     problems.push({
@@ -283,6 +301,7 @@ function assessReplicating(status: Status, nowMs: number): Assessment {
         text: `Replicating, but ${first.text}`,
         detail,
         action: first.action,
+        ...(first.code && { code: first.code }),
       };
 }
 
@@ -401,7 +420,9 @@ function assessPromoted({ promotion, switchover }: Status): Assessment {
     kind: 'promoted',
     state: 'good',
     text: 'Promotion complete: switch clients to the destination',
-    detail: 'Replication has ended permanently.',
+    detail: switchover?.rollback_suspended
+      ? `${capitalize(ROLLBACK_SUSPENDED)}.`
+      : 'Replication has ended permanently.',
     action: isSettling ? 'Leave etcd-syncer running until the leases are settled.' : next,
   };
 }

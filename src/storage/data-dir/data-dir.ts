@@ -43,6 +43,7 @@ const NAMES = {
   standby: 'standby.json',
   standbySnapshot: 'standby-snapshot.db',
   standbyDiverged: 'standby-diverged',
+  standbyDiffers: 'standby-differs',
   standbyPromoted: 'standby-promoted',
   promotionFacts: 'standby-promotion.json',
   standbySaved: 'standby-saved',
@@ -274,6 +275,11 @@ export class DataDir {
   /** With --mode=replica: the difference that was found between the source and the standby. */
   get standbyDiverged(): AtomicFile<string> {
     return this.#file('standbyDiverged', LINE_FORMAT);
+  }
+
+  /** Like `standbyDiverged`, but replication continues, and equal hashes remove it. */
+  get standbyDiffers(): AtomicFile<string> {
+    return this.#file('standbyDiffers', LINE_FORMAT);
   }
 
   /** With --mode=replica: present once the standby is promoted and elects its own leader. */

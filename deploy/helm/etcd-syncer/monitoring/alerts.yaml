@@ -147,7 +147,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: A source transaction is only partly written to the destination
+          summary: The destination does not hold the source's data at one revision
           runbook: docs/runbooks.md#etcdsyncerinconsistent
 
       - alert: EtcdSyncerLogFull
@@ -272,6 +272,16 @@ groups:
         annotations:
           summary: '{{ $value }} standby members are down or waiting for a snapshot'
           runbook: docs/runbooks.md#etcdsyncermemberabsent
+
+      - alert: EtcdSyncerStandbyUnfit
+        expr: |
+          etcd_syncer_replica_problems{job="etcd-syncer"} > 0
+          unless on (job, instance) etcd_syncer_replica_members_absent{job="etcd-syncer"} > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The standby is replicating, but a failover would not work fully
+          runbook: docs/runbooks.md#etcdsyncerstandbyunfit
 
       - alert: EtcdSyncerSwitchoverStuck
         # The other steps time out and roll back. A failback copies a database in saving and seeding.

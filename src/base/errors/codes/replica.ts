@@ -71,10 +71,42 @@ export const REPLICA_ERRORS = {
     appliesTo: ['replica'],
   },
   STANDBY_UNCOMPARED: {
-    what: 'etcd-syncer failed three times in a row to compare the hashes of source and standby. Until it succeeds, a difference would go undetected.',
-    why: 'A peer URL of the source or the standby does not answer requests for /members/hashkv.',
+    what: 'etcd-syncer could not compare the revisions or hashes of source and standby. Until it succeeds, a difference would go undetected.',
+    why: 'A peer URL of the source or the standby does not answer requests for /members/hashkv, or the source does not serve reads at --source-endpoints.',
     action:
-      "Test the peer URL in the message from etcd-syncer's host with `curl -v`, and fix what blocks it; no restart is needed. If a single-member source advertises a peer URL that this host cannot reach, restart etcd-syncer with a reachable one in --source-peers.",
+      "Test the URL in the message from etcd-syncer's host with `curl -v`, and fix what blocks it; no restart is needed. If a single-member source advertises a peer URL that this host cannot reach, restart etcd-syncer with a reachable one in --source-peers.",
+    effect: 'reported',
+    appliesTo: ['replica'],
+  },
+  STANDBY_DIFFERS: {
+    what: "A member of the standby has applied the source's entries, but has another revision or hash. Replication continues and a failover is possible, but it would not give clients the source's data.",
+    why: 'The clusters run etcd releases that check permissions differently (`STANDBY_RELEASE_DIFFERS`), or a database is corrupt.',
+    action:
+      'Run the same etcd release on both sides, and check the source with `etcdctl endpoint hashkv --cluster`. Then stop each standby member that differs, move its etcd data directory aside, and start it as after a lost disk (docs/replica-mode.md). It receives a snapshot, and the error clears once all hashes match.',
+    effect: 'reported',
+    appliesTo: ['replica'],
+  },
+  STANDBY_NOT_APPLYING: {
+    what: 'A member has not applied the committed entries within 5 s, so it could not serve clients.',
+    why: 'It is down, defragmenting, installing a snapshot or working through a backlog, or its disk hangs.',
+    action:
+      'Start the member in the message, or wait until it has finished its work. If the error persists, check its log and its disk.',
+    effect: 'reported',
+    appliesTo: ['replica'],
+  },
+  STANDBY_CLIENT_PORT: {
+    what: "etcd-syncer cannot use a standby member's client port with the root role. It cannot read that member's revision, quota and alarms. If this affects all members, a failover cannot cancel open watches, whose clients then keep objects that were lost.",
+    why: "A firewall blocks the member's advertised client URL, or the member accepts none of etcd-syncer's certificates, or neither the certificate nor the source's login has the root role.",
+    action:
+      "Open the standby's client ports to etcd-syncer. If they need other URLs or certificates, set --dest-endpoints, --dest-cacert, --dest-cert and --dest-key, and restart etcd-syncer.",
+    effect: 'reported',
+    appliesTo: ['replica'],
+  },
+  STANDBY_ALARM: {
+    what: "A CORRUPT alarm makes the cluster's members reject all reads and writes.",
+    why: 'The source raised the alarm, and the standby inherits its alarms.',
+    action:
+      "Run `etcdctl endpoint hashkv --cluster` at the source, and replace the member that differs. Then run `etcdctl alarm disarm` there, which also clears the standby's alarm.",
     effect: 'reported',
     appliesTo: ['replica'],
   },

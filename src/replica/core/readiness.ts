@@ -1,0 +1,110 @@
+import type { ErrorCode } from '../../base/errors/error-codes.ts';
+import { formatBytes } from '../../base/util/units.ts';
+import { quorumOf } from './adoption.ts';
+
+/*
+ * Decides whether a cluster is fit to serve the source's clients. The verdict, promotion, switchover,
+ * failback and their dry runs all use these rules.
+ */
+
+/** A database that fills this much of its quota has no room for the next writes. */
+const FULL_RATIO = 0.99;
+
+/** What a member says about itself. A figure is missing if it could not be read. */
+export interface MemberReport {
+  readonly name: string;
+  /** Why it could not be seen to apply the committed entries. */
+  readonly applyFailure?: string | undefined;
+  /** Why its client port cannot be used with the root role. */
+  readonly accessFailure?: string | undefined;
+  readonly revision?: number | undefined;
+  readonly term?: number;
+  readonly leases?: number | undefined;
+  readonly databaseBytes?: number | undefined;
+  readonly quotaBytes?: number | undefined;
+  /** True if it has asked its leader for a NOSPACE alarm. */
+  readonly wantsSpaceAlarm?: boolean;
+  readonly hasCorruptAlarm?: boolean;
+}
+
+export interface Problem {
+  readonly code: ErrorCode;
+  readonly text: string;
+  /** True if it stops a planned operation. Nothing stops a failover. */
+  readonly isBlocker: boolean;
+}
+
+/** How many members must be applying entries. */
+export type Needed = 'all' | 'majority';
+
+/** @param reports one for each real member */
+export function assessMembers(
+  reports: readonly MemberReport[],
+  needed: Needed,
+): readonly Problem[] {
+  const applying = reports.filter(({ applyFailure }) => applyFailure === undefined);
+  const areTooFew =
+    applying.length < (needed === 'all' ? reports.length : quorumOf(reports.length));
+  const problems = reports.flatMap(report => assessQuota(report) ?? []);
+  if (reports.some(({ hasCorruptAlarm }) => hasCorruptAlarm)) {
+    const text = 'a CORRUPT alarm makes the members reject reads and writes';
+    problems.push({ code: 'STANDBY_ALARM', text, isBlocker: true });
+  }
+  for (const { name, applyFailure, accessFailure } of reports) {
+    if (applyFailure !== undefined) {
+      const text = `member ${name} is not applying entries (${applyFailure})`;
+      problems.push({ code: 'STANDBY_NOT_APPLYING', text, isBlocker: areTooFew });
+    } else if (accessFailure !== undefined) {
+      const text = `the client port of member ${name} is unusable, so its data is not verified and a failover may not cancel its watches (${accessFailure})`;
+      problems.push({ code: 'STANDBY_CLIENT_PORT', text, isBlocker: false });
+    }
+  }
+  return problems;
+}
+
+export function assessQuota({
+  name,
+  databaseBytes,
+  quotaBytes,
+  wantsSpaceAlarm,
+}: MemberReport): Problem | undefined {
+  const hasFigures = databaseBytes !== undefined && quotaBytes !== undefined;
+  if (!(hasFigures ? databaseBytes >= FULL_RATIO * quotaBytes : wantsSpaceAlarm)) return undefined;
+  const figures = hasFigures
+    ? ` (${formatBytes(databaseBytes)} of ${formatBytes(quotaBytes)})`
+    : '';
+  const text = `the data exceeds the quota of member ${name}${figures}, so it would reject writes as a primary`;
+  return { code: 'STANDBY_SPACE', text, isBlocker: true };
+}
+
+/**
+ * Describes a member whose revision proves that it applied some entry differently. The source may
+ * be receiving writes, so its revision is read `before` the members catch up and `after` they report.
+ */
+export function findRevisionDifference(
+  reports: readonly MemberReport[],
+  before: number,
+  after: number,
+): string | undefined {
+  for (const { name, revision, applyFailure } of reports) {
+    if (revision === undefined || applyFailure !== undefined) continue;
+    if (revision < before || revision > after)
+      return `member ${name} has applied every entry and is at revision ${revision}, but the source is at ${revision < before ? before : after}`;
+  }
+  return undefined;
+}
+
+/** Returns the blockers and the warnings as texts, each with the way to its remedy. */
+export function describeProblems(problems: readonly Problem[]): {
+  readonly blockers: readonly string[];
+  readonly warnings: readonly string[];
+} {
+  return {
+    blockers: problems.filter(({ isBlocker }) => isBlocker).map(describeProblem),
+    warnings: problems.filter(({ isBlocker }) => !isBlocker).map(describeProblem),
+  };
+}
+
+export function describeProblem({ code, text }: Problem): string {
+  return `${text}: see \`etcd-syncer explain ${code}\``;
+}

@@ -1,0 +1,104 @@
+import type { Context } from '../../config/context.ts';
+import type { Config } from '../../config/options.ts';
+import { openSourceClient } from '../../config/source-client.ts';
+import {
+  assessMembers,
+  assessQuota,
+  describeProblems,
+  type MemberReport,
+} from '../core/readiness.ts';
+import type { PeerClient } from '../peer/peer-client.ts';
+import { versionsOf } from '../preflight.ts';
+import { inspectCluster } from '../readiness/member-inspector.ts';
+import { problemOf } from '../switchover/plan.ts';
+import type { PlannedCluster, SwitchoverPlan } from '../switchover/record.ts';
+import { requireCompatibleVersions } from '../versions.ts';
+import { type PromotedState, readPromoted, seedingProblems } from './promoted.ts';
+
+interface CheckOptions {
+  readonly plan: SwitchoverPlan;
+  /** The configuration of the direction after the failback. */
+  readonly nextConfig: Config;
+  readonly sourcePeers: PeerClient;
+  readonly standbyPeers: PeerClient;
+  /** True if the old source may have no leader until it is adopted. */
+  readonly isFenced: boolean;
+  readonly commonRevision: number;
+}
+
+interface CheckedClusters {
+  /** The old source's raft term; 0 if it could not be read. */
+  readonly term: number;
+  readonly revision: number | undefined;
+  readonly promotedRevision: number | undefined;
+  readonly blockers: readonly string[];
+  readonly warnings: readonly string[];
+}
+
+/** Checks that the old source can be saved, and that each cluster is fit for its next role. */
+export async function checkClusters(
+  context: Context,
+  options: CheckOptions,
+): Promise<CheckedClusters> {
+  const { plan, nextConfig, sourcePeers, standbyPeers, isFenced, commonRevision } = options;
+  const next = { ...context, config: nextConfig };
+  const [old, promotedMembers, versions] = await Promise.all([
+    inspectSource(context, plan.source, sourcePeers, !isFenced),
+    inspectSource(next, plan.standby, standbyPeers, true),
+    versionsOf(sourcePeers.http, plan.source.real),
+  ]);
+  const highest = (figure: 'term' | 'revision' | 'databaseBytes'): number =>
+    Math.max(0, ...old.map(report => report[figure] ?? 0));
+  const blockers = old.flatMap(savingProblem);
+  let promoted: PromotedState | undefined;
+  // Uses the client API as replication will.
+  const failure = await problemOf(async () => {
+    using client = await openSourceClient(next);
+    promoted = await readPromoted(client, nextConfig);
+    await client.requireRoot();
+    if (versions.length > 0) requireCompatibleVersions([promoted.version], versions);
+    const needs = {
+      clusterId: plan.standby.clusterId,
+      commonRevision,
+      dir: context.config.dataDir.path,
+      unsavedBytes: highest('databaseBytes'),
+    };
+    blockers.push(...(await seedingProblems(promoted, needs)));
+  }, 'the promoted cluster cannot become the source: ');
+  if (failure !== undefined) blockers.push(failure);
+  const readiness = describeProblems([
+    // A source needs only one usable client port.
+    ...assessMembers(promotedMembers, 'majority').filter(
+      ({ code }) => code !== 'STANDBY_CLIENT_PORT',
+    ),
+    ...old.flatMap(
+      report => assessQuota({ ...report, databaseBytes: promoted?.databaseBytes }) ?? [],
+    ),
+  ]);
+  return {
+    term: highest('term'),
+    revision: highest('revision') || undefined,
+    promotedRevision: promoted?.revision,
+    blockers: [...blockers, ...readiness.blockers],
+    warnings: readiness.warnings,
+  };
+}
+
+/** @param context its configuration names the cluster as the source */
+function inspectSource(
+  context: Context,
+  { clusterId, real: members }: PlannedCluster,
+  { http, tls: peerTls }: PeerClient,
+  hasLeader: boolean,
+): Promise<readonly MemberReport[]> {
+  return inspectCluster(context, { clusterId, members, http, peerTls, isSource: true, hasLeader });
+}
+
+function savingProblem({ name, applyFailure, accessFailure }: MemberReport): string[] {
+  if (applyFailure !== undefined)
+    return [`member ${name} of the old source must be running and have a leader: ${applyFailure}`];
+  if (accessFailure === undefined) return [];
+  return [
+    `saving the old source's data needs root access to the client port of ${name}: ${accessFailure}`,
+  ];
+}

@@ -1,0 +1,152 @@
+import { errorText } from '../../base/errors/errors.ts';
+import type { Member } from '../../base/model/changes.ts';
+import { SerialQueue } from '../../base/util/serial-queue.ts';
+import type { Context } from '../../config/context.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { toId, toNumber } from '../../etcd/client/int64.ts';
+import { databaseSizeFromMetrics } from '../../mirror/source/database-sizes.ts';
+import { formatId } from '../../transport/peer-http.ts';
+import type { MemberReport } from '../core/readiness.ts';
+import { PeerPorts } from '../peer/peer-ports.ts';
+import {
+  type ClientPort,
+  ClientPorts,
+  type ClientPortsOptions,
+  connectAsRoot,
+  type RootConnection,
+} from '../promote/client-ports.ts';
+
+/** How often the larger responses are fetched: the /metrics page, and the list of leases. */
+const REFRESH_MS = 10_000;
+/** The longest pause after a failure. A rejected login costs the member a bcrypt hash. */
+const MAX_BACKOFF_MS = 30_000;
+
+type Figures = Omit<MemberReport, 'name'>;
+
+/** Asks one member about itself. It keeps its login, because each login adds a raft entry. */
+export class MemberInspector implements Disposable {
+  /** Counting makes the member list every ID, so one member of a cluster is enough. */
+  countsLeases = false;
+  readonly member: Member;
+  readonly #peers: PeerPorts;
+  readonly #ports: ClientPorts;
+  readonly #queue = new SerialQueue();
+  #connection: RootConnection | undefined;
+  #figures: Figures = {};
+  #refreshDueMs = 0;
+  #failingSinceMs: number | undefined;
+
+  constructor(member: Member, peers: PeerPorts, ports: ClientPorts) {
+    this.member = member;
+    this.#peers = peers;
+    this.#ports = ports;
+  }
+
+  get name(): string {
+    return this.member.name || formatId(this.member.id);
+  }
+
+  /** Makes the next inspection read everything, for example because the member has restarted. */
+  expire(): void {
+    this.#refreshDueMs = 0;
+  }
+
+  /**
+   * Never rejects. If the report has a revision, it was read during this call.
+   *
+   * @param hasLeader false to skip the requests that would time out
+   */
+  async inspect(hasLeader: boolean): Promise<MemberReport> {
+    const { name } = this;
+    try {
+      if (hasLeader) await this.#peers.awaitApplied(this.member);
+    } catch (error) {
+      return { name, ...this.#figures, applyFailure: errorText(error) };
+    }
+    const revision = await this.#queue.run(() => this.#read(hasLeader));
+    return { name, ...this.#figures, revision };
+  }
+
+  [Symbol.dispose](): void {
+    void this.#queue.run(async () => this.#disconnect());
+  }
+
+  /** Updates the figures, and returns the revision. */
+  async #read(hasLeader: boolean): Promise<number | undefined> {
+    const nowMs = performance.now();
+    const isDue = nowMs >= this.#refreshDueMs;
+    if (!isDue && (!hasLeader || this.#failingSinceMs !== undefined)) return undefined;
+    let revision: number | undefined;
+    try {
+      const known = this.#connection;
+      const ports = known ? ([known.port] as const) : await this.#ports.findFor(this.member);
+      if (isDue) {
+        revision = await this.#readMetrics(ports[0]);
+        this.#refreshDueMs = nowMs + REFRESH_MS;
+      }
+      if (!hasLeader) return revision;
+      this.#connection ??= await connectAsRoot(ports);
+      revision = await this.#readStatus(this.#connection.client, isDue || known === undefined);
+      this.#failingSinceMs = undefined;
+    } catch (error) {
+      this.#disconnect();
+      this.#update({ accessFailure: errorText(error) });
+      this.#failingSinceMs ??= nowMs;
+      this.#refreshDueMs = nowMs + Math.min(MAX_BACKOFF_MS, (nowMs - this.#failingSinceMs) / 2);
+    }
+    return revision;
+  }
+
+  async #readMetrics(port: ClientPort): Promise<number | undefined> {
+    const metrics = await port.metrics();
+    this.#requireSameMember(metrics.memberId);
+    const size = databaseSizeFromMetrics(metrics);
+    this.#update({ databaseBytes: size?.bytes, quotaBytes: size?.quotaBytes });
+    return metrics.value('etcd_debugging_mvcc_current_revision');
+  }
+
+  async #readStatus(client: EtcdClient, isRefresh: boolean): Promise<number> {
+    if (isRefresh) {
+      await client.requireRoot();
+      const listed = this.countsLeases ? await client.leases() : undefined;
+      this.#update({ leases: listed && (listed.leases?.length ?? 0) });
+    }
+    const { header, dbSize, errors } = await client.status();
+    this.#requireSameMember(toId(header?.member_id));
+    const hasCorruptAlarm = (errors ?? []).some(text => text.includes('CORRUPT'));
+    this.#update({
+      databaseBytes: toNumber(dbSize),
+      term: toNumber(header?.raft_term),
+      hasCorruptAlarm,
+      accessFailure: undefined,
+    });
+    return toNumber(header?.revision);
+  }
+
+  #requireSameMember(id: bigint | undefined): void {
+    if (id !== this.member.id) throw new Error('its client URL leads to another server');
+  }
+
+  #update(figures: Figures): void {
+    this.#figures = { ...this.#figures, ...figures };
+  }
+
+  #disconnect(): void {
+    this.#connection?.client.close();
+    this.#connection = undefined;
+  }
+}
+
+/** Inspects every member of a cluster once. */
+export async function inspectCluster(
+  context: Context,
+  options: ClientPortsOptions & { readonly clusterId: bigint; readonly hasLeader: boolean },
+): Promise<readonly MemberReport[]> {
+  const peers = new PeerPorts(options.http, options.clusterId, context.logger);
+  using ports = new ClientPorts(context, options);
+  const inspect = async (member: Member): Promise<MemberReport> => {
+    using inspector = new MemberInspector(member, peers, ports);
+    return await inspector.inspect(options.hasLeader);
+  };
+  return await Promise.all(options.members.map(inspect));
+}

@@ -1,0 +1,287 @@
+import type { ErrorCode } from '../../base/errors/error-codes.ts';
+import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { utf8ToByteString } from '../../base/model/bytes.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
+import { repeat } from '../../base/util/pause.ts';
+import type { RunContext } from '../../config/context.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { readHeader } from '../../etcd/client/header.ts';
+import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
+import {
+  assessMembers,
+  findRevisionDifference,
+  type MemberReport,
+  type Needed,
+  type Problem,
+} from '../core/readiness.ts';
+import type { HashChecker } from '../hash-checker.ts';
+import { PeerPorts } from '../peer/peer-ports.ts';
+import { ClientPorts, type ClientPortsOptions } from '../promote/client-ports.ts';
+import type { StandbyNode } from '../standby-node.ts';
+import { MemberInspector } from './member-inspector.ts';
+
+const TICK_MS = 100;
+const CHECK_MS = 2_000;
+/** After a change, checks repeat quickly for this long: a member that starts does not serve at once. */
+const SETTLE_MS = 3_000;
+/** A problem is logged once it has lasted this long, so that a member's restart is not. */
+const REPORT_AFTER_MS = 10_000;
+/** A command checks its plan and then begins. Both share one comparison of hashes. */
+const PROOF_VALID_MS = 5_000;
+/** The pause after a rejected login, since each attempt costs the source a bcrypt hash. */
+const LOGIN_RETRY_MS = 30_000;
+
+const NOT_CHECKED: Problem = {
+  code: 'STANDBY_UNCOMPARED',
+  text: 'the standby has not been checked yet',
+  isBlocker: false,
+};
+
+export interface ReadinessParts {
+  readonly source: { readonly clusterId: bigint; readonly client: EtcdClient };
+  readonly standby: ClientPortsOptions & { readonly clusterId: bigint };
+  readonly node: Pick<StandbyNode, 'leader' | 'isWithholdingHeartbeats' | 'wantsSpaceAlarm'>;
+  readonly hashes: Pick<HashChecker, 'findDifference'>;
+  /** undefined without --ha. */
+  readonly feed: { shareFiles(): Promise<void> } | undefined;
+  /** Aborted when the session ends. */
+  readonly signal: AbortSignal;
+}
+
+/** The latest values that could be read. */
+export interface StandbyFigures {
+  readonly revision?: number | undefined;
+  readonly leases?: number | undefined;
+  /** A revision of the source whose entry the standby has applied. */
+  readonly sourceRevision?: number | undefined;
+}
+
+/**
+ * Checks that the standby could take over (core/readiness.ts): cheaply and all the time for the
+ * verdict, and with a comparison of hashes before a planned operation.
+ *
+ * It never stops replication, because even a flawed standby may be needed for a failover. Later
+ * writes can hide a difference from the cheap check, so one is stored until the hashes match again.
+ */
+export class Readiness {
+  readonly #context: RunContext;
+  readonly #parts: ReadinessParts;
+  readonly #peers: PeerPorts;
+  readonly #ports: ClientPorts;
+  readonly #inspectors: readonly MemberInspector[];
+  /** When to log each current problem; Infinity once it has been logged. */
+  #reportDueMs = new Map<ErrorCode, number>();
+  #problems: readonly Problem[] = [NOT_CHECKED];
+  #figures: StandbyFigures = {};
+  #difference: string | undefined;
+  /** The members that could be checked at the last tick, and when that last changed. */
+  #checkable = { names: '', sinceMs: Number.NEGATIVE_INFINITY };
+  #checkedMs = Number.NEGATIVE_INFINITY;
+  /** When a comparison of hashes last began, and when one of all members last ended. */
+  #triedMs = Number.NEGATIVE_INFINITY;
+  #hashedMs = Number.NEGATIVE_INFINITY;
+  #settledMs = Number.POSITIVE_INFINITY;
+  #sourceFailure: { readonly error: SyncerError; readonly retryMs: number } | undefined;
+
+  constructor(context: RunContext, parts: ReadinessParts) {
+    const { standby } = parts;
+    this.#context = context;
+    this.#parts = parts;
+    this.#peers = new PeerPorts(standby.http, standby.clusterId, context.logger);
+    this.#ports = new ClientPorts(context, standby);
+    this.#inspectors = standby.members.map(
+      member => new MemberInspector(member, this.#peers, this.#ports),
+    );
+  }
+
+  /** The result of the latest check. */
+  get problems(): readonly Problem[] {
+    return this.#withDifference(this.#problems);
+  }
+
+  get figures(): StandbyFigures {
+    return this.#figures;
+  }
+
+  get hasDifference(): boolean {
+    return this.#difference !== undefined;
+  }
+
+  /** True once the standby has passed its first check, or has had the time to. */
+  get hasSettled(): boolean {
+    return performance.now() >= this.#settledMs;
+  }
+
+  /** Checks until the session ends. Never rejects. */
+  async run(): Promise<void> {
+    this.#difference = await this.#context.config.dataDir.standbyDiffers.read().catch(errorText);
+    await repeat(() => this.#tick(performance.now()), TICK_MS, this.#parts.signal);
+    for (const opened of [...this.#inspectors, this.#ports]) opened[Symbol.dispose]();
+  }
+
+  /** Runs the cheap check now. */
+  async check(needed: Needed, signal: AbortSignal): Promise<readonly Problem[]> {
+    return this.#withDifference(assessMembers(await orAborted(this.#inspect(), signal), needed));
+  }
+
+  /** Also compares hashes, for which one member of the source and all of the standby read every key. */
+  async prove(needed: Needed, signal: AbortSignal): Promise<readonly Problem[]> {
+    for (const inspector of this.#inspectors) inspector.expire();
+    const reports = await orAborted(this.#inspect(), signal);
+    const problems = [...assessMembers(reports, needed)];
+    const isProven =
+      this.#hashedMs > Math.max(performance.now() - PROOF_VALID_MS, this.#checkable.sinceMs);
+    if (!(isProven || problems.some(({ isBlocker }) => isBlocker))) {
+      const applying = this.#inspectors.filter((_, i) => reports[i]?.applyFailure === undefined);
+      problems.push(...(await orAborted(this.#compareHashes(applying), signal)));
+    }
+    return this.#withDifference(problems);
+  }
+
+  /** False while the members' linearizable reads would time out, or no longer reflect the source. */
+  get #hasLeader(): boolean {
+    const { leader, isWithholdingHeartbeats } = this.#parts.node;
+    return leader.isLeading && leader.confirmed > 0 && !leader.hasEnded && !isWithholdingHeartbeats;
+  }
+
+  async #tick(nowMs: number): Promise<void> {
+    const { leader } = this.#parts.node;
+    if (leader.hasEnded) return;
+    const checkable = this.#inspectors.filter(
+      ({ member }) => this.#hasLeader && leader.isFollowing(member.id),
+    );
+    const names = checkable.map(({ name }) => name).join();
+    const hasChanged = names !== this.#checkable.names;
+    if (hasChanged) {
+      this.#checkable = { names, sinceMs: nowMs };
+      this.#settledMs = Math.min(this.#settledMs, nowMs + SETTLE_MS);
+      for (const inspector of checkable) inspector.expire();
+    }
+    // Without a leader, the check matters only as a warning in a failover.
+    if (checkable.length === 0 && !this.#parts.node.isWithholdingHeartbeats) return;
+    const isSettling = this.#problems.length > 0 && nowMs - this.#checkable.sinceMs < SETTLE_MS;
+    if (!(hasChanged || isSettling) && nowMs - this.#checkedMs < CHECK_MS) return;
+    const reports = await this.#inspect();
+    const doAllApply =
+      checkable.length === reports.length && reports.every(each => each.applyFailure === undefined);
+    // The member that differed may have been seeded again.
+    if (this.hasDifference && doAllApply && this.#triedMs < this.#checkable.sinceMs)
+      await this.#compareHashes(checkable);
+    this.#reportLasting(performance.now());
+  }
+
+  /** Returns a report for each member, and updates the problems and figures. Never rejects. */
+  async #inspect(): Promise<readonly MemberReport[]> {
+    const { node, signal } = this.#parts;
+    const hasLeader = this.#hasLeader;
+    const first = this.#inspectors.find(({ member }) => node.leader.isFollowing(member.id));
+    const inspect = async (inspector: MemberInspector): Promise<MemberReport> => {
+      const { name, member } = inspector;
+      inspector.countsLeases = inspector === first;
+      if (hasLeader && !node.leader.isFollowing(member.id))
+        return { name, applyFailure: 'it is down, or waiting for a snapshot' };
+      return {
+        ...(await inspector.inspect(hasLeader)),
+        wantsSpaceAlarm: node.wantsSpaceAlarm(member.id),
+      };
+    };
+    const before = hasLeader ? await this.#readSourceRevision() : undefined;
+    const reports = await Promise.all(this.#inspectors.map(inspect));
+    const after = before && (await this.#readSourceRevision());
+    // Reads that failed because the source was lost meanwhile say nothing about the standby.
+    if (signal.aborted || hasLeader !== this.#hasLeader) return reports;
+    this.#checkedMs = performance.now();
+    this.#problems = [
+      ...assessMembers(reports, 'majority'),
+      ...(hasLeader ? this.#sourceProblems : []),
+    ];
+    this.#updateFigures(reports, before);
+    const difference = before && after && findRevisionDifference(reports, before, after);
+    if (difference && !this.hasDifference) await this.#setDifference(difference);
+    if (hasLeader && this.#problems.length === 0) this.#settledMs = 0;
+    return reports;
+  }
+
+  #updateFigures(reports: readonly MemberReport[], before: number | undefined): void {
+    const applying = reports.filter(({ applyFailure }) => applyFailure === undefined);
+    const [latest] = applying.toSorted((a, b) => (b.revision ?? 0) - (a.revision ?? 0));
+    const { revision, leases, sourceRevision } = this.#figures;
+    this.#figures = {
+      revision: latest?.revision ?? revision,
+      leases: applying.find(report => report.leases !== undefined)?.leases ?? leases,
+      sourceRevision: (latest && before) ?? sourceRevision,
+    };
+  }
+
+  async #readSourceRevision(): Promise<number | undefined> {
+    if (performance.now() < (this.#sourceFailure?.retryMs ?? 0)) return undefined;
+    const { client, clusterId } = this.#parts.source;
+    const readable = utf8ToByteString(this.#context.config.checkpointPrefix);
+    try {
+      const header = await tryEachEndpoint(client.endpoints, () => readHeader(client, readable));
+      if (header.clusterId !== clusterId) throw new Error(`${client.endpoint} is another cluster`);
+      this.#sourceFailure = undefined;
+      return header.revision;
+    } catch (cause) {
+      const error = toSyncerError(cause);
+      const retryMs = error.code === 'SOURCE_UNAUTHORISED' ? performance.now() + LOGIN_RETRY_MS : 0;
+      this.#sourceFailure = { error, retryMs };
+      return undefined;
+    }
+  }
+
+  get #sourceProblems(): readonly Problem[] {
+    if (this.#sourceFailure === undefined) return [];
+    const text = `could not read the source's revision to compare it (${this.#sourceFailure.error.message})`;
+    return [{ code: 'STANDBY_UNCOMPARED', text, isBlocker: false }];
+  }
+
+  /** Updates the stored difference. Returns a problem if the comparison was not possible. */
+  async #compareHashes(inspectors: readonly MemberInspector[]): Promise<readonly Problem[]> {
+    const members = inspectors.map(({ member }) => member);
+    const isComplete = members.length === this.#inspectors.length;
+    this.#triedMs = performance.now();
+    try {
+      const difference = await this.#parts.hashes.findDifference(members, member =>
+        this.#peers.awaitApplied(member),
+      );
+      if (difference !== undefined) await this.#setDifference(difference);
+      else if (isComplete && this.hasDifference) {
+        await this.#setDifference(undefined);
+        // A hash does not cover the revisions that only the standby has.
+        await this.#inspect();
+      }
+      if (isComplete) this.#hashedMs = performance.now();
+      return [];
+    } catch (error) {
+      const text = `could not compare the hashes of source and standby (${errorText(error)})`;
+      this.#context.logger.info(text);
+      return [{ code: 'STANDBY_UNCOMPARED', text, isBlocker: true }];
+    }
+  }
+
+  async #setDifference(difference: string | undefined): Promise<void> {
+    const { config, errors } = this.#context;
+    const file = config.dataDir.standbyDiffers;
+    this.#difference = difference;
+    await (difference === undefined ? file.remove() : file.write(difference))
+      .then(() => this.#parts.feed?.shareFiles())
+      .catch((error: unknown) => errors.report(toSyncerError(error)));
+  }
+
+  #withDifference(problems: readonly Problem[]): readonly Problem[] {
+    if (this.#difference === undefined) return problems;
+    const text = `the standby's data differs from the source's (${this.#difference})`;
+    return [{ code: 'STANDBY_DIFFERS', text, isBlocker: true }, ...problems];
+  }
+
+  #reportLasting(nowMs: number): void {
+    const dueMs = new Map<ErrorCode, number>();
+    for (const { code, text } of this.problems) {
+      const atMs = dueMs.get(code) ?? this.#reportDueMs.get(code) ?? nowMs + REPORT_AFTER_MS;
+      if (nowMs >= atMs) this.#context.errors.report(new SyncerError(code, text));
+      dueMs.set(code, nowMs >= atMs ? Number.POSITIVE_INFINITY : atMs);
+    }
+    this.#reportDueMs = dueMs;
+  }
+}
