@@ -2,13 +2,15 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pino } from 'pino';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { freeBytes } from '../../src/base/util/files.ts';
 import { contextOf } from '../../src/config/context.ts';
 import { loadConfig } from '../../src/config/load.ts';
 import { seedingProblems } from '../../src/replica/failback/promoted.ts';
 import { readPromotionFacts } from '../../src/replica/failback/promotion-facts.ts';
 import { PromotableStandby } from '../../src/replica/promote/promotable-standby.ts';
+
+vi.mock('../../src/replica/adoption/adopter.ts');
 
 const { signal } = new AbortController();
 
@@ -25,6 +27,7 @@ function standbyOf(context: ReturnType<typeof newContext>, commit: number, isLea
     isOffline: true,
     log: { lastIndex: 50 },
     link: { node: { commit }, leaderCommit: { rate: 0, msSinceCaughtUp: 0 }, members: [] },
+    clientPorts: {},
     cluster: { virtual: [{ id: 1n, peerUrls: ['http://127.0.0.1:2391'] }] },
     hashes: { highestRevision: async () => 20 },
     node: {

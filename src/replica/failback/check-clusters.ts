@@ -15,6 +15,8 @@ import type { PlannedCluster, SwitchoverPlan } from '../switchover/record.ts';
 import { requireCompatibleVersions } from '../versions.ts';
 import { type PromotedState, readPromoted, seedingProblems } from './promoted.ts';
 
+const UNCHECKED = "the old source's client ports can be checked only once it has a leader";
+
 interface CheckOptions {
   readonly plan: SwitchoverPlan;
   /** The configuration of the direction after the failback. */
@@ -49,7 +51,9 @@ export async function checkClusters(
   ]);
   const highest = (figure: 'term' | 'revision' | 'databaseBytes'): number =>
     Math.max(0, ...old.map(report => report[figure] ?? 0));
-  const blockers = old.flatMap(savingProblem);
+  // A member that has started without a leader serves no clients. The adoption checks it again.
+  const unsaveable = old.flatMap(savingProblem);
+  const blockers = isFenced ? [] : [...unsaveable];
   let promoted: PromotedState | undefined;
   // Uses the client API as replication will.
   const failure = await problemOf(async () => {
@@ -80,7 +84,7 @@ export async function checkClusters(
     revision: highest('revision') || undefined,
     promotedRevision: promoted?.revision,
     blockers: [...blockers, ...readiness.blockers],
-    warnings: readiness.warnings,
+    warnings: [...readiness.warnings, ...(isFenced && unsaveable.length > 0 ? [UNCHECKED] : [])],
   };
 }
 

@@ -1,6 +1,7 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import { pause, withTimeout } from '../../base/util/pause.ts';
+import { retry } from '../../base/util/retry.ts';
 import type { RunContext } from '../../config/context.ts';
 import { EntryType } from '../../etcd/wire/types.ts';
 import { requestId } from '../../sources/raft/request-id.ts';
@@ -14,6 +15,8 @@ import { type MemberClient, MemberClients } from './member-clients.ts';
 
 /** Timeout for each wait. After a restart, the first one includes an election. */
 const TIMEOUT_MS = 30_000;
+/** A member that has started without a leader tries every 7 s to begin serving clients. */
+const START_TIMEOUT_MS = 10_000;
 const POLL_MS = 100;
 
 /** A member of the fenced cluster, which has applied every entry that it knows to be committed. */
@@ -64,13 +67,15 @@ export class OldSource implements Disposable {
     const fencer = new Fencer(this.#context, { cluster, http, tls });
     this.waitingFor = () => "the old source's members to connect to the virtual members";
     await fencer.connect(TIMEOUT_MS, signal).finally(() => fencer.stop());
+    const options = { members: cluster.real, http, peerTls: tls, isSource: true };
+    const deadlineMs = performance.now() + START_TIMEOUT_MS;
     this.waitingFor = () => 'a login at each member of the old source';
-    const members = cluster.real;
-    this.#clients = await MemberClients.open(this.#context, {
-      members,
-      http,
-      peerTls: tls,
-      isSource: true,
+    this.#clients = await retry(() => MemberClients.open(this.#context, options), {
+      logger: this.#context.logger,
+      signal,
+      what: 'log in at the old source',
+      maxDelayMs: 500,
+      isPermanent: () => performance.now() >= deadlineMs,
     });
   }
 
