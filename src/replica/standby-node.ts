@@ -1,6 +1,7 @@
 import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import { Condition } from '../base/util/condition.ts';
 import { type Entry, EntryType, type Message, MessageType } from '../etcd/wire/types.ts';
+import { Cleanup, type CleanupOptions } from './cleanup.ts';
 import { Leader, type LeaderOptions } from './core/leader.ts';
 import { FIRST_RETRY_MS, LeadershipTransfer } from './core/leadership-transfer.ts';
 import { encodeChangeRejection, validateMemberChange } from './core/member-change.ts';
@@ -17,7 +18,6 @@ import {
 } from './seeding/snapshot-supply.ts';
 
 const TICK_MS = 50;
-const CLEANUP_MS = 5_000;
 /**
  * Maximum ReadIndex requests in flight to the source. Further reads wait and share the next
  * request.
@@ -31,12 +31,6 @@ const LEADERLESS_TIMEOUT_MS = 7_000;
 export const MAX_LEADERLESS_BYTES = 64 * 1024 * 1024;
 /** How long the members may take to apply a membership change. */
 const MEMBER_CHANGE_MS = 10_000;
-/**
- * Fractions of --log-max-size. Above the first, entries that all members have are trimmed. Above
- * the second, so are those that only a majority has.
- */
-const TRIM_RATIO = 0.5;
-const FORCED_TRIM_RATIO = 0.8;
 
 /** The connection to one of the standby's etcd members. `MemberLink` implements it. */
 export interface MemberTransport {
@@ -46,6 +40,7 @@ export interface MemberTransport {
 
 export interface StandbyNodeOptions
   extends SnapshotSupplyOptions,
+    CleanupOptions,
     Pick<LeaderOptions, 'holdsTakeover'>,
     Pick<RunReaderOptions, 'onCompaction' | 'guardsOf'> {
   /**
@@ -79,7 +74,6 @@ export interface StandbyNodeOptions
   /** Reports a non-fatal error to the operator. */
   readonly report: (error: SyncerError) => void;
   readonly onFailed: (error: SyncerError) => void;
-  readonly maxLogBytes: number;
 }
 
 /**
@@ -101,6 +95,7 @@ export class StandbyNode {
   readonly #options: StandbyNodeOptions;
   readonly #runs: RunReader;
   readonly #snapshots: SnapshotSupply;
+  readonly #cleanup: Cleanup;
   readonly #sendingTo = new Set<bigint>();
   readonly #rejections = new WriteRejections();
   /**
@@ -116,7 +111,6 @@ export class StandbyNode {
   #leaderlessBytes = 0;
   #isFetchingSourceCommit = false;
   #timer: NodeJS.Timeout | undefined;
-  #cleanupTimer: NodeJS.Timeout | undefined;
   #hasFailed = false;
   #isClaimRefused = false;
   #sentBytes = 0;
@@ -152,6 +146,10 @@ export class StandbyNode {
       isChangingMembers: () => this.isChangingMembers,
       fail: error => this.#fail(error),
     });
+    this.#cleanup = new Cleanup(options, this.leader, {
+      areAllFollowing: () => this.#areAllFollowing,
+      fail: error => this.#fail(error),
+    });
     this.promotion = new LeaderSteps(options, this.leader, {
       stepped: this.stepped,
       snapshots: this.#snapshots,
@@ -164,13 +162,13 @@ export class StandbyNode {
 
   start(): void {
     this.#timer ??= setInterval(() => this.#tick(), TICK_MS);
-    this.#cleanupTimer ??= setInterval(() => void this.#cleanUp(), CLEANUP_MS);
+    this.#cleanup.start();
     this.#continueCampaign();
   }
 
   stop(): void {
     clearInterval(this.#timer);
-    clearInterval(this.#cleanupTimer);
+    this.#cleanup.stop();
     this.#timer = undefined;
   }
 
@@ -542,27 +540,6 @@ export class StandbyNode {
       !this.#snapshots.isBusy &&
       members.every(({ state }) => state === 'following' || state === 'away')
     );
-  }
-
-  /** Frees what no connected member needs: snapshots, and log entries once the log is half full. */
-  async #cleanUp(): Promise<void> {
-    const { seeder, log, maxLogBytes } = this.#options;
-    // Keep everything once replication has ended: a member that lacks entries can no longer be sent
-    // a snapshot of the source.
-    if (!this.leader.isLeading || this.leader.hasEnded) return;
-    try {
-      if (this.#areAllFollowing && seeder.newest !== undefined) await seeder.clear();
-      const usage = log.sizeBytes / maxLogBytes;
-      if (usage > FORCED_TRIM_RATIO) {
-        // A full log would stall all members. Trim past a member that hangs or is slow to install
-        // its snapshot, and reseed it later.
-        await log.trim(this.leader.trimmableIndex);
-      } else if (usage > TRIM_RATIO && this.#areAllFollowing) {
-        await log.trim(this.leader.firstNeededIndex - 1);
-      }
-    } catch (error) {
-      this.#fail(error);
-    }
   }
 
   #fail(error: unknown): void {
