@@ -3,12 +3,14 @@ import type { TlsSource } from '../../base/tls/tls.ts';
 import { pause, withTimeout } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { RunContext } from '../../config/context.ts';
+import { switchoverAdvertiseUrls } from '../../config/own-urls.ts';
 import { EntryType } from '../../etcd/wire/types.ts';
 import { requestId } from '../../sources/raft/request-id.ts';
 import { fetchMembers } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { Adopter } from '../adoption/adopter.ts';
 import { encodeRemoval } from '../core/leadership-transfer.ts';
+import { isOwn, ledBy } from '../ha/own-members.ts';
 import { Fencer } from '../switchover/fencer.ts';
 import type { SwitchoverPlan } from '../switchover/record.ts';
 import { type MemberClient, MemberClients } from './member-clients.ts';
@@ -64,7 +66,15 @@ export class OldSource implements Disposable {
       signal,
       until => this.#replaceLearner(until),
     );
-    const fencer = new Fencer(this.#context, { cluster, http, tls });
+    // Under --ha, another instance may have planned the first one (leftovers.ts).
+    const own = cluster.virtual.find(member =>
+      isOwn(member, switchoverAdvertiseUrls(this.#context.config)),
+    );
+    const fencer = new Fencer(this.#context, {
+      cluster: ledBy(cluster, own ?? cluster.virtual[0]),
+      http,
+      tls,
+    });
     this.waitingFor = () => "the old source's members to connect to the virtual members";
     await fencer.connect(TIMEOUT_MS, signal).finally(() => fencer.stop());
     const options = { members: cluster.real, http, peerTls: tls, isSource: true };

@@ -13,6 +13,7 @@ import { isVirtual, requireDistinctIdSuffixes } from '../cluster.ts';
 import { termLimitAfter } from '../core/claim.ts';
 import { checkListenUrls } from '../peer/listen-check.ts';
 import { openPeerClient } from '../peer/peer-client.ts';
+import { PeerPorts } from '../peer/peer-ports.ts';
 import { readRecordedClusters, readRecordSummary } from '../record-file.ts';
 import {
   type InstanceSurvey,
@@ -24,6 +25,7 @@ import {
 } from '../switchover/plan.ts';
 import type { PlannedCluster, SwitchoverPlan } from '../switchover/record.ts';
 import { checkClusters } from './check-clusters.ts';
+import { findLeftovers, sharesUrl, withLeftovers } from './leftovers.ts';
 import { readPromotionFacts } from './promotion-facts.ts';
 
 /*
@@ -92,9 +94,11 @@ export async function planFailback(
   const standby = await survey('promoted cluster', recorded.standby, standbyPeers.http, async () =>
     (await discover(standbyPeers.http, config.standbyPeers)).at(0),
   );
+  const sourcePorts = new PeerPorts(sourcePeers.http, recorded.source, logger);
+  const leftovers = await findLeftovers(sourcePorts, source, interrupted?.source.virtual ?? []);
   const virtual = withLeftovers(
     newVirtualMembers(instances, recorded.standby, source.real),
-    source.leftovers,
+    leftovers,
   );
   const draft = {
     source: plannedCluster(
@@ -112,7 +116,7 @@ export async function planFailback(
     nextConfig: configAfter(draft),
     sourcePeers,
     standbyPeers,
-    isFenced: source.leftovers.length > 0,
+    isFenced: leftovers.length > 0,
     commonRevision: commonRevision ?? 0,
   });
   const problems = [
@@ -134,28 +138,12 @@ export async function planFailback(
   };
 }
 
-/** Puts the virtual members that the cluster already has last, so that the adoption continues. */
-function withLeftovers(
-  fresh: PlannedCluster['virtual'],
-  leftovers: readonly Member[],
-): PlannedCluster['virtual'] {
-  const missing = fresh.filter(member => !leftovers.some(other => sharesUrl(member, other)));
-  const [first = fresh[0], ...others] = [...missing, ...leftovers].slice(-fresh.length);
-  return [first, ...others];
-}
-
-function sharesUrl(a: Member, b: Member): boolean {
-  return a.peerUrls.some(url => b.peerUrls.includes(url));
-}
-
 export function refused(reason: string): SyncerError {
   return new SyncerError('FAILBACK_REFUSED', reason);
 }
 
 interface Survey extends ClusterView {
   readonly real: readonly Member[];
-  /** The virtual members of an interrupted switchover, in the order of its plan. */
-  readonly leftovers: readonly Member[];
   readonly problems: readonly string[];
 }
 
@@ -181,12 +169,7 @@ async function survey(
   const isReal = (member: Member): boolean =>
     !(member.isLearner || isVirtual(member) || earlier.some(other => sharesUrl(member, other)));
   const { members, problems } = await surveyMembers(side, http, view.members.filter(isReal));
-  // They are matched by URL, because a failback that was rolled back may have added some, and etcd 3.5
-  // forgets their names when it restarts.
-  const leftovers = earlier.flatMap(planned =>
-    members.filter(member => sharesUrl(member, planned)).map(({ id }) => ({ ...planned, id })),
-  );
-  return { clusterId, members, real: members.filter(isReal), leftovers, problems };
+  return { clusterId, members, real: members.filter(isReal), problems };
 }
 
 /** @param recordedLearner under --ha, it may be at another instance's URLs */
