@@ -8,6 +8,12 @@ import {
   type StandbyCluster,
 } from './cluster.ts';
 
+/**
+ * Intervals between polls of the standby's member list: normally, and during a membership change.
+ */
+const MEMBERSHIP_POLL_MS = 10_000;
+export const FAST_MEMBERSHIP_POLL_MS = 500;
+
 export interface MembershipPollerOptions {
   readonly http: PeerHttp;
   readonly cluster: StandbyCluster;
@@ -25,9 +31,21 @@ export interface MembershipPollerOptions {
 /** Detects changes to the standby's membership, for example after `etcdctl member add`. */
 export class MembershipPoller {
   readonly #options: MembershipPollerOptions;
+  #polledMs = performance.now();
+  #isPolling = false;
 
   constructor(options: MembershipPollerOptions) {
     this.#options = options;
+  }
+
+  async pollIfDue(isChanging: boolean): Promise<StandbyCluster | undefined> {
+    const isDue = isChanging || performance.now() - this.#polledMs >= MEMBERSHIP_POLL_MS;
+    if (this.#isPolling || !isDue) return undefined;
+    this.#isPolling = true;
+    const changed = await this.poll();
+    this.#isPolling = false;
+    this.#polledMs = performance.now();
+    return changed;
   }
 
   /**

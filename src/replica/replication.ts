@@ -26,7 +26,8 @@ import { checkListenUrls } from './peer/listen-check.ts';
 import { Promoter } from './promote/promoter.ts';
 import type { Promotable } from './promote/promotion.ts';
 import { type RecordSummary, readRecordSummary } from './record-file.ts';
-import { type Handover, ReplicaSession, type ReplicaSessionOptions } from './session.ts';
+import { ReplicaSession } from './session.ts';
+import type { Handover, ReplicaSessionOptions } from './session-options.ts';
 import { exportCounters, replicaStatus } from './status.ts';
 
 /**

@@ -1,5 +1,5 @@
 import { errorText, SyncerError } from '../base/errors/errors.ts';
-import type { TlsSource } from '../base/tls/tls.ts';
+import { untilAborted } from '../base/util/pause.ts';
 import { retry } from '../base/util/retry.ts';
 import type { RunContext } from '../config/context.ts';
 import { standbyAdvertiseUrls } from '../config/own-urls.ts';
@@ -7,9 +7,7 @@ import { CatchUp } from '../server/status/catch-up.ts';
 import { LagClock } from '../server/status/lag.ts';
 import type { LearnerMembership } from '../sources/raft/learner-member.ts';
 import { isRequestOf, requestId } from '../sources/raft/request-id.ts';
-import type { SourceAccess } from '../sources/raft/source-access.ts';
 import { SourceLink } from '../sources/raft/source-link.ts';
-import type { Storage } from '../storage/data-dir/storage.ts';
 import type { SegmentedLog } from '../storage/log/segmented-log.ts';
 import { PeerHttp, peerHeaders } from '../transport/peer-http.ts';
 import {
@@ -19,18 +17,15 @@ import {
   type StandbyCluster,
   snapshotMembers,
 } from './cluster.ts';
-import type { Claim, LeaderRecord } from './core/types.ts';
+import type { LeaderRecord } from './core/types.ts';
 import { markStandbyDiverged } from './end-markers.ts';
 import { forwardLeaseRequest, forwardWrite, TIME_TO_LIVE_PATH } from './forwarding.ts';
-import type { Feed } from './ha/feed.ts';
-import type { InstanceInfo } from './ha/instance-info.ts';
 import { isOwn } from './ha/own-members.ts';
-import type { TakeoverLink } from './ha/takeover-link.ts';
 import { HashChecker } from './hash-checker.ts';
-import { MembershipPoller } from './membership-poller.ts';
+import { FAST_MEMBERSHIP_POLL_MS, MembershipPoller } from './membership-poller.ts';
 import { ReplicaMonitor } from './monitor.ts';
 import type { LeaseResponse } from './peer/routes.ts';
-import { type StandbyHandlers, StandbyLink } from './peer/standby-link.ts';
+import { notDialed, type StandbyHandlers, StandbyLink } from './peer/standby-link.ts';
 import { DirectWrites } from './promote/direct-writes.ts';
 import { PromotableStandby } from './promote/promotable-standby.ts';
 import { WatchReset } from './promote/watch-reset.ts';
@@ -38,62 +33,19 @@ import { Readiness } from './readiness/readiness.ts';
 import { readRecord, writeRecord } from './record-file.ts';
 import { Seeder } from './seeding/seeder.ts';
 import { SnapshotSender } from './seeding/snapshot-sender.ts';
+import type { ActiveInstance, Handover, ReplicaSessionOptions } from './session-options.ts';
 import { StandbyNode } from './standby-node.ts';
-import type { Fencer } from './switchover/fencer.ts';
 import { VersionChecker } from './version-checker.ts';
 import { clusterVersionRequest } from './versions.ts';
 
 /** Interval between version checks. Members of either cluster may be upgraded at any time. */
 const VERSION_CHECK_MS = 5_000;
-/**
- * Intervals between polls of the standby's member list: normally, and during a membership change.
- */
-const MEMBERSHIP_POLL_MS = 10_000;
-const FAST_MEMBERSHIP_POLL_MS = 500;
 const WRITE_SCAN_MS = 1_000;
 /**
  * The source counts as lost after this many of its election timeouts without a message. An election
  * takes one or two.
  */
 const LOST_ELECTION_TIMEOUTS = 5;
-
-/** Starts a session at a cluster that a switchover has just fenced, before it has a source. */
-export interface Handover {
-  readonly claim: Claim;
-  readonly fencer: Fencer;
-  /**
-   * Resolves once the new source is being promoted. undefined if the session only claims, and is
-   * then stopped.
-   */
-  readonly sourceReady: Promise<void> | undefined;
-  /** Called after each write of the leader's record, before it takes effect. */
-  readonly onRecord: () => Promise<void>;
-}
-
-/** What the session of an active instance needs under --ha. */
-export interface ActiveInstance {
-  /** The won takeover; undefined if the session finishes a promotion, or has a `Handover`. */
-  readonly takeover: TakeoverLink | undefined;
-  readonly feed: Feed;
-  readonly describeInstance: () => InstanceInfo;
-  /** See `ActivePeriod.confirmYield`. */
-  readonly confirmYield: () => boolean;
-}
-
-export interface ReplicaSessionOptions {
-  readonly source: SourceAccess;
-  /** The TLS identity for the standby, which usually has a different CA than the source. */
-  readonly standbyTls: TlsSource;
-  readonly storage: Storage;
-  readonly learner: LearnerMembership;
-  readonly cluster: StandbyCluster;
-  /** True to run without a connection to the source, from the local log alone. */
-  readonly isOffline: boolean;
-  readonly handover?: Handover | undefined;
-  readonly ha?: ActiveInstance | undefined;
-  /** Aborted to stop the session. */
-  readonly signal: AbortSignal;
-}
 
 /**
  * Replicates the source to one fixed membership of the standby. It wires together three parts:
@@ -126,8 +78,6 @@ export class ReplicaSession {
   readonly #http: PeerHttp;
   readonly #membership: MembershipPoller;
   readonly #versions: VersionChecker;
-  #polledMs = performance.now();
-  #isPolling = false;
   /** When the claim ended, before which the source cannot be lost; Infinity during the claim. */
   #claimEndedMs: number;
   #nextCluster: StandbyCluster | undefined;
@@ -501,11 +451,7 @@ export class ReplicaSession {
   }
 
   get #untilStopped(): Promise<void> {
-    const signal = AbortSignal.any([this.#options.signal, this.#end.signal]);
-    if (signal.aborted) return Promise.resolve();
-    return new Promise(resolve =>
-      signal.addEventListener('abort', () => resolve(), { once: true }),
-    );
+    return untilAborted(AbortSignal.any([this.#options.signal, this.#end.signal]));
   }
 
   /**
@@ -522,17 +468,8 @@ export class ReplicaSession {
   }
 
   async #pollMembership(): Promise<void> {
-    const sinceMs = performance.now() - this.#polledMs;
-    if (
-      this.#isPolling ||
-      this.hasEnded ||
-      (sinceMs < MEMBERSHIP_POLL_MS && !this.node.isChangingMembers)
-    )
-      return;
-    this.#isPolling = true;
-    const changed = await this.#membership.poll();
-    this.#isPolling = false;
-    this.#polledMs = performance.now();
+    if (this.hasEnded) return;
+    const changed = await this.#membership.pollIfDue(this.node.isChangingMembers);
     if (changed === undefined || this.hasEnded || this.#end.signal.aborted) return;
     this.#nextCluster = changed;
     this.#end.abort();
@@ -574,10 +511,4 @@ export class ReplicaSession {
     this.#failure ??= error;
     this.#end.abort();
   }
-}
-
-function notDialed({ virtual }: StandbyCluster): SyncerError {
-  const urls = virtual.flatMap(({ peerUrls }) => peerUrls).join(', ');
-  const text = `no standby member has connected to ${urls}, the peer URLs of the virtual members`;
-  return new SyncerError('STANDBY_NOT_DIALED', text);
 }

@@ -142,3 +142,9 @@ export class StandbyLink {
     });
   }
 }
+
+export function notDialed({ virtual }: StandbyCluster): SyncerError {
+  const urls = virtual.flatMap(({ peerUrls }) => peerUrls).join(', ');
+  const text = `no standby member has connected to ${urls}, the peer URLs of the virtual members`;
+  return new SyncerError('STANDBY_NOT_DIALED', text);
+}
