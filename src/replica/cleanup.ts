@@ -1,29 +1,34 @@
 import type { Leader } from './core/leader.ts';
-import type { SnapshotSupplyOptions } from './seeding/snapshot-supply.ts';
+import { lastUnneeded, type Needs, type Pressure, pressureOn } from './core/retention.ts';
+import type { SnapshotSupply, SnapshotSupplyOptions } from './seeding/snapshot-supply.ts';
 
-const CLEANUP_MS = 5_000;
-/**
- * Fractions of --log-max-size. Above the first, entries that all members have are trimmed. Above
- * the second, so are those that only a majority has.
- */
-const TRIM_RATIO = 0.5;
-const FORCED_TRIM_RATIO = 0.8;
+const CLEANUP_MS = 250;
+/** An unused snapshot is kept this long, for members that start a little after the others. */
+const SNAPSHOT_GRACE_MS = 3_000;
+/** Kept while there is room: a promotion searches the latest entries for direct writes. */
+const RECENT_BYTES = 128 * 1024 * 1024;
+/** A log under pressure that commits nothing for this long is assumed to be waiting for space. */
+const STUCK_MS = 1_000;
 
 export interface CleanupOptions extends Pick<SnapshotSupplyOptions, 'log' | 'seeder'> {
   readonly maxLogBytes: number;
 }
 
 interface CleanupHost {
+  readonly snapshots: Pick<SnapshotSupply, 'nextIndex' | 'lacksSpace'>;
   areAllFollowing(): boolean;
   fail(error: unknown): void;
 }
 
-/** Frees what no connected member needs: snapshots, and log entries once the log is half full. */
+/** Frees the log entries (core/retention.ts) and snapshots that the standby no longer needs. */
 export class Cleanup {
   readonly #options: CleanupOptions;
   readonly #leader: Leader;
   readonly #host: CleanupHost;
   #timer: NodeJS.Timeout | undefined;
+  #isBusy = false;
+  #snapshotNeededMs = performance.now();
+  #lastCommit = { index: 0, atMs: performance.now() };
 
   constructor(options: CleanupOptions, leader: Leader, host: CleanupHost) {
     this.#options = options;
@@ -33,29 +38,72 @@ export class Cleanup {
 
   start(): void {
     this.#timer ??= setInterval(() => void this.#cleanUp(), CLEANUP_MS);
+    void this.#cleanUp();
   }
 
   stop(): void {
     clearInterval(this.#timer);
+    this.#timer = undefined;
   }
 
   async #cleanUp(): Promise<void> {
-    const { seeder, log, maxLogBytes } = this.#options;
-    // Keep everything once replication has ended: a member that lacks entries can no longer be sent
-    // a snapshot of the source.
-    if (!this.#leader.isLeading || this.#leader.hasEnded) return;
+    if (this.#isBusy) return;
+    this.#isBusy = true;
+    const { log, seeder, maxLogBytes } = this.#options;
     try {
-      if (this.#host.areAllFollowing() && seeder.newest !== undefined) await seeder.clear();
-      const usage = log.sizeBytes / maxLogBytes;
-      if (usage > FORCED_TRIM_RATIO) {
-        // A full log would stall all members. Trim past a member that hangs or is slow to install
-        // its snapshot, and reseed it later.
-        await log.trim(this.#leader.trimmableIndex);
-      } else if (usage > TRIM_RATIO && this.#host.areAllFollowing()) {
-        await log.trim(this.#leader.firstNeededIndex - 1);
-      }
+      await log.fitToDisk();
+      // Keep everything once replication has ended: no new snapshot of the source can be taken.
+      if (this.#timer === undefined || this.#leader.hasEnded) return;
+      const nowMs = performance.now();
+      const pressure = this.#host.snapshots.lacksSpace ? 'critical' : pressureOn(log, maxLogBytes);
+      this.#detectStuckLog(pressure, nowMs);
+      const index = Math.min(lastUnneeded(this.#needs, pressure), log.hardState.commit);
+      await log.trim(index, this.#recentBytes(pressure));
+      if (!this.#isSnapshotUnused) this.#snapshotNeededMs = nowMs;
+      else if (nowMs - this.#snapshotNeededMs >= SNAPSHOT_GRACE_MS) await seeder.clear();
     } catch (error) {
       this.#host.fail(error);
+    } finally {
+      this.#isBusy = false;
     }
+  }
+
+  #recentBytes(pressure: Pressure): number {
+    if (pressure === 'low') return RECENT_BYTES;
+    const { log, maxLogBytes } = this.#options;
+    return pressure === 'high' ? Math.min(RECENT_BYTES, maxLogBytes, log.disk.limitBytes) / 8 : 0;
+  }
+
+  #detectStuckLog(pressure: Pressure, nowMs: number): void {
+    const { hardState, base } = this.#options.log;
+    const index = hardState.commit;
+    if (index !== this.#lastCommit.index) this.#lastCommit = { index, atMs: nowMs };
+    const couldFreeSpace = pressure !== 'low' && index > base.index;
+    this.#leader.setLogStuck(couldFreeSpace && nowMs - this.#lastCommit.atMs >= STUCK_MS);
+  }
+
+  get #needs(): Needs {
+    const leader = this.#leader;
+    const { lastIndex } = this.#options.log;
+    const snapshotIndex = this.#host.snapshots.nextIndex;
+    // Such a log is of no use, even to a failover, until it has grown.
+    const isTooShortToLead = lastIndex < (leader.requiredSourceIndex ?? 0);
+    const majorityIndex = Math.max(
+      leader.trimmableIndex,
+      leader.surpassedIndex,
+      leader.needsBaseSnapshot ? snapshotIndex : 0,
+      isTooShortToLead ? lastIndex : 0,
+    );
+    const members = leader.members.map(({ state, match }) => ({
+      state,
+      index: leader.sourceAt(match),
+    }));
+    return { members, majorityIndex, snapshotIndex };
+  }
+
+  /** Until a majority has its entries, a snapshot may be their only copy outside the source. */
+  get #isSnapshotUnused(): boolean {
+    const { newest } = this.#options.seeder;
+    return newest !== undefined && this.#leader.confirmed >= newest && this.#host.areAllFollowing();
   }
 }

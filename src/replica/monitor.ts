@@ -87,7 +87,8 @@ export class ReplicaMonitor {
   }
 
   get isLogFull(): boolean {
-    return this.#parts.log.sizeBytes >= this.#context.config.logMaxSize;
+    const { sizeBytes, disk } = this.#parts.log;
+    return sizeBytes >= Math.min(this.#context.config.logMaxSize, disk.limitBytes);
   }
 
   /** Call this for each append that the learner drops because the log is full. */
@@ -95,7 +96,11 @@ export class ReplicaMonitor {
     const { config, errors } = this.#context;
     const nowMs = performance.now();
     if (nowMs - this.#droppedMs >= LOG_FULL_QUIET_MS) {
-      const text = `the local log has reached its limit of ${config.logMaxSize} bytes (--log-max-size)`;
+      const { limitBytes } = this.#parts.log.disk;
+      const text =
+        limitBytes < config.logMaxSize
+          ? `the disk of --data-dir is nearly full, which limits the local log to ${limitBytes} bytes`
+          : `the local log has reached its limit of ${config.logMaxSize} bytes (--log-max-size)`;
       errors.report(new SyncerError('LOG_FULL', text));
     }
     this.#droppedMs = nowMs;

@@ -33,7 +33,7 @@ import { readRecordSummary } from './record-file.ts';
 import { directedConfig } from './switchover/direction.ts';
 import { checkSwitchoverOptions } from './switchover/preflight.ts';
 import { NO_SWITCHOVER, switchoverFile } from './switchover/record.ts';
-import { mayDiffer, requireCompatibleVersions } from './versions.ts';
+import { findSeedingProblem, mayDiffer, requireCompatibleVersions } from './versions.ts';
 
 /*
  * The preflight checks of replica mode: those of the host and the source, then the standby's
@@ -175,6 +175,12 @@ async function checkVersions(
   if (sourceVersions.length === 0 || standbyVersions.length === 0)
     return unknown(check, 'could not read the etcd versions of both clusters');
   requireCompatibleVersions(sourceVersions, standbyVersions);
+  const hasAuth = async (): Promise<boolean> =>
+    (await source.client?.authStatus())?.enabled === true;
+  const problem = await findSeedingProblem(standbyVersions, hasAuth);
+  if (problem !== undefined && isSeeded(cluster))
+    return warning(check, 'STANDBY_PATCH_FIRST', problem);
+  if (problem !== undefined) throw new SyncerError('STANDBY_VERSION', problem);
   const text = `the source runs ${sourceVersions.join(', ')} and the standby runs ${standbyVersions.join(', ')}`;
   if (mayDiffer(sourceVersions, standbyVersions))
     return warning(check, 'STANDBY_RELEASE_DIFFERS', text);

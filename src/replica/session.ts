@@ -254,6 +254,7 @@ export class ReplicaSession {
       }),
       isSourceLost: () => this.isSourceLost,
       highestRevision: () => this.hashes.highestRevision(),
+      versionOf: member => this.standby.versions.versionOf(member),
       savedRevision: config.dataDir.standbySaved,
       logger,
       note: error => void errors.record(error),
@@ -426,6 +427,7 @@ export class ReplicaSession {
   #attach({ takeover, feed }: ActiveInstance): void {
     takeover?.attach(this.#handlers);
     feed.onAcknowledged = () => this.#advanceCommit();
+    feed.confirmed = () => this.node.leader.confirmed;
     feed.caughtUp = () => {
       const { msSinceCaughtUp: agoMs, rate } = this.link.leaderCommit;
       return agoMs === undefined ? undefined : { agoMs, rate };
@@ -509,6 +511,6 @@ export class ReplicaSession {
     // learner.
     if (this.#removed.signal.aborted) return;
     this.#failure ??= error;
-    this.#end.abort();
+    this.#end.abort(error);
   }
 }

@@ -147,6 +147,7 @@ export class StandbyNode {
       fail: error => this.#fail(error),
     });
     this.#cleanup = new Cleanup(options, this.leader, {
+      snapshots: this.#snapshots,
       areAllFollowing: () => this.#areAllFollowing,
       fail: error => this.#fail(error),
     });

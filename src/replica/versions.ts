@@ -1,7 +1,7 @@
 import { semanticsOf } from '../apply/semantics.ts';
 import type { Semantics } from '../apply/types.ts';
 import { SyncerError } from '../base/errors/errors.ts';
-import { versionNumbers } from '../base/model/versions.ts';
+import { compareVersions, versionNumbers } from '../base/model/versions.ts';
 import { Writer } from '../etcd/wire/cursor.ts';
 
 /*
@@ -12,6 +12,11 @@ import { Writer } from '../etcd/wire/cursor.ts';
 /** The range of etcd 3.x minor versions that replica mode has been tested with. */
 const FIRST_MINOR = 5;
 const LAST_MINOR = 7;
+/**
+ * Earlier releases restore only part of their auth state from a raft snapshot (auth/store.go,
+ * Recover). 3.5.5 then rejects every write by a user other than root, and 3.5.4 issues no tokens.
+ */
+const FIRST_TO_RESTORE_AUTH = '3.5.6';
 
 /**
  * Version-dependent behaviours that `mayDiffer` ignores, because they do not change the standby's
@@ -52,6 +57,20 @@ export function requireCompatibleVersions(
   if (isSupported && isNotOlder && isWithinOneMinor) return;
   const text = `the source runs ${source.join(', ')} and the standby runs ${standby.join(', ')}`;
   throw new SyncerError('STANDBY_VERSION', text);
+}
+
+/**
+ * Returns the reason why members with these versions must not be sent a snapshot, if there is one.
+ *
+ * @param hasAuth whether the source has auth enabled. It is called only if that matters.
+ */
+export async function findSeedingProblem(
+  standby: readonly string[],
+  hasAuth: () => Promise<boolean>,
+): Promise<string | undefined> {
+  const old = standby.find(version => compareVersions(version, FIRST_TO_RESTORE_AUTH) < 0);
+  if (old === undefined || !(await hasAuth())) return undefined;
+  return `a member that runs etcd ${old} cannot be seeded while auth is enabled, because it would then reject valid requests: upgrade it to ${FIRST_TO_RESTORE_AUTH} or later`;
 }
 
 /**

@@ -188,8 +188,11 @@ test.skipIf(noDisk !== undefined)(
     const filler = `${disk.dataDir}.others`;
     disk.resize(100);
     expect(() => writeFileSync(filler, Buffer.alloc(100 * 1024 ** 2))).toThrow('ENOSPC');
-    while (syncer.isRunning) await source.etcdctl(['put', 'a'], 'x'.repeat(100_000));
-    expect(await syncer.exited()).toBe(3);
+    // It pauses if it notices in time, and otherwise exits.
+    while (!/nearly full|LOG_WRITE/.test(syncer.output))
+      await source.etcdctl(['put', 'a'], 'x'.repeat(100_000));
+    if (syncer.output.includes('LOG_WRITE')) expect(await syncer.exited()).toBe(3);
+    else await syncer.kill();
     rmSync(filler);
     syncer.start();
     await syncer.caughtUp();

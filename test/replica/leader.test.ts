@@ -41,6 +41,7 @@ function normalEvents(standby: ModelStandby, dice: Dice): readonly WeightedEvent
     [2, onInstance(instance => standby.connect(instance, member.id))],
     [2, onInstance(instance => instance.cut(member.id))],
     [1, onInstance(instance => instance.trim())],
+    [5, onInstance(instance => instance.leader.setLogStuck(dice.chance(0.5)))],
     [1, onInstance(instance => standby.kill(instance))],
     [
       3,

@@ -6,6 +6,7 @@ import { encodeMemberAttrSet } from '../../src/etcd/wire/member-attributes.ts';
 import { message } from '../../src/etcd/wire/raft-message.ts';
 import { EntryType, type Message, MessageType } from '../../src/etcd/wire/types.ts';
 import { StandbyNode } from '../../src/replica/standby-node.ts';
+import { UNMEASURED } from '../../src/storage/log/disk-share.ts';
 import type { SegmentedLog } from '../../src/storage/log/segmented-log.ts';
 import { advanceUntil, useFakeClock } from '../kit/clock.ts';
 import { RaftMember } from './raft-member.ts';
@@ -30,6 +31,9 @@ interface Snapshots {
   /** A snapshot that the source's leader has sent. */
   readonly held?: { readonly index: number; readonly revision: number };
   readonly standbyRevision?: number;
+  /** Returns the member's etcd version. */
+  readonly version?: () => string;
+  readonly hasAuth?: boolean;
   /**
    * Sends a failover's snapshot. If it is set, the member installs its first snapshot and follows
    * the source.
@@ -38,7 +42,16 @@ interface Snapshots {
 }
 
 /** Creates a node with one new standby member and a scripted source. */
-function newStandby({ next, logEnd, committed, held, standbyRevision = 50, sendReset }: Snapshots) {
+function newStandby({
+  next,
+  logEnd,
+  committed,
+  held,
+  standbyRevision = 50,
+  version = () => '3.6.0',
+  hasAuth = false,
+  sendReset,
+}: Snapshots) {
   const abort = new AbortController();
   const member = new RaftMember(MEMBER.id, 3, true);
   const saved: { index: number; revision: number }[] = held ? [held] : [];
@@ -71,6 +84,10 @@ function newStandby({ next, logEnd, committed, held, standbyRevision = 50, sendR
         return logEnd();
       },
       sizeBytes: 0,
+      disk: UNMEASURED,
+      hardState: { commit: 0 },
+      fitToDisk: async () => undefined,
+      trim: async () => undefined,
       sync: async () => undefined,
     } as unknown as SegmentedLog,
     source: {
@@ -85,6 +102,7 @@ function newStandby({ next, logEnd, committed, held, standbyRevision = 50, sendR
         return saved.at(-1)?.index;
       },
       newestRevision: async () => saved.at(-1)?.revision ?? 0,
+      newestHasAuth: async () => hasAuth,
       save: async () => void saved.push(next()),
       send: async (_, position, term) => {
         sent.push(position.index);
@@ -99,6 +117,7 @@ function newStandby({ next, logEnd, committed, held, standbyRevision = 50, sendR
     },
     watchReset: { prepare: async () => true, send: async () => await sendReset?.() },
     guardsOf: () => ({ checksNested: false, isAwaited: () => false }),
+    versionOf: version,
     highestRevision: async () => standbyRevision,
     logger: pino({ enabled: false }),
     forward: undefined,
@@ -195,6 +214,37 @@ test('a snapshot that the member does not install is reported', async () => {
   });
   await advanceUntil(() => standby.sent.length === 2, 'a second attempt');
   expect(standby.notes[0]).toMatchObject({ code: 'STANDBY_SNAPSHOT_REJECTED' });
+});
+
+const IDLE_SOURCE = {
+  next: () => ({ index: 100, revision: 60 }),
+  logEnd: () => 100,
+  committed: () => 100,
+};
+
+test.each([
+  ['3.5.5', true, ['STANDBY_VERSION']],
+  ['3.5.5', false, []],
+  ['3.5.6', true, []],
+  ['3.5.30', true, []],
+])('seeding etcd %s with auth %s fails with %j', async (version, hasAuth, codes) => {
+  using standby = newStandby({ ...IDLE_SOURCE, version: () => version, hasAuth });
+  const { sent, failures } = standby;
+  await advanceUntil(() => sent.length + failures.length > 0, 'a snapshot or a failure');
+  expect(failures.map(({ code }) => code)).toEqual(codes);
+  expect(sent).toHaveLength(1 - codes.length);
+});
+
+test('a member that returns on etcd 3.5.5 is reseeded only after its upgrade', async () => {
+  let version = '3.5.6';
+  using standby = newStandby({ ...IDLE_SOURCE, version: () => version, hasAuth: true });
+  const { sent, notes, failures } = standby;
+  await advanceUntil(() => sent.length === 1, 'a snapshot, which is lost');
+  version = '3.5.5';
+  await advanceUntil(() => notes.at(-1)?.code === 'STANDBY_PATCH_FIRST', 'the refusal');
+  expect([sent.length, failures]).toEqual([1, []]);
+  version = '3.5.6';
+  await advanceUntil(() => sent.length === 2, 'another snapshot');
 });
 
 test('a standby that is ahead of the source is left unchanged', async () => {

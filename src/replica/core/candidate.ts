@@ -5,6 +5,20 @@ import type { Claim, InjectedEntry } from './types.ts';
 
 /** A raft leader starts with an empty entry: committing it commits all earlier entries. */
 const EMPTY_ENTRY: InjectedEntry = { type: EntryType.Normal, data: EMPTY_BYTES };
+/** How long an early campaign waits for further votes, once a majority has responded. */
+const LATE_VOTES_MS = 500;
+
+/**
+ * A campaign that begins before the local log has caught up with the source, because it has no room
+ * to. Raft's rules make it safe. But the members may just have later source entries, so losing it is
+ * no reason to replace their logs.
+ */
+interface EarlyCampaign {
+  /** The last source entry when the campaign began. */
+  readonly sourceIndex: number;
+  readonly responders: Set<bigint>;
+  deadlineMs?: number;
+}
 
 /**
  * The part of `Leader` that decides when it may campaign, and with which log. `Election` exchanges
@@ -17,6 +31,10 @@ export class Candidate {
    * replace their logs.
    */
   mustReplaceLog: boolean;
+  /** True while the local log cannot grow until it is trimmed, which permits an early campaign. */
+  isLogStuck = false;
+  #early: EarlyCampaign | undefined;
+  #surpassedIndex = 0;
   /**
    * The source's commit index at the last query; undefined if it must be queried before the next
    * campaign.
@@ -39,6 +57,11 @@ export class Candidate {
 
   get hasWithdrawn(): boolean {
     return this.#hasWithdrawn;
+  }
+
+  /** The last source entry of the log that lost an early campaign; 0 if none was lost. */
+  get surpassedIndex(): number {
+    return this.#surpassedIndex;
   }
 
   get needsSourceCommit(): boolean {
@@ -70,13 +93,23 @@ export class Candidate {
   }
 
   /**
-   * True if the local log has every source entry that a previous leader may have sent.
+   * True if the local log has every source entry that a previous leader may have sent, or as
+   * many as it can hold.
    *
    * @param sourceIndex the last source entry that is committed and stored locally
    * @param required the last source entry that the log map refers to
    */
   hasSourceEntries(sourceIndex: number, required: number): boolean {
-    return sourceIndex >= Math.max(this.#sourceCommit ?? Number.POSITIVE_INFINITY, required);
+    if (this.#sourceCommit === undefined || sourceIndex < required) return false;
+    const mayBeginEarly = this.isLogStuck && !this.isClaiming && sourceIndex > this.#surpassedIndex;
+    return sourceIndex >= this.#sourceCommit || mayBeginEarly;
+  }
+
+  /** @param sourceIndex as for `hasSourceEntries`; undefined if replication has ended */
+  begin(term: number, nowMs: number, sourceIndex: number | undefined): void {
+    const isEarly = sourceIndex !== undefined && sourceIndex < (this.#sourceCommit ?? 0);
+    this.#early = isEarly ? { sourceIndex, responders: new Set() } : undefined;
+    this.election.begin(term, nowMs);
   }
 
   /** @param isForced true to ask the members to vote even if they have a leader */
@@ -86,6 +119,7 @@ export class Candidate {
     log: LogEnd,
     isForced: boolean,
   ): [bigint, CampaignRequest][] {
+    this.#concedeEarlyCampaign(nowMs);
     const offered = this.mustReplaceLog ? undefined : log;
     return this.election.dueRequests(nowMs, members, offered, isForced || this.isClaiming);
   }
@@ -96,6 +130,20 @@ export class Candidate {
    */
   recordVote(vote: Message): 'won' | 'refused' | undefined {
     const defeatsClaim = vote.reject && this.isClaiming && vote.term === this.election.term;
-    return defeatsClaim ? 'refused' : this.election.recordVote(vote);
+    if (defeatsClaim) return 'refused';
+    if (vote.term === this.election.term) this.#early?.responders.add(vote.from);
+    const outcome = this.election.recordVote(vote);
+    return outcome === 'refused' && this.#early !== undefined ? undefined : outcome;
+  }
+
+  /** A split vote counts as lost too, because the member that would decide it may be down. */
+  #concedeEarlyCampaign(nowMs: number): void {
+    const { election } = this;
+    const early = this.#early;
+    if (early === undefined || !election.isRunning) return;
+    if (election.isMajority(early.responders.size)) early.deadlineMs ??= nowMs + LATE_VOTES_MS;
+    if (early.deadlineMs === undefined || nowMs < early.deadlineMs) return;
+    this.#surpassedIndex = early.sourceIndex;
+    election.end();
   }
 }

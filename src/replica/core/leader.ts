@@ -164,7 +164,17 @@ export class Leader {
    * entry or gets it in a snapshot.
    */
   get trimmableIndex(): number {
-    return this.#logMap?.sourceAt(this.commit) ?? 0;
+    return this.sourceAt(this.commit);
+  }
+
+  /** See `Candidate.surpassedIndex`. */
+  get surpassedIndex(): number {
+    return this.#candidate.surpassedIndex;
+  }
+
+  /** Returns the last source entry at or before a standby index; 0 if there is no log. */
+  sourceAt(index: number): number {
+    return this.#logMap?.sourceAt(index) ?? 0;
   }
 
   get members(): readonly MemberView[] {
@@ -252,21 +262,16 @@ export class Leader {
     );
   }
 
-  /** The first source entry that a following member may still need. */
-  get firstNeededIndex(): number {
-    return (this.#logMap?.sourceAt(this.#minMatch) ?? this.#lastMapped) + 1;
-  }
-
   /** The last source entry that every connected member has; 0 if any of them is not following. */
   get confirmedByAll(): number {
     const doAllFollow = this.#followers.connected.every(({ state }) => state === 'following');
-    return doAllFollow ? this.firstNeededIndex - 1 : 0;
+    return doAllFollow ? this.sourceAt(this.#minMatch) : 0;
   }
 
-  /** The highest standby index that all following members have. */
+  /** The highest standby index that all following members have, and a majority too. */
   get #minMatch(): number {
     const following = this.#followers.all.filter(({ state }) => state === 'following');
-    return Math.min(this.lastIndex, ...following.map(({ match }) => match));
+    return Math.min(this.commit, ...following.map(({ match }) => match));
   }
 
   /** Call this when a member has opened both of its streams. */
@@ -296,6 +301,11 @@ export class Leader {
    */
   setSourceCommit(index: number): void {
     this.#candidate.setSourceCommit(index);
+  }
+
+  /** See `Candidate.isLogStuck`. */
+  setLogStuck(isStuck: boolean): void {
+    this.#candidate.isLogStuck = isStuck;
   }
 
   /** Call this before the first source entry after the claim is passed to `committed`. */
@@ -524,7 +534,8 @@ export class Leader {
         this.#term = term;
         // A real member that is elected next must get a term above all of this leadership's.
         const hasRivals = this.#candidate.isClaiming || this.hasEnded;
-        election.begin(hasRivals ? lastTermOf(term) : term, nowMs);
+        const sourceIndex = this.hasEnded ? undefined : this.#sourceIndex;
+        this.#candidate.begin(hasRivals ? lastTermOf(term) : term, nowMs, sourceIndex);
       });
     }
   }

@@ -12,7 +12,7 @@ import { versionsOf } from '../preflight.ts';
 import { inspectCluster } from '../readiness/member-inspector.ts';
 import { problemOf } from '../switchover/plan.ts';
 import type { PlannedCluster, SwitchoverPlan } from '../switchover/record.ts';
-import { requireCompatibleVersions } from '../versions.ts';
+import { findSeedingProblem, requireCompatibleVersions } from '../versions.ts';
 import { type PromotedState, readPromoted, seedingProblems } from './promoted.ts';
 
 const UNCHECKED = "the old source's client ports can be checked only once it has a leader";
@@ -61,6 +61,9 @@ export async function checkClusters(
     promoted = await readPromoted(client, nextConfig);
     await client.requireRoot();
     if (versions.length > 0) requireCompatibleVersions([promoted.version], versions);
+    const hasAuth = async (): Promise<boolean> => (await client.authStatus())?.enabled === true;
+    const tooOld = await findSeedingProblem(versions, hasAuth);
+    if (tooOld !== undefined) blockers.push(`at the old source, ${tooOld}`);
     const needs = {
       clusterId: plan.standby.clusterId,
       commonRevision,

@@ -63,6 +63,7 @@ export class Feed {
   #isClosed = false;
   /** Called when `acknowledged` may have advanced. */
   onAcknowledged: () => void = () => undefined;
+  confirmed: () => number = () => 0;
   caughtUp: () => UpdateHeader['caughtUp'] = () => undefined;
 
   constructor(options: FeedOptions) {
@@ -165,6 +166,7 @@ export class Feed {
       base,
       isReset,
       commit,
+      confirmed: this.confirmed(),
       entries,
       files: isComplete && version !== follower.version ? files : {},
       version: isComplete ? `${this.#id}/${version}` : request.version,

@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { Agent as HttpAgent } from 'node:http';
 import { Agent as HttpsAgent } from 'node:https';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Position } from '../../base/model/position.ts';
 import type { RunContext } from '../../config/context.ts';
@@ -10,11 +11,15 @@ import { withoutFatalErrors } from '../../sources/raft/ha/feed-client.ts';
 import { corruptFeed } from '../../sources/raft/ha/feed-frames.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
 import type { TimestampFile } from '../../storage/data-dir/timestamp-file.ts';
+import { pressureOn } from '../core/retention.ts';
 import { decodeUpdate, FEED_PATH, type Update } from './feed-format.ts';
 import { storeSharedFiles } from './shared-files.ts';
 
 /** The active instance counts as lost after this long without a response. */
 const SILENT_MS = 1_500;
+const MEASURE_DISK_MS = 250;
+/** The pause while the disk is full. It is long enough for the active instance to stop waiting. */
+const DISK_FULL_MS = 2_000;
 
 interface FollowHooks {
   /** Called after shared files have been stored. */
@@ -34,6 +39,10 @@ export class FeedFollower {
   /** The active instance's commit index; undefined while it is not followed. */
   #commit: number | undefined;
   #isWarm = false;
+  /** The last entry that a majority of the standby is known to have, if the feed reports it. */
+  #confirmed: number | undefined;
+  #measureDueMs = 0;
+  #isDiskFull = false;
 
   constructor(context: RunContext, storage: Storage, sourceId: bigint) {
     this.#sourceId = sourceId;
@@ -49,11 +58,14 @@ export class FeedFollower {
 
   get status(): PassiveStatus {
     const { index } = this.#position;
+    const hasGap =
+      this.#confirmed !== undefined && this.#confirmed < Math.max(1, this.#storage.log.base.index);
     return {
       warm: this.#isWarm,
       durable: this.#storage.log.durableIndex,
       confirmed: index,
       lag_entries: Math.max(0, (this.#commit ?? 0) - index),
+      ...(hasGap && { lacks_entries: true }),
     };
   }
 
@@ -71,6 +83,11 @@ export class FeedFollower {
           this.#poll(active, agent, signal),
         );
         if (!this.isFollowing) logger.info({ url }, 'following the active instance');
+        await this.#trim(update);
+        if (!this.#checkRoomFor(update)) {
+          await sleep(DISK_FULL_MS, undefined, { signal }).catch(() => undefined);
+          continue;
+        }
         await this.#store(update, hooks);
         if (Object.keys(update.files).length > 0) await hooks.onFiles();
       }
@@ -112,6 +129,34 @@ export class FeedFollower {
     }
   }
 
+  /** Keeps what the active instance keeps or, if space is short here, what a majority needs. */
+  async #trim({ base, confirmed }: Update): Promise<void> {
+    const { log } = this.#storage;
+    this.#confirmed = confirmed;
+    if (performance.now() >= this.#measureDueMs) {
+      await log.fitToDisk();
+      this.#measureDueMs = performance.now() + MEASURE_DISK_MS;
+    }
+    const hasRoom =
+      pressureOn(log, this.#context.config.logMaxSize) !== 'critical' && !log.disk.isShort;
+    const unneeded = hasRoom ? base.index : Math.max(base.index, confirmed ?? 0);
+    await log.trim(Math.min(unneeded, this.#position.index));
+  }
+
+  /** Returns false, and reports it once, if the update's entries could fill the disk. */
+  #checkRoomFor({ entries, isReset, commit }: Update): boolean {
+    const { sizeBytes, disk } = this.#storage.log;
+    const wasFull = this.#isDiskFull;
+    this.#isDiskFull = entries.length > 0 && !isReset && sizeBytes >= disk.limitBytes;
+    if (!this.#isDiskFull) return true;
+    const text =
+      'the disk of --data-dir is nearly full, so this passive instance is falling behind';
+    if (!wasFull) this.#context.errors.report(new SyncerError('LOG_FULL', text));
+    this.#commit = commit;
+    this.#isWarm = false;
+    return false;
+  }
+
   async #store(
     { base, isReset, entries, commit, files, version, caughtUp }: Update,
     { mayDropPromotion }: FollowHooks,
@@ -135,7 +180,6 @@ export class FeedFollower {
       await log.sync();
     }
     await storeSharedFiles(this.#context.config.dataDir, files, mayDropPromotion);
-    await log.trim(Math.min(base.index, this.#position.index));
     if (caughtUp !== undefined) this.#lastCaughtUp.record(caughtUp.agoMs, caughtUp.rate);
     this.#version = version;
     this.#commit = commit;

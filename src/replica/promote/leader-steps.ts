@@ -31,7 +31,7 @@ export interface TransferOptions {
 interface Host {
   /** Notified after each step of the leader, and at least once per tick. */
   readonly stepped: Condition;
-  readonly snapshots: Pick<SnapshotSupply, 'suppliesReset' | 'resetFailure'>;
+  readonly snapshots: Pick<SnapshotSupply, 'suppliesReset' | 'suppliesStored' | 'resetFailure'>;
   readonly handleReady: (ready: LeaderReady) => void;
   readonly holdWrites: () => void;
   /**
@@ -188,12 +188,12 @@ export class LeaderSteps {
 
   /**
    * Throws PROMOTE_INCONSISTENT if at least half of the members need a snapshot that they cannot
-   * get. After replication has ended, no snapshot of the source is sent.
+   * get. After replication has ended, no snapshot of the source is downloaded.
    */
   #requireRecoverableMajority(): void {
     const { members } = this.#leader;
-    const { suppliesReset, resetFailure } = this.#host.snapshots;
-    if (suppliesReset) return;
+    const { suppliesReset, suppliesStored, resetFailure } = this.#host.snapshots;
+    if (suppliesReset || suppliesStored) return;
     if (resetFailure !== undefined) {
       const text = `the standby members could not install the snapshot that cancels their watches (${resetFailure.message}): fix the cause and restart etcd-syncer to resume the promotion, or start one member with \`etcd --force-new-cluster\``;
       throw new SyncerError('PROMOTE_INCONSISTENT', text);

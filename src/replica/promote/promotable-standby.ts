@@ -36,6 +36,8 @@ import {
 } from './skip-revisions.ts';
 import type { WatchReset } from './watch-reset.ts';
 
+const FAILURE_CHECK_MS = 250;
+
 /** The parts of a replica session that a promotion uses. */
 interface SessionParts {
   readonly source: SourceAccess;
@@ -218,7 +220,10 @@ export class PromotableStandby implements Promotable {
   }
 
   async waitForProgress(timeoutMs: number, signal: AbortSignal): Promise<void> {
-    await this.#parts.node.stepped.next(signal, timeoutMs);
+    const { node, ended } = this.#parts;
+    // A session that has failed makes no progress, and its error says why.
+    if (ended.reason instanceof SyncerError) throw ended.reason;
+    await node.stepped.next(signal, Math.min(timeoutMs, FAILURE_CHECK_MS));
   }
 
   holdWrites(): void {

@@ -55,6 +55,14 @@ export class Seeder {
     return snapshot.meta.revision;
   }
 
+  /** Returns true if there is a snapshot, and auth is enabled in the newest. */
+  async newestHasAuth(): Promise<boolean> {
+    const pending = this.#options.snapshots.find();
+    if (pending === undefined) return false;
+    await using snapshot = await SnapshotFile.open(pending.file, 'known');
+    return snapshot.meta.auth.enabled;
+  }
+
   /**
    * Downloads a snapshot of the source. Throws SNAPSHOT_WRITE if there is not enough disk space.
    */

@@ -7,8 +7,9 @@ import type { Condition } from '../../base/util/condition.ts';
 import type { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import type { Leader } from '../core/leader.ts';
-import type { LeaderReady } from '../core/types.ts';
+import type { LeaderReady, MemberView } from '../core/types.ts';
 import type { WatchReset } from '../promote/watch-reset.ts';
+import { findSeedingProblem } from '../versions.ts';
 import type { Seeder } from './seeder.ts';
 
 /** Timeout for reading the source's commit index. */
@@ -26,6 +27,8 @@ const EMPTY_REVISION = 1;
  * of the members.
  */
 const RESET_ATTEMPTS = 5;
+/** Likewise for the snapshot of the source that is on disk. */
+const STORED_ATTEMPTS = 5;
 
 export interface SnapshotSupplyOptions {
   /** The standby's etcd members. */
@@ -36,8 +39,13 @@ export interface SnapshotSupplyOptions {
     /** Returns the source's commit index as of this call; undefined on timeout. */
     readIndex(timeoutMs: number, signal: AbortSignal): Promise<number | undefined>;
   };
-  readonly seeder: Pick<Seeder, 'newest' | 'newestRevision' | 'save' | 'send' | 'clear'>;
+  readonly seeder: Pick<
+    Seeder,
+    'newest' | 'newestRevision' | 'newestHasAuth' | 'save' | 'send' | 'clear'
+  >;
   readonly watchReset: Pick<WatchReset, 'prepare' | 'send'>;
+  /** Returns a member's etcd version, which it reports when it connects. */
+  readonly versionOf: (member: bigint) => string | undefined;
   /** Returns the highest revision among the standby's members. */
   readonly highestRevision: () => Promise<number>;
   /** The revision up to which a failback has saved the standby's data. It permits one seeding. */
@@ -74,6 +82,14 @@ export class SnapshotSupply {
   readonly #host: Host;
   #isBusy = false;
   #isSeeded = false;
+  #lacksSpace = false;
+  /** The source's commit index when a download was last attempted. */
+  #requestedIndex = 0;
+  /**
+   * Attempts left to send the snapshot on disk after replication has ended; undefined as long as a
+   * majority can do without it.
+   */
+  #storedAttempts: number | undefined;
   /** The index of the snapshot last sent to each member, kept until that member is following. */
   readonly #sent = new Map<bigint, number>();
   /** Consecutive snapshots that a member received but did not install. */
@@ -89,6 +105,33 @@ export class SnapshotSupply {
 
   get isBusy(): boolean {
     return this.#isBusy;
+  }
+
+  /** True while seeding fails for lack of disk space. */
+  get lacksSpace(): boolean {
+    return this.#isBusy && this.#lacksSpace;
+  }
+
+  /** The next snapshot that a member gets includes at least this source entry. */
+  get nextIndex(): number {
+    return Math.max(this.#options.seeder.newest ?? 0, this.#requestedIndex);
+  }
+
+  /**
+   * True if a lagging member can get the snapshot on disk although replication has ended. The
+   * source's leader may have sent it in place of entries while the standby was down.
+   */
+  get suppliesStored(): boolean {
+    if (this.#storedAttempts === 0 || this.#leader.beginsWithReset) return false;
+    return this.#leader.members.some(member => this.#canInstallStored(member));
+  }
+
+  #canInstallStored({ state, committed }: MemberView): boolean {
+    if (state !== 'behind') return false;
+    const { seeder, log } = this.#options;
+    const { newest } = seeder;
+    if (newest === undefined || newest < log.base.index || newest > log.lastIndex) return false;
+    return (this.#leader.positionOf(newest)?.index ?? 0) > committed;
   }
 
   /**
@@ -113,6 +156,7 @@ export class SnapshotSupply {
       this.#rejections = 0;
     }
     if (!this.#isSeeded) this.#checkSeeded();
+    if (this.#leader.hasEnded && this.#lacksMajority) this.#storedAttempts ??= STORED_ATTEMPTS;
     if (!this.#isBusy && this.#needsSnapshot) void this.#seed();
     if (!this.suppliesReset) return;
     // Clients are waiting, so send this snapshot to all members in parallel.
@@ -153,10 +197,17 @@ export class SnapshotSupply {
     this.#host.handleReady(this.#leader.finishInstall(member.id));
   }
 
+  get #lacksMajority(): boolean {
+    const { members } = this.#leader;
+    const missing = members.filter(({ state }) => state === 'behind' || state === 'away');
+    return 2 * missing.length >= members.length;
+  }
+
   get #needsSnapshot(): boolean {
-    // Once replication has ended, the source's history diverges from the standby's. The standby's
-    // next leader sends its own snapshot instead.
-    if (this.#leader.hasEnded || this.#host.isChangingMembers()) return false;
+    // Once replication has ended, the source's history diverges from the standby's, so nothing is
+    // downloaded. A minority gets its snapshot from the standby's next leader.
+    if (this.#leader.hasEnded) return this.#storedAttempts !== undefined && this.suppliesStored;
+    if (this.#host.isChangingMembers()) return false;
     return (
       this.#leader.needsBaseSnapshot || this.#leader.members.some(({ state }) => state === 'behind')
     );
@@ -168,12 +219,15 @@ export class SnapshotSupply {
     let delayMs = Math.min(RETRY_MS * 2 ** this.#rejections, MAX_RETRY_MS);
     while (this.#needsSnapshot && this.#leader.isLeading && !signal.aborted) {
       try {
+        this.#lacksSpace = false;
         await this.#seedOnce();
         delayMs = RETRY_MS;
       } catch (error) {
         if (signal.aborted) break;
         const failure = toSyncerError(error);
-        if (failure.code === 'STANDBY_AHEAD') {
+        this.#lacksSpace = failure.code === 'SNAPSHOT_WRITE';
+        if (this.#storedAttempts) this.#storedAttempts -= 1;
+        if (failure.code === 'STANDBY_AHEAD' || failure.code === 'STANDBY_VERSION') {
           this.#host.fail(failure);
           break;
         }
@@ -191,11 +245,15 @@ export class SnapshotSupply {
     const { seeder, source, members, signal, logger } = this.#options;
     // Members may have served clients everything that the source has committed so far, so the
     // snapshot must not be older.
-    const minIndex = await source.readIndex(READ_INDEX_TIMEOUT_MS, signal);
-    if (minIndex === undefined) return;
+    const minIndex = this.#leader.hasEnded
+      ? undefined
+      : await source.readIndex(READ_INDEX_TIMEOUT_MS, signal);
     if (this.#leader.needsBaseSnapshot) {
+      if (minIndex === undefined) return;
       if (!(await this.#canUseExistingSnapshot())) await this.#ensureSnapshot(minIndex);
       await this.#requireStandbyNotAhead();
+      const problem = await this.#findVersionProblem(members);
+      if (problem !== undefined) throw new SyncerError('STANDBY_VERSION', problem);
       this.#host.handleReady(this.#leader.startLog(seeder.newest ?? 0));
       logger.info(
         { source_index: seeder.newest },
@@ -203,12 +261,29 @@ export class SnapshotSupply {
       );
       return;
     }
-    for (const { id, state, committed } of this.#leader.members) {
-      const member = members.find(each => each.id === id);
-      if (state !== 'behind' || member === undefined) continue;
-      this.#checkInstalled(id, committed);
-      await this.#install(member, minIndex);
+    await this.#seedLaggingMembers(minIndex);
+  }
+
+  /** @param minIndex undefined without a source, when only the snapshot on disk can be sent */
+  async #seedLaggingMembers(minIndex: number | undefined): Promise<void> {
+    let refusal: string | undefined;
+    for (const view of this.#leader.members) {
+      const member = this.#options.members.find(({ id }) => id === view.id);
+      if (view.state !== 'behind' || member === undefined) continue;
+      if (minIndex === undefined && !this.#canInstallStored(view)) continue;
+      this.#checkInstalled(view.id, view.committed);
+      const problem = await this.#findVersionProblem([member]);
+      if (problem === undefined) await this.#install(member, minIndex ?? 0);
+      refusal ??= problem;
     }
+    if (refusal !== undefined) throw new SyncerError('STANDBY_PATCH_FIRST', refusal);
+  }
+
+  /** Returns the reason why these members must not get the newest snapshot, if there is one. */
+  async #findVersionProblem(members: readonly Member[]): Promise<string | undefined> {
+    const { versionOf, seeder } = this.#options;
+    const versions = members.flatMap(({ id }) => versionOf(id) ?? []);
+    return await findSeedingProblem(versions, () => seeder.newestHasAuth());
   }
 
   /**
@@ -244,6 +319,7 @@ export class SnapshotSupply {
   async #ensureSnapshot(minIndex: number): Promise<void> {
     const { seeder } = this.#options;
     if ((seeder.newest ?? 0) >= minIndex) return;
+    this.#requestedIndex = minIndex;
     await seeder.save();
     const { newest = 0 } = seeder;
     if (newest >= minIndex) return;
@@ -273,6 +349,8 @@ export class SnapshotSupply {
     // snapshot would only make the member wait longer.
     const isAhead = newest > log.lastIndex;
     const isCoveredByLog = newest >= log.base.index && !isAhead;
+    // The watch reset may have restarted the log since the caller checked.
+    if (this.#leader.beginsWithReset) return;
     const position = isCoveredByLog ? this.#leader.beginInstall(id, newest) : undefined;
     if (position === undefined) {
       const isMapped = (): boolean => this.#leader.isMapped(newest);

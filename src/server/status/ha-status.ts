@@ -40,4 +40,6 @@ export interface PassiveStatus {
   readonly confirmed: number;
   /** Committed entries that the active instance has and this one lacks. */
   readonly lag_entries: number;
+  /** In replica mode: the standby is not known to have the entries that precede this instance's log. */
+  readonly lacks_entries?: boolean;
 }

@@ -368,6 +368,16 @@ function assessPassive(ha: Status['ha']): Assessment {
     };
   }
   const detail = `${writer.name} is active: ${writer.url}.`;
+  if (ha?.standby?.warm === true && ha.standby.lacks_entries === true) {
+    return {
+      kind: 'lacks entries',
+      side: 'destination',
+      state: 'warning',
+      text: 'This instance is passive, and may lack entries that the standby needs for a failover',
+      detail,
+      action: 'Keep the active instance running until a majority of the standby has caught up.',
+    };
+  }
   return ha?.standby?.warm === true
     ? {
         kind: 'stands by',

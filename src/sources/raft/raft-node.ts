@@ -27,6 +27,8 @@ const DISK_BACKLOG_BYTES = 64 * 1024 * 1024;
  * before waiting for a response.
  */
 const MAX_UNWRITTEN_BYTES = 2 * DISK_BACKLOG_BYTES;
+/** How much a full log may still grow while it waits for its entries to be committed. */
+const OVERRUN_BYTES = 4 * 1024 * 1024;
 /**
  * Minimum interval between heartbeat responses while appends are dropped, because a probing leader
  * resends its append for each one. It must stay below etcd's election timeout: if the learner has
@@ -93,6 +95,8 @@ export class RaftNode {
   /** The term whose leader gets no responses, and until when. */
   #ignored = { term: 0, untilMs: 0 };
   #received: number;
+  /** The end and size of the log when it reached its limit; undefined while it is below. */
+  #filledAt: { readonly index: number; readonly bytes: number } | undefined;
 
   constructor(options: RaftNodeOptions) {
     this.#options = options;
@@ -170,6 +174,7 @@ export class RaftNode {
 
   #step(message: Message): void {
     if (this.#failed) return;
+    this.#checkLogSize();
     if (message.type === MessageType.App && this.#dropsAppends) {
       // Drop empty appends too. Rejecting one because of the gap before it would put the leader
       // into probe mode.
@@ -262,9 +267,21 @@ export class RaftNode {
     return (this.#isLogFull || log.unwrittenBytes > MAX_UNWRITTEN_BYTES) && !isVoter();
   }
 
-  get #isLogFull(): boolean {
+  #checkLogSize(): void {
     const { log, maxLogBytes } = this.#options;
-    return log.sizeBytes >= maxLogBytes;
+    const bytes = log.sizeBytes;
+    if (bytes < Math.min(maxLogBytes, log.disk.limitBytes)) this.#filledAt = undefined;
+    else this.#filledAt ??= { index: log.lastIndex, bytes };
+  }
+
+  /**
+   * A log at its limit accepts appends until its entries are committed. Only committed entries can be
+   * trimmed, and a new leader sends no commit index before one of its appends has succeeded.
+   */
+  get #isLogFull(): boolean {
+    if (this.#filledAt === undefined) return false;
+    const { index, bytes } = this.#filledAt;
+    return this.#commit >= index || this.#options.log.sizeBytes >= bytes + OVERRUN_BYTES;
   }
 
   #handle(ready: Ready): void {

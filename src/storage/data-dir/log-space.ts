@@ -29,7 +29,7 @@ export class LogSpace {
   /** Call after the destination has confirmed more entries. */
   async trim(): Promise<void> {
     const { log, maxBytes } = this.#options;
-    await log.trim(this.#trimmableIndex);
+    await log.trim(await this.#trimmableIndex());
     if (log.sizeBytes < maxBytes) this.#isFull = false;
   }
 
@@ -51,11 +51,13 @@ export class LogSpace {
 
   /**
    * The index up to which the log may be trimmed. Entries that passive instances need are kept
-   * while the log is at most half full.
+   * while the log is at most half full, and the disk has room.
    */
-  get #trimmableIndex(): number {
+  async #trimmableIndex(): Promise<number> {
     const { log, state, maxBytes, unneededUpTo } = this.#options;
     const { index } = state.durable;
-    return log.sizeBytes > maxBytes / 2 ? index : Math.min(index, unneededUpTo());
+    if (unneededUpTo() >= index || log.sizeBytes > maxBytes / 2) return index;
+    const { limitBytes } = await log.measureDisk();
+    return log.sizeBytes > limitBytes / 2 ? index : Math.min(index, unneededUpTo());
   }
 }

@@ -4,6 +4,7 @@ import { LogTerms } from '../../base/model/log-terms.ts';
 import type { Position } from '../../base/model/position.ts';
 import { writeAll } from '../../base/util/files.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
+import { type DiskShare, measureDiskShare, UNMEASURED } from './disk-share.ts';
 import { EntryCache } from './entry-cache.ts';
 import { type EntryMarks, endOfRead, type Mark } from './entry-marks.ts';
 import { MAX_RUN_BYTES, runAt } from './entry-run.ts';
@@ -21,6 +22,9 @@ import { WriteBuffer } from './write-buffer.ts';
  */
 
 const SEGMENT_BYTES = 64 * 1024 * 1024;
+/** Only whole segments are trimmed, so they are smaller on a disk that has room for fewer. */
+const SEGMENTS_PER_DISK = 8;
+const MIN_SEGMENT_BYTES = 4_096;
 /**
  * Size of the cache of recent entries. Older ones that the destination needs are read from disk,
  * which is cheap.
@@ -64,6 +68,7 @@ export class SegmentedLog {
   #truncatedTo = Number.POSITIVE_INFINITY;
   #writing: Promise<void> | undefined;
   #failure: SyncerError | undefined;
+  #disk = UNMEASURED;
 
   private constructor(options: SegmentedLogOptions, contents: LogContents) {
     this.#options = options;
@@ -128,6 +133,25 @@ export class SegmentedLog {
     let bytes = this.#buffer.bytes;
     for (const segment of this.#segments) bytes += segment.sizeBytes;
     return bytes;
+  }
+
+  /** The result of the last `fitToDisk`. The caller enforces the limit. */
+  get disk(): DiskShare {
+    return this.#disk;
+  }
+
+  /** Throws LOG_WRITE. */
+  async measureDisk(): Promise<DiskShare> {
+    try {
+      return await measureDiskShare(this.#options.dir, this.sizeBytes - this.unwrittenBytes);
+    } catch (error) {
+      throw writeError(error);
+    }
+  }
+
+  /** Updates `disk`, and with it the size of the segments. Throws LOG_WRITE. */
+  async fitToDisk(): Promise<void> {
+    this.#disk = await this.measureDisk();
   }
 
   /** Bytes in memory that are not on disk yet. */
@@ -262,16 +286,27 @@ export class SegmentedLog {
   /**
    * Removes whole segments that hold nothing after `index`. `base` moves to a segment boundary at
    * or below `index`.
+   *
+   * @param keepBytes how much of the end of the log to keep in any case
    */
-  async trim(index: number): Promise<void> {
-    if (index >= this.lastIndex) await this.#rotateFullSegment();
+  async trim(index: number, keepBytes = 0): Promise<void> {
+    // This comes first, because a full disk has no room for a new segment.
+    await this.#dropSegments(index, keepBytes);
+    if (index < this.lastIndex || keepBytes > 0) return;
+    await this.#rotateFullSegment();
+    await this.#dropSegments(index, 0);
+  }
+
+  async #dropSegments(index: number, keepBytes: number): Promise<void> {
+    let keptBytes = 0;
     // The first segment kept must be durable, because until then the older ones hold the only copy
     // of the term and vote. Its base entry must also still be in the log: if a leader overwrote
     // that entry, the segment holds replacements that precede its own base.
-    const keep = this.#segments.findLastIndex(
-      ({ isDurable, base }) =>
-        isDurable && base.index <= index && this.#terms.termAt(base.index) === base.term,
-    );
+    const keep = this.#segments.findLastIndex(({ isDurable, base, sizeBytes }) => {
+      keptBytes += sizeBytes;
+      const canBeFirst = isDurable && this.#terms.termAt(base.index) === base.term;
+      return canBeFirst && base.index <= index && keptBytes >= keepBytes;
+    });
     if (keep <= 0) return;
     const dropped = this.#segments.splice(0, keep);
     this.#terms.trim((this.#segments[0] as Segment).base.index);
@@ -285,7 +320,7 @@ export class SegmentedLog {
    */
   async #rotateFullSegment(): Promise<void> {
     const { number, sizeBytes } = this.#current;
-    const isFull = sizeBytes >= (this.#options.segmentBytes ?? SEGMENT_BYTES);
+    const isFull = sizeBytes >= this.#segmentBytes;
     if (!isFull || this.#buffer.bytes > 0 || this.#failure !== undefined) return;
     this.#startSegment({ index: this.lastIndex, term: this.lastTerm }, number + 1);
     await this.sync();
@@ -355,6 +390,11 @@ export class SegmentedLog {
     this.#durableIndex = Math.min(this.#durableIndex, index - 1);
   }
 
+  get #segmentBytes(): number {
+    const fitting = Math.max(MIN_SEGMENT_BYTES, this.#disk.limitBytes / SEGMENTS_PER_DISK);
+    return Math.min(this.#options.segmentBytes ?? SEGMENT_BYTES, fitting);
+  }
+
   get #current(): Segment {
     return this.#segments.at(-1) as Segment;
   }
@@ -366,7 +406,7 @@ export class SegmentedLog {
   #beginWrite(): void {
     if (this.#buffer.bytes > 0) return;
     const { number, sizeBytes } = this.#current;
-    if (sizeBytes >= (this.#options.segmentBytes ?? SEGMENT_BYTES)) {
+    if (sizeBytes >= this.#segmentBytes) {
       this.#startSegment({ index: this.lastIndex, term: this.lastTerm }, number + 1);
       return;
     }

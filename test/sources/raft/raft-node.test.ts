@@ -223,3 +223,21 @@ test('appends that wait for the checkpoint are released when it is claimed', asy
   await other.node.stop();
   expect(send).toHaveBeenCalledWith([expect.objectContaining({ reject: true, rejectHint: 4 })]);
 });
+
+test("a full log accepts a new leader's append, without which its entries are never committed", async () => {
+  await using setup = await startNode({ maxLogBytes: 1_000 });
+  const { node, log } = setup;
+  node.receive(append(1, 2_000));
+  await node.stop();
+  node.receive({ ...append(2), entries: [], from: 2n, term: 2, commit: 1 });
+  await node.stop();
+  expect(node.commit).toBe(1);
+  node.receive({ ...append(2), from: 2n, term: 2 });
+  expect([log.lastIndex, node.droppedAppends]).toEqual([1, 1]);
+});
+
+test('a full log stays bounded if the leader commits nothing', async () => {
+  await using setup = await startNode({ maxLogBytes: 1_000 });
+  for (let index = 1; index <= 10; index += 1) setup.node.receive(append(index, 1024 ** 2));
+  expect(setup.log.lastIndex).toBe(5);
+});

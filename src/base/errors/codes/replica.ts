@@ -26,10 +26,18 @@ export const REPLICA_ERRORS = {
   },
   STANDBY_VERSION: {
     what: '--mode=replica does not support this combination of etcd versions at the source and the standby.',
-    why: "Both clusters must run etcd 3.5, 3.6 or 3.7, and the standby must run the source's minor version or the next one.",
+    why: "Both clusters must run etcd 3.5, 3.6 or 3.7, and the standby must run the source's minor version or the next one. With auth enabled, the standby needs 3.5.6 or later.",
     action:
-      "Compare the versions with `etcdctl endpoint status` on both clusters. Run the standby on the source's minor version or the next one, then start etcd-syncer again. If that is not possible, or the source runs 3.4, use --mode=mirror.",
+      "Compare the versions with `etcdctl endpoint status` on both clusters. Run the standby on the source's minor version or the next one, with a current patch release, then start etcd-syncer again. If that is not possible, or the source runs 3.4, use --mode=mirror.",
     effect: 'stops',
+    appliesTo: ['replica'],
+  },
+  STANDBY_PATCH_FIRST: {
+    what: 'A member of the standby runs an etcd release that cannot be sent a snapshot while auth is enabled. If it falls behind or loses its disk, it cannot catch up.',
+    why: 'Before 3.5.6, etcd does not restore its auth state correctly from a snapshot, and then rejects writes that the source accepted.',
+    action:
+      "Restart the standby's members, one at a time, on the latest etcd 3.5 release. Leave etcd-syncer running.",
+    effect: 'retried',
     appliesTo: ['replica'],
   },
   STANDBY_RELEASE_DIFFERS: {
