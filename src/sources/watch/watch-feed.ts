@@ -91,6 +91,8 @@ export class WatchFeed {
   #header: Header | undefined;
   #wakeAppendLoop: (() => void) | undefined;
   #mergeTimer: NodeJS.Timeout | undefined;
+  /** The highest revision passed to `waitForLog`. */
+  #awaitedRevision = 0;
   /** Pending calls of `waitForLog`. They are woken whenever the log grows, and on abort. */
   #logWaiters: (() => void)[] = [];
   #syncing: Promise<void> | undefined;
@@ -172,9 +174,14 @@ export class WatchFeed {
     this.requestProgress(revision);
   }
 
-  /** Resolves when the log has all events up to a revision. */
+  /**
+   * Resolves when the log has all events up to a revision. The log may exceed its limit until then,
+   * because it cannot be trimmed before the caller's full read has ended.
+   */
   async waitForLog(revision: number): Promise<void> {
     const { log, signal } = this.#options;
+    this.#awaitedRevision = Math.max(this.#awaitedRevision, revision);
+    this.resumeIfSpace();
     this.requestProgress(revision);
     while (log.last < revision) {
       signal.throwIfAborted();
@@ -305,7 +312,8 @@ export class WatchFeed {
 
   get #isFull(): boolean {
     const { log } = this.#options;
-    return log.isFull || this.#toAppendBytes + log.unwrittenBytes >= MAX_WAITING_BYTES;
+    const isAtLimit = log.isFull && log.last >= this.#awaitedRevision;
+    return isAtLimit || this.#toAppendBytes + log.unwrittenBytes >= MAX_WAITING_BYTES;
   }
 
   /** Appends released revisions to the log until the signal is aborted. */

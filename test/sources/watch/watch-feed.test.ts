@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
 import { EntryLog } from '../../../src/sources/watch/entry-log.ts';
@@ -164,4 +164,19 @@ test('treats "permission denied" as final only with a fresh token', async () => 
   await until(() => forgotten.feed.isOpen, 'the watch to open');
   const forbidden = await start(['a'], {}, () => refusal);
   expect(await forbidden.ended).toMatchObject({ code: 'SOURCE_PERMISSION' });
+});
+
+test('a full log still receives the events that a full read is waiting for', async () => {
+  const { feed, log, streams } = await start(['a']);
+  await until(() => feed.isOpen, 'the watch to open');
+  const [stream] = streams as [FakeStream];
+  vi.spyOn(log, 'isFull', 'get').mockReturnValue(true);
+  stream.put('a', 11);
+  await until(() => stream.isPaused, 'the watch to pause');
+  stream.put('a', 12);
+  const waiting = feed.waitForLog(12);
+  expect(stream.isPaused && stream.queued.length > 0).toBe(false);
+  await waiting;
+  stream.put('a', 13);
+  await until(() => stream.isPaused, 'the watch to pause again');
 });
