@@ -20,6 +20,7 @@ export function planText(plan: FailbackCheck): string {
     "  3. Overwrite it with the promoted cluster's data, and keep it as that cluster's standby.",
     '',
     'Stop the clients that still use the old source: their revisions, leases and locks become invalid.',
+    'Unless etcd-syncer runs with --forward-writes=false, it will forward writes from the old source, whose CAs and peer ports then grant root at the promoted cluster.',
     ...warnings.map(text => `Warning: ${text}.`),
     '',
     ...(blockers.length === 0

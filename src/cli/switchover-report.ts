@@ -1,6 +1,15 @@
 import { printable } from '../base/util/printable.ts';
 import type { SwitchoverAttempt, SwitchoverCheck } from '../server/status/switchover-status.ts';
 
+const FORWARDING = [
+  "Afterwards the old source's clients depend on etcd-syncer, which forwards their writes.",
+  'Its CAs and peer ports then grant root at the new source. To prevent that, run with --forward-writes=false.',
+];
+const READ_ONLY = [
+  'Afterwards the old source is read-only, because of --forward-writes=false.',
+  'Move its clients at once: their writes will fail, and their leases will expire.',
+];
+
 /** How a switchover ended. `seconds` is missing if etcd-syncer restarted after the last step. */
 export interface SwitchoverEnd
   extends Pick<SwitchoverAttempt, 'from' | 'to' | 'seconds' | 'error'> {
@@ -8,7 +17,13 @@ export interface SwitchoverEnd
 }
 
 /** Formats what a switchover would do, or why it cannot start. */
-export function planText({ source, standby, blockers, warnings = [] }: SwitchoverCheck): string {
+export function planText({
+  source,
+  standby,
+  blockers,
+  warnings = [],
+  forwards_writes = true,
+}: SwitchoverCheck): string {
   const describe = ({ cluster_id, members, client_urls }: typeof source): string =>
     `cluster ${cluster_id}: ${members.join(', ')} (${client_urls.join(', ')})`;
   const steps = [
@@ -17,7 +32,7 @@ export function planText({ source, standby, blockers, warnings = [] }: Switchove
     '  2. Fence the source, and drain its last writes to the standby. Writes pause at both clusters.',
     '  3. Make the fence permanent. This is the point of no return.',
     '  4. Promote the standby, and replicate from it to the old source. Writes resume.',
-    "Afterwards the old source's clients depend on etcd-syncer, which forwards their writes.",
+    ...(forwards_writes ? FORWARDING : READ_ONLY),
   ];
   return toText([
     blockers.length === 0 ? 'Ready to switch over.' : 'Not ready to switch over.',

@@ -83,7 +83,13 @@ export function loadSettings(flags: GivenFlags, environment: NodeJS.ProcessEnv):
 
 function toConfig(settings: readonly Setting[]): Config {
   const entries = settings.map(({ name, value }) => [name, value]);
-  const values = Object.fromEntries(entries) as Omit<Config, 'ensemble'>;
+  const forwardsAfterSwitchover = settings.some(
+    ({ name, value, origin }) => name === 'forwardWrites' && (value || origin === 'default'),
+  );
+  const values = { ...Object.fromEntries(entries), forwardsAfterSwitchover } as Omit<
+    Config,
+    'ensemble'
+  >;
   if (values.source !== 'zookeeper') return { ...values, ensemble: [] };
   // Clear sourceEndpoints so that no etcd client connects to ZooKeeper's ports. ZooKeeper has no
   // users that etcd could replicate.

@@ -56,6 +56,8 @@ export interface Config extends ValuesOf<typeof ROWS> {
    * then empty.
    */
   readonly ensemble: readonly string[];
+  /** Whether writes are forwarded after a switchover or failback: unless that was explicitly refused. */
+  readonly forwardsAfterSwitchover: boolean;
 }
 
 /** Lists the options in table order, each with its heading. */

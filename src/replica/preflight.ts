@@ -30,6 +30,7 @@ import { firstOwnMember, isOwn } from './ha/own-members.ts';
 import { isBeingPromoted } from './ha/promotion-mark.ts';
 import { checkListenUrls } from './peer/listen-check.ts';
 import { readRecordSummary } from './record-file.ts';
+import { checkForwarding } from './requests/preflight.ts';
 import { directedConfig } from './switchover/direction.ts';
 import { checkSwitchoverOptions } from './switchover/preflight.ts';
 import { NO_SWITCHOVER, switchoverFile } from './switchover/record.ts';
@@ -109,7 +110,8 @@ async function* checkStandby(
       const releases = await checkVersions(config, source, http, standby, voters);
       signal.throwIfAborted();
       const quota = await checkQuota(source, standby, voters);
-      return [releases, quota, await checkSwitchover(options, voters.length)];
+      const forwarding = checkForwarding(config.forwardWrites, voters, standby.real);
+      return [releases, quota, forwarding, await checkSwitchover(options, voters.length)];
     });
     if (isStandalone) {
       const own = standby.virtual.filter(

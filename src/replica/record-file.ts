@@ -1,9 +1,11 @@
+import { createReadStream } from 'node:fs';
 import { z } from 'zod';
-import { errorText, SyncerError } from '../base/errors/errors.ts';
-import { readIfExists, replaceFile } from '../base/util/files.ts';
+import { errorText, SyncerError, systemCode } from '../base/errors/errors.ts';
+import { replaceFile } from '../base/util/files.ts';
 import { HEX_ID, NATURAL, validItems } from '../base/util/stored-json.ts';
 import { decodePayload } from '../etcd/wire/internal-raft-request.ts';
-import type { Span } from './core/log-map.ts';
+import { LogMap, type Span } from './core/log-map.ts';
+import { isQuery } from './core/proposal.ts';
 import { REWRITE_RULES_VERSION } from './core/rewrite.ts';
 import type { LeaderRecord } from './core/types.ts';
 
@@ -18,6 +20,10 @@ import type { LeaderRecord } from './core/types.ts';
  */
 
 const FORMAT = 1;
+/** Used only while the log map omits source entries, which a reader of format 1 would misplace. */
+const FORMAT_WITH_OMISSIONS = 2;
+/** Stored queries that are longer than this in base64 are read as empty entries. */
+const MAX_QUERY_CHARS = 256;
 /** InternalRaftRequest: 1012 authenticate. */
 const LOGIN_TAG = Buffer.of(0xa2, 0x3f);
 
@@ -108,7 +114,8 @@ export async function readRecord(
   const { format, rules, source, standby, record } = (await readJson(path)) ?? {};
   const isSameClusters =
     source === scope.source.toString(16) && standby === scope.standby.toString(16);
-  const isUsable = format === FORMAT && rules === REWRITE_RULES_VERSION && isSameClusters;
+  const isKnown = format === FORMAT || format === FORMAT_WITH_OMISSIONS;
+  const isUsable = isKnown && rules === REWRITE_RULES_VERSION && isSameClusters;
   return isUsable && isLeaderRecord(record) ? record : undefined;
 }
 
@@ -124,7 +131,7 @@ export async function readRecordedClusters(
 
 /** Returns true if `text` is the contents of a file whose record has ended replication. */
 export function isEndedRecord(text: string | null | undefined): boolean {
-  const record = parseJson(text ?? '')?.record;
+  const record = text?.includes('"ended"') ? parseJson(text)?.record : undefined;
   return isLeaderRecord(record) && record.ended !== undefined;
 }
 
@@ -149,13 +156,31 @@ export async function dropPromotion(path: string): Promise<void> {
 
 /** Returns undefined if the file is missing or corrupt. */
 async function readJson(path: string): Promise<Record<string, unknown> | undefined> {
-  let text: string | undefined;
   try {
-    text = await readIfExists(path);
+    return parseJson(await readWithoutLongQueries(path));
   } catch (error) {
+    if (systemCode(error) === 'ENOENT') return undefined;
     throw dataDirError(path, error);
   }
-  return text === undefined ? undefined : parseJson(text);
+}
+
+/**
+ * Older releases stored queries of any size, so their record may not fit in memory. No string in
+ * the file contains a quote, which allows filtering it as a stream.
+ */
+async function readWithoutLongQueries(path: string): Promise<string> {
+  const isLongQuery = (text: string): boolean =>
+    text.length > MAX_QUERY_CHARS && isQuery(Buffer.from(text, 'base64'));
+  const kept: Buffer[] = [];
+  let unfinished = '';
+  for await (const chunk of createReadStream(path, 'utf8') as AsyncIterable<string>) {
+    const pieces = chunk.split('"');
+    pieces[0] = unfinished + pieces[0];
+    unfinished = pieces.pop() ?? '';
+    // Unlike a substring, a buffer does not keep its whole chunk alive.
+    kept.push(Buffer.from(pieces.map(piece => (isLongQuery(piece) ? '"' : `${piece}"`)).join('')));
+  }
+  return Buffer.concat(kept).toString() + unfinished;
 }
 
 function parseJson(text: string): Record<string, unknown> | undefined {
@@ -176,7 +201,8 @@ export async function writeRecord(
 ): Promise<void> {
   const text = JSON.stringify(
     {
-      format: FORMAT,
+      format:
+        record.places && new LogMap(record.places).omitsEntries ? FORMAT_WITH_OMISSIONS : FORMAT,
       rules: REWRITE_RULES_VERSION,
       source: scope.source.toString(16),
       standby: scope.standby.toString(16),

@@ -19,18 +19,18 @@ import {
 } from './cluster.ts';
 import type { LeaderRecord } from './core/types.ts';
 import { markStandbyDiverged } from './end-markers.ts';
-import { forwardLeaseRequest, forwardWrite, TIME_TO_LIVE_PATH } from './forwarding.ts';
 import { isOwn } from './ha/own-members.ts';
 import { HashChecker } from './hash-checker.ts';
 import { FAST_MEMBERSHIP_POLL_MS, MembershipPoller } from './membership-poller.ts';
 import { ReplicaMonitor } from './monitor.ts';
-import type { LeaseResponse } from './peer/routes.ts';
 import { notDialed, type StandbyHandlers, StandbyLink } from './peer/standby-link.ts';
 import { DirectWrites } from './promote/direct-writes.ts';
 import { PromotableStandby } from './promote/promotable-standby.ts';
 import { WatchReset } from './promote/watch-reset.ts';
 import { Readiness } from './readiness/readiness.ts';
 import { readRecord, writeRecord } from './record-file.ts';
+import { Forwarder } from './requests/forwarder.ts';
+import { IndexLeveler } from './requests/index-leveler.ts';
 import { Seeder } from './seeding/seeder.ts';
 import { SnapshotSender } from './seeding/snapshot-sender.ts';
 import type { ActiveInstance, Handover, ReplicaSessionOptions } from './session-options.ts';
@@ -63,6 +63,8 @@ export class ReplicaSession {
   readonly promotable: PromotableStandby;
   readonly monitor: ReplicaMonitor;
   readonly readiness: Readiness;
+  readonly forwarder: Forwarder;
+  readonly leveler: IndexLeveler;
   readonly #context: RunContext;
   readonly #options: ReplicaSessionOptions;
   readonly #lag = new LagClock();
@@ -125,11 +127,18 @@ export class ReplicaSession {
       onLogFull: () => this.monitor.appendDropped(),
       onFailed: fail,
     });
+    this.forwarder = new Forwarder({
+      link: this.link,
+      http: source.http,
+      forwardsWrites: config.forwardWrites,
+      hasSource: () => !(this.hasEnded || this.#sourceLeft.signal.aborted),
+      report: error => errors.report(error),
+    });
     this.directWrites = new DirectWrites(storage.log, this.#forwarders);
     const http = new PeerHttp(options.standbyTls);
     this.#http = http;
     this.#handlers = {
-      forwardLeaseRequest: (path, requestBody) => this.#forwardLeaseRequest(path, requestBody),
+      forwardLeaseRequest: (path, requestBody) => this.forwarder.leaseRequest(path, requestBody),
       events: {
         onMessage: message => this.node.received(message),
         onConnected: member => this.node.connected(member),
@@ -231,6 +240,7 @@ export class ReplicaSession {
       holdsTakeover: () => ha?.takeover?.isHeld === true,
       confirmYield: ha && (() => this.promotable.hasMarked || ha.confirmYield()),
       write: async next => {
+        this.leveler.recorded(next);
         const members = this.link.members.map(member => member.id);
         await writeRecord(config.dataDir.standby, { ...scope, members }, next);
         const hasJustEnded = next.ended !== undefined && record?.ended === undefined;
@@ -239,7 +249,7 @@ export class ReplicaSession {
         ha?.feed.offer(next.ended ?? 0);
         await Promise.all([ha?.feed.shareFiles(), options.handover?.onRecord()]);
       },
-      forward: config.forwardWrites ? data => this.#propose(data) : undefined,
+      forward: config.forwardWrites ? data => this.forwarder.write(data) : undefined,
       requestId: () => requestId(id),
       onCompaction: (index, revision) => this.hashes.compacted(index, revision),
       log: storage.log,
@@ -262,7 +272,15 @@ export class ReplicaSession {
       onFailed: fail,
       signal: until,
     });
+    this.leveler = new IndexLeveler(context, {
+      node: this.node,
+      forwarder: this.forwarder,
+      log: storage.log,
+      learner: learner.memberId,
+      signal: until,
+    });
     this.readiness = new Readiness(context, {
+      requestProblems: nowMs => [...this.forwarder.problems, ...this.leveler.problems(nowMs)],
       source: { clusterId: learner.clusterId, client },
       standby: { clusterId: cluster.clusterId, ...clientPorts },
       node: this.node,
@@ -394,6 +412,7 @@ export class ReplicaSession {
       if (!signal.aborted && this.#failure === undefined) this.node.start();
       hashChecks = this.hashes.run();
       void this.readiness.run();
+      void this.leveler.run();
       onConnected();
       await this.#untilStopped;
     } finally {
@@ -466,7 +485,7 @@ export class ReplicaSession {
     const index = Math.min(this.link.node.commit, this.log.durableIndex);
     const feed = this.#options.ha?.feed;
     feed?.offer(index);
-    this.node.committed(Math.min(index, feed?.acknowledged ?? index));
+    this.leveler.committed(Math.min(index, feed?.acknowledged ?? index));
   }
 
   async #pollMembership(): Promise<void> {
@@ -494,16 +513,6 @@ export class ReplicaSession {
       this.#fail(
         new SyncerError('STANDBY_REMOVED', "the standby has removed etcd-syncer's virtual members"),
       );
-  }
-
-  #propose(data: Uint8Array): boolean {
-    return !this.#sourceLeft.signal.aborted && forwardWrite(this.link, data);
-  }
-
-  async #forwardLeaseRequest(path: string, requestBody: Uint8Array): Promise<LeaseResponse> {
-    const hasSource = !this.hasEnded && !this.#sourceLeft.signal.aborted;
-    if (!(hasSource && (this.forwardsWrites || path === TIME_TO_LIVE_PATH))) return undefined;
-    return await forwardLeaseRequest(this.link, this.#options.source.http, path, requestBody);
   }
 
   #fail(error: SyncerError): void {

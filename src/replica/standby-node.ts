@@ -1,15 +1,13 @@
 import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import { Condition } from '../base/util/condition.ts';
-import { type Entry, EntryType, type Message, MessageType } from '../etcd/wire/types.ts';
+import { type Message, MessageType } from '../etcd/wire/types.ts';
 import { Cleanup, type CleanupOptions } from './cleanup.ts';
 import { Leader, type LeaderOptions } from './core/leader.ts';
 import { FIRST_RETRY_MS, LeadershipTransfer } from './core/leadership-transfer.ts';
-import { encodeChangeRejection, validateMemberChange } from './core/member-change.ts';
-import { classifyProposal, publishedBy } from './core/proposal.ts';
 import { ReadResponses } from './core/read-responses.ts';
-import type { Claim, LeaderEvent, LeaderReady, LeaderRecord } from './core/types.ts';
-import { WriteRejections } from './core/write-rejections.ts';
+import type { Claim, LeaderEvent, LeaderReady, LeaderRecord, SourceRange } from './core/types.ts';
 import { LeaderSteps } from './promote/leader-steps.ts';
+import { ClientRequests, type ClientRequestsOptions } from './requests/client-requests.ts';
 import { RunReader, type RunReaderOptions } from './run-reader.ts';
 import {
   READ_INDEX_TIMEOUT_MS,
@@ -18,19 +16,6 @@ import {
 } from './seeding/snapshot-supply.ts';
 
 const TICK_MS = 50;
-/**
- * Maximum ReadIndex requests in flight to the source. Further reads wait and share the next
- * request.
- */
-const MAX_READS_IN_FLIGHT = 8;
-/**
- * How long a forwarded write waits for the source to elect a leader. This is etcd's request
- * timeout, after which no client is waiting.
- */
-const LEADERLESS_TIMEOUT_MS = 7_000;
-export const MAX_LEADERLESS_BYTES = 64 * 1024 * 1024;
-/** How long the members may take to apply a membership change. */
-const MEMBER_CHANGE_MS = 10_000;
 
 /** The connection to one of the standby's etcd members. `MemberLink` implements it. */
 export interface MemberTransport {
@@ -41,24 +26,13 @@ export interface MemberTransport {
 export interface StandbyNodeOptions
   extends SnapshotSupplyOptions,
     CleanupOptions,
+    ClientRequestsOptions,
     Pick<LeaderOptions, 'holdsTakeover'>,
     Pick<RunReaderOptions, 'onCompaction' | 'guardsOf'> {
-  /**
-   * The virtual member that acts as the leader. Virtual members are in the standby's member list,
-   * but are played by etcd-syncer. The real members are etcd servers.
-   */
-  readonly id: bigint;
-  /** The other virtual members. */
-  readonly others: readonly bigint[];
   readonly record: LeaderRecord | undefined;
   readonly claim?: Claim | undefined;
   readonly write: (record: LeaderRecord) => Promise<void>;
   readonly transports: ReadonlyMap<bigint, MemberTransport>;
-  /**
-   * Proposes a client's write to the source, or returns false if that is not possible yet.
-   * undefined if writes are rejected.
-   */
-  readonly forward: ((data: Uint8Array) => boolean) | undefined;
   /**
    * Returns true if the source has been silent for so long that its followers would have lost their
    * leader.
@@ -71,15 +45,13 @@ export interface StandbyNodeOptions
   readonly confirmYield?: (() => boolean) | undefined;
   /** Returns a new ID for each injected request. */
   readonly requestId: () => bigint;
-  /** Reports a non-fatal error to the operator. */
-  readonly report: (error: SyncerError) => void;
   readonly onFailed: (error: SyncerError) => void;
 }
 
 /**
  * Makes etcd-syncer the raft leader of the standby. It drives the pure `Leader` and performs its
  * I/O: feeds it messages from the members and commits from the source, persists its state, and
- * sends the members their entries from the local log. It also routes the reads and writes of the
+ * sends the members their entries from the local log. `ClientRequests` handles the requests of the
  * standby's clients.
  *
  * Besides source entries, the standby's log has injected entries (kind `own`), such as the members'
@@ -92,37 +64,18 @@ export class StandbyNode {
   /** Notified after each step of the leader, and therefore at least once per tick. */
   readonly stepped = new Condition();
   readonly promotion: LeaderSteps;
+  readonly requests: ClientRequests;
   readonly #options: StandbyNodeOptions;
   readonly #runs: RunReader;
   readonly #snapshots: SnapshotSupply;
   readonly #cleanup: Cleanup;
   readonly #sendingTo = new Set<bigint>();
-  readonly #rejections = new WriteRejections();
-  /**
-   * Requests that publish a member's attributes, which arrived before the leader could append
-   * entries. They are queued because the member would retry only after 7 s.
-   */
-  readonly #pendingPublishes = new Map<bigint, Uint8Array>();
-  #pendingReads: { readonly member: bigint; readonly context: Uint8Array }[] = [];
-  #readsInFlight = 0;
   readonly #readResponses = new ReadResponses();
-  /** Forwarded writes that are waiting for the source to elect a leader. */
-  #awaitingSourceLeader: { readonly entry: Entry; readonly sinceMs: number }[] = [];
-  #leaderlessBytes = 0;
   #isFetchingSourceCommit = false;
   #timer: NodeJS.Timeout | undefined;
   #hasFailed = false;
   #isClaimRefused = false;
   #sentBytes = 0;
-  /** Members that have been reported as over their quota. */
-  readonly #overQuota = new Set<bigint>();
-  /** When the last membership change was proposed. */
-  #changedMs = Number.NEGATIVE_INFINITY;
-  /**
-   * Client writes that are waiting for the outcome of a promotion; undefined while writes are not
-   * held.
-   */
-  #heldWrites: Entry[] | undefined;
   #leadershipTransfer: LeadershipTransfer | undefined;
 
   constructor(options: StandbyNodeOptions) {
@@ -150,6 +103,10 @@ export class StandbyNode {
       snapshots: this.#snapshots,
       areAllFollowing: () => this.#areAllFollowing,
       fail: error => this.#fail(error),
+    });
+    this.requests = new ClientRequests(options, this.leader, {
+      handleReady: ready => this.#handleReady(ready),
+      areAllFollowing: () => this.#areAllFollowing,
     });
     this.promotion = new LeaderSteps(options, this.leader, {
       stepped: this.stepped,
@@ -190,13 +147,12 @@ export class StandbyNode {
 
   disconnected(id: bigint): void {
     this.leader.disconnected(id);
-    // It may return with a higher quota.
-    this.#overQuota.delete(id);
+    this.requests.disconnected(id);
   }
 
   /** True if the member has proposed a NOSPACE alarm since it connected. */
   wantsSpaceAlarm(id: bigint): boolean {
-    return this.#overQuota.has(id);
+    return this.requests.wantsSpaceAlarm(id);
   }
 
   /** The bytes of all entries sent, summed over all members. */
@@ -216,7 +172,7 @@ export class StandbyNode {
 
   /** True while a membership change may be in progress. */
   get isChangingMembers(): boolean {
-    return performance.now() - this.#changedMs < MEMBER_CHANGE_MS;
+    return this.requests.isChangingMembers;
   }
 
   /**
@@ -233,23 +189,26 @@ export class StandbyNode {
   }
 
   /**
-   * Injects an entry into the standby's log. Does nothing unless etcd-syncer is the leader and is
+   * Injects entries into the standby's log. Does nothing unless etcd-syncer is the leader and is
    * sending heartbeats.
    */
-  add(data: Uint8Array): void {
-    if (!this.isWithholdingHeartbeats) this.#handleReady(this.leader.add([data]));
+  add(...data: readonly Uint8Array[]): void {
+    if (!this.isWithholdingHeartbeats) this.#handleReady(this.leader.add(data));
+  }
+
+  /** See `Leader.omit`. */
+  omit(range: SourceRange): void {
+    this.#handleReady(this.leader.omit(range));
   }
 
   /** Starts holding client writes instead of forwarding or rejecting them. */
   holdWrites(): void {
-    this.#heldWrites ??= [];
+    this.requests.holdWrites();
   }
 
-  /** Stops holding writes, and handles the held ones as if they had just arrived. */
+  /** Stops holding writes, and handles those whose clients are still waiting. */
   releaseWrites(): void {
-    const held = this.#heldWrites ?? [];
-    this.#heldWrites = undefined;
-    for (const entry of held) this.#handleWrite(entry);
+    this.requests.releaseWrites();
   }
 
   /**
@@ -271,9 +230,7 @@ export class StandbyNode {
       successor,
       requestId,
     });
-    const held = this.#heldWrites ?? [];
-    this.#heldWrites = undefined;
-    this.#leadershipTransfer.hold(held);
+    this.#leadershipTransfer.hold(this.requests.takeWrites());
     logger.info(
       { successor: successor?.toString(16) },
       'transferring leadership to a standby member',
@@ -303,20 +260,7 @@ export class StandbyNode {
       return;
     }
     this.#handleReady(this.leader.tick(nowMs, this.isWithholdingHeartbeats));
-    this.#retryLeaderless(nowMs);
-    const injected = [...this.#rejections.take(nowMs)];
-    if (this.leader.acceptsEntries) {
-      injected.push(...this.#pendingPublishes.values());
-      this.#pendingPublishes.clear();
-    }
-    if (injected.length > 0) this.#handleReady(this.leader.add(injected));
-  }
-
-  #retryLeaderless(nowMs: number): void {
-    this.#leaderlessBytes = 0;
-    for (const { entry, sinceMs } of this.#awaitingSourceLeader.splice(0)) {
-      if (nowMs - sinceMs < LEADERLESS_TIMEOUT_MS) this.#handleWrite(entry, sinceMs);
-    }
+    this.requests.tick(nowMs);
   }
 
   #send(messages: readonly Message[]): void {
@@ -378,124 +322,12 @@ export class StandbyNode {
       report(new SyncerError('STANDBY_BEGINS_ANEW', text));
     } else if (event.kind === 'read-index') {
       this.#readResponses.requested(event.member, event.context, performance.now());
-      this.#pendingReads.push(event);
-      void this.#answerReads();
+      this.requests.read(event.member, event.context);
     } else if (event.kind === 'given-away') this.#yieldLeadership();
     else if (event.kind === 'claim-refused') this.#isClaimRefused = true;
-    else this.#handleProposals(event.member, event.entries);
-  }
-
-  #handleProposals(from: bigint, entries: readonly Entry[]): void {
-    // Drop the proposals. Appending one would reset the members' election timers, just as the
-    // withheld heartbeats would.
-    if (this.isWithholdingHeartbeats && !this.leader.hasEnded) return;
-    const injected: Uint8Array[] = [];
-    for (const entry of entries) {
-      if (entry.type === EntryType.ConfChange) {
-        this.#changeMembers(Uint8Array.from(entry.data));
-        continue;
-      }
-      const kind = classifyProposal(entry, from);
-      // Copy the data, which is a view into the stream's read buffer.
-      const data = Uint8Array.from(entry.data);
-      const isEarly = kind === 'own' && !this.leader.acceptsEntries;
-      if (isEarly && publishedBy(data) !== undefined) this.#pendingPublishes.set(from, data);
-      else if (kind === 'own') injected.push(data);
-      else if (kind === 'write') this.#handleWrite({ ...entry, data });
-      else if (kind === 'no-space') this.#reportOverQuota(from);
-      else if (kind === 'alarm') this.#rejections.add(data);
-      else
-        this.#options.logger.debug(
-          { member: from.toString(16) },
-          'dropped an invalid proposal from a standby member',
-        );
-    }
-    if (injected.length > 0) this.#handleReady(this.leader.add(injected));
-  }
-
-  /**
-   * Reports, once, that a member is over its quota. It keeps applying source entries, and proposes
-   * the alarm again with each.
-   */
-  #reportOverQuota(member: bigint): void {
-    if (this.#overQuota.has(member)) return;
-    this.#overQuota.add(member);
-    const text = `standby member ${member.toString(16)} has exceeded its --quota-backend-bytes`;
-    this.#options.report(new SyncerError('STANDBY_SPACE', text));
-  }
-
-  /**
-   * Handles a request to add, remove or update a member. Changes are made one at a time, and only
-   * while all connected members are following: a member that is receiving a snapshot would miss the
-   * change, and a second change may depend on the first. `ReplicaSession` detects when the change
-   * has been applied, and ends so that a new session can start.
-   */
-  #changeMembers(data: Uint8Array): void {
-    const { others, id, members, report, logger } = this.#options;
-    const violation = validateMemberChange(data, {
-      real: members.map(member => member.id),
-      virtual: [id, ...others],
-    });
-    const canChange = this.#areAllFollowing && !this.isChangingMembers && !this.leader.hasEnded;
-    const busy = canChange
-      ? undefined
-      : 'another membership change or a snapshot transfer is in progress; try again later';
-    const reason = violation ?? busy;
-    if (reason !== undefined) {
-      report(new SyncerError('STANDBY_CHANGE_REFUSED', `membership change rejected: ${reason}`));
-      const rejection = this.leader.hasEnded ? undefined : encodeChangeRejection(data, id);
-      if (rejection !== undefined)
-        this.#handleReady(this.leader.add([rejection], EntryType.ConfChange));
-      return;
-    }
-    logger.info('proposing a membership change requested at the standby');
-    this.#changedMs = performance.now();
-    this.#handleReady(this.leader.add([data], EntryType.ConfChange));
-  }
-
-  /**
-   * Handles a write from a client of the standby. The client's member responds when it applies the
-   * entry with the request's ID.
-   */
-  #handleWrite(entry: Entry, sinceMs = performance.now()): void {
-    // During a failover, hold writes until revisions have been skipped and watches cancelled. A
-    // write must not get a revision that the lost source has already issued.
-    const { revisionsToSkip, isResetDue } = this.leader;
-    if ((revisionsToSkip > 0 || isResetDue) && this.#leadershipTransfer === undefined)
-      this.holdWrites();
-    if (this.#heldWrites !== undefined) this.#heldWrites.push(entry);
-    else if (this.#leadershipTransfer !== undefined) this.#leadershipTransfer.hold([entry]);
-    else if (this.leader.hasEnded) this.#handleReady(this.leader.add([entry.data]));
-    else if (this.#options.forward === undefined) this.#rejections.add(entry.data);
-    else if (!this.#options.forward(entry.data) && this.#leaderlessBytes < MAX_LEADERLESS_BYTES) {
-      this.#awaitingSourceLeader.push({ entry, sinceMs });
-      this.#leaderlessBytes += entry.data.length;
-    }
-  }
-
-  /**
-   * Answers the members' ReadIndex requests with the source's commit index. A request that arrives
-   * during a query needs a new one, because the source may have acknowledged more writes in
-   * between.
-   */
-  async #answerReads(): Promise<void> {
-    if (this.#readsInFlight >= MAX_READS_IN_FLIGHT) return;
-    this.#readsInFlight += 1;
-    const { source, signal } = this.#options;
-    while (this.#pendingReads.length > 0 && !signal.aborted) {
-      const reads = this.#pendingReads;
-      this.#pendingReads = [];
-      // Cancelling a failover's watches may need a login, which starts with a linearizable read.
-      // The source is gone by then, and the virtual members still rule out another leader.
-      const { isResetDue, revisionsToSkip, endedAt } = this.leader;
-      const isFinal = isResetDue && revisionsToSkip === 0;
-      const index = isFinal ? endedAt : await source.readIndex(READ_INDEX_TIMEOUT_MS, signal);
-      if (index === undefined) continue;
-      for (const { member, context } of reads) {
-        this.#handleReady(this.leader.answerRead(member, context, index));
-      }
-    }
-    this.#readsInFlight -= 1;
+    // An appended proposal would reset the members' election timers, as a withheld heartbeat would.
+    else if (!this.isWithholdingHeartbeats || this.leader.hasEnded)
+      this.requests.propose(event.member, event.entries);
   }
 
   async #fetchSourceCommit(): Promise<void> {

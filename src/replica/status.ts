@@ -19,6 +19,7 @@ export function replicaStatus(session: ReplicaSession): ModeStatus {
   const { count, at } = session.hashes.successes;
   const directWrite = session.directWrites.last;
   const { stall } = monitor;
+  const level = session.leveler.figures;
   const { revision = 0, sourceRevision = 0, leases } = readiness.figures;
   const isReplicating =
     leader.isLeading && confirmed > 0 && session.isCaughtUp && readiness.hasSettled;
@@ -61,6 +62,8 @@ export function replicaStatus(session: ReplicaSession): ModeStatus {
       ...(at === undefined ? {} : { compared_at: at.toISOString() }),
       ...(directWrite === undefined ? {} : { last_direct_write_at: directWrite.at.toISOString() }),
       ...(leases === undefined ? {} : { leases }),
+      forwards_writes: session.forwardsWrites && !leader.hasEnded,
+      ...(level && { index_gap: level.gap, tokens_ahead: level.tokensAhead }),
       problems: readiness.problems.map(({ code, text }) => ({ code, text })),
       members: leader.members.map(({ id, state, match }) => ({
         id: id.toString(16),

@@ -96,7 +96,10 @@ export class PeerHttp {
     return this.#fetch('GET', url, { ...headers, ...length }, body, timeout);
   }
 
-  /** POSTs a bare raft message. */
+  /**
+   * POSTs a bare raft message, at most once. After a failure the member may still have received it,
+   * and would apply a repeated proposal twice.
+   */
   post(url: string, headers: Record<string, string>, body: Uint8Array): Promise<PeerResponse> {
     return this.#fetch('POST', url, { ...headers, 'Content-Type': 'application/protobuf' }, body);
   }
@@ -163,9 +166,9 @@ export class PeerHttp {
     try {
       return await this.#attempt(method, url, headers, body, timeout);
     } catch (error) {
-      // Retry once if the member closed the idle connection during the send. A duplicate message is
-      // harmless.
-      if (!(error instanceof StaleConnectionError)) throw await this.#explainError(url, error);
+      // Repeat a GET once if the member closed the idle connection during the send.
+      if (method !== 'GET' || !(error instanceof StaleConnectionError))
+        throw await this.#explainError(url, error);
     }
     try {
       return await this.#attempt(method, url, headers, body, timeout);
@@ -241,7 +244,7 @@ interface RequestTimeout {
   readonly signal: AbortSignal;
 }
 
-/** The peer closed a keep-alive connection before it accepted the request. */
+/** The peer closed a keep-alive connection without a response. */
 class StaleConnectionError extends Error {}
 
 /** Takes a response's connection out of the pool, and closes it with the response. */

@@ -86,6 +86,8 @@ describe.each([
       try {
         for (let step = 0; step < STEPS; step += 1) {
           dice.weighted([...normalEvents(standby, dice), ...faultEvents(standby, dice)])();
+          const [first] = standby.instances;
+          if (first !== undefined && dice.chance(0.02)) standby.pad(first, 1 + dice.roll(5));
         }
         const instance = standby.instances[0] ?? standby.start(dice.pick(standby.directories));
         expect(standby.settles(instance)).toBe(true);

@@ -251,6 +251,16 @@ export class ModelStandby {
     this.source += entries;
   }
 
+  /** The source commits padding, which one process omits, and then a write. */
+  pad(instance: ModelInstance, count: number): void {
+    const range = { first: this.source + 1, last: this.source + count };
+    for (let index = range.first; index <= range.last; index += 1)
+      for (const { padding } of this.members) padding.add(index);
+    this.write(count + 1);
+    instance.held = range.last;
+    instance.take(instance.leader.omit(range));
+  }
+
   start(directory: Directory, trimmed = 0, haId?: bigint): ModelInstance {
     const kept = directory.record?.ended === undefined ? trimmed : 0;
     const instance = new ModelInstance(directory, this.members, this.#dice, kept, haId);

@@ -25,6 +25,8 @@ export function sourceData(index: number): Uint8Array {
  */
 export class RaftMember {
   readonly id: bigint;
+  /** The source entries without effect, which the member need not receive. */
+  readonly padding = new Set<number>();
   readonly #voters: number;
   readonly #preVotes: boolean;
   term = 1;
@@ -199,6 +201,7 @@ export class RaftMember {
     for (; this.#applied < index; this.#applied += 1) {
       const { what } = this.#entries[this.#applied - this.#base.index] as ModelEntry;
       if (typeof what !== 'number') continue;
+      while (what > this.source + 1 && this.padding.has(this.source + 1)) this.source += 1;
       if (what !== this.source + 1)
         throw new Error(`source entry ${what} is applied after ${this.source}`);
       this.source = what;

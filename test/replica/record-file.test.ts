@@ -79,3 +79,33 @@ test('a damaged record counts as missing', async () => {
   expect(await readRecord(path, of)).toBeUndefined();
   expect(await readRecordSummary(path)).toBeUndefined();
 });
+
+test("an older release's long queries are read as empty entries, and its long writes are kept", async () => {
+  const request = (field: number): Buffer =>
+    Buffer.from(
+      new Writer()
+        .bytesField(100, new Writer().int64Field(1, 7n).finish())
+        .bytesField(field, new Writer().textField(1, 'r'.repeat(1_400_000)).finish())
+        .finish(),
+    );
+  const [roleGet, put] = [request(1202), request(4)];
+  await writeRecord(path, of, recordWith(roleGet, put, roleGet));
+  const own = (await readRecord(path, of))?.places?.spans[0]?.own ?? [];
+  expect(own.map(({ length }) => length)).toEqual([0, put.length, 0]);
+  expect(put.equals(own[1] as Uint8Array)).toBe(true);
+});
+
+test.each([
+  [25, 1],
+  [26, 2],
+])(
+  'only a record that omits source entries has format 2: next span after %i',
+  async (source, format) => {
+    const { places } = recordWith(Buffer.from('entry'));
+    const next = { term: 6, first: 14, own: [Buffer.alloc(0)], type: 0, source };
+    const record = { term: 6, places: { ...places, spans: [...places.spans, next] } };
+    await writeRecord(path, of, record);
+    expect(JSON.parse(readFileSync(path, 'utf8')).format).toBe(format);
+    expect(await readRecord(path, of)).toEqual(record);
+  },
+);

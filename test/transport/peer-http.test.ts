@@ -12,7 +12,13 @@ import { until } from '../kit/until.ts';
 async function setUp() {
   const sockets: Socket[] = [];
   const streams: ServerResponse[] = [];
+  const resets: unknown[] = [];
   const server = createServer({ keepAliveTimeout: 0 }, (request, response) => {
+    if (request.url === '/reset') {
+      resets.push(request.method);
+      request.socket.resetAndDestroy();
+      return;
+    }
     response.writeHead(Number(request.url?.slice(1))).flushHeaders();
     if (response.statusCode === 200) streams.push(response);
     else response.end('refused');
@@ -28,7 +34,7 @@ async function setUp() {
   const { port } = server.address() as AddressInfo;
   const dial = (status: number) =>
     http.stream(`http://127.0.0.1:${port}/${status}`, {}, new AbortController().signal);
-  return { http, dial, sockets, streams };
+  return { http, dial, sockets, streams, resets, base: `http://127.0.0.1:${port}` };
 }
 
 describe('the connection of a stream', () => {
@@ -47,4 +53,13 @@ describe('the connection of a stream', () => {
     expect(await text(stream)).toBe('entries');
     await until(() => sockets.every(({ destroyed }) => destroyed), 'the connection to close');
   });
+});
+
+test('after a reset of a reused connection, a GET is repeated but a POST is not', async () => {
+  const { http, base, resets } = await setUp();
+  await http.get(`${base}/404`);
+  await expect(http.post(`${base}/reset`, {}, Uint8Array.of(1))).rejects.toThrow();
+  await http.get(`${base}/404`);
+  await expect(http.get(`${base}/reset`)).rejects.toThrow();
+  expect(resets).toEqual(['POST', 'GET', 'GET']);
 });

@@ -81,7 +81,7 @@ export const REPLICA_OPTIONS = {
   forwardWrites: {
     schema: flag,
     default: false,
-    help: "forward writes and keepalives from the standby's clients to the source, so that clients can move before the promotion",
+    help: "forward writes and keepalives from the standby's clients to the source, so that clients can move before the promotion; a switchover or failback turns it on unless it is explicitly false",
     commands: ['run'],
     appliesTo: ['replica'],
     refusedIn: { raft: NOT_FORWARDED, watch: NOT_FORWARDED, zookeeper: NOT_FORWARDED },

@@ -13,8 +13,8 @@ import type { Claim, LeaderRecord } from './types.ts';
  * source. This file derives that leader's first record and first entries.
  */
 
-/** Bounds the size of the leader's record, which stores every injected entry. */
-const MAX_PADDING = 10_000;
+/** Clients are waiting during the claim, so `IndexGap` closes a wider gap afterwards. */
+const MAX_PADDING = 1_000;
 
 /**
  * Returns a term that the cluster does not reach by itself during a switchover: without a leader,
@@ -41,7 +41,7 @@ export function claimOf(
 ): Claim {
   // etcd 3.5 forgets the name that a member was added with when it restarts.
   const names = virtual.map(member => encodeName(member, requestId()));
-  // A standby's index must not be below its source's, because of simple tokens (Leader.startLog).
+  // A standby's index must not be below its source's, because of simple tokens (index-gap.ts).
   const gap = Math.min(MAX_PADDING, Math.max(0, cut.standby.index - cut.source.index));
   const padding = Array.from({ length: gap }, () => EMPTY_BYTES);
   return {

@@ -4,6 +4,8 @@ import { message as raftMessage } from '../../etcd/wire/raft-message.ts';
 import { EntryType, type Message, MessageType } from '../../etcd/wire/types.ts';
 import { Candidate } from './candidate.ts';
 import { Followers } from './followers.ts';
+import type { Indexes } from './index-gap.ts';
+import { InjectionQueue, withinLimits } from './injections.ts';
 import { LogMap } from './log-map.ts';
 import { PendingReads } from './pending-reads.ts';
 import type { Progress } from './progress.ts';
@@ -12,11 +14,11 @@ import { lastTermOf, leadershipOf } from './terms.ts';
 import type {
   Batch,
   Claim,
-  InjectedEntry,
   LeaderEvent,
   LeaderReady,
   LeaderRecord,
   MemberView,
+  SourceRange,
 } from './types.ts';
 
 /**
@@ -24,16 +26,6 @@ import type {
  * heartbeat.
  */
 const HEARTBEAT_MS = 100;
-/**
- * Maximum number of spans in the log map before it is trimmed. Old spans are kept so that a
- * disconnected member can catch up without a snapshot.
- */
-const MAX_SPANS = 1_000;
-/**
- * The limit while a connected member may be waiting for a snapshot, since it needs every span after
- * that snapshot.
- */
-const MAX_SPANS_WHILE_SEEDING = 20_000;
 
 export interface LeaderOptions {
   /** The virtual member that acts as the leader. */
@@ -83,7 +75,9 @@ export class Leader {
   /** The highest standby index that this process has assigned. */
   #highestIndex = 0;
   #leadershipStart = Number.POSITIVE_INFINITY;
-  #injected: InjectedEntry[] = [];
+  readonly #injected = new InjectionQueue();
+  /** The leadership that has used up its terms, during the election that follows it. */
+  #renewed: number | undefined;
   readonly #promotion: PromotionState;
   /**
    * True once the other virtual members are being removed. From then on a real member can be
@@ -126,9 +120,30 @@ export class Leader {
     return this.#isLeading;
   }
 
+  /**
+   * True during the election that follows a leadership without further terms. It does not wait for
+   * the members' election timeout, and their requests are kept.
+   */
+  get isRenewing(): boolean {
+    return this.#renewed !== undefined;
+  }
+
   /** True if `add` has an effect: the election is won and the log has been started. */
   get acceptsEntries(): boolean {
-    return this.#isLeading && this.#logMap !== undefined;
+    return (this.#isLeading || this.isRenewing) && this.#logMap !== undefined;
+  }
+
+  /** True if a client's request may be passed to `add`. */
+  get hasRoom(): boolean {
+    const logMap = this.acceptsEntries ? this.#logMap : undefined;
+    return logMap !== undefined && this.#injected.hasRoom(logMap, this.commit);
+  }
+
+  /** undefined unless source entries are being replicated. */
+  get indexes(): Indexes | undefined {
+    if (!this.acceptsEntries || this.hasEnded || this.commit < this.#leadershipStart)
+      return undefined;
+    return { source: this.#lastMapped, standby: this.lastIndex };
   }
 
   /** The term that outgoing messages carry. */
@@ -225,7 +240,7 @@ export class Leader {
 
   /** True if a majority has the whole log and no injected entry is waiting to be appended. */
   get isMajorityCaughtUp(): boolean {
-    const isIdle = this.#onRecorded === undefined && this.#injected.length === 0;
+    const isIdle = this.#onRecorded === undefined && this.#injected.first === undefined;
     return this.#isLeading && isIdle && this.commit === this.lastIndex;
   }
 
@@ -323,7 +338,21 @@ export class Leader {
    * unless `acceptsEntries` is true.
    */
   add(data: readonly Uint8Array[], type: number = EntryType.Normal): LeaderReady {
-    if (this.acceptsEntries) this.#injected.push(...data.map(each => ({ type, data: each })));
+    if (this.acceptsEntries) this.#injected.push(data.map(each => ({ type, data: each })));
+    this.#requestNextRecord();
+    return this.#ready();
+  }
+
+  /**
+   * Like `committed(last)`, but replaces the entries in the range by a single empty one, unless a
+   * member may have them already. The caller guarantees that they have no effect.
+   */
+  omit(replaces: SourceRange): LeaderReady {
+    const isNew = replaces.first > Math.max(this.#sourceIndex, this.#lastMapped);
+    if (isNew && this.indexes !== undefined && this.#injected.first?.replaces === undefined)
+      this.#injected.push([{ type: EntryType.Normal, data: EMPTY_BYTES, replaces }]);
+    this.#sourceIndex = Math.max(this.#sourceIndex, replaces.last);
+    this.#mapCommitted();
     this.#requestNextRecord();
     return this.#ready();
   }
@@ -347,7 +376,7 @@ export class Leader {
   addRevisionSkips(data: readonly Uint8Array[]): LeaderReady {
     const type = EntryType.Normal;
     if (this.#isLeading && this.#promotion.owed > 0) {
-      this.#injected.push(...data.map(each => ({ type, data: each, isRevisionSkip: true })));
+      this.#injected.push(data.map(each => ({ type, data: each, isRevisionSkip: true })));
     }
     this.#requestNextRecord();
     return this.#ready();
@@ -443,7 +472,7 @@ export class Leader {
    * mapped.
    */
   answerRead(member: bigint, context: Uint8Array, source: number): LeaderReady {
-    if (this.#isLeading) this.#reads.add({ member, context, source });
+    if (this.#isLeading || this.isRenewing) this.#reads.add({ member, context, source });
     return this.#ready();
   }
 
@@ -475,7 +504,7 @@ export class Leader {
     const isForLeader = received.to === this.#options.id && member !== undefined;
     if (isForLeader && member.state !== 'away' && this.#admitTerm(received)) {
       if (received.type === MessageType.VoteResp) this.#handleVote(received);
-      else if (this.#isLeading) this.#dispatch(member, received);
+      else if (this.#isLeading || this.isRenewing) this.#dispatch(member, received);
     }
     return this.#ready();
   }
@@ -489,6 +518,9 @@ export class Leader {
     // gets no vote.
     if (type === MessageType.PreVote) return false;
     if (!this.#isLeading) this.#candidate.election.recordTerm(from, term);
+    // A renewal must not depose a leader that has been elected meanwhile.
+    if (leadershipOf(term) > (this.#renewed ?? Number.POSITIVE_INFINITY) && term !== this.#term)
+      this.#stepDown(term);
     if (type === MessageType.PreVoteResp) return false;
     if (this.#isLeading && term > this.term) {
       // Members that lack the removals could not be elected, so this leader must try again.
@@ -502,7 +534,7 @@ export class Leader {
   #dispatch(member: Progress, received: Message): void {
     const { type, from, entries } = received;
     if (type === MessageType.AppResp || type === MessageType.HeartbeatResp) {
-      this.#followers.handleResponse(member, received);
+      if (this.#isLeading) this.#followers.handleResponse(member, received);
     } else if (type === MessageType.ReadIndex) {
       const context = Uint8Array.from(entries[0]?.data ?? EMPTY_BYTES);
       this.#events.push({ kind: 'read-index', member: from, context });
@@ -518,7 +550,7 @@ export class Leader {
     if (hasWithdrawn) return;
     const connected = this.#followers.connected.map(({ id }) => id);
     const log = this.#logMap && { index: this.lastIndex, logTerm: this.#logMap.lastTerm };
-    const isForced = this.#options.holdsTakeover?.() === true;
+    const isForced = this.isRenewing || this.#options.holdsTakeover?.() === true;
     for (const [to, request] of this.#candidate.dueRequests(nowMs, connected, log, isForced)) {
       const from = this.#options.id;
       this.#messages.push(raftMessage({ from, to, term: this.#term, ...request }));
@@ -555,12 +587,14 @@ export class Leader {
       candidate.mustReplaceLog = true;
     }
     if (outcome !== 'won') return;
+    if (!this.isRenewing || candidate.mustReplaceLog) this.#injected.clear();
+    this.#renewed = undefined;
     this.#isLeading = true;
     this.#leadershipStart = Number.POSITIVE_INFINITY;
     candidate.election.end();
     this.#events.push({ kind: 'leading', term: this.#term });
     if (candidate.mustReplaceLog) this.#logMap = undefined;
-    else this.#injected = [...candidate.firstEntries];
+    else this.#injected.push(candidate.firstEntries);
     this.#followers.greetAll();
     this.#requestNextRecord();
   }
@@ -584,15 +618,17 @@ export class Leader {
    * overwritten.
    */
   #relinquish(): void {
+    this.#renewed = undefined;
     this.#isLeading = false;
-    this.#injected = [];
+    this.#injected.clear();
     this.#events.push({ kind: 'given-away' });
   }
 
   #stepDown(term: number): void {
+    this.#renewed = undefined;
     this.#isLeading = false;
     this.#candidate.forgetSourceCommit();
-    this.#injected = [];
+    this.#injected.clear();
     this.#reads.clear();
     this.#events.push({ kind: 'stepped-down', term });
   }
@@ -632,16 +668,20 @@ export class Leader {
    */
   #mapCommitted(): void {
     if (this.#onRecorded !== undefined || this.hasEnded) return;
-    this.#lastMapped = Math.max(this.#lastMapped, this.#sourceIndex);
+    const mayOmit = this.#isLeading && !this.#promotion.wantsEnd;
+    const omitted = mayOmit ? this.#injected.first?.replaces : undefined;
+    this.#lastMapped = Math.max(this.#lastMapped, omitted ? omitted.first - 1 : this.#sourceIndex);
     this.#highestIndex = Math.max(this.#highestIndex, this.lastIndex);
   }
 
-  /** Returns the term of the next span, or steps down if this leadership has used up its terms. */
+  /** Returns the term of the next span, or ends a leadership that has used up its terms. */
   #nextTerm(): number | undefined {
     const isFirst = leadershipOf(this.#logMap?.lastTerm ?? 0) !== leadershipOf(this.#term);
     const term = isFirst ? this.#term : this.#term + 1;
     if (leadershipOf(term) === leadershipOf(this.#term)) return term;
-    this.#stepDown(term);
+    this.#isLeading = false;
+    this.#renewed = leadershipOf(this.#term);
+    this.#candidate.forgetSourceCommit();
     return undefined;
   }
 
@@ -663,20 +703,19 @@ export class Leader {
   }
 
   #appendInjected(logMap: LogMap): void {
-    const [next] = this.#injected;
+    const next = this.#injected.first;
     if (next === undefined) return;
     const term = this.#nextTerm();
     if (term === undefined) return;
-    const other = this.#injected.findIndex(({ type }) => type !== next.type);
-    const batch = this.#injected.splice(0, other < 0 ? this.#injected.length : other);
+    const batch = this.#injected.takeBatch();
     if (batch.some(({ isRevisionSkip }) => isRevisionSkip)) this.#promotion.owed = 0;
     const data = batch.map(each => each.data);
     const span = logMap.next(term, data, this.#lastMapped, next.type);
-    const extended = logMap.with(span);
+    const source = next.replaces?.first === span.source + 1 ? next.replaces.last : span.source;
+    const extended = logMap.with({ ...span, source });
     const isSeeding = this.#followers.connected.some(({ state }) => state !== 'following');
-    const maxSpans = isSeeding ? MAX_SPANS_WHILE_SEEDING : MAX_SPANS;
-    const kept = extended.size > maxSpans ? extended.trimmed(this.#minMatch) : extended;
-    this.#replaceLog(kept, Math.min(this.#leadershipStart, span.first), this.#lastMapped);
+    const kept = withinLimits(extended, this.commit, this.#minMatch, isSeeding || this.hasEnded);
+    this.#replaceLog(kept, Math.min(this.#leadershipStart, span.first), source);
   }
 
   #replaceLog(
@@ -697,6 +736,7 @@ export class Leader {
       this.#lastMapped = Math.max(this.#lastMapped, source);
       this.#mapCommitted();
       this.#followers.onLogStarted();
+      for (const { id, next } of this.members) if (next <= logMap.base.index) this.markBehind(id);
       onLeading?.();
       this.#requestNextRecord();
     });
@@ -707,7 +747,7 @@ export class Leader {
     if (this.#yieldToMembers()) return;
     this.#events.push({ kind: 'unknown-history', member });
     this.#logMap = undefined;
-    this.#injected = [];
+    this.#injected.clear();
     this.#leadershipStart = Number.POSITIVE_INFINITY;
     this.#followers.onLogDiscarded();
   }
@@ -715,6 +755,7 @@ export class Leader {
   #answerReads(): void {
     const logMap = this.#logMap;
     if (this.#reads.isEmpty || this.#onRecorded !== undefined || logMap === undefined) return;
+    if (this.isRenewing) return;
     const { id } = this.#options;
     this.#messages.push(...this.#reads.answer(logMap, this.#lastMapped, id, this.term));
   }

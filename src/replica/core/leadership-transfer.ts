@@ -2,6 +2,7 @@ import type { Position } from '../../base/model/position.ts';
 import { ConfChangeType, decodeConfChange, encodeConfChange } from '../../etcd/wire/conf-change.ts';
 import { message as raftMessage } from '../../etcd/wire/raft-message.ts';
 import { type Entry, EntryType, type Message, MessageType } from '../../etcd/wire/types.ts';
+import { HeldRequests } from './held-requests.ts';
 
 const NONE = 0n;
 const RETRY_MS = 200;
@@ -12,6 +13,8 @@ const RETRY_MS = 200;
 export const FIRST_RETRY_MS = 10;
 /** The leader counts as lost after this long without a message, as it does for a real member. */
 const LEADER_TIMEOUT_MS = 1_000;
+/** Held writes are proposed in batches, because a stream that buffers too much is closed. */
+const BATCH_BYTES = 1024 * 1024;
 
 export interface LeadershipTransferOptions {
   /** The last virtual member. */
@@ -56,7 +59,7 @@ export class LeadershipTransfer {
   #requestedMs = Number.NEGATIVE_INFINITY;
   #startedMs: number | undefined;
   /** Client writes that arrived while there was no leader. */
-  #held: Entry[] = [];
+  readonly #held = new HeldRequests<Entry>();
   readonly #others: Set<bigint>;
   /** Uncommitted removals received from the leader, by log index. */
   readonly #removals = new Map<number, bigint>();
@@ -70,7 +73,7 @@ export class LeadershipTransfer {
 
   /** Holds client writes until they can be proposed to the next leader. */
   hold(entries: readonly Entry[]): void {
-    this.#held.push(...entries);
+    for (const entry of entries) this.#held.add(entry);
   }
 
   tick(nowMs: number): readonly Message[] {
@@ -80,6 +83,8 @@ export class LeadershipTransfer {
     this.#requestedMs = nowMs;
     const { id, successor, requestId } = this.#options;
     if (this.#leader !== NONE) {
+      // A removed member can no longer propose them.
+      if (!this.#held.isEmpty) return [];
       const [next = id] = this.#others;
       const data = encodeRemoval(next, requestId());
       return [this.#propose([{ type: EntryType.ConfChange, term: 0, index: 0, data }])];
@@ -116,7 +121,7 @@ export class LeadershipTransfer {
     this.#leader = from;
     this.#leaderContactMs = nowMs;
     this.#trackRemovals(received);
-    const held = this.#held.splice(0);
+    const held = this.#held.take(BATCH_BYTES);
     const writes = held.length === 0 ? [] : [this.#propose(held)];
     if (type === MessageType.Heartbeat) {
       return [this.#messageTo(from, { type: MessageType.HeartbeatResp, context }), ...writes];

@@ -16,7 +16,10 @@ export interface Span {
   readonly own: readonly Uint8Array[];
   /** The raftpb.EntryType of the injected entries in `own`. */
   readonly type: number;
-  /** The index of the last source entry before this span. */
+  /**
+   * The index of the last source entry before this span. If the previous span ends earlier, the
+   * entries in between have no effect and are omitted.
+   */
   readonly source: number;
 }
 
@@ -99,6 +102,14 @@ export class LogMap {
     return this.#last.source;
   }
 
+  /** True if some source entry between the spans has no standby index. */
+  get omitsEntries(): boolean {
+    return this.#spans.some(({ source, first }, i) => {
+      const previous = this.#spans[i - 1];
+      return previous !== undefined && standbyIndexOf(previous, source) >= first;
+    });
+  }
+
   /** Returns the last standby index, given that source entries up to `source` are mapped. */
   end(source: number): number {
     return standbyIndexOf(this.#last, source);
@@ -112,6 +123,12 @@ export class LogMap {
       );
     }
     return { term, first: this.end(source) + 1, own, type, source };
+  }
+
+  /** Returns the spans that have an injected entry after `index`. */
+  spansAfter(index: number): readonly Span[] {
+    const at = this.#spans.findLastIndex(({ first, own }) => first + own.length - 1 <= index);
+    return this.#spans.slice(at + 1);
   }
 
   /** Returns a copy with `span` appended. */
@@ -145,9 +162,12 @@ export class LogMap {
    * the base.
    */
   positionOf(source: number): Position | undefined {
-    const span = this.#spans.findLast(each => each.source < source);
-    if (span !== undefined) return { index: standbyIndexOf(span, source), term: span.term };
-    return source === this.#spans[0]?.source ? this.#base : undefined;
+    const at = this.#spans.findLastIndex(each => each.source < source);
+    const span = this.#spans[at];
+    if (span === undefined) return source === this.#spans[0]?.source ? this.#base : undefined;
+    // An omitted entry has the position of the last one before it.
+    const end = (this.#spans[at + 1]?.first ?? Number.POSITIVE_INFINITY) - 1;
+    return { index: Math.min(standbyIndexOf(span, source), end), term: span.term };
   }
 
   /** Returns the index of the last source entry at or before standby index `index`. */

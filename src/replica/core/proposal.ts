@@ -1,6 +1,8 @@
+import { EMPTY_BYTES } from '../../base/model/bytes.ts';
 import { WireError } from '../../etcd/wire/cursor.ts';
 import { decodePayload } from '../../etcd/wire/internal-raft-request.ts';
 import { type Entry, EntryType, type Payload, type Request } from '../../etcd/wire/types.ts';
+import { fieldsOf } from './rewrite.ts';
 
 /**
  * Requests that etcd sends through raft although they change no persistent state: auth queries, and
@@ -14,6 +16,16 @@ const READ_ONLY_REQUESTS: ReadonlySet<string> = new Set([
   'role-get',
   'role-list',
 ]);
+/**
+ * Limits for an injected request, which the leader's record stores. A query holds little more than
+ * a user's or role's name, and etcd proposes it before it checks any permission.
+ */
+const MAX_QUERY_BYTES = 4 * 1024;
+export const MAX_ATTRIBUTES_BYTES = 64 * 1024;
+/** InternalRaftRequest: 1012 authenticate { 1 name, 3 simple_token }. */
+const LOGIN_TAG = 0x1fa2;
+const NAME_TAG = 0x0a;
+const SIMPLE_TOKEN_TAG = 0x1a;
 /** AlarmRequest.AlarmAction and AlarmType. */
 const GET_ALARMS = 0;
 const DEACTIVATE = 2;
@@ -30,20 +42,57 @@ const ATTRIBUTES = /^\/0\/members\/([0-9a-f]{1,16})\/attributes$/;
  * - no-space: the member has exceeded its own quota.
  * - alarm: any other new alarm. It would stop the standby or, if forwarded, the source, so it is
  *   rejected with an error.
+ * - oversized: it is too large to be injected, and is rejected with an error.
  * - refused: no member should propose this, so it is dropped.
  */
-export type ProposalKind = 'own' | 'write' | 'no-space' | 'alarm' | 'refused';
+export type ProposalKind = 'own' | 'write' | 'no-space' | 'alarm' | 'oversized' | 'refused';
 
 /** Decides how to handle an entry that the real member `from` has proposed. */
 export function classifyProposal({ type, data }: Entry, from: bigint): ProposalKind {
-  if (type !== EntryType.Normal || data.length === 0) return 'refused';
-  let payload: Payload;
+  const payload = type === EntryType.Normal ? tryDecode(data) : undefined;
+  if (payload === undefined) return 'refused';
+  const kind = classifyPayload(payload, from);
+  if (kind !== 'own' || data.length <= MAX_QUERY_BYTES) return kind;
+  return isQuery(data) || data.length > MAX_ATTRIBUTES_BYTES ? 'oversized' : 'own';
+}
+
+/** True for a login or query, which a member may miss without any effect on its data. */
+export function isQuery(data: Uint8Array): boolean {
+  const payload = tryDecode(data);
+  if (payload?.kind !== 'v3') return false;
+  const { request } = payload;
+  return request.kind === 'alarm'
+    ? request.action === GET_ALARMS
+    : READ_ONLY_REQUESTS.has(request.kind);
+}
+
+export interface Login {
+  /** The request's ID. */
+  readonly id: bigint;
+  readonly user: string;
+}
+
+/** Returns undefined unless the entry is a login that yields a simple token, rather than a JWT. */
+export function simpleLoginOf(data: Uint8Array): Login | undefined {
+  const payload = tryDecode(data);
+  if (payload?.kind !== 'v3' || payload.request.kind !== 'authenticate') return undefined;
+  const field = (message: Uint8Array, tag: number): Uint8Array =>
+    fieldsOf(message, tag).at(-1) ?? EMPTY_BYTES;
+  const login = field(data, LOGIN_TAG);
+  if (field(login, SIMPLE_TOKEN_TAG).length === 0) return undefined;
+  return { id: payload.header.id, user: Buffer.from(field(login, NAME_TAG)).toString() };
+}
+
+function tryDecode(data: Uint8Array): Payload | undefined {
   try {
-    payload = decodePayload(data, { v2Requests: true });
+    return decodePayload(data, { v2Requests: true });
   } catch (error) {
-    if (error instanceof WireError) return 'refused';
+    if (error instanceof WireError) return undefined;
     throw error;
   }
+}
+
+function classifyPayload(payload: Payload, from: bigint): ProposalKind {
   if (payload.kind === 'empty') return 'refused';
   if (payload.kind === 'v2') {
     // Publishing attributes for an unknown member would make all members panic, again at every

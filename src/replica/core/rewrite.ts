@@ -227,7 +227,7 @@ function readsOf(txn: Uint8Array, branch: number): readonly Uint8Array[] {
 }
 
 /** Returns the contents of every field with the given tag, which must be length-delimited. */
-function fieldsOf(message: Uint8Array, wanted: number): readonly Uint8Array[] {
+export function fieldsOf(message: Uint8Array, wanted: number): readonly Uint8Array[] {
   const reader = new Reader(message);
   const found: Uint8Array[] = [];
   while (!reader.done) {

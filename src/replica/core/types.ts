@@ -26,6 +26,14 @@ export interface InjectedEntry {
   readonly data: Uint8Array;
   /** True for the entries that skip revisions during a failover. */
   readonly isRevisionSkip?: boolean;
+  /** Source entries without effect, in whose place the standby gets this entry. */
+  readonly replaces?: SourceRange;
+}
+
+/** Consecutive source entries. */
+export interface SourceRange {
+  readonly first: number;
+  readonly last: number;
 }
 
 /**

@@ -105,7 +105,7 @@ export class ActivePeriod {
 
   get #leaderTerm(): number {
     const leader = this.#options.session()?.node.leader;
-    return leader?.isLeading ? leader.term : 0;
+    return leader?.isLeading || leader?.isRenewing ? leader.term : 0;
   }
 
   #check(nowMs: number): void {

@@ -1,5 +1,6 @@
 import { type Message, MessageType } from '../../etcd/wire/types.ts';
 import type { StandbyCluster } from '../cluster.ts';
+import { HeldRequests } from '../core/held-requests.ts';
 import { Takeover } from '../core/takeover.ts';
 import {
   type StandbyHandlers,
@@ -8,11 +9,6 @@ import {
 } from '../peer/standby-link.ts';
 
 const TICK_MS = 25;
-/** etcd's request timeout, after which no client waits for a held request. */
-const HELD_MS = 7_000;
-const MAX_HELD_BYTES = 16 * 1024 * 1024;
-/** Charged for each held message, so that small ones are bounded too. */
-const MESSAGE_BYTES = 256;
 
 type Options = Omit<StandbyLinkOptions, keyof StandbyHandlers> &
   Pick<StandbyHandlers['events'], 'onStranger'>;
@@ -29,10 +25,7 @@ export class TakeoverLink {
   #timer: NodeJS.Timeout | undefined;
   #session: StandbyHandlers | undefined;
   /** Client requests that the members sent before the session led; undefined once it does. */
-  #held:
-    | { readonly message: Message; readonly atMs: number; readonly bytes: number }[]
-    | undefined = [];
-  #heldBytes = 0;
+  #held: HeldRequests<Message> | undefined = new HeldRequests();
 
   constructor(options: Options) {
     this.#options = options;
@@ -93,10 +86,10 @@ export class TakeoverLink {
   /** Call this when the session leads. Passes it the requests that have been waiting for that. */
   release(): void {
     this.withdraw();
-    this.#dropExpired();
-    const held = this.#held ?? [];
+    this.#held?.dropExpired(performance.now());
+    const held = this.#held?.take() ?? [];
     this.#held = undefined;
-    for (const { message } of held) this.#session?.events.onMessage(message);
+    for (const message of held) this.#session?.events.onMessage(message);
   }
 
   async stop(): Promise<void> {
@@ -107,27 +100,12 @@ export class TakeoverLink {
   #receive(message: Message): void {
     const isRequest = message.type === MessageType.Prop || message.type === MessageType.ReadIndex;
     if (isRequest && this.#held !== undefined) {
-      this.#hold(message);
+      this.#held.dropExpired(performance.now());
+      this.#held.add(message, performance.now());
       return;
     }
     this.#send(this.#takeover?.step(message, performance.now()) ?? []);
     this.#session?.events.onMessage(message);
-  }
-
-  #hold(message: Message): void {
-    this.#dropExpired();
-    const bytes = message.entries.reduce((sum, { data }) => sum + data.length, MESSAGE_BYTES);
-    if (this.#heldBytes + bytes > MAX_HELD_BYTES) return;
-    // Copy the data, which is a view into the stream's read buffer.
-    const entries = message.entries.map(entry => ({ ...entry, data: Uint8Array.from(entry.data) }));
-    this.#held?.push({ message: { ...message, entries }, atMs: performance.now(), bytes });
-    this.#heldBytes += bytes;
-  }
-
-  #dropExpired(): void {
-    const held = this.#held ?? [];
-    while (held[0] !== undefined && performance.now() - held[0].atMs >= HELD_MS)
-      this.#heldBytes -= held.shift()?.bytes ?? 0;
   }
 
   #send(messages: readonly Message[]): void {

@@ -179,7 +179,8 @@ export class VirtualMemberRoutes {
 function replyError(response: ServerResponse, status: number, reason: string): void {
   response.writeHead(status, {
     'Content-Type': 'text/plain; charset=utf-8',
-    Connection: 'close',
+    // A member repeats a failed keepalive at once, which must not cost a TLS handshake each time.
+    ...(!response.req.readableEnded && { Connection: 'close' }),
   });
   response.end(`${reason}\n`);
 }

@@ -60,7 +60,7 @@ export class LeaderSteps {
   }
 
   /**
-   * Ends replication for good. Later client writes are applied at the standby only.
+   * Ends replication for good. Later client writes wait for the standby's own leader.
    *
    * @param revisionsToSkip how many revisions `skipRevisions` must skip before those writes
    */

@@ -42,6 +42,8 @@ export interface ReadinessParts {
   readonly standby: ClientPortsOptions & { readonly clusterId: bigint };
   readonly node: Pick<StandbyNode, 'leader' | 'isWithholdingHeartbeats' | 'wantsSpaceAlarm'>;
   readonly hashes: Pick<HashChecker, 'findDifference'>;
+  /** Problems with the clients' keepalives and tokens: the acute ones at `nowMs`, or else all. */
+  readonly requestProblems: (nowMs?: number) => readonly Problem[];
   /** undefined without --ha. */
   readonly feed: { shareFiles(): Promise<void> } | undefined;
   /** Aborted when the session ends. */
@@ -96,7 +98,10 @@ export class Readiness {
 
   /** The result of the latest check. */
   get problems(): readonly Problem[] {
-    return this.#withDifference(this.#problems);
+    return this.#withDifference([
+      ...this.#problems,
+      ...this.#parts.requestProblems(performance.now()),
+    ]);
   }
 
   get figures(): StandbyFigures {
@@ -128,7 +133,7 @@ export class Readiness {
   async prove(needed: Needed, signal: AbortSignal): Promise<readonly Problem[]> {
     for (const inspector of this.#inspectors) inspector.expire();
     const reports = await orAborted(this.#inspect(), signal);
-    const problems = [...assessMembers(reports, needed)];
+    const problems = [...assessMembers(reports, needed), ...this.#parts.requestProblems()];
     const isProven =
       this.#hashedMs > Math.max(performance.now() - PROOF_VALID_MS, this.#checkable.sinceMs);
     if (!(isProven || problems.some(({ isBlocker }) => isBlocker))) {

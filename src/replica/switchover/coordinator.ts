@@ -182,6 +182,7 @@ export class SwitchoverCoordinator {
     return {
       source: describeCluster(plan.source),
       standby: describeCluster(plan.standby),
+      forwards_writes: this.#context.config.forwardsAfterSwitchover,
       blockers,
       warnings,
     };

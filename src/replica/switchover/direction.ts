@@ -27,7 +27,7 @@ export function directedConfig(config: Config, { count, last }: SwitchoverRecord
     ...(count % 2 === 0 ? config : reversed(config, last)),
     dataDir: config.dataDir.afterSwitchovers(count),
     // Clients may have stayed at the old source, and nobody else knows to add a learner to the new.
-    forwardWrites: true,
+    forwardWrites: config.forwardsAfterSwitchover,
     join: true,
   };
 }

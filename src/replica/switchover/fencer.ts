@@ -7,9 +7,9 @@ import { type Message, MessageType } from '../../etcd/wire/types.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import type { StandbyCluster } from '../cluster.ts';
 import { Fence } from '../core/fence.ts';
+import { HeldRequests } from '../core/held-requests.ts';
 import type { InstanceInfo } from '../ha/instance-info.ts';
 import { type StandbyHandlers, StandbyLink } from '../peer/standby-link.ts';
-import { MAX_LEADERLESS_BYTES } from '../standby-node.ts';
 
 const TICK_MS = 5;
 
@@ -40,8 +40,7 @@ export class Fencer {
   #timer: NodeJS.Timeout | undefined;
   #session: StandbyHandlers | undefined;
   #describeInstance: (() => InstanceInfo) | undefined;
-  #held: Message[] = [];
-  #heldBytes = 0;
+  readonly #held = new HeldRequests<Message>();
   /** Receives the members' proposals; undefined while they are held. */
   #onProposal: ((proposal: Message) => void) | undefined;
 
@@ -138,7 +137,7 @@ export class Fencer {
     handle = (proposal: Message) => this.#session?.events.onMessage(proposal),
   ): void {
     this.#onProposal = handle;
-    for (const proposal of this.#held.splice(0)) handle(proposal);
+    for (const proposal of this.#held.take()) handle(proposal);
   }
 
   async stop(): Promise<void> {
@@ -155,17 +154,7 @@ export class Fencer {
     }
   }
 
-  /** Beyond the limit a proposal is dropped, and its client times out. */
-  readonly #hold = (proposal: Message): void => {
-    for (const { data } of proposal.entries) this.#heldBytes += data.length;
-    if (this.#heldBytes > MAX_LEADERLESS_BYTES) return;
-    // Copy the data, which is a view into the stream's read buffer.
-    const entries = proposal.entries.map(entry => ({
-      ...entry,
-      data: Uint8Array.from(entry.data),
-    }));
-    this.#held.push({ ...proposal, entries });
-  };
+  readonly #hold = (proposal: Message): void => this.#held.add(proposal);
 
   #stopFence(): void {
     clearInterval(this.#timer);

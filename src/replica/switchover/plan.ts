@@ -17,6 +17,7 @@ import { termLimitAfter } from '../core/claim.ts';
 import { describeProblems } from '../core/readiness.ts';
 import { checkListenUrls } from '../peer/listen-check.ts';
 import { openPeerClient } from '../peer/peer-client.ts';
+import { findWeakerPort } from '../requests/preflight.ts';
 import type { ReplicaSession } from '../session.ts';
 import { oldestMinorVersion } from '../versions.ts';
 import type { SwitchoverPlan } from './record.ts';
@@ -82,7 +83,11 @@ export async function planSwitchover(
   const blockers = problems.filter(problem => typeof problem === 'string');
   // The comparison of hashes loads both clusters, so it runs only if nothing else is wrong.
   if (blockers.length > 0) return { plan, blockers, warnings: [] };
-  return { plan, ...describeProblems(await session.readiness.prove('all', signal)) };
+  const found = [...(await session.readiness.prove('all', signal))];
+  const text =
+    config.forwardsAfterSwitchover && findWeakerPort(plan.standby.real, plan.source.real);
+  if (text) found.push({ code: 'STANDBY_FORWARDS', text, isBlocker: false });
+  return { plan, ...describeProblems(found) };
 }
 
 /** The URLs at which the source's members will dial their virtual members, from each instance in turn. */

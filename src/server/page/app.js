@@ -317,11 +317,11 @@ function sourceRows({ source, watch, zookeeper }) {
  * @param {NonNullable<Status['replica']>} replica
  * @returns {[string, string][]}
  */
-function memberRows({ members, compared_at, last_direct_write_at: written }) {
+function memberRows({ members, compared_at, forwards_writes, last_direct_write_at: written }) {
   const writtenSeconds = (Date.now() - Date.parse(written ?? '')) / 1_000;
   const agoSeconds = (Date.now() - Date.parse(compared_at ?? '')) / 1_000;
   return [
-    ['mode', 'replica'],
+    ['mode', forwards_writes ? 'replica, forwarding writes' : 'replica'],
     ['hashes matched', compared_at === undefined ? 'not compared yet' : ago(agoSeconds)],
     ['last direct write', written === undefined ? 'none seen' : ago(writtenSeconds)],
     ...members.map(({ id, state, snapshot }) => {

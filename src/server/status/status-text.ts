@@ -91,6 +91,8 @@ function formatTable(status: Status, { columns }: Terminal): string {
         `${state}, ${snapshot ? describeSnapshot(snapshot) : `at ${index}`}`,
       ],
     ),
+    ['forwarding', replica && describeForwarding(replica)],
+    ['raft index', replica && describeIndexGap(replica)],
     ['last direct write', replica && (replica.last_direct_write_at ?? 'none seen at the source')],
     [
       'hashes',
@@ -310,4 +312,20 @@ function describePeer(peer: Status['source']['peers'][number]): string {
       ? `streams ${streams.join(', ')}`
       : `down: ${peer.lastError ?? 'not dialed yet'}`;
   return `${peer.url} ${peer.version ?? 'version unknown'}, ${up}`;
+}
+
+function describeForwarding({
+  forwards_writes,
+}: NonNullable<Status['replica']>): string | undefined {
+  if (forwards_writes === undefined) return undefined;
+  return forwards_writes ? "on: the standby's clients can write to the source" : 'off';
+}
+
+function describeIndexGap({
+  index_gap: gap = 0,
+  tokens_ahead = 0,
+}: NonNullable<Status['replica']>): string | undefined {
+  if (gap === 0) return undefined;
+  const tokens = tokens_ahead > 0 ? '; its newest simple tokens would hang at the source' : '';
+  return `the standby is ${formatCount(Math.abs(gap))} ${gap > 0 ? 'ahead' : 'behind'}${tokens}`;
 }

@@ -71,6 +71,12 @@ interface ReplicaStatus {
    * listed them.
    */
   readonly leases?: number;
+  /** Whether the standby's clients can write to the source. Older processes omit it. */
+  readonly forwards_writes?: boolean;
+  /** The standby's raft index minus the source's, for the same data. Absent unless replicating. */
+  readonly index_gap?: number;
+  /** The entries that the source must add before it answers the standby's newest simple token. */
+  readonly tokens_ahead?: number;
   /** What a failover now would suffer from, worst first. Older processes omit it. */
   readonly problems?: readonly { readonly code: string; readonly text: string }[];
   readonly members: readonly {

@@ -43,6 +43,8 @@ export interface SwitchoverAttempt {
 export interface SwitchoverCheck {
   readonly source: CheckedCluster;
   readonly standby: CheckedCluster;
+  /** Whether the old source will forward writes. Older processes omit it, and always forward. */
+  readonly forwards_writes?: boolean;
   /** The reasons why it cannot start; empty if it can. */
   readonly blockers: readonly string[];
   /** Problems that do not stop it. Older processes omit them. */

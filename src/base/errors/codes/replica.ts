@@ -110,6 +110,30 @@ export const REPLICA_ERRORS = {
     effect: 'reported',
     appliesTo: ['replica'],
   },
+  STANDBY_FORWARDS: {
+    what: "Writes at the standby are forwarded to the source, which trusts the user name in them. Access to a standby member's peer port, or a root certificate that the standby accepts, therefore grants root at the source.",
+    why: '--forward-writes is set, or a switchover or failback has turned it on.',
+    action:
+      "Protect the standby's client and peer ports as you protect the source's, or restart etcd-syncer with --forward-writes=false.",
+    effect: 'reported',
+    appliesTo: ['replica'],
+  },
+  STANDBY_KEEPALIVES: {
+    what: "etcd-syncer cannot forward keepalives to the source's leader. The leases of the standby's clients will expire.",
+    why: "A firewall blocks new connections to the leader's peer URLs, or a proxy does not pass the path /leases.",
+    action:
+      'Make a peer URL of every source member reachable from etcd-syncer, or move the clients to the source.',
+    effect: 'reported',
+    appliesTo: ['replica'],
+  },
+  STANDBY_INDEX_GAP: {
+    what: "The clusters' raft indexes differ. A client that takes a simple token to the cluster with the lower index gets no response, and so does not log in again. JWTs and client certificates are unaffected.",
+    why: "Logins and health checks at the standby raise only its index. etcd-syncer raises the source's index only while it forwards writes, and at a limited rate.",
+    action:
+      'Restart the clients that you move, or run etcd with JWTs. A lower index at the standby is raised automatically, unless the gap exceeds 50 million: in that case, stop etcd-syncer, delete standby.json in its data directory, and restart it to reseed the standby.',
+    effect: 'reported',
+    appliesTo: ['replica'],
+  },
   STANDBY_ALARM: {
     what: "A CORRUPT alarm makes the cluster's members reject all reads and writes.",
     why: 'The source raised the alarm, and the standby inherits its alarms.',

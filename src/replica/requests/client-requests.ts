@@ -1,0 +1,227 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import { type Entry, EntryType } from '../../etcd/wire/types.ts';
+import { HeldRequests } from '../core/held-requests.ts';
+import type { Leader } from '../core/leader.ts';
+import { encodeChangeRejection, validateMemberChange } from '../core/member-change.ts';
+import { classifyProposal, MAX_ATTRIBUTES_BYTES, publishedBy } from '../core/proposal.ts';
+import type { LeaderReady } from '../core/types.ts';
+import { WriteRejections } from '../core/write-rejections.ts';
+import { READ_INDEX_TIMEOUT_MS, type SnapshotSupplyOptions } from '../seeding/snapshot-supply.ts';
+
+/**
+ * Maximum ReadIndex requests in flight to the source. Further reads wait and share the next
+ * request.
+ */
+const MAX_READS_IN_FLIGHT = 8;
+/** How long the members may take to apply a membership change. */
+const MEMBER_CHANGE_MS = 10_000;
+
+export interface ClientRequestsOptions
+  extends Pick<SnapshotSupplyOptions, 'members' | 'source' | 'logger' | 'signal'> {
+  /**
+   * The virtual member that acts as the leader. Virtual members are in the standby's member list,
+   * but are played by etcd-syncer. The real members are etcd servers.
+   */
+  readonly id: bigint;
+  /** The other virtual members. */
+  readonly others: readonly bigint[];
+  /**
+   * Proposes a client's write to the source, or returns false if that is not possible yet.
+   * undefined if writes are rejected.
+   */
+  readonly forward: ((data: Uint8Array) => boolean) | undefined;
+  /** Reports a non-fatal error to the operator. */
+  readonly report: (error: SyncerError) => void;
+}
+
+/** The node that drives the leader. */
+interface Host {
+  readonly handleReady: (ready: LeaderReady) => void;
+  readonly areAllFollowing: () => boolean;
+}
+
+/**
+ * Handles the proposals and linearizable reads that the members pass to their leader. A member
+ * responds to a proposal's client when it applies an entry with the request's ID.
+ */
+export class ClientRequests {
+  readonly #options: ClientRequestsOptions;
+  readonly #leader: Leader;
+  readonly #host: Host;
+  /** Writes that wait for the source to elect a leader, or for the outcome of a promotion. */
+  readonly #writes = new HeldRequests<Entry>();
+  #isHolding = false;
+  readonly #rejections = new WriteRejections();
+  /**
+   * Requests that publish a member's attributes, which arrived before the leader could append
+   * entries. They are queued because the member would retry only after 7 s.
+   */
+  readonly #pendingPublishes = new Map<bigint, Uint8Array>();
+  #pendingReads: { readonly member: bigint; readonly context: Uint8Array }[] = [];
+  #readsInFlight = 0;
+  /** Members that have been reported as over their quota. */
+  readonly #overQuota = new Set<bigint>();
+  /** When the last membership change was proposed. */
+  #changedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: ClientRequestsOptions, leader: Leader, host: Host) {
+    this.#options = options;
+    this.#leader = leader;
+    this.#host = host;
+  }
+
+  /**
+   * After the end of replication, writes always wait for the standby's own leader. An earlier one
+   * could get a revision that the lost source has already issued.
+   */
+  get isHoldingWrites(): boolean {
+    return this.#isHolding || this.#leader.hasEnded;
+  }
+
+  get isChangingMembers(): boolean {
+    return performance.now() - this.#changedMs < MEMBER_CHANGE_MS;
+  }
+
+  wantsSpaceAlarm(member: bigint): boolean {
+    return this.#overQuota.has(member);
+  }
+
+  disconnected(member: bigint): void {
+    // It may return with a higher quota.
+    this.#overQuota.delete(member);
+  }
+
+  holdWrites(): void {
+    this.#isHolding = true;
+  }
+
+  releaseWrites(): void {
+    this.#isHolding = false;
+    this.#sendWrites(performance.now());
+  }
+
+  /** Removes and returns the held writes, for the standby's next leader. */
+  takeWrites(): readonly Entry[] {
+    return this.#writes.take();
+  }
+
+  tick(nowMs: number): void {
+    this.#sendWrites(nowMs);
+    this.#inject(this.#rejections.take(nowMs));
+    if (this.#inject([...this.#pendingPublishes.values()])) this.#pendingPublishes.clear();
+  }
+
+  read(member: bigint, context: Uint8Array): void {
+    this.#pendingReads.push({ member, context });
+    void this.#answerReads();
+  }
+
+  propose(from: bigint, entries: readonly Entry[]): void {
+    const nowMs = performance.now();
+    for (const entry of entries) {
+      if (entry.type !== EntryType.ConfChange) this.#route(from, entry, nowMs);
+      else if (this.#leader.hasRoom) this.#changeMembers(Uint8Array.from(entry.data));
+    }
+    this.#sendWrites(nowMs);
+  }
+
+  #route(from: bigint, entry: Entry, nowMs: number): void {
+    const kind = classifyProposal(entry, from);
+    if (kind === 'own') {
+      // Copy the data, which is a view into the stream's read buffer.
+      const data = Uint8Array.from(entry.data);
+      if (!this.#inject([data]) && publishedBy(data) !== undefined)
+        this.#pendingPublishes.set(from, data);
+    } else if (kind === 'write') this.#writes.add(entry, nowMs);
+    else if (kind === 'no-space') this.#reportOverQuota(from);
+    else if (kind === 'alarm' || kind === 'oversized') this.#rejections.add(entry.data);
+    else {
+      const member = from.toString(16);
+      this.#options.logger.debug({ member }, 'dropped an invalid proposal from a standby member');
+    }
+  }
+
+  /** Returns false if nothing was injected. The clients of such requests time out. */
+  #inject(requests: readonly Uint8Array[]): boolean {
+    if (requests.length === 0 || !this.#leader.hasRoom) return false;
+    this.#host.handleReady(this.#leader.add(requests));
+    return true;
+  }
+
+  #sendWrites(nowMs: number): void {
+    if (this.isHoldingWrites) return;
+    const { forward } = this.#options;
+    this.#writes.dropExpired(nowMs);
+    if (forward !== undefined) this.#writes.drain(({ data }) => forward(data));
+    else for (const { data } of this.#writes.take()) this.#rejections.add(data);
+  }
+
+  /**
+   * Reports, once, that a member is over its quota. It keeps applying source entries, and proposes
+   * the alarm again with each.
+   */
+  #reportOverQuota(member: bigint): void {
+    if (this.#overQuota.has(member)) return;
+    this.#overQuota.add(member);
+    const text = `standby member ${member.toString(16)} has exceeded its --quota-backend-bytes`;
+    this.#options.report(new SyncerError('STANDBY_SPACE', text));
+  }
+
+  /**
+   * Handles a request to add, remove or update a member. Changes are made one at a time, and only
+   * while all connected members are following: a member that is receiving a snapshot would miss the
+   * change, and a second change may depend on the first. `ReplicaSession` detects when the change
+   * has been applied, and ends so that a new session can start.
+   */
+  #changeMembers(data: Uint8Array): void {
+    const { others, id, members, report, logger } = this.#options;
+    const violation =
+      data.length > MAX_ATTRIBUTES_BYTES
+        ? 'its URLs are too long'
+        : validateMemberChange(data, {
+            real: members.map(member => member.id),
+            virtual: [id, ...others],
+          });
+    const canChange =
+      this.#host.areAllFollowing() && !this.isChangingMembers && !this.#leader.hasEnded;
+    const busy = canChange
+      ? undefined
+      : 'another membership change or a snapshot transfer is in progress; try again later';
+    const reason = violation ?? busy;
+    if (reason !== undefined) {
+      report(new SyncerError('STANDBY_CHANGE_REFUSED', `membership change rejected: ${reason}`));
+      const rejection = this.#leader.hasEnded ? undefined : encodeChangeRejection(data, id);
+      if (rejection !== undefined)
+        this.#host.handleReady(this.#leader.add([rejection], EntryType.ConfChange));
+      return;
+    }
+    logger.info('proposing a membership change requested at the standby');
+    this.#changedMs = performance.now();
+    this.#host.handleReady(this.#leader.add([data], EntryType.ConfChange));
+  }
+
+  /**
+   * Answers the members' ReadIndex requests with the source's commit index. A request that arrives
+   * during a query needs a new one, because the source may have acknowledged more writes in
+   * between.
+   */
+  async #answerReads(): Promise<void> {
+    if (this.#readsInFlight >= MAX_READS_IN_FLIGHT) return;
+    this.#readsInFlight += 1;
+    const { source, signal } = this.#options;
+    while (this.#pendingReads.length > 0 && !signal.aborted) {
+      const reads = this.#pendingReads;
+      this.#pendingReads = [];
+      // Cancelling a failover's watches may need a login, which starts with a linearizable read.
+      // The source is gone by then, and the virtual members still rule out another leader.
+      const { isResetDue, revisionsToSkip, endedAt } = this.#leader;
+      const isFinal = isResetDue && revisionsToSkip === 0;
+      const index = isFinal ? endedAt : await source.readIndex(READ_INDEX_TIMEOUT_MS, signal);
+      if (index === undefined) continue;
+      for (const { member, context } of reads) {
+        this.#host.handleReady(this.#leader.answerRead(member, context, index));
+      }
+    }
+    this.#readsInFlight -= 1;
+  }
+}

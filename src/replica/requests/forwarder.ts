@@ -1,0 +1,133 @@
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import type { Member } from '../../base/model/changes.ts';
+import type { SourceLink } from '../../sources/raft/source-link.ts';
+import { type PeerHttp, peerUrl } from '../../transport/peer-http.ts';
+import type { Problem } from '../core/readiness.ts';
+import { withReadsGuarded } from '../core/rewrite.ts';
+import type { LeaseResponse } from '../peer/routes.ts';
+import { allAuthorizeNestedTxns } from '../versions.ts';
+
+/** Members query their leader here for a lease's TTL. Unlike a keepalive, that is read-only. */
+const TIME_TO_LIVE_PATH = '/leases/internal';
+/** Longer than the source needs to replace a dead leader. */
+const REPORT_AFTER_MS = 3_000;
+/** Failures are forgotten after this long without a keepalive. */
+const FORGET_AFTER_MS = 60_000;
+
+export interface ForwarderOptions {
+  readonly link: SourceLink;
+  /** For the source's peer ports. */
+  readonly http: Pick<PeerHttp, 'urlOf' | 'post'>;
+  readonly forwardsWrites: boolean;
+  /** Returns false once a promotion or switchover has left the source. */
+  readonly hasSource: () => boolean;
+  readonly report: (error: SyncerError) => void;
+}
+
+/** Consecutive keepalives that one leader has not served. */
+interface Failures {
+  readonly leader: bigint;
+  readonly firstMs: number;
+  lastMs: number;
+  problem?: Problem;
+}
+
+/** Passes requests from the standby's clients to the source's leader. */
+export class Forwarder {
+  readonly #options: ForwarderOptions;
+  #failures: Failures | undefined;
+
+  constructor(options: ForwarderOptions) {
+    this.#options = options;
+  }
+
+  get problems(): readonly Problem[] {
+    const problem = this.#currentFailures?.problem;
+    return problem === undefined ? [] : [problem];
+  }
+
+  /** Proposes a write through the learner. Returns false if it has not been sent. */
+  write(data: Uint8Array): boolean {
+    const { members, versions } = this.#options.link;
+    if (!this.canPropose) return false;
+    // No source member has a client waiting for this request, so they would all drop its reads, and
+    // could apply a transaction that fails at the standby. `withReadsGuarded` prevents that.
+    const voters = members.filter(({ isLearner }) => !isLearner).length;
+    const target = {
+      checksNested: allAuthorizeNestedTxns(versions, voters),
+      isAwaited: () => true,
+    };
+    return this.proposeCopies(withReadsGuarded(data, target), 1);
+  }
+
+  /** Proposes `count` equal entries in one message. Returns false if it has not been sent. */
+  proposeCopies(data: Uint8Array, count: number): boolean {
+    const { node, learner } = this.#options.link;
+    const proposal = this.canPropose ? learner.proposals.propose(data) : undefined;
+    if (proposal === undefined) return false;
+    const entries = Array.from({ length: count }, () => proposal.entries).flat();
+    return node.propose({ ...proposal, entries });
+  }
+
+  /**
+   * Forwards a lease request to the source's leader, which manages the leases of both clusters.
+   * Throws PEER_UNREACHABLE or TLS_*.
+   */
+  async leaseRequest(path: string, body: Uint8Array): Promise<LeaseResponse> {
+    const { link, forwardsWrites, hasSource } = this.#options;
+    const leader = link.dialedMembers.find(({ id }) => id === link.learner.leader);
+    if (leader === undefined || !hasSource()) return undefined;
+    if (path === TIME_TO_LIVE_PATH) return await this.#ask(leader, path, body);
+    if (!forwardsWrites) return undefined;
+    const startedMs = performance.now();
+    try {
+      const response = await this.#ask(leader, path, body);
+      this.#failures = undefined;
+      return response;
+    } catch (error) {
+      // The loss of the whole source is reported elsewhere.
+      if (hasSource() && link.hasLeaderContact && link.learner.leader === leader.id)
+        this.#keepaliveFailed(leader.id, startedMs, error);
+      throw error;
+    }
+  }
+
+  get canPropose(): boolean {
+    const { link, hasSource } = this.#options;
+    const { leader } = link.learner;
+    // Held writes are released all at once, and the transport drops what it cannot buffer.
+    return (
+      hasSource() && link.hasLeaderContact && leader !== 0n && link.transport.hasRoomFor(leader)
+    );
+  }
+
+  get #currentFailures(): Failures | undefined {
+    const failures = this.#failures;
+    if (failures?.leader !== this.#options.link.learner.leader) return undefined;
+    return performance.now() - failures.lastMs < FORGET_AFTER_MS ? failures : undefined;
+  }
+
+  async #ask(
+    leader: Pick<Member, 'id' | 'peerUrls'>,
+    path: string,
+    request: Uint8Array,
+  ): Promise<LeaseResponse> {
+    const { http } = this.#options;
+    const url = peerUrl(await http.urlOf(leader), path);
+    const { status, body } = await http.post(url, {}, request);
+    if (status === 200) return body;
+    // Check the body, because a proxy or another server may also respond with 404.
+    if (status === 404 && body.includes('lease not found')) return 'not found';
+    throw new SyncerError('PEER_UNREACHABLE', `${url} returned status ${status}`);
+  }
+
+  #keepaliveFailed(leader: bigint, startedMs: number, error: unknown): void {
+    const failures = this.#currentFailures ?? { leader, firstMs: startedMs, lastMs: 0 };
+    this.#failures = failures;
+    failures.lastMs = performance.now();
+    if (failures.problem || failures.lastMs - failures.firstMs < REPORT_AFTER_MS) return;
+    const text = `keepalives from the standby's clients do not reach the source, so their leases will expire (${errorText(error)})`;
+    failures.problem = { code: 'STANDBY_KEEPALIVES', text, isBlocker: false };
+    this.#options.report(new SyncerError('STANDBY_KEEPALIVES', text));
+  }
+}
