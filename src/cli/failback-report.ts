@@ -6,6 +6,7 @@ import type {
   FailbackStatus,
   SavedData,
 } from '../server/status/switchover-status.ts';
+import { initialClusterAdvice } from './switchover-report.ts';
 
 export function planText(plan: FailbackCheck): string {
   const { old_source: old, promoted, common_revision, revision, blockers, warnings = [] } = plan;
@@ -29,7 +30,10 @@ export function planText(plan: FailbackCheck): string {
   ]);
 }
 
-export function endText({ from, to, saved, error, fenced }: FailbackStatus): string {
+export function endText(
+  { from, to, saved, error, fenced }: FailbackStatus,
+  plan?: FailbackCheck,
+): string {
   if (saved === undefined)
     return textOf([
       error === undefined ? 'The failback was rolled back.' : `${error.code}: ${error.message}`,
@@ -41,6 +45,7 @@ export function endText({ from, to, saved, error, fenced }: FailbackStatus): str
     `Saved its full snapshot at revision ${saved.revision}: ${join(saved.folder, 'snapshot.db')}`,
     ...warningsOf(saved).map(text => `Warning: ${text}`),
     `Restart every client that stayed at cluster ${from}: its cached revisions, leases and locks may be invalid.`,
+    ...initialClusterAdvice(from, plan?.old_source.initial_cluster),
     'To move the primary back, run `etcd-syncer switchover`.',
   ]);
 }

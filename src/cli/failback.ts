@@ -78,7 +78,7 @@ export function failbackCommand(parent: Command): void {
       const result = await carryOut(running, requireSupported(status), flags);
       const { outcome, failback } = result;
       printResult(flags, { url: running.url, ...result }, () =>
-        failback ? endText(failback) : '',
+        failback ? endText(failback, result.plan) : '',
       );
       const wanted = flags.abort === true ? ['rolled-back'] : ['ready', 'completed'];
       if (!wanted.includes(outcome)) process.exitCode = EXIT_NOT_DONE;

@@ -14,6 +14,8 @@ const READ_ONLY = [
 export interface SwitchoverEnd
   extends Pick<SwitchoverAttempt, 'from' | 'to' | 'seconds' | 'error'> {
   readonly outcome: 'completed' | 'rolled-back';
+  /** Absent if another command began the switchover. */
+  readonly plan?: SwitchoverCheck;
 }
 
 /** Formats what a switchover would do, or why it cannot start. */
@@ -43,18 +45,27 @@ export function planText({
   ]);
 }
 
-export function endText({ outcome, from, to, seconds, error }: SwitchoverEnd): string {
+export function endText({ outcome, from, to, seconds, error, plan }: SwitchoverEnd): string {
   if (outcome === 'completed') {
     const time = seconds === undefined ? '' : ` after ${seconds.toFixed(1)} s`;
     return toText([
       `Switchover complete${time}: cluster ${to} is the source, and cluster ${from} is its standby.`,
       'Leave the configuration file unchanged. To switch back, run `etcd-syncer switchover` again.',
+      ...initialClusterAdvice(from, plan?.source.initial_cluster),
     ]);
   }
   return toText([
     `Switchover rolled back: cluster ${from} is still the source, and no write was lost.`,
     ...(error === undefined ? [] : [`  ${error.code}: ${error.message}`]),
   ]);
+}
+
+/** With its original list, a member that loses its disk would start a second primary. */
+export function initialClusterAdvice(cluster: string, list: string | undefined): readonly string[] {
+  return [
+    `Set this etcd option on the members of cluster ${cluster}, in case one loses its disk. No restart is needed:`,
+    `  --initial-cluster=${list ?? '<replica.initial_cluster in `etcd-syncer status --json`>'}`,
+  ];
 }
 
 function toText(lines: readonly string[]): string {

@@ -17,7 +17,10 @@ export async function openSourceClient(
   const { config, environment, logger } = context;
   const login = loadLogin('source', config, environment);
   return new EtcdClient({
-    endpoints: options.endpoints ?? config.sourceEndpoints,
+    // In replica mode, the configured endpoints follow the members.
+    get endpoints() {
+      return options.endpoints ?? config.sourceEndpoints;
+    },
     tls: await TlsSource.open(tlsFilesOf('source', config), logger, options.onTlsError),
     ...login,
     ...(options.deadlineMs === undefined ? {} : { deadlineMs: options.deadlineMs }),

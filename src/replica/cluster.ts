@@ -177,6 +177,13 @@ export function snapshotMembers(
   return [...real, ...named];
 }
 
+/** Formats members as the value of etcd's --initial-cluster. */
+export function initialCluster(members: readonly Member[]): string {
+  return members
+    .flatMap(({ id, name, peerUrls }) => peerUrls.map(url => `${name || id.toString(16)}=${url}`))
+    .join(',');
+}
+
 function countMatchingViews(views: readonly ClusterView[], { members }: ClusterView): number {
   return views.filter(other => hasSameMembers(other.members, members)).length;
 }

@@ -1,12 +1,16 @@
-import { errorText, toSyncerError } from '../base/errors/errors.ts';
+import { errorText, SyncerError, toSyncerError } from '../base/errors/errors.ts';
+import type { Member } from '../base/model/changes.ts';
 import type { TlsSource } from '../base/tls/tls.ts';
 import { retry } from '../base/util/retry.ts';
 import type { RunContext } from '../config/context.ts';
+import { knowsMember } from '../sources/raft/former-learner.ts';
 import { removeLearner, removeStoredLearner } from '../sources/raft/remove-learner.ts';
+import { ownMember } from '../sources/raft/source-members.ts';
 import { PeerHttp } from '../transport/peer-http.ts';
 import { makePromotionDurable } from './adoption/adopter.ts';
 import { discoverStandby, fetchStandbyMembers, isVirtual, type StandbyCluster } from './cluster.ts';
 import { markStandbyPromoted } from './end-markers.ts';
+import { independent } from './membership/standby-members.ts';
 import { readRecordedClusters, readRecordSummary } from './record-file.ts';
 
 const MAX_DELAY_MS = 2_000;
@@ -30,14 +34,24 @@ export async function findStandby(
   { tls, sourceId, hasEnded, seenId, signal }: FindStandbyOptions,
 ): Promise<StandbyCluster> {
   const { config, logger, errors } = context;
-  const { standbyPeers, dataDir } = config;
+  const { dataDir } = config;
   // Under --ha, an instance may miss a promotion altogether.
   const knownId = config.ha
     ? (seenId ?? (await readRecordedClusters(dataDir.standby))?.standby)
     : undefined;
   const http = new PeerHttp(tls);
+  const discover = async (): Promise<StandbyCluster> => {
+    try {
+      return await discoverStandby(http, config.standbyPeers, sourceId, hasEnded, knownId);
+    } catch (error) {
+      const { code } = toSyncerError(error);
+      if (!hasEnded && (code === 'STANDBY_REMOVED' || code === 'STANDBY_MEMBERS'))
+        await refuseIndependent(context, http);
+      throw error;
+    }
+  };
   try {
-    return await retry(() => discoverStandby(http, standbyPeers, sourceId, hasEnded, knownId), {
+    return await retry(discover, {
       logger,
       signal,
       what: "read the standby's member list",
@@ -54,6 +68,32 @@ export async function findStandby(
   } finally {
     http.close();
   }
+}
+
+/**
+ * Throws STANDBY_INDEPENDENT if the members were started again without their data and without the
+ * virtual members. That can result in the same cluster ID and list as a promotion, but a promoted
+ * cluster remembers the IDs that it has removed.
+ */
+async function refuseIndependent({ config }: RunContext, http: PeerHttp): Promise<void> {
+  const memberId = (await readRecordSummary(config.dataDir.standby))?.leader;
+  const clusterId = (await readRecordedClusters(config.dataDir.standby))?.standby;
+  if (memberId === undefined || clusterId === undefined) return;
+  const findIndependent = async (url: string): Promise<Member | undefined> => {
+    const { members } = await fetchStandbyMembers(http, url);
+    const own = ownMember(members, [url]);
+    if (own === undefined || members.length > config.standbyPeers.length) return undefined;
+    const query = { clusterId, memberId, laterMemberId: own.id };
+    return (await knowsMember(http, url, query)) === false ? own : undefined;
+  };
+  const results = await Promise.allSettled(config.standbyPeers.map(findIndependent));
+  const found = results.flatMap(result => (result.status === 'fulfilled' ? [result.value] : []));
+  if (found.includes(undefined)) return;
+  const [member] = found;
+  if (member === undefined)
+    throw new SyncerError('STANDBY_UNREACHABLE', "the standby's members have stopped responding");
+  const { code, text } = independent(member);
+  throw new SyncerError(code, text);
 }
 
 /** The process that removed the last virtual member may have died before that was durable. */

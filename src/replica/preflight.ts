@@ -31,7 +31,7 @@ import { isBeingPromoted } from './ha/promotion-mark.ts';
 import { checkListenUrls } from './peer/listen-check.ts';
 import { readRecordSummary } from './record-file.ts';
 import { checkForwarding } from './requests/preflight.ts';
-import { directedConfig } from './switchover/direction.ts';
+import { directedConfig, readKnownClusters, virtualFlagPrefix } from './switchover/direction.ts';
 import { checkSwitchoverOptions } from './switchover/preflight.ts';
 import { NO_SWITCHOVER, switchoverFile } from './switchover/record.ts';
 import { findSeedingProblem, mayDiffer, requireCompatibleVersions } from './versions.ts';
@@ -61,19 +61,22 @@ export async function* replicaPreflight(given: SourcePreflightOptions): AsyncGen
     yield warning('failback', 'FAILBACK_UNDER_WAY', text);
     return;
   }
-  const options = { ...given, config: directedConfig(given.config, record) };
+  const known = await readKnownClusters(given.config);
+  const options = { ...given, config: directedConfig(given.config, record, () => known) };
   const identity = yield* raftSource.preflight(options);
   // If `run` is resuming a promotion, skip the standby checks, since some virtual members may have
   // been removed already.
   const isPromoting =
     !options.isStandalone &&
     (await readRecordSummary(options.config.dataDir.standby))?.hasEnded === true;
-  if (!options.signal.aborted && !isPromoting) yield* checkStandby(options, identity);
+  if (!options.signal.aborted && !isPromoting)
+    yield* checkStandby(options, identity, virtualFlagPrefix(record));
 }
 
 async function* checkStandby(
   options: SourcePreflightOptions,
   identity: SourceIdentity | undefined,
+  flagPrefix: string,
 ): AsyncGenerator<Finding> {
   const { config, logger, signal, isStandalone } = options;
   using source = await openSource(options);
@@ -111,7 +114,8 @@ async function* checkStandby(
       signal.throwIfAborted();
       const quota = await checkQuota(source, standby, voters);
       const forwarding = checkForwarding(config.forwardWrites, voters, standby.real);
-      return [releases, quota, forwarding, await checkSwitchover(options, voters.length)];
+      const switchover = await checkSwitchover(options, voters.length, flagPrefix);
+      return [releases, quota, forwarding, switchover];
     });
     if (isStandalone) {
       const own = standby.virtual.filter(
@@ -132,8 +136,9 @@ async function* checkStandby(
 async function checkSwitchover(
   { config, logger, isStandalone }: SourcePreflightOptions,
   voters: number,
+  flagPrefix: string,
 ): Promise<Finding> {
-  const finding = checkSwitchoverOptions(config, voters);
+  const finding = checkSwitchoverOptions(config, voters, flagPrefix);
   // Within `run`, binding the ports could get in the way of a switchover.
   if (finding.state !== 'ok' || !isStandalone) return finding;
   const tls = await TlsSource.open(peerFilesOf(config), logger);

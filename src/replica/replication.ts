@@ -337,9 +337,11 @@ export class Replication {
   async #runSessions(parts: SessionParts): Promise<void> {
     const { signal } = parts;
     let next: StandbyCluster | undefined = parts.cluster;
+    let { learner } = parts;
     while (next !== undefined && !signal.aborted) {
       const handover: Handover | undefined = next === parts.cluster ? parts.handover : undefined;
-      next = await this.#runSession({ ...parts, cluster: next, handover });
+      next = await this.#runSession({ ...parts, learner, cluster: next, handover });
+      learner = { ...learner, others: this.#session?.link.members ?? learner.others };
       const names = next?.real.map(({ peerUrls }) => peerUrls.join());
       if (names !== undefined)
         this.#context.logger.info(

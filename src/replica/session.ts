@@ -15,13 +15,12 @@ import {
   requireDistinctIdSuffixes,
   requireMajority,
   type StandbyCluster,
-  snapshotMembers,
 } from './cluster.ts';
 import type { LeaderRecord } from './core/types.ts';
 import { markStandbyDiverged } from './end-markers.ts';
 import { isOwn } from './ha/own-members.ts';
 import { HashChecker } from './hash-checker.ts';
-import { FAST_MEMBERSHIP_POLL_MS, MembershipPoller } from './membership-poller.ts';
+import { FAST_POLL_MS, StandbyMembers } from './membership/standby-members.ts';
 import { ReplicaMonitor } from './monitor.ts';
 import { notDialed, type StandbyHandlers, StandbyLink } from './peer/standby-link.ts';
 import { DirectWrites } from './promote/direct-writes.ts';
@@ -62,6 +61,7 @@ export class ReplicaSession {
   readonly directWrites: DirectWrites;
   readonly promotable: PromotableStandby;
   readonly monitor: ReplicaMonitor;
+  readonly members: StandbyMembers;
   readonly readiness: Readiness;
   readonly forwarder: Forwarder;
   readonly leveler: IndexLeveler;
@@ -78,7 +78,6 @@ export class ReplicaSession {
   readonly #removed = new AbortController();
   /** The HTTP client for the standby's peer ports. */
   readonly #http: PeerHttp;
-  readonly #membership: MembershipPoller;
   readonly #versions: VersionChecker;
   /** When the claim ended, before which the source cannot be lost; Infinity during the claim. */
   #claimEndedMs: number;
@@ -182,13 +181,13 @@ export class ReplicaSession {
       },
       signal: until,
     });
-    this.#membership = new MembershipPoller({
+    this.members = new StandbyMembers(context, {
       http,
       cluster,
-      peers: config.standbyPeers,
       source: learner.clusterId,
       isFollowing: member => this.node.leader.isFollowing(member),
-      logger,
+      isConnected: member => this.standby.links.get(member)?.isConnected === true,
+      inject: data => (this.hasEnded ? undefined : this.node.add(data)),
     });
     const [{ id, peerUrls }, ...others] = cluster.virtual;
     this.#versions = new VersionChecker({
@@ -217,7 +216,7 @@ export class ReplicaSession {
       sizes: source.sizes,
       snapshots: storage.snapshots,
       sender,
-      members: snapshotMembers(cluster, learner.clusterId),
+      members: () => this.members.forSnapshot(),
       clusterVersion,
       logger,
       signal: until,
@@ -396,7 +395,7 @@ export class ReplicaSession {
     const { signal, isOffline, handover, ha } = this.#options;
     let hashChecks: Promise<void> | undefined;
     const versionTimer = setInterval(() => this.#versions.check(), VERSION_CHECK_MS);
-    const membershipTimer = setInterval(() => void this.#pollMembership(), FAST_MEMBERSHIP_POLL_MS);
+    const membershipTimer = setInterval(() => void this.#pollMembership(), FAST_POLL_MS);
     const scanTimer = setInterval(() => void this.#scanForWrites(), WRITE_SCAN_MS);
     try {
       const what = "read the standby's etcd version";
@@ -489,8 +488,8 @@ export class ReplicaSession {
   }
 
   async #pollMembership(): Promise<void> {
-    if (this.hasEnded) return;
-    const changed = await this.#membership.pollIfDue(this.node.isChangingMembers);
+    if (this.hasEnded || this.#claimEndedMs === Number.POSITIVE_INFINITY) return;
+    const changed = await this.members.poll(this.node.isChangingMembers);
     if (changed === undefined || this.hasEnded || this.#end.signal.aborted) return;
     this.#nextCluster = changed;
     this.#end.abort();

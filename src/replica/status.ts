@@ -64,7 +64,11 @@ export function replicaStatus(session: ReplicaSession): ModeStatus {
       ...(leases === undefined ? {} : { leases }),
       forwards_writes: session.forwardsWrites && !leader.hasEnded,
       ...(level && { index_gap: level.gap, tokens_ahead: level.tokensAhead }),
-      problems: readiness.problems.map(({ code, text }) => ({ code, text })),
+      initial_cluster: session.members.initialCluster,
+      problems: [...session.members.problems, ...readiness.problems].map(({ code, text }) => ({
+        code,
+        text,
+      })),
       members: leader.members.map(({ id, state, match }) => ({
         id: id.toString(16),
         state,

@@ -6,6 +6,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { loadConfig } from '../../src/config/load.ts';
 import { FailbackCoordinator } from '../../src/replica/failback/coordinator.ts';
 import type { Supervisor } from '../../src/replica/supervisor.ts';
+import { directedConfig } from '../../src/replica/switchover/direction.ts';
 import type { PendingFailback, SwitchoverRecord } from '../../src/replica/switchover/record.ts';
 import type { ModeContext } from '../../src/server/mode.ts';
 import { until } from '../kit/until.ts';
@@ -38,6 +39,7 @@ function setUp(duringWrite: (step: string) => Promise<void> | undefined = () => 
   const coordinator = new FailbackCoordinator(context as unknown as ModeContext, {
     supervisor: supervisor as unknown as Supervisor,
     record: () => record,
+    configFor: each => directedConfig(config, each, () => ({})),
     write: async next => {
       const step = next.failback?.step ?? 'none';
       await duringWrite(step);

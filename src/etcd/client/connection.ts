@@ -452,6 +452,7 @@ export class EtcdConnection {
   /** Switches from a failed endpoint to the next one, unless another call has already done so. */
   failOver(failed: string): void {
     this.#endpoints.failOver(failed);
+    this.#endpoints.update(this.#options.endpoints);
   }
 
   #disconnect(): void {

@@ -33,7 +33,7 @@ const CONNECT_MS = 20_000;
 
 /** The endpoints of a cluster. One is used at a time, and the next takes over when it fails. */
 export class Endpoints {
-  readonly #endpoints: readonly string[];
+  #endpoints: readonly string[];
   readonly #tls: TlsSource | undefined;
   #clients: (Client | undefined)[];
   /** Creation time of each client. */
@@ -63,6 +63,14 @@ export class Endpoints {
     if (this.current !== failed) return;
     this.#closeCurrent();
     this.#current = (this.#current + 1) % this.#endpoints.length;
+  }
+
+  /** Replaces the list, if it has changed. The current endpoint stays in use if it is still listed. */
+  update(endpoints: readonly string[]): void {
+    if (endpoints.join() === this.#endpoints.join()) return;
+    this.disconnect();
+    this.#current = Math.max(0, endpoints.indexOf(this.current));
+    this.#endpoints = endpoints;
   }
 
   /**

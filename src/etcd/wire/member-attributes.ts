@@ -62,6 +62,14 @@ export function encodeMemberAttrSet(attributes: MemberAttributes): Uint8Array {
   return new Writer().bytesField(100, header).bytesField(1301, request).finish();
 }
 
+/** etcd accepts more names and URLs than the encoders do. */
+export function areEncodable({
+  name,
+  clientUrls,
+}: Pick<MemberAttributes, 'name' | 'clientUrls'>): boolean {
+  return NAME.test(name) && clientUrls.every(url => URL.test(url));
+}
+
 function validateAttributes({ requestId, memberId, name, clientUrls }: MemberAttributes): void {
   if (!isId(requestId)) throw new RangeError(`invalid request ID ${requestId}`);
   if (!isId(memberId)) throw new RangeError(`invalid member ID ${memberId}`);

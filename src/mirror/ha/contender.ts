@@ -423,8 +423,8 @@ export class Contender<Data> {
     this.#role = leader === undefined ? 'candidate' : 'standby';
   }
 
-  #followLeader({ url }: Leader, follower: Follower<Data>): void {
-    follower.follow(url);
+  #followLeader({ url, destination }: Leader, follower: Follower<Data>): void {
+    follower.follow(url, { source: this.#options.clusterId, destination });
     this.#hasSteppedDown = false;
     this.#stepDownRequester.consider(follower.suspectsActive ? url : undefined);
   }

@@ -1,4 +1,5 @@
 import type { SyncerError } from '../../base/errors/errors.ts';
+import type { ClusterIds } from '../../server/same-clusters.ts';
 import type { PassiveStatus } from '../../server/status/ha-status.ts';
 import type { State } from '../../storage/state/state.ts';
 
@@ -31,7 +32,7 @@ export interface Follower<Data> {
    * Sets the URL of the active instance to follow. While no instance is active, the previous one is
    * still followed, since it may have more to send.
    */
-  follow(url: string): void;
+  follow(url: string, clusters: ClusterIds): void;
   /** Returns true if the follower was warm at any time in the last `agoMs` milliseconds. */
   wasWarm(agoMs: number): boolean;
   /**

@@ -3,7 +3,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { decodeJson } from '../../base/util/stored-json.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { toBigInt, toNumber } from '../../etcd/client/int64.ts';
+import { toBigInt, toId, toNumber } from '../../etcd/client/int64.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeCreateCompare, writePutOp, writeValueCompare } from '../../etcd/wire/txn-encode.ts';
 import { checkpointKey } from '../writer/checkpoint.ts';
@@ -36,6 +36,8 @@ export function isSameInstance(a: InstanceIdentity, b: InstanceIdentity): boolea
 
 /** The contents of the leader key. */
 export interface Leader extends InstanceIdentity {
+  /** The ID of the cluster that holds the key. */
+  readonly destination: bigint;
   readonly createRevision: number;
   readonly leaseId: bigint;
 }
@@ -85,11 +87,12 @@ export async function readLeader(
   client: Pick<EtcdClient, 'range'>,
   key: ByteString,
 ): Promise<Leader | undefined> {
-  const { kvs } = await client.range({ key: Buffer.from(key, 'latin1') });
+  const { header, kvs } = await client.range({ key: Buffer.from(key, 'latin1') });
   const found = kvs?.[0];
   if (found === undefined) return undefined;
   return {
     ...decodeInstance(found.value ?? new Uint8Array(0)),
+    destination: toId(header?.cluster_id),
     createRevision: toNumber(found.create_revision),
     leaseId: toBigInt(found.lease),
   };

@@ -14,10 +14,10 @@ import type {
 } from '../../server/status/switchover-status.ts';
 import { formatId, PeerHttp } from '../../transport/peer-http.ts';
 import type { Supervisor } from '../supervisor.ts';
-import { directedConfig } from '../switchover/direction.ts';
 import type { InstanceSurvey } from '../switchover/plan.ts';
 import {
   describeCluster,
+  describeNextStandby,
   type PendingFailback,
   type SwitchoverPlan,
   type SwitchoverRecord,
@@ -34,6 +34,8 @@ const LIFTS_FENCE =
 export interface FailbackHost {
   readonly supervisor: Supervisor;
   readonly record: () => SwitchoverRecord;
+  /** Returns the configuration for a record's direction. */
+  readonly configFor: (record: SwitchoverRecord) => Config;
   readonly write: (record: SwitchoverRecord) => Promise<void>;
   /** Throws if a switchover is in progress. A suspended rollback does not count. */
   readonly requireNoSwitchover: () => Promise<void>;
@@ -102,7 +104,7 @@ export class FailbackCoordinator {
     this.requireIdle();
     const { plan, blockers, ...found } = await this.#plan(commonRevision);
     return {
-      old_source: describeCluster(plan.source),
+      old_source: describeNextStandby(plan),
       promoted: describeCluster(plan.standby),
       ...(found.commonRevision !== undefined && { common_revision: found.commonRevision }),
       ...(found.revision !== undefined && { revision: found.revision }),
@@ -180,11 +182,11 @@ export class FailbackCoordinator {
   }
 
   get #config(): Config {
-    return directedConfig(this.#context.config, this.#host.record());
+    return this.#host.configFor(this.#host.record());
   }
 
   #configAfter(plan: SwitchoverPlan): Config {
-    return directedConfig(this.#context.config, {
+    return this.#host.configFor({
       count: this.#host.record().count + 1,
       last: plan,
     });

@@ -6,6 +6,7 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Position } from '../../base/model/position.ts';
 import type { RunContext } from '../../config/context.ts';
 import { openRemote, type RunningSyncer } from '../../server/admin-client.ts';
+import { requireSameClusters } from '../../server/same-clusters.ts';
 import type { PassiveStatus } from '../../server/status/ha-status.ts';
 import { withoutFatalErrors } from '../../sources/raft/ha/feed-client.ts';
 import { corruptFeed } from '../../sources/raft/ha/feed-frames.ts';
@@ -22,6 +23,8 @@ const MEASURE_DISK_MS = 250;
 const DISK_FULL_MS = 2_000;
 
 interface FollowHooks {
+  /** The standby's cluster ID. */
+  readonly standbyId: bigint;
   /** Called after shared files have been stored. */
   readonly onFiles: () => Promise<void>;
   /** See `storeSharedFiles`. */
@@ -78,6 +81,10 @@ export class FeedFollower {
     const agent = new (url.startsWith('https:') ? HttpsAgent : HttpAgent)({ keepAlive: true });
     using active = await openRemote(config, logger, url);
     try {
+      const own = { source: this.#sourceId, destination: hooks.standbyId };
+      await withoutFatalErrors("the active instance's status", () =>
+        requireSameClusters(active, own, signal),
+      );
       while (!signal.aborted) {
         const update = await withoutFatalErrors("the active instance's log", () =>
           this.#poll(active, agent, signal),

@@ -29,13 +29,17 @@ export class InstanceFinder {
     return [...new Map([...this.#found.values()].map(info => [info.url, info])).values()];
   }
 
-  /** Asks all URLs at once. Returns true if all have responded. Throws DATA_DIR. */
-  async poll(urls: readonly string[], clusterId: bigint, signal: AbortSignal): Promise<boolean> {
+  /** Asks all URLs at once. Returns those that have responded. Throws DATA_DIR. */
+  async poll(
+    urls: readonly string[],
+    clusterId: bigint,
+    signal: AbortSignal,
+  ): Promise<readonly string[]> {
     for (const url of this.#found.keys()) if (!urls.includes(url)) this.#found.delete(url);
     await Promise.all(urls.map(url => this.#ask(url, clusterId, signal)));
     this.#saving = this.#saving.then(() => this.#saveLearnerUrls(urls));
     await this.#saving;
-    return this.#found.size === urls.length;
+    return [...this.#found.keys()];
   }
 
   async #ask(url: string, clusterId: bigint, signal: AbortSignal): Promise<void> {

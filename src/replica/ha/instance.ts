@@ -24,7 +24,7 @@ import { FeedFollower } from './follower.ts';
 import { InstanceFinder } from './instance-finder.ts';
 import { activeAmong, type InstanceInfo } from './instance-info.ts';
 import type { InstanceList } from './instance-list.ts';
-import { firstOwnMember, isOwn, ledBy, otherUrls } from './own-members.ts';
+import { firstOwnMember, isOwn, ledBy, otherMembers } from './own-members.ts';
 import { notActive, type PassiveOutcome, PassivePeriod } from './passive-period.ts';
 import { isBeingPromoted, isUnmarked, requireNoPromotion } from './promotion-mark.ts';
 import { replaceLearner } from './replace-learner.ts';
@@ -206,8 +206,12 @@ export class Instance {
   }
 
   async #findOthers(cluster: StandbyCluster, signal: AbortSignal): Promise<void> {
-    const urls = otherUrls(cluster, standbyAdvertiseUrls(this.#context.config));
-    const haveAllResponded = await this.#finder.poll(urls, cluster.clusterId, signal);
+    const members = otherMembers(cluster, standbyAdvertiseUrls(this.#context.config));
+    const urls = members.flatMap(({ peerUrls }) => peerUrls);
+    const responding = await this.#finder.poll(urls, cluster.clusterId, signal);
+    const haveAllResponded = members.every(({ peerUrls }) =>
+      peerUrls.some(url => responding.includes(url)),
+    );
     const found = this.#finder.others.map(({ url }) => url);
     // A promotion removes virtual members, and with them the instances that could be found there.
     await this.#host.group.instances.update(found, haveAllResponded && !isBeingPromoted(cluster));

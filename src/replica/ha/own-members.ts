@@ -23,7 +23,7 @@ export function ledBy(cluster: StandbyCluster, leader: Member): StandbyCluster {
   return { ...cluster, virtual: [leader, ...cluster.virtual.filter(({ id }) => id !== leader.id)] };
 }
 
-/** Returns the peer URLs at which other instances may listen. */
-export function otherUrls({ virtual }: StandbyCluster, ownUrls: readonly string[]): string[] {
-  return virtual.flatMap(member => (isOwn(member, ownUrls) ? [] : member.peerUrls.slice(0, 1)));
+/** Returns the virtual members at which other instances may listen. */
+export function otherMembers({ virtual }: StandbyCluster, ownUrls: readonly string[]): Member[] {
+  return virtual.filter(member => !isOwn(member, ownUrls));
 }

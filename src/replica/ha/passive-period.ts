@@ -132,6 +132,7 @@ export class PassivePeriod {
     const signal = AbortSignal.any([this.#signal, replaced.signal]);
     try {
       await follower.follow(url, signal, {
+        standbyId: cluster.clusterId,
         onFiles: () => this.#readFiles(),
         mayDropPromotion: () => isUnmarked(http, cluster),
       });

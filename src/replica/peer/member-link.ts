@@ -11,6 +11,15 @@ import type {
   TransportIdentity,
   TransportStats,
 } from '../../transport/types.ts';
+import { Poster } from './poster.ts';
+
+/**
+ * How long the streams must be unchanged before messages are posted. A member that can dial has done
+ * so by then, and another process with the same member ID would have taken over the reader's stream.
+ */
+export const STABLE_MS = 2_000;
+/** Time for a member to notice a closed stream, and to campaign again. */
+const AWAIT_POST_MS = 10_000;
 
 export interface MemberLinkOptions {
   readonly member: PeerMember;
@@ -30,36 +39,40 @@ export interface MemberLinkOptions {
 
 /**
  * The raft streams between one etcd server of the standby (a real member) and the member that
- * etcd-syncer impersonates as its leader (a virtual member). Messages are sent only on streams that
- * the real member has dialed. Those reach the one process that listens at the address in the member
- * list, so only that process can lead.
+ * etcd-syncer impersonates as its leader (a virtual member). Messages are normally sent on streams
+ * that the real member has dialed. Those reach the one process that listens at the address in the
+ * member list, so only that process can lead.
+ *
+ * If that address has moved from a dead host, the member keeps its old streams for minutes. Messages
+ * are posted meanwhile, once a message from the member has proved that it reaches this process.
  */
 export class MemberLink {
   readonly #options: MemberLinkOptions;
-  readonly #reader: StreamReader;
+  readonly #poster: Poster;
   readonly #served: Partial<Record<StreamKind, ServedStream>> = {};
+  #reader: StreamReader;
+  /** When any stream last opened or closed. */
+  #changedMs = 0;
+  #hasPosted = false;
+  #isPosting = false;
+  /** Runs while the reader is closed to make the member post. */
+  #redial: NodeJS.Timeout | undefined;
 
   constructor(options: MemberLinkOptions) {
     this.#options = options;
-    this.#reader = new StreamReader({
-      ...options,
-      kind: 'message',
-      isCongested: () => false,
-      onVersion: () => undefined,
-      onPartialAppend: () => undefined,
-      onTimeout: () => this.#drop(),
-      onOpened: () => undefined,
-      onLost: () => undefined,
+    this.#reader = this.#createReader();
+    this.#poster = new Poster(options, () => {
+      if (this.#isPosting) options.onConnected();
     });
   }
 
   get isConnected(): boolean {
-    return this.#served.msgapp !== undefined && this.#served.message !== undefined;
+    return this.#isDialed || this.#isPosting;
   }
 
-  /** True if, in addition, the stream that carries the member's messages is open. */
+  /** True if the streams in both directions are open. */
   get isEstablished(): boolean {
-    return this.isConnected && this.#reader.isOpen;
+    return this.#isDialed && this.#reader.isOpen;
   }
 
   get lastError(): string | undefined {
@@ -72,8 +85,17 @@ export class MemberLink {
   }
 
   stop(): void {
+    clearTimeout(this.#redial);
+    this.#redial = undefined;
     this.#reader.stop();
+    this.#stopPosting();
     this.#drop();
+  }
+
+  /** Call this when the member has posted a message to any virtual member of this process. */
+  posted(): void {
+    this.#hasPosted = !this.#isDialed;
+    this.#reopenReader();
   }
 
   /** Adopts a stream that the member has dialed, replacing any older stream of the same kind. */
@@ -82,22 +104,85 @@ export class MemberLink {
     this.#served[kind] = new ServedStream(kind, response, closed => {
       if (this.#served[kind] !== closed) return;
       delete this.#served[kind];
+      this.#stopPosting();
       this.#options.onDisconnected();
     });
     older?.destroy();
-    if (this.isConnected) this.#options.onConnected();
+    this.#reopenReader();
+    if (!this.#isDialed) return;
+    this.#stopPosting();
+    this.#options.onConnected();
   }
 
   send(message: Message): void {
-    if (message.type === MessageType.App) this.append(message, 0, []);
+    if (this.#isPosting) this.#poster.send(message);
+    else if (message.type === MessageType.App) this.append(message, 0, []);
     else if (this.#served.message?.send(message) === true) this.#options.stats.sentMessages += 1;
   }
 
   /** Sends the entries that follow `head.index`. They must all have the given `term` and `type`. */
   append(head: Message, term: number, entries: readonly Uint8Array[], type?: number): void {
-    if (this.#served.msgapp === undefined) return;
+    if (this.#isPosting) this.#poster.append(head, term, entries, type);
+    if (this.#isPosting || this.#served.msgapp === undefined) return;
     this.#options.stats.sentMessages += 1;
     this.#served.msgapp.write(encodeAppendFrame(head, term, entries, type));
+  }
+
+  get #isDialed(): boolean {
+    return this.#served.msgapp !== undefined && this.#served.message !== undefined;
+  }
+
+  #createReader(): StreamReader {
+    const { onMessage, onDisconnected } = this.#options;
+    return new StreamReader({
+      ...this.#options,
+      kind: 'message',
+      isCongested: () => false,
+      onVersion: () => undefined,
+      onPartialAppend: () => undefined,
+      onMessage: message => {
+        if (message.type === MessageType.PreVote || message.type === MessageType.Vote)
+          this.#onCampaign();
+        onMessage(message);
+      },
+      onTimeout: () => this.#drop(),
+      onOpened: () => {
+        this.#changedMs = performance.now();
+      },
+      onLost: () => {
+        if (!this.#isPosting) return;
+        this.#stopPosting();
+        onDisconnected();
+      },
+    });
+  }
+
+  /** A member without a leader campaigns about once per election timeout. */
+  #onCampaign(): void {
+    if (this.isConnected || performance.now() - this.#changedMs < STABLE_MS) return;
+    if (this.#hasPosted) {
+      this.#isPosting = true;
+      this.#options.onConnected();
+      return;
+    }
+    // A member posts only to those virtual members that do not read a stream from it.
+    this.#reader.stop();
+    this.#redial ??= setTimeout(() => this.#reopenReader(), AWAIT_POST_MS);
+  }
+
+  #reopenReader(): void {
+    if (this.#redial === undefined) return;
+    clearTimeout(this.#redial);
+    this.#redial = undefined;
+    this.#reader = this.#createReader();
+    this.start();
+  }
+
+  #stopPosting(): void {
+    this.#changedMs = performance.now();
+    this.#hasPosted = false;
+    this.#isPosting = false;
+    this.#poster.clear();
   }
 
   #drop(): void {

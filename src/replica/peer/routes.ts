@@ -41,6 +41,8 @@ export interface VirtualMemberRoutesOptions {
   readonly logger: Logger;
   /** Called when a member's request starts. The returned function is called when it ends. */
   readonly serveMember: (socket: Socket) => () => void;
+  /** Called when a member posts a message. */
+  readonly onPost?: (from: bigint) => void;
   readonly onStream: (from: bigint, to: bigint, kind: StreamKind, response: ServerResponse) => void;
 }
 
@@ -162,6 +164,8 @@ export class VirtualMemberRoutes {
     if (request.method !== 'POST') replyError(response, 405, 'Method Not Allowed');
     else if (!this.#isSameCluster(request)) replyError(response, 412, 'cluster ID mismatch');
     else {
+      const from = request.headers['x-server-from'];
+      if (typeof from === 'string' && ID.test(from)) this.#options.onPost?.(BigInt(`0x${from}`));
       let bytes = 0;
       request.on('data', (chunk: Buffer) => {
         bytes += chunk.length;

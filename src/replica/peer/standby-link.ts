@@ -81,6 +81,12 @@ export class StandbyLink {
       describeInstance: options.describeInstance,
       logger,
       serveMember: socket => connections.protect(socket),
+      onPost: from => {
+        const link = this.links.get(from);
+        if (!(link instanceof MemberLink)) return;
+        this.#isDialed = true;
+        link.posted();
+      },
       onStream: (from, to, kind, response) => {
         this.#isDialed = true;
         // How entries are rewritten depends on the member's etcd version, which may have changed

@@ -168,7 +168,7 @@ export class PromotableStandby implements Promotable {
   }
 
   async prepareFailback(): Promise<void> {
-    const virtualUrls = this.#parts.cluster.virtual.flatMap(({ peerUrls }) => peerUrls.slice(0, 1));
+    const virtualUrls = this.#parts.cluster.virtual.flatMap(({ peerUrls }) => peerUrls);
     // An attempt that crashed may already have sent its uncommitted entries to the members.
     await storePromotionFacts(this.#context, ({ uncommittedEntries }) => ({
       virtualUrls,

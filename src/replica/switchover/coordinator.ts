@@ -16,15 +16,17 @@ import { formatId, PeerHttp } from '../../transport/peer-http.ts';
 import { Switchover, type SwitchoverProgress } from '../core/switchover.ts';
 import { FailbackCoordinator } from '../failback/coordinator.ts';
 import type { InstanceList } from '../ha/instance-list.ts';
+import { ClusterObserver } from '../membership/cluster-observer.ts';
 import type { Supervisor } from '../supervisor.ts';
 import { type Attempt, describeAttempt } from './attempt.ts';
-import { directedConfig } from './direction.ts';
+import { directedConfig, virtualFlagPrefix } from './direction.ts';
 import { isStandbyPromoted } from './later-decisions.ts';
 import { type CheckedPlan, type InstanceSurvey, planSwitchover, problemOf } from './plan.ts';
 import { type InstanceState, isSuperseded } from './precedence.ts';
 import {
   cutOf,
   describeCluster,
+  describeNextStandby,
   idOf,
   isSamePlan,
   NO_SWITCHOVER,
@@ -39,6 +41,9 @@ import { SwitchoverSync, type SyncHost } from './sync.ts';
 const STOP_GRACE_MS = 10_000;
 /** How often an unfinished rollback checks whether the standby has been promoted. */
 const REVIEW_MS = 100;
+/** How long a start waits for the member lists. A new instance needs them to learn the direction. */
+const OBSERVE_MS = 500;
+const FIRST_OBSERVE_MS = 3_000;
 const RUNS_ELSEWHERE =
   'another instance began the switchover: repeat the command there or, if that instance has failed, on the one that takes over';
 
@@ -54,6 +59,7 @@ export class SwitchoverCoordinator {
   readonly #context: ModeContext;
   readonly #supervisor: Supervisor;
   readonly #file: AtomicFile<SwitchoverRecord>;
+  readonly #clusters: ClusterObserver;
   readonly #halt = new AbortController();
   /** Serializes the start with the changes that come from other instances. */
   readonly #changes = new SerialQueue();
@@ -72,14 +78,17 @@ export class SwitchoverCoordinator {
     this.#context = context;
     this.#supervisor = supervisor;
     this.#file = switchoverFile(context.config.dataDir);
+    this.#clusters = new ClusterObserver(context, () => this.#record);
     this.failback = new FailbackCoordinator(context, {
       supervisor,
       record: () => this.#record,
+      configFor: record => this.#configFor(record),
       write: record => this.#write(record),
       requireNoSwitchover: () => this.#requireNoSwitchover(),
       surveyInstances: () => this.#surveyInstances(),
     });
     const host: SyncHost = {
+      clusters: this.#clusters,
       state: () => this.#state,
       isFailingBack: () => this.#record.failback !== undefined,
       virtualUrls: () => switchoverAdvertiseUrls(this.#config),
@@ -117,7 +126,10 @@ export class SwitchoverCoordinator {
 
   async start(): Promise<void> {
     this.#record = (await this.#file.read()) ?? NO_SWITCHOVER;
+    await this.#clusters.start();
     this.#acceptsRecords = true;
+    const { source, standby } = this.#clusters.known;
+    await this.#observe(this.sync && !(source && standby) ? FIRST_OBSERVE_MS : OBSERVE_MS);
     await this.sync?.start();
     await this.reviewRollback();
     await this.#changes.run(async () => {
@@ -172,6 +184,7 @@ export class SwitchoverCoordinator {
     this.#halt.abort();
     await active?.done;
     await this.sync?.stop();
+    await this.#clusters.stop();
     for (const opened of this.#opened) opened.close();
   }
 
@@ -180,7 +193,7 @@ export class SwitchoverCoordinator {
     this.#requireIdle();
     const { plan, blockers, warnings } = await this.#plan();
     return {
-      source: describeCluster(plan.source),
+      source: describeNextStandby(plan),
       standby: describeCluster(plan.standby),
       forwards_writes: this.#context.config.forwardsAfterSwitchover,
       blockers,
@@ -262,9 +275,14 @@ export class SwitchoverCoordinator {
   }
 
   get #config(): Config {
-    const config = directedConfig(this.#context.config, this.#record);
+    return this.#configFor(this.#record);
+  }
+
+  #configFor(record: SwitchoverRecord): Config {
+    const { config } = this.#context;
     // If the standby was promoted meanwhile, the old source needs this process for a failback.
-    return this.#record.pending === undefined ? config : { ...config, afterPromote: true };
+    const afterPromote = config.afterPromote || record.pending !== undefined;
+    return directedConfig({ ...config, afterPromote }, record, () => this.#clusters.known);
   }
 
   get #directedContext(): RunContext {
@@ -277,7 +295,7 @@ export class SwitchoverCoordinator {
   }
 
   #configAfter(plan: SwitchoverPlan): Config {
-    return directedConfig(this.#context.config, this.#recordAfter(plan));
+    return this.#configFor(this.#recordAfter(plan));
   }
 
   async #requireNoSwitchover(): Promise<void> {
@@ -300,7 +318,14 @@ export class SwitchoverCoordinator {
 
   async #surveyInstances(): Promise<InstanceSurvey> {
     const alone = { virtualUrls: [switchoverAdvertiseUrls(this.#config)], problems: [] };
-    return (await this.sync?.survey()) ?? alone;
+    await this.#clusters.refresh(OBSERVE_MS);
+    const survey = (await this.sync?.survey()) ?? alone;
+    return { ...survey, flagPrefix: virtualFlagPrefix(this.#record) };
+  }
+
+  /** An unfinished switchover has its own member lists, and clients may be waiting for it. */
+  async #observe(timeoutMs: number): Promise<void> {
+    if (this.#record.pending === undefined) await this.#clusters.refresh(timeoutMs);
   }
 
   async #plan(): Promise<CheckedPlan> {

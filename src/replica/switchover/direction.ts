@@ -2,6 +2,14 @@ import type { Member } from '../../base/model/changes.ts';
 import { peerFilesOf, standbyFilesOf, tlsFilesOf } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
 import { standbyAdvertiseUrls } from '../../config/own-urls.ts';
+import { isWildcard } from '../../config/values.ts';
+import { hasPublished } from '../membership/attributes.ts';
+import {
+  currentUrls,
+  type KnownClusters,
+  knownClustersFile,
+  urlsOf,
+} from '../membership/known-clusters.ts';
 import {
   NO_SWITCHOVER,
   type SwitchoverPlan,
@@ -14,14 +22,83 @@ import {
  * the configuration for the current direction, so that no other code has to know about switchovers.
  */
 
+type Addresses = Pick<Config, 'sourceEndpoints' | 'sourcePeers' | 'standbyPeers' | 'destEndpoints'>;
+
 /** Returns the configuration for the direction that the data directory has stored. */
 export async function withStoredDirection(config: Config): Promise<Config> {
   const record = await switchoverFile(config.dataDir).read();
-  return directedConfig(config, record ?? NO_SWITCHOVER);
+  const known = await readKnownClusters(config);
+  return directedConfig(config, record ?? NO_SWITCHOVER, () => known);
 }
 
-/** @param config the configuration as the operator wrote it */
-export function directedConfig(config: Config, { count, last }: SwitchoverRecord): Config {
+/** The configured addresses serve if the file is unusable. `run` warns of that, and replaces it. */
+export async function readKnownClusters({ dataDir }: Config): Promise<KnownClusters> {
+  return (
+    (await knownClustersFile(dataDir)
+      .read()
+      .catch(() => undefined)) ?? {}
+  );
+}
+
+/**
+ * The clusters' addresses in the result are getters that follow the members. Read them when they
+ * are needed, and do not keep a copy.
+ *
+ * @param config the configuration as the operator wrote it
+ */
+export function directedConfig(
+  config: Config,
+  record: SwitchoverRecord,
+  known: () => KnownClusters,
+): Config {
+  const current = (): Addresses => addressesOf(config, record, known());
+  return {
+    ...withRoles(config, record),
+    get sourceEndpoints() {
+      return current().sourceEndpoints;
+    },
+    get sourcePeers() {
+      return current().sourcePeers;
+    },
+    get standbyPeers() {
+      return current().standbyPeers;
+    },
+    get destEndpoints() {
+      return current().destEndpoints;
+    },
+  };
+}
+
+/** Returns how the options for the next switchover's virtual members begin, as the operator writes them. */
+export function virtualFlagPrefix({ count }: SwitchoverRecord): string {
+  return count % 2 === 0 ? '--switchover' : '--standby';
+}
+
+function addressesOf(
+  config: Config,
+  { count, last }: SwitchoverRecord,
+  { source, standby }: KnownClusters,
+): Addresses {
+  const configured = {
+    sourceEndpoints: currentUrls(config.sourceEndpoints, source, 'clientUrls'),
+    sourcePeers: currentUrls(config.sourcePeers, source, 'peerUrls'),
+    standbyPeers: currentUrls(config.standbyPeers, standby, 'peerUrls'),
+    destEndpoints: currentUrls(config.destEndpoints, standby, 'clientUrls'),
+  };
+  if (last === undefined || count % 2 === 0) return configured;
+  const { destEndpoints, standbyPeers, sourcePeers } = configured;
+  const observed = standby?.clusterId === last.standby.clusterId ? standby.members : [];
+  const serving = observed.some(hasPublished) ? observed : last.standby.real;
+  const oldSourcePeers = urlsOf(source?.members ?? last.source.real, 'peerUrls');
+  return {
+    sourceEndpoints: destEndpoints.length > 0 ? destEndpoints : urlsOf(serving, 'clientUrls'),
+    sourcePeers: standbyPeers,
+    standbyPeers: [...new Set([...oldSourcePeers, ...sourcePeers])],
+    destEndpoints: [],
+  };
+}
+
+function withRoles(config: Config, { count, last }: SwitchoverRecord): Config {
   if (last === undefined) return config;
   return {
     ...(count % 2 === 0 ? config : reversed(config, last)),
@@ -32,43 +109,52 @@ export function directedConfig(config: Config, { count, last }: SwitchoverRecord
   };
 }
 
-/** Swaps the options of the two clusters. The login stays, since both have the same users. */
-function reversed(
-  config: Config,
-  { source: oldSource, standby: oldStandby }: SwitchoverPlan,
-): Config {
+/** Swaps the other options of the two clusters. The login stays, since both have the same users. */
+function reversed(config: Config, { standby: oldStandby }: SwitchoverPlan): Config {
   const sourceTls = tlsFilesOf('source', config);
   const destTls = tlsFilesOf('dest', config);
   const clientTls = Object.values(destTls).some(file => file !== undefined) ? destTls : sourceTls;
   const [sourcePeerTls, standbyPeerTls] = [peerFilesOf(config), standbyFilesOf(config)];
-  const clientUrls = oldStandby.real.flatMap(member => member.clientUrls);
   return {
     ...config,
-    sourceEndpoints: config.destEndpoints.length > 0 ? config.destEndpoints : clientUrls,
     sourceCacert: clientTls.ca,
     sourceCert: clientTls.cert,
     sourceKey: clientTls.key,
-    sourcePeers: config.standbyPeers,
     peerTrustedCaFile: standbyPeerTls.ca,
     peerCertFile: standbyPeerTls.cert,
     peerKeyFile: standbyPeerTls.key,
-    destEndpoints: [],
     destCacert: sourceTls.ca,
     destCert: sourceTls.cert,
     destKey: sourceTls.key,
-    standbyPeers: [...new Set([...peerUrlsOf(oldSource.real), ...config.sourcePeers])],
     standbyPeerTrustedCaFile: sourcePeerTls.ca,
     standbyPeerCertFile: sourcePeerTls.cert,
     standbyPeerKeyFile: sourcePeerTls.key,
     standbyListenPeerUrls: config.switchoverListenPeerUrls,
     standbyAdvertisePeerUrls: config.switchoverAdvertisePeerUrls,
     switchoverListenPeerUrls: config.standbyListenPeerUrls,
-    switchoverAdvertisePeerUrls: config.ha
-      ? [...standbyAdvertiseUrls(config)]
-      : peerUrlsOf(oldStandby.virtual),
+    switchoverAdvertisePeerUrls:
+      config.ha || config.standbyAdvertisePeerUrls.length > 0
+        ? [...standbyAdvertiseUrls(config)]
+        : inferAdvertiseUrls(config.standbyListenPeerUrls, oldStandby.virtual),
   };
 }
 
-function peerUrlsOf(members: readonly Member[]): string[] {
-  return members.flatMap(({ peerUrls }) => peerUrls.slice(0, 1));
+/**
+ * A single instance needs no --standby-advertise-peer-urls, so its former virtual members tell under
+ * which host name the cluster reaches each listener.
+ */
+function inferAdvertiseUrls(listenUrls: readonly string[], former: readonly Member[]): string[] {
+  const recorded = urlsOf(former, 'peerUrls').filter(url => URL.canParse(url));
+  const recordedFor = (url: string): string | undefined =>
+    recorded.includes(url) ? url : recorded.find(each => new URL(each).port === new URL(url).port);
+  const isTranslated = listenUrls.every(url => isWildcard(url) && recordedFor(url) === undefined);
+  if (isTranslated) return recorded;
+  return listenUrls.map(url => {
+    const inferred = new URL(url);
+    const atSameHost = listenUrls.filter(each => new URL(each).hostname === inferred.hostname);
+    inferred.hostname = new URL(
+      [url, ...atSameHost].map(recordedFor).find(Boolean) ?? url,
+    ).hostname;
+    return recordedFor(url) ?? inferred.origin;
+  });
 }

@@ -15,6 +15,7 @@ import type { PeerHttp } from '../../transport/peer-http.ts';
 import { hasSameMembers, requireDistinctIdSuffixes, virtualName } from '../cluster.ts';
 import { termLimitAfter } from '../core/claim.ts';
 import { describeProblems } from '../core/readiness.ts';
+import { hasPublished, withAttributes } from '../membership/attributes.ts';
 import { checkListenUrls } from '../peer/listen-check.ts';
 import { openPeerClient } from '../peer/peer-client.ts';
 import { findWeakerPort } from '../requests/preflight.ts';
@@ -38,6 +39,8 @@ export interface InstanceSurvey {
   /** For each instance, starting with this one: the URLs that it offers for virtual members. */
   readonly virtualUrls: readonly (readonly string[])[];
   readonly problems: readonly string[];
+  /** See `virtualFlagPrefix`. */
+  readonly flagPrefix?: string;
 }
 
 /**
@@ -177,7 +180,7 @@ export async function surveyMembers(
   );
   if (!lists.every(list => hasSameMembers(list, members)))
     problems.push(`the ${side}'s membership is changing: try again when that has finished`);
-  return { members, problems };
+  return { members: withAttributes(members, lists.flat()), problems };
 }
 
 function replicationProblems(session: ReplicaSession): readonly (string | false)[] {
@@ -202,6 +205,7 @@ export function planProblems(
   sourceMembers: readonly Member[],
 ): readonly (string | false)[] {
   const urls = virtualUrlsOf(instances);
+  const { flagPrefix = '--switchover' } = instances;
   const needed = source.virtual.length;
   const { length: instanceCount } = instances.virtualUrls;
   const hasEachItsOwn =
@@ -223,26 +227,32 @@ export function planProblems(
   return [
     ...instances.problems,
     urls.length < needed &&
-      `the source has ${source.real.length} voting members, so it needs ${needed} virtual members: set --switchover-listen-peer-urls to ${needed} free ports${instanceCount > 1 ? ' over all instances' : ''}, and restart etcd-syncer`,
+      `the source has ${source.real.length} voting members, so it needs ${needed} virtual members: set ${flagPrefix}-listen-peer-urls to ${needed} free ports${instanceCount > 1 ? ' over all instances' : ''}, and restart etcd-syncer`,
     instanceCount > 1 &&
       !hasEachItsOwn &&
-      'every instance needs virtual members of its own: give each one different --switchover-listen-peer-urls or --switchover-advertise-peer-urls',
+      `every instance needs virtual members of its own: give each one different ${flagPrefix}-listen-peer-urls or ${flagPrefix}-advertise-peer-urls`,
     instanceCount > needed &&
       `the source gets ${needed} virtual members, which is too few for ${instanceCount} instances`,
     urls.some(isWildcard) &&
-      'the source cannot connect to a wildcard address: set --switchover-advertise-peer-urls',
+      `the source cannot connect to a wildcard address: set ${flagPrefix}-advertise-peer-urls`,
     urls.some(url => hasUrl(taken, url)) &&
-      'a member of the source already has one of the URLs for the virtual members: choose other --switchover-listen-peer-urls',
+      `a member of the source already has one of the URLs for the virtual members: choose other ${flagPrefix}-listen-peer-urls`,
     otherLearner !== undefined &&
       `the source has another learner, ${otherLearner.id.toString(16)}, which a standby cannot have: promote or remove it`,
-    source.real.some(({ clientUrls }) => clientUrls.length === 0) &&
-      'a member of the source has never started: start or remove it',
+    ...real
+      .filter(member => !hasPublished(member))
+      .map(
+        ({ id, name }) =>
+          `member ${name || id.toString(16)} lists no client URL: restart it or, if it has never started, start or remove it`,
+      ),
     new Set(allUrls.map(url => new URL(url).protocol)).size > 1 &&
       "both clusters will use the learner's port, so their peer URLs and etcd-syncer's must be all http or all https",
   ];
 }
 
 async function readFromSource(context: Context): Promise<void> {
+  if (context.config.sourceEndpoints.length === 0)
+    throw new SyncerError('STANDBY_CLIENT_URLS', 'no member lists a client URL');
   using client = await openSourceClient(context);
   const key = utf8ToByteString(context.config.checkpointPrefix);
   await tryEachEndpoint(client.endpoints, () => readHeader(client, key));

@@ -10,13 +10,18 @@ const CHECK = 'switchover';
  * an error.
  *
  * @param voters the number of the source's voting members
+ * @param flagPrefix see `virtualFlagPrefix`
  */
-export function checkSwitchoverOptions(config: Config, voters: number): Finding {
+export function checkSwitchoverOptions(
+  config: Config,
+  voters: number,
+  flagPrefix = '--switchover',
+): Finding {
   const urls = switchoverAdvertiseUrls(config);
   const needed = voters + 1;
   if (config.switchoverListenPeerUrls.length === 0) {
     const ports = config.ha ? `free ports, ${needed} over all instances` : `${needed} free ports`;
-    const text = `not set up: to allow \`etcd-syncer switchover\`, set --switchover-listen-peer-urls to ${ports}`;
+    const text = `not set up: to allow \`etcd-syncer switchover\`, set ${flagPrefix}-listen-peer-urls to ${ports}`;
     return notice(CHECK, 'SWITCHOVER_PORTS', text);
   }
   // Under --ha, only `switchover --dry-run` sees the URLs of all instances.
@@ -25,8 +30,7 @@ export function checkSwitchoverOptions(config: Config, voters: number): Finding 
     return warning(CHECK, 'SWITCHOVER_PORTS', text);
   }
   if (urls.some(isWildcard)) {
-    const text =
-      'the source cannot connect to a wildcard address: set --switchover-advertise-peer-urls';
+    const text = `the source cannot connect to a wildcard address: set ${flagPrefix}-advertise-peer-urls`;
     return warning(CHECK, 'SWITCHOVER_PORTS', text);
   }
   return ok(

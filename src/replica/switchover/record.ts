@@ -6,6 +6,7 @@ import type { SavedData, SwitchoverCheck } from '../../server/status/switchover-
 import { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { formatId } from '../../transport/peer-http.ts';
+import { initialCluster } from '../cluster.ts';
 import type { Cut, SwitchoverProgress } from '../core/switchover.ts';
 
 /**
@@ -59,7 +60,7 @@ export interface PendingFailback {
 export const NO_SWITCHOVER: SwitchoverRecord = { count: 0 };
 
 const FORMAT = 1;
-const MEMBER = z.object({
+export const MEMBER = z.object({
   id: HEX_ID,
   name: z.string(),
   peerUrls: z.array(z.string()),
@@ -149,6 +150,12 @@ export function describeCluster({
   };
 }
 
+/** Describes the cluster that a plan turns into the standby. */
+export function describeNextStandby({ source }: SwitchoverPlan): SwitchoverCheck['source'] {
+  const initial = initialCluster([...source.real, ...source.virtual]);
+  return { ...describeCluster(source), initial_cluster: initial };
+}
+
 function parseRecord(text: string): SwitchoverRecord {
   const json: unknown = JSON.parse(text);
   const { format } = z.object({ format: z.unknown() }).parse(json);
@@ -160,7 +167,10 @@ function parseRecord(text: string): SwitchoverRecord {
 }
 
 export function printRecord(record: SwitchoverRecord): string {
-  const toHex = (_: string, value: unknown): unknown =>
-    typeof value === 'bigint' ? value.toString(16) : value;
-  return `${JSON.stringify({ format: FORMAT, ...record }, toHex, 2)}\n`;
+  return `${JSON.stringify({ format: FORMAT, ...record }, hexIds, 2)}\n`;
+}
+
+/** A replacer for JSON.stringify. */
+export function hexIds(_: string, value: unknown): unknown {
+  return typeof value === 'bigint' ? value.toString(16) : value;
 }

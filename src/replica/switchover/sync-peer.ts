@@ -3,6 +3,7 @@ import { Agent as HttpsAgent } from 'node:https';
 import { z } from 'zod';
 import { errorText } from '../../base/errors/errors.ts';
 import { SerialQueue } from '../../base/util/serial-queue.ts';
+import { HEX_ID } from '../../base/util/stored-json.ts';
 import type { Context } from '../../config/context.ts';
 import { openRemote, type RunningSyncer } from '../../server/admin-client.ts';
 import { URL_TEXT } from '../ha/instance-info.ts';
@@ -12,11 +13,17 @@ export const SYNC_PATH = '/ha/switchover';
 /** An instance that has not been heard from for this long counts as lost. */
 export const SILENT_MS = 1_000;
 
+const CLUSTER = z
+  .object({ id: HEX_ID, peerUrls: z.array(z.string().max(512)).max(256) })
+  .optional();
+
 /** The body of both the request and the response at SYNC_PATH. */
 export const SYNC_MESSAGE = z.object({
   format: z.literal(1),
   /** The sender's instance URL. */
   url: URL_TEXT,
+  /** The sender's clusters, in their configured roles. Older releases omit them. */
+  clusters: z.object({ source: CLUSTER, standby: CLUSTER }).optional(),
   /** Absent during a failback, which only the instance that began it can finish. */
   record: RECORD_TEXT.optional(),
   /** True while the sender carries out a switchover or failback. */
@@ -33,6 +40,7 @@ export type OutgoingMessage = z.input<typeof SYNC_MESSAGE>;
 export class SyncPeer {
   readonly url: string;
   readonly #context: Context;
+  readonly #admit: (message: SyncMessage) => void;
   readonly #agent: HttpAgent;
   readonly #queue = new SerialQueue();
   #client: RunningSyncer | undefined;
@@ -41,7 +49,9 @@ export class SyncPeer {
   #askedMs = Number.NEGATIVE_INFINITY;
   #failure: string | undefined;
 
-  constructor(context: Context, url: string) {
+  /** @param admit throws if a response must not be used */
+  constructor(context: Context, url: string, admit: (message: SyncMessage) => void) {
+    this.#admit = admit;
     this.#context = context;
     this.url = url;
     this.#agent = new (url.startsWith('https:') ? HttpsAgent : HttpAgent)({ keepAlive: true });
@@ -82,6 +92,7 @@ export class SyncPeer {
     this.#pending += 1;
     try {
       const response = await this.#queue.run(async () => await this.#call(await build()));
+      this.#admit(response);
       this.#failure = undefined;
       this.heard(response);
       return response;

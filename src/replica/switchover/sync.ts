@@ -3,10 +3,14 @@ import { Condition } from '../../base/util/condition.ts';
 import { instanceUrl } from '../../config/own-urls.ts';
 import type { Route } from '../../server/http/routes.ts';
 import type { ModeContext } from '../../server/mode.ts';
+import { otherClusters } from '../../server/same-clusters.ts';
 import type { InstanceList } from '../ha/instance-list.ts';
+import { type ClusterObserver, configuredUrls } from '../membership/cluster-observer.ts';
+import { type KnownCluster, SIDES, urlsOf } from '../membership/known-clusters.ts';
 import type { InstanceSurvey } from './plan.ts';
 import { type InstanceState, isRunBy } from './precedence.ts';
 import { printRecord, type SwitchoverRecord } from './record.ts';
+import { findOtherPair, type OwnPair } from './same-pair.ts';
 import {
   type OutgoingMessage,
   SILENT_MS,
@@ -30,6 +34,7 @@ interface Response {
 
 /** The owner of the switchover record. */
 export interface SyncHost {
+  readonly clusters: Pick<ClusterObserver, 'known' | 'hint'>;
   readonly state: () => InstanceState;
   readonly isFailingBack: () => boolean;
   /** See `SyncMessage`. */
@@ -56,6 +61,7 @@ export class SwitchoverSync {
     handle: async (request, response) => {
       const message = SYNC_MESSAGE.safeParse(await readJson(request, MAX_MESSAGE_BYTES)).data;
       if (message === undefined) throw new RequestError(400, 'the request is not a valid message');
+      this.#admit(message);
       await this.#receive(message);
       replyJson(response, this.#ownMessage);
     },
@@ -120,7 +126,8 @@ export class SwitchoverSync {
 
   get #others(): readonly SyncPeer[] {
     return this.#instances.urls.map(url => {
-      const peer = this.#peers.get(url) ?? new SyncPeer(this.#context, url);
+      const peer =
+        this.#peers.get(url) ?? new SyncPeer(this.#context, url, message => this.#admit(message));
       this.#peers.set(url, peer);
       return peer;
     });
@@ -129,8 +136,10 @@ export class SwitchoverSync {
   get #ownMessage(): OutgoingMessage {
     const { record, isRunning } = this.#host.state();
     const isFailingBack = this.#host.isFailingBack();
+    const { source, standby } = this.#host.clusters.known;
     return {
       format: 1,
+      clusters: { source: source && describe(source), standby: standby && describe(standby) },
       url: instanceUrl(this.#context.config),
       ...(!isFailingBack && { record: printRecord(record) }),
       isRunning: isRunning || isFailingBack,
@@ -179,6 +188,21 @@ export class SwitchoverSync {
     if (response?.record !== undefined) void this.#host.onRecord(response.record);
   }
 
+  /** Throws unless the sender has the same clusters. It may know where their members have moved. */
+  #admit(message: SyncMessage): void {
+    const { config, errors } = this.#context;
+    const { clusters, state } = this.#host;
+    const own: OwnPair = {
+      record: state().record,
+      known: clusters.known,
+      configuredUrls: side => configuredUrls(config, side),
+    };
+    const reason = findOtherPair(own, message);
+    if (reason !== undefined)
+      throw new RequestError(409, errors.record(otherClusters(message.url, reason)).message);
+    for (const side of SIDES) clusters.hint(side, message.clusters?.[side]?.peerUrls ?? []);
+  }
+
   async #receive(message: SyncMessage): Promise<void> {
     this.#others.find(({ url }) => url === message.url)?.heard(message);
     if (message.record === undefined) return;
@@ -186,4 +210,8 @@ export class SwitchoverSync {
     this.#hasReceived = true;
     this.#received.notify();
   }
+}
+
+function describe({ clusterId, members }: KnownCluster): { id: string; peerUrls: string[] } {
+  return { id: clusterId.toString(16), peerUrls: urlsOf(members, 'peerUrls') };
 }

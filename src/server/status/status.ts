@@ -77,6 +77,8 @@ interface ReplicaStatus {
   readonly index_gap?: number;
   /** The entries that the source must add before it answers the standby's newest simple token. */
   readonly tokens_ahead?: number;
+  /** The --initial-cluster for a member that has lost its disk. Older processes omit it. */
+  readonly initial_cluster?: string;
   /** What a failover now would suffer from, worst first. Older processes omit it. */
   readonly problems?: readonly { readonly code: string; readonly text: string }[];
   readonly members: readonly {

@@ -58,6 +58,8 @@ interface CheckedCluster {
   readonly client_urls: readonly string[];
   /** The virtual members that the source will get, or that the standby will lose. */
   readonly virtual_peer_urls: readonly string[];
+  /** For the cluster that becomes the standby: the --initial-cluster that its members then need. */
+  readonly initial_cluster?: string;
 }
 
 export interface FailbackStatus {

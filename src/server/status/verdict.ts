@@ -34,6 +34,8 @@ const CONNECT_MS = 10_000;
 const REPLICATION_PHASES: readonly Phase[] = ['catching-up', 'replicating', 'stalled'];
 /** An error up to this long before a problem was noticed may be its cause. */
 const CAUSE_WINDOW_MS = 15_000;
+/** An error that is being retried recurs within this time. */
+const RETRIED_WITHIN_MS = 5_000;
 
 type Side = NonNullable<Verdict['side']>;
 
@@ -124,6 +126,8 @@ function assess(status: Status, isConnecting: boolean, nowMs: number): Assessmen
   const { phase, lag } = status;
   if (phase === 'bootstrapping') return assessBootstrap(status.bootstrap);
   if (phase === 'stopped') return STOPPED;
+  const independent = assessIndependent(status, nowMs);
+  if (independent !== undefined) return independent;
   if (phase === 'standby') return assessPassive(status.ha);
   const failback = status.switchover?.failback;
   if (failback !== undefined && !hasOutcome(failback)) return assessFailback(failback);
@@ -156,6 +160,29 @@ function assess(status: Status, isConnecting: boolean, nowMs: number): Assessmen
     };
   }
   return assessReplicating(status, nowMs);
+}
+
+/** A second writable cluster outranks the faults that it causes, such as the missing quorum. */
+function assessIndependent(
+  { replica, last_errors }: Status,
+  nowMs: number,
+): Assessment | undefined {
+  const code = 'STANDBY_INDEPENDENT';
+  // Without a session, the search for the standby keeps failing with this error.
+  const error = last_errors.findLast(
+    each => each.code === code && nowMs - Date.parse(each.at) < RETRIED_WITHIN_MS,
+  );
+  const text = replica ? replica.problems?.find(each => each.code === code)?.text : error?.message;
+  if (text === undefined) return undefined;
+  return {
+    kind: code,
+    state: 'bad',
+    side: 'destination',
+    text: capitalize(text),
+    detail: replica?.initial_cluster ? `It needs --initial-cluster=${replica.initial_cluster}` : '',
+    code,
+    action: actionOf(code, 'replica'),
+  };
 }
 
 type Fault = Omit<Assessment, 'state' | 'detail'>;

@@ -37,7 +37,6 @@ export async function acquireLearner(
   const options = {
     http: source.http,
     source: source.client,
-    sourcePeers: config.sourcePeers,
     knownPeers: storedIdentity?.sourcePeers,
     advertiseUrls: advertiseUrls(config),
     name: config.name,
@@ -54,13 +53,16 @@ export async function acquireLearner(
     signal,
     logger,
   };
-  const membership = await retry(() => findLearner(options), {
-    logger,
-    signal,
-    what: 'find the learner in the source',
-    maxDelayMs: 2_000,
-    onRetry,
-  });
+  const membership = await retry(
+    () => findLearner({ ...options, sourcePeers: config.sourcePeers }),
+    {
+      logger,
+      signal,
+      what: 'find the learner in the source',
+      maxDelayMs: 2_000,
+      onRetry,
+    },
+  );
   if (storedIdentity !== undefined && storedIdentity.memberId !== membership.memberId) {
     logger.warn(
       { before: storedIdentity.memberId.toString(16), now: membership.memberId.toString(16) },

@@ -35,9 +35,9 @@ export async function openSource(
   const close = (): void => {
     for (const part of opened) part.close();
   };
-  const openClient = async (endpoints: readonly string[]): Promise<EtcdClient> => {
+  const openClient = async (endpoints?: readonly string[]): Promise<EtcdClient> => {
     const client = await openSourceClient(context, {
-      endpoints,
+      ...(endpoints && { endpoints }),
       onTlsError,
     });
     opened.push(client);
@@ -48,7 +48,7 @@ export async function openSource(
     const http = new PeerHttp(peerTls);
     opened.push(peerTls, http);
     if (onTlsError !== undefined) watchPeerCertificate(config, peerTls, logger, onTlsError);
-    const client = sourceEndpoints.length === 0 ? undefined : await openClient(sourceEndpoints);
+    const client = sourceEndpoints.length === 0 ? undefined : await openClient();
     const reference =
       referenceMember === undefined ? undefined : await openClient([referenceMember]);
     const sizes = await DatabaseSizes.open(context);

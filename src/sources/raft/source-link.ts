@@ -359,13 +359,21 @@ export class SourceLink {
   async #failOnLearnerLoss(): Promise<void> {
     const { config, logger } = this.#context;
     const { membership, source, signal, onFailed } = this.#options;
-    const { sourcePeers, name } = config;
+    const { name } = config;
     const { memberId, clusterId, peerUrls: advertiseUrls } = membership;
-    const sourceOptions = { http: source.http, source: source.client, sourcePeers, clusterId };
+    const sourceOptions = { http: source.http, source: source.client, clusterId };
     const lost = await waitForLearnerLoss({
       memberId,
       find: () =>
-        findLearner({ ...sourceOptions, advertiseUrls, name, join: false, signal, logger }),
+        findLearner({
+          ...sourceOptions,
+          sourcePeers: config.sourcePeers,
+          advertiseUrls,
+          name,
+          join: false,
+          signal,
+          logger,
+        }),
       silentMs: () => this.silentMs,
       signal,
     });

@@ -64,6 +64,8 @@ export const ADMIN_SOCKET = 'admin.sock';
 const SWITCHOVER_RECORD = 'switchover.json';
 /** Also at the top, because it is needed to find out about a switchover. */
 const INSTANCE_LIST = 'instances.json';
+/** Also at the top, because it covers both directions. */
+const MEMBER_LISTS = 'members.json';
 const DIRECTION_FOLDER = /^direction-(\d+)$/;
 
 /** Prefixes of file names that end with a cluster ID or a learner's member ID. */
@@ -138,6 +140,11 @@ export class DataDir {
   /** With --mode=replica: the direction of replication, and any unfinished switchover. */
   get switchover(): string {
     return join(this.#root, SWITCHOVER_RECORD);
+  }
+
+  /** With --mode=replica: the last known members of both clusters. */
+  get members(): string {
+    return join(this.#root, MEMBER_LISTS);
   }
 
   /** With --mode=replica and --ha: the URLs of the other instances. */

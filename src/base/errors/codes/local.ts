@@ -149,6 +149,14 @@ export const LOCAL_ERRORS = {
     effect: 'retried',
     appliesTo: APPLIES.learner,
   },
+  INSTANCE_OTHER_CLUSTERS: {
+    what: 'Another etcd-syncer under --ha replicates between different clusters, so this instance takes no data from it.',
+    why: "Two pairs of clusters share admin credentials, and an instance's address has passed from one pair to the other, or an --instance-url is wrong.",
+    action:
+      'Run `etcd-syncer status` on the instance in the message. Give every instance an --instance-url that no other pair uses, and each pair its own --http-token-file.',
+    effect: 'retried',
+    appliesTo: APPLIES.learner,
+  },
   STANDBY_EARLY: {
     what: 'A passive instance (a spare etcd-syncer process under --ha) cannot get data from the active instance at the moment.',
     why: 'The active instance is busy after a takeover, is writing a snapshot to the destination, lacks the disk space to copy its data, or is shutting down. If the message says "not active", the request reached another passive instance.',

@@ -214,6 +214,21 @@ export const REPLICA_ERRORS = {
     effect: 'reported',
     appliesTo: ['replica'],
   },
+  STANDBY_INDEPENDENT: {
+    what: "A standby member runs as an independent cluster. It lacks the source's data, and any writes that it accepts never reach the source.",
+    why: 'It was started with an empty data directory and an --initial-cluster without the virtual members, such as the one that it had before a switchover.',
+    action:
+      "Stop the member now, and move its data directory aside: it holds any writes that clients made there. Start it with an --initial-cluster that includes the virtual members, as under 'Recover a lost disk' in docs/replica-mode.md. Then restart its clients.",
+    effect: 'retried',
+    appliesTo: ['replica'],
+  },
+  STANDBY_CLIENT_URLS: {
+    what: "The standby's member list has no client URL for a running member. Clients that discover endpoints, such as Patroni, cannot find it, and a switchover is refused.",
+    why: 'A snapshot from an earlier release of etcd-syncer erased the URL at every member, and etcd publishes it only when it starts.',
+    action: 'Restart the named members, one at a time. They keep their data.',
+    effect: 'reported',
+    appliesTo: ['replica'],
+  },
   STANDBY_NOT_DIALED: {
     what: 'No etcd member of the standby cluster has connected to etcd-syncer.',
     why: "The standby's --initial-cluster lists etcd-syncer's ports as additional (virtual) members. Those URLs do not lead to --standby-listen-peer-urls, a firewall blocks them, the certificate is rejected, or another etcd-syncer is listening there.",

@@ -6,6 +6,7 @@ import type { Entry } from '../../../etcd/wire/types.ts';
 import type { Follower } from '../../../mirror/ha/follower.ts';
 import { HeldAuthFiles } from '../../../mirror/writer/auth/held-auth.ts';
 import { openRemote, type RunningSyncer } from '../../../server/admin-client.ts';
+import { type ClusterIds, requireSameClusters } from '../../../server/same-clusters.ts';
 import type { PassiveStatus } from '../../../server/status/ha-status.ts';
 import type { SettledEntries } from '../../../storage/data-dir/settled-readings.ts';
 import type { Storage } from '../../../storage/data-dir/storage.ts';
@@ -50,6 +51,7 @@ export class PassiveFollower implements Follower<Storage> {
   readonly #lastContact: TimestampFile;
   readonly #lastCaughtUp: TimestampFile;
   #url: string | undefined;
+  #clusters: ClusterIds | undefined;
   #stream = new AbortController();
   #wake: () => void = () => undefined;
   #running: Promise<void> = Promise.resolve();
@@ -96,7 +98,8 @@ export class PassiveFollower implements Follower<Storage> {
    * Sets the active instance to follow. While none is active, the last one is still followed, since
    * it may have more to send.
    */
-  follow(url: string): void {
+  follow(url: string, clusters?: ClusterIds): void {
+    this.#clusters = clusters;
     if (url === this.#url) return;
     this.#url = url;
     this.#stream.abort();
@@ -216,6 +219,11 @@ export class PassiveFollower implements Follower<Storage> {
     const { config, logger } = this.#context;
     const storage = this.#storage;
     using active = await openRemote(config, logger, url);
+    const clusters = this.#clusters;
+    if (clusters !== undefined)
+      await withoutFatalErrors("the active instance's status", () =>
+        requireSameClusters(active, clusters, signal),
+      );
     const { log, state } = storage;
     if (log.base.index > state.confirmed.index) await this.#copyState(active, signal);
     try {

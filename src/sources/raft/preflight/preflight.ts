@@ -56,9 +56,10 @@ async function* checkSourceCluster(
   });
   if (view === undefined || signal.aborted) return undefined;
   const cluster = view;
-  const urls = cluster.members
-    .filter(({ isLearner }) => !isLearner)
-    .flatMap(member => member.peerUrls[0] ?? []);
+  const voters = cluster.members.filter(({ isLearner }) => !isLearner);
+  // One reachable URL is enough. If a member has none, the check reports each.
+  const chosen = voters.map(member => source.http.urlOf(member).catch(() => member.peerUrls));
+  const urls = (await Promise.all(chosen)).flat();
   yield* await collectFindings('source members', () =>
     checkMembers('source', urls, source.peerTls, signal),
   );

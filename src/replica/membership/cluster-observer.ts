@@ -1,0 +1,183 @@
+import { isDeepStrictEqual } from 'node:util';
+import { errorText } from '../../base/errors/errors.ts';
+import type { Member } from '../../base/model/changes.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
+import { pause, repeat } from '../../base/util/pause.ts';
+import { SerialQueue } from '../../base/util/serial-queue.ts';
+import type { Context } from '../../config/context.ts';
+import { peerFilesOf, standbyFilesOf } from '../../config/load.ts';
+import { openSourceClient } from '../../config/source-client.ts';
+import { peersOf } from '../../sources/raft/learner-member.ts';
+import { type ClusterView, fetchMembers } from '../../transport/discovery.ts';
+import { isVirtual } from '../cluster.ts';
+import { openPeerClient, type PeerClient } from '../peer/peer-client.ts';
+import type { SwitchoverRecord } from '../switchover/record.ts';
+import { hasPublished, withAttributes } from './attributes.ts';
+import {
+  currentUrls,
+  isListed,
+  type KnownCluster,
+  type KnownClusters,
+  knownClustersFile,
+  plannedSide,
+  retiredAfter,
+  roleAfter,
+  SIDES,
+  type Side,
+  urlsOf,
+} from './known-clusters.ts';
+
+const POLL_MS = 2_000;
+
+/**
+ * Keeps track of both clusters' members for as long as the process runs, whatever the direction,
+ * and stores them for the next start. switchover/direction.ts turns them into addresses.
+ */
+export class ClusterObserver {
+  readonly #context: Context;
+  readonly #record: () => SwitchoverRecord;
+  readonly #stop = new AbortController();
+  readonly #writes = new SerialQueue();
+  readonly #clients: { [S in Side]?: PeerClient } = {};
+  readonly #hints: Record<Side, readonly string[]> = { source: [], standby: [] };
+  readonly #polls: { [S in Side]?: Promise<void> | undefined } = {};
+  #observed: KnownClusters = {};
+
+  /** @param context its configuration is the one that the operator wrote */
+  constructor(context: Context, record: () => SwitchoverRecord) {
+    this.#context = context;
+    this.#record = record;
+  }
+
+  /** A cluster that has not been observed yet is taken from the last switchover, if there was one. */
+  get known(): KnownClusters {
+    const { count, last } = this.#record();
+    const at = (side: Side): KnownCluster | undefined =>
+      this.#observed[side] ?? (last && plannedSide(last, count - 1, side));
+    return { source: at('source'), standby: at('standby') };
+  }
+
+  /** Throws TLS_FILES. */
+  async start(): Promise<void> {
+    const { config, logger } = this.#context;
+    try {
+      this.#observed = (await knownClustersFile(config.dataDir).read()) ?? {};
+    } catch (error) {
+      logger.warn({ reason: errorText(error) }, 'ignoring the stored member lists');
+    }
+    this.#clients.source = await openPeerClient(peerFilesOf(config), logger);
+    this.#clients.standby = await openPeerClient(standbyFilesOf(config), logger);
+    for (const side of SIDES) void repeat(() => this.#poll(side), POLL_MS, this.#stop.signal);
+  }
+
+  async stop(): Promise<void> {
+    this.#stop.abort();
+    for (const side of SIDES) this.#clients[side]?.[Symbol.dispose]();
+    await this.#writes.idle();
+  }
+
+  /** Polls both clusters now, and waits for that up to `timeoutMs`. Never rejects. */
+  async refresh(timeoutMs: number): Promise<void> {
+    const timeout = pause(timeoutMs, this.#stop.signal).catch(() => undefined);
+    await Promise.race([Promise.all(SIDES.map(side => this.#poll(side))), timeout]);
+  }
+
+  /** Adds peer URLs to try if a cluster is at none of the known ones. */
+  hint(side: Side, peerUrls: readonly string[]): void {
+    this.#hints[side] = peerUrls;
+  }
+
+  #poll(side: Side): Promise<void> {
+    this.#polls[side] ??= this.#observe(side)
+      .catch((error: unknown) =>
+        this.#context.logger.debug(
+          { side, reason: errorText(error) },
+          'could not list the members',
+        ),
+      )
+      .finally(() => {
+        this.#polls[side] = undefined;
+      });
+    return this.#polls[side];
+  }
+
+  async #observe(side: Side): Promise<void> {
+    const { config } = this.#context;
+    const { count } = this.#record();
+    const isSource = roleAfter(count, side) === 'source';
+    // The learner stores each change of its source's members as soon as it is committed.
+    const identity = isSource
+      ? await config.dataDir.afterSwitchovers(count).identity.read()
+      : undefined;
+    const { members = [], clusterId: knownId } = this.known[side] ?? {};
+    const expectedId = identity?.clusterId ?? knownId;
+    const isExpected = ({ clusterId }: ClusterView): boolean => clusterId === expectedId;
+    const urls = await this.#urlsToAsk(side, expectedId === undefined);
+    const views = await this.#ask(side, urls);
+    if (views.some(isExpected)) return await this.#update(side, views.filter(isExpected), urls);
+    // One address that has passed to another cluster does not replace a cluster that is just down.
+    const isReplaced = 2 * views.length > Math.min(members.length, urls.length);
+    if (isReplaced && identity === undefined) return await this.#update(side, views, urls);
+    const others = [...(identity?.sourcePeers ?? []), ...this.#hints[side]].filter(
+      url => !urls.includes(url),
+    );
+    await this.#update(side, (await this.#ask(side, others)).filter(isExpected), others);
+  }
+
+  async #urlsToAsk(side: Side, isUnknown: boolean): Promise<readonly string[]> {
+    const { config } = this.#context;
+    const known = this.known[side];
+    const configured = side === 'source' ? config.sourcePeers : config.standbyPeers;
+    if (configured.length > 0) return currentUrls(configured, known, 'peerUrls');
+    if (!(isUnknown && config.ha)) return urlsOf(known?.members ?? [], 'peerUrls');
+    // A passive instance has no learner that would find the source.
+    using source = await openSourceClient(this.#context);
+    return await orAborted(peersOf({ source, sourcePeers: [] }), this.#stop.signal);
+  }
+
+  /** Returns the views of those that respond. Whoever needs a member reports that it is down. */
+  async #ask(side: Side, urls: readonly string[]): Promise<readonly ClusterView[]> {
+    const http = this.#clients[side]?.http;
+    if (http === undefined || this.#stop.signal.aborted) return [];
+    const results = await Promise.allSettled(urls.map(url => fetchMembers(http, url)));
+    return results.flatMap(result => (result.status === 'fulfilled' ? [result.value] : []));
+  }
+
+  async #update(
+    side: Side,
+    views: readonly ClusterView[],
+    asked: readonly string[],
+  ): Promise<void> {
+    const { config, logger } = this.#context;
+    const [clusterId, otherId] = new Set(views.map(view => view.clusterId));
+    if (clusterId === undefined || otherId !== undefined || this.#stop.signal.aborted) return;
+    const before = this.known[side];
+    // A lagging member has an old list, so a server is kept for as long as any member lists it.
+    const listed = views.flatMap(view => serversOf(view, asked));
+    const distinct = [...new Map(listed.map(member => [member.id, member])).values()];
+    const members = withAttributes(distinct, [...listed, ...(before?.members ?? [])]);
+    if (members.length === 0) return;
+    const retiredUrls = retiredAfter(before, members, configuredUrls(config, side));
+    const known = { clusterId, members, retiredUrls };
+    if (isDeepStrictEqual(known, this.#observed[side])) return;
+    this.#observed = { ...this.#observed, [side]: known };
+    await this.#writes
+      .run(() => knownClustersFile(config.dataDir).write(this.#observed))
+      .catch((error: unknown) =>
+        logger.warn({ reason: errorText(error) }, "could not save the members' addresses"),
+      );
+  }
+}
+
+export function configuredUrls(config: Context['config'], side: Side): readonly string[] {
+  return side === 'source'
+    ? [...config.sourcePeers, ...config.sourceEndpoints]
+    : [...config.standbyPeers, ...config.destEndpoints];
+}
+
+/** Until a standby is seeded, its virtual members look like servers that have not started. */
+function serversOf({ members }: ClusterView, asked: readonly string[]): readonly Member[] {
+  const isServer = (member: Member): boolean =>
+    members.some(isVirtual) || hasPublished(member) || asked.some(url => isListed([member], url));
+  return members.filter(member => !(member.isLearner || isVirtual(member)) && isServer(member));
+}

@@ -1,0 +1,109 @@
+import { z } from 'zod';
+import type { Member } from '../../base/model/changes.ts';
+import { LOOPBACK } from '../../base/util/loopback.ts';
+import { HEX_ID } from '../../base/util/stored-json.ts';
+import { isWildcard } from '../../config/values.ts';
+import { urlOf } from '../../etcd/client/endpoints.ts';
+import { hasUrl } from '../../sources/raft/source-members.ts';
+import { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
+import type { DataDir } from '../../storage/data-dir/data-dir.ts';
+import { hexIds, MEMBER, type SwitchoverPlan } from '../switchover/record.ts';
+
+/* The last known members of both clusters, and how they update the configured addresses. */
+
+/** A cluster's role in the configuration file, which a switchover does not change. */
+export type Side = 'source' | 'standby';
+export const SIDES: readonly Side[] = ['source', 'standby'];
+
+export interface KnownCluster {
+  readonly clusterId: bigint;
+  /** Its voting etcd servers. */
+  readonly members: readonly Member[];
+  /** The configured URLs that once were a member's, and no longer are. */
+  readonly retiredUrls: readonly string[];
+}
+
+export type KnownClusters = { readonly [S in Side]?: KnownCluster | undefined };
+
+type UrlKind = 'peerUrls' | 'clientUrls';
+
+const FORMAT = 1;
+const CLUSTER = z
+  .object({ clusterId: HEX_ID, members: z.array(MEMBER), retiredUrls: z.array(z.string()) })
+  .optional();
+const STORED = z.object({ format: z.literal(FORMAT), source: CLUSTER, standby: CLUSTER });
+
+export function knownClustersFile(dataDir: DataDir): AtomicFile<KnownClusters> {
+  return new AtomicFile<KnownClusters>(dataDir.members, {
+    parse: text => {
+      const stored = STORED.safeParse(JSON.parse(text)).data;
+      if (stored === undefined) throw new Error('it does not contain valid member lists');
+      return { source: stored.source, standby: stored.standby };
+    },
+    print: ({ source, standby }) =>
+      `${JSON.stringify({ format: FORMAT, source, standby }, hexIds, 2)}\n`,
+  });
+}
+
+/** Converts between a side and its role after `count` switchovers, in either direction. */
+export function roleAfter(count: number, side: Side): Side {
+  if (count % 2 === 0) return side;
+  return side === 'source' ? 'standby' : 'source';
+}
+
+/** @param count the number of switchovers before this one */
+export function plannedSide(plan: SwitchoverPlan, count: number, side: Side): KnownCluster {
+  const { clusterId, real } = plan[roleAfter(count, side)];
+  return { clusterId, members: real, retiredUrls: [] };
+}
+
+/** Omits the URLs that work only on a member's own host, unless the member has no other. */
+export function urlsOf(members: readonly Member[], kind: UrlKind): string[] {
+  const isRemote = (url: string): boolean =>
+    URL.canParse(url) && !isWildcard(url) && !LOOPBACK.test(new URL(url).hostname);
+  const usable = members.flatMap(({ [kind]: urls }) =>
+    urls.some(isRemote) ? urls.filter(isRemote) : urls,
+  );
+  return [...new Set(usable)];
+}
+
+/** True if `url`, whose scheme may be missing, is a peer or client URL of one of the members. */
+export function isListed(members: readonly Member[], url: string): boolean {
+  return members.some(({ peerUrls, clientUrls }) =>
+    hasUrl([...peerUrls, ...clientUrls], urlOf(url)),
+  );
+}
+
+/** Returns the subset of `configured` that the change from `before` to `members` leaves retired. */
+export function retiredAfter(
+  before: KnownCluster | undefined,
+  members: readonly Member[],
+  configured: readonly string[],
+): string[] {
+  return configured.filter(url => before && wasListed(before, url) && !isListed(members, url));
+}
+
+/**
+ * Updates configured URLs that name members to the current members' URLs. A list with any other
+ * URL stays as it is: that is a proxy, or the operator knows of a later change.
+ */
+export function currentUrls(
+  configured: string[],
+  known: KnownCluster | undefined,
+  kind: UrlKind,
+): string[] {
+  if (known === undefined || !configured.every(url => wasListed(known, url))) return configured;
+  const kept = configured.filter(url => isListed(known.members, url));
+  // A choice among the client ports may be deliberate, since snapshots load the member that serves them.
+  if (configured.length === 0 || (kind === 'clientUrls' && kept.length === configured.length))
+    return configured;
+  // Never send a password in clear text that TLS has protected so far.
+  const needsTls = configured.every(url => url.startsWith('https:'));
+  const others = known.members.filter(member => !kept.some(url => isListed([member], url)));
+  const added = urlsOf(others, kind).filter(url => url.startsWith(needsTls ? 'https:' : 'http'));
+  return kept.length + added.length > 0 ? [...kept, ...added] : configured;
+}
+
+function wasListed({ members, retiredUrls }: KnownCluster, url: string): boolean {
+  return retiredUrls.includes(url) || isListed(members, url);
+}

@@ -1,0 +1,46 @@
+import { formatId } from '../../transport/peer-http.ts';
+import {
+  isListed,
+  type KnownClusters,
+  plannedSide,
+  roleAfter,
+  SIDES,
+  type Side,
+} from '../membership/known-clusters.ts';
+import { isSamePlan, NO_SWITCHOVER, type SwitchoverRecord } from './record.ts';
+import type { SyncMessage } from './sync-peer.ts';
+
+/** What an instance knows about its own two clusters. */
+export interface OwnPair {
+  readonly record: SwitchoverRecord;
+  readonly known: KnownClusters;
+  readonly configuredUrls: (side: Side) => readonly string[];
+}
+
+/**
+ * Returns why a message may be from an instance of another pair of clusters; undefined if it is
+ * not. Pairs may share an admin token, and an address may pass from one to another.
+ */
+export function findOtherPair(
+  own: OwnPair,
+  { record = NO_SWITCHOVER, clusters }: Pick<SyncMessage, 'record' | 'clusters'>,
+): string | undefined {
+  const { count, last, pending } = record;
+  const plan = pending?.plan ?? last;
+  // A plan has a random ID, and both clusters were checked when it was first stored.
+  if (isSamePlan(plan, own.record.last) || isSamePlan(plan, own.record.pending?.plan))
+    return undefined;
+  for (const side of SIDES) {
+    const planned = plan && plannedSide(plan, pending ? count : count - 1, side);
+    const ids = [planned?.clusterId, clusters?.[side]?.id].filter(id => id !== undefined);
+    // A standby that has been created again has another ID than in the last plan.
+    const id = ids.at(roleAfter(count, side) === 'standby' ? -1 : 0);
+    const ownId = own.known[side]?.clusterId;
+    if (id === undefined || id === ownId) continue;
+    const theirs = `its configured ${side} is cluster ${formatId(id)}`;
+    if (ownId !== undefined) return `${theirs}, not ${formatId(ownId)}`;
+    if (planned && !own.configuredUrls(side).some(url => isListed(planned.members, url)))
+      return `${theirs}, which cannot be verified until the ${side} responds`;
+  }
+  return undefined;
+}
