@@ -1,6 +1,7 @@
 import { ERROR_CODES } from '../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import type { Member } from '../base/model/changes.ts';
+import { Condition } from '../base/util/condition.ts';
 import type { PeerHttp } from './peer-http.ts';
 import { formatId, peerErrorCode, peerUrl } from './peer-http.ts';
 
@@ -29,9 +30,19 @@ export async function fetchMembers(http: PeerHttp, url: string): Promise<Cluster
  * Queries all the given peers, since a lagging one may not know about the learner yet. Returns the
  * views of those that responded, all from one cluster. Throws SOURCE_UNREACHABLE with each peer's
  * error if none responds, and SOURCE_CLUSTER_MISMATCH if they belong to different clusters.
+ *
+ * @param stragglerMs how long to wait for the rest once most have responded; by default, until
+ *   their requests time out
  */
-export async function discover(http: PeerHttp, urls: readonly string[]): Promise<ClusterView[]> {
-  const results = await Promise.allSettled(urls.map(url => fetchMembers(http, url)));
+export async function discover(
+  http: PeerHttp,
+  urls: readonly string[],
+  stragglerMs?: number,
+): Promise<ClusterView[]> {
+  const requests = urls.map(url => fetchMembers(http, url));
+  const results = await (stragglerMs === undefined
+    ? Promise.allSettled(requests)
+    : mostSettled(requests, stragglerMs));
   const views = results.flatMap(result => (result.status === 'fulfilled' ? [result.value] : []));
   const clusters = new Set(views.map(view => formatId(view.clusterId)));
   if (clusters.size > 1) {
@@ -51,6 +62,25 @@ export async function discover(http: PeerHttp, urls: readonly string[]): Promise
     isConnectionError ? common : 'SOURCE_UNREACHABLE',
     `could not reach any peer of the source: ${errors.map(({ message }) => message).join('; ')}`,
   );
+}
+
+/** Like `Promise.allSettled`, but omits what is still pending `graceMs` after most have succeeded. */
+async function mostSettled<T>(
+  promises: readonly Promise<T>[],
+  graceMs: number,
+): Promise<PromiseSettledResult<T>[]> {
+  const results: PromiseSettledResult<T>[] = [];
+  const settled = new Condition();
+  for (const promise of promises)
+    void Promise.allSettled([promise]).then(([result]) => {
+      results.push(result);
+      settled.notify();
+    });
+  const isComplete = (): boolean => results.length === promises.length;
+  const successes = (): number => results.filter(({ status }) => status === 'fulfilled').length;
+  await settled.until(() => isComplete() || successes() > promises.length / 2);
+  await settled.until(isComplete, { timeoutMs: graceMs });
+  return [...results];
 }
 
 /**

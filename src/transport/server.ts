@@ -23,6 +23,13 @@ interface PeerServerOptions {
   readonly onUntrustedPeer: TransportEvents['onUntrustedPeer'];
 }
 
+/** Sees a port's traffic first. Each method returns true if it has dealt with the event. */
+export interface Interceptor {
+  onRequest(request: IncomingMessage, response: ServerResponse): boolean;
+  /** One side has rejected the other's certificate. */
+  onRejectedHandshake(): boolean;
+}
+
 /**
  * etcd-syncer's peer port, which etcd members dial. Listens on the peer URLs (HTTP/1.1, with or
  * without TLS), checks client certificates, and passes requests to the handler.
@@ -36,6 +43,7 @@ export class PeerServer {
   readonly #onUntrustedPeer: TransportEvents['onUntrustedPeer'];
   readonly #handler: RequestHandler;
   readonly #refusals = new WarningThrottle();
+  #interceptor: Interceptor | undefined;
 
   constructor(options: PeerServerOptions, handler: RequestHandler) {
     this.#tls = options.tls;
@@ -57,6 +65,16 @@ export class PeerServer {
       await this.close();
       throw error;
     }
+  }
+
+  /** Installs the only interceptor, until the result is disposed. */
+  intercept(interceptor: Interceptor): Disposable {
+    this.#interceptor = interceptor;
+    return {
+      [Symbol.dispose]: () => {
+        this.#interceptor = undefined;
+      },
+    };
   }
 
   async close(): Promise<void> {
@@ -98,6 +116,7 @@ export class PeerServer {
   /** Runs the handler; if it throws, only this request's connection is closed. */
   #handle(request: IncomingMessage, response: ServerResponse): void {
     try {
+      if (this.#interceptor?.onRequest(request, response)) return;
       this.#handler(request, response);
     } catch (error) {
       this.#logger.error({ code: 'INTERNAL', error }, 'a request on the peer port failed');
@@ -134,6 +153,10 @@ export class PeerServer {
 
   #onTlsError(error: Error, socket: TLSSocket): void {
     const { authorizationError, remoteAddress } = socket;
+    if ((authorizationError || isAlert(error)) && this.#interceptor?.onRejectedHandshake()) {
+      socket.destroy();
+      return;
+    }
     // For a certificate from another CA, `error` only says that the connection ended.
     if (authorizationError) this.#reportRefused(String(authorizationError), remoteAddress);
     else if (isAlert(error)) {

@@ -113,6 +113,11 @@ export class Transport {
     );
   }
 
+  /** The peer port, while it is open. */
+  get server(): PeerServer | undefined {
+    return this.#running ? this.#server : undefined;
+  }
+
   /** True once any member has opened a stream to the peer port. */
   get isDialed(): boolean {
     return this.#isDialed;

@@ -264,3 +264,42 @@ test.concurrent('first finishes the rollback of a switchover during which A died
   expect(await failBack(pair)).toMatchObject({ changes: 0 });
   await expectFollowing(pair);
 });
+
+test.concurrent('completes while a member of B is down', async () => {
+  await using pair = await startPair({ size: 3 });
+  await replicate(pair);
+  await succeed(pair, 'promote');
+  await pair.members[0]?.stop('SIGKILL');
+  const put = ['put', 'only-b', 'b', '--command-timeout=2s'];
+  await until(async () => (await pair.ctl(put, pair.members[1])) === 'OK\n', 'a leader at B');
+  await begin(pair);
+  await untilStep(pair, 'completed');
+  expect(await pair.source.etcdctl(['get', 'only-b'])).toBe('only-b\nb\n');
+});
+
+test.concurrent('saves v2 keys, and marks the deletions of leased keys', async () => {
+  await using pair = await startPair({
+    programs: await binariesFor('3.5'),
+    sourceFlags: ['--enable-v2'],
+  });
+  const putLeased = async (key: string): Promise<string> => {
+    const lease = /lease 0*(\w+)/.exec(await pair.source.etcdctl(['lease', 'grant', '600']))?.[1];
+    await pair.source.etcdctl(['put', key, 'x', `--lease=${lease}`]);
+    return String(lease);
+  };
+  const [ended, kept] = [await putLeased('expired'), await putLeased('deleted')];
+  await fetch(`${pair.source.endpoints[0]}/v2/keys/net/config?value=only-copy`, { method: 'PUT' });
+  await replicate(pair);
+  await succeed(pair, 'promote');
+  await pair.source.etcdctl(['lease', 'revoke', ended]);
+  await pair.source.etcdctl(['del', 'deleted']);
+  expect((await post(pair, 'failback/check')).warnings).toContainEqual(
+    expect.stringContaining('v2 API'),
+  );
+  const saved = await failBack(pair);
+  expect(changesOf(saved)).toMatchObject([
+    { type: 'delete', key: 'expired', lease: ended, lease_ended: true },
+    { type: 'delete', key: 'deleted', lease: kept, lease_ended: false },
+  ]);
+  expect(readFileSync(join(saved.folder, 'v2-keys.json'), 'utf8')).toContain('only-copy');
+});

@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { SwitchoverProgress } from '../../src/replica/core/switchover.ts';
 import type { EtcdMember } from '../kit/cluster.ts';
-import { freePort } from '../kit/ports.ts';
 import { ReplicaPair, type ReplicaPairOptions } from '../kit/replica-pair.ts';
 import { beginSwitchover, post, untilSwitchable } from '../kit/switchover.ts';
 import { until } from '../kit/until.ts';
@@ -26,19 +25,13 @@ export async function startSwitchable(options: ReplicaPairOptions): Promise<Repl
   return pair;
 }
 
-/** Returns a flag with which a switchover waits in `adopting`, because nothing listens at its URLs. */
-export async function unreachableVirtualMembers(sourceSize: number): Promise<string> {
-  const urls: string[] = [];
-  while (urls.length <= sourceSize) urls.push(`http://127.0.0.1:${await freePort()}`);
-  return `--switchover-advertise-peer-urls=${urls.join()}`;
-}
-
 /** Begins a switchover, and resolves when it logs the step. For `rolling-back`, it aborts it. */
 export async function runUntilStep(pair: ReplicaPair, step: Step): Promise<void> {
   const logged = pair.syncer.untilLogged(`"step":"${step}"`);
-  const requested = beginSwitchover(pair).then(async () => {
-    if (step === 'rolling-back') await post(pair, '/v1/switchover/abort');
-  });
+  const requested =
+    step === 'rolling-back'
+      ? whileAdopted(pair, () => post(pair, '/v1/switchover/abort'))
+      : beginSwitchover(pair);
   // The first step is logged before the response is sent, which the caller's kill could cut off.
   await (step === 'adopting' || step === 'rolling-back'
     ? Promise.all([requested, logged])

@@ -10,7 +10,6 @@ import {
   runUntilStep,
   type Step,
   startSwitchable,
-  unreachableVirtualMembers,
   untilRecorded,
   untilRoles,
   writableClusters,
@@ -28,18 +27,12 @@ export interface Interruption {
 /** A cluster whose leader is killed needs three members. */
 export type Victim = 'etcd-syncer' | "the source's leader" | "the standby's next leader";
 
-/** Starts the pair for an interruption. A rollback needs an adoption that lasts until its abort. */
-export async function startFor({ programs, sourceSize, size, step }: Interruption) {
-  const syncerArgs = step === 'rolling-back' ? [await unreachableVirtualMembers(sourceSize)] : [];
-  return await startSwitchable({ programs, sourceSize, size, syncerArgs });
-}
-
 /**
  * Kills a process during a switchover under load. Asserts that the switchover completes or rolls
  * back without repair, and that the clients saw one history. Returns a summary.
  */
 export async function runKill(victim: Victim, interruption: Interruption): Promise<string> {
-  await using pair = await startFor(interruption);
+  await using pair = await startSwitchable(interruption);
   const clusters = [pair.source.members, pair.members];
   const member = await memberFor(pair, victim);
   const survivors = clusters.flatMap(members => members.findLast(other => other !== member) ?? []);

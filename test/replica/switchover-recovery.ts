@@ -8,10 +8,11 @@ import {
   extraMembers,
   recordedStep,
   runUntilStep,
+  startSwitchable,
   untilRecorded,
   writableClusters,
 } from './switchover-fixture.ts';
-import { type Interruption, startFor } from './switchover-kills.ts';
+import type { Interruption } from './switchover-kills.ts';
 
 /* Follows the procedure in docs/switchover.md for when etcd-syncer is lost during a switchover. */
 
@@ -25,7 +26,7 @@ export interface Loss extends Interruption {
  * recovered cluster accepts writes and has every acknowledged one. Returns a summary.
  */
 export async function runRecovery(loss: Loss): Promise<string> {
-  await using pair = await startFor(loss);
+  await using pair = await startSwitchable(loss);
   const firstMembers = [pair.source.members, pair.members].flatMap(members => members.slice(0, 1));
   using clients = await ClientsOnBothSides.start(firstMembers);
   await runUntilStep(pair, loss.step);

@@ -6,7 +6,6 @@ import { longTest } from '../kit/long.ts';
 import { Program } from '../kit/program.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
 import {
-  beginSwitchover,
   checkSwitchover,
   post,
   snapshotsSent,
@@ -17,13 +16,7 @@ import {
 } from '../kit/switchover.ts';
 import { until } from '../kit/until.ts';
 import { ClientsOnBothSides } from './switchover-clients.ts';
-import {
-  extraMembers,
-  recordedStep,
-  startSwitchable,
-  unreachableVirtualMembers,
-  untilRoles,
-} from './switchover-fixture.ts';
+import { recordedStep, startSwitchable, untilRoles, whileAdopted } from './switchover-fixture.ts';
 
 const programs = await binariesFor('3.6');
 
@@ -160,16 +153,13 @@ test.concurrent('a standby that is newer than its source cannot switch over', as
 });
 
 test.concurrent("an abort restores the source's membership without a failed write", async () => {
-  const syncerArgs = [await unreachableVirtualMembers(1)];
-  await using pair = await startSwitchable({ programs, syncerArgs });
+  await using pair = await startSwitchable({ programs });
   using clients = await ClientsOnBothSides.start(allMembers(pair));
-  await beginSwitchover(pair);
-  for (const member of pair.source.members)
-    await until(async () => (await extraMembers(member)).virtual === 2, 'the virtual members');
-  await clients.untilWriting();
-  await expect(checkSwitchover(pair)).rejects.toThrow('SWITCHOVER_UNDER_WAY');
-
-  await post(pair, '/v1/switchover/abort');
+  await whileAdopted(pair, async () => {
+    await pair.source.etcdctl(['put', 'while-adopted', '1']);
+    await expect(checkSwitchover(pair)).rejects.toThrow('SWITCHOVER_UNDER_WAY');
+    await post(pair, '/v1/switchover/abort');
+  });
   expect(await untilOutcome(pair)).toMatchObject({
     step: 'rolled-back',
     error: { code: 'SWITCHOVER_FAILED', message: expect.stringContaining('aborted') },

@@ -96,7 +96,9 @@ async function readError(
   } catch {
     // The body is not an etcd-syncer error, so report the HTTP status.
   }
-  return new SyncerError('HTTP_REQUEST', `${url}${path}: ${status}`);
+  return new SyncerError('HTTP_REQUEST', `${url}${path}: ${status}`, {
+    status: response.statusCode,
+  });
 }
 
 async function readText(response: IncomingMessage): Promise<string> {

@@ -1,4 +1,5 @@
 import { EMPTY_BYTES } from '../../base/model/bytes.ts';
+import type { Member } from '../../base/model/changes.ts';
 import { Reader, WireError, Writer } from './cursor.ts';
 import type { ConfChange } from './types.ts';
 
@@ -78,4 +79,21 @@ export function decodeConfChangeContext(context: Uint8Array): ConfChangeMember {
 
 function strings(value: unknown): readonly string[] {
   return Array.isArray(value) ? value.filter(item => typeof item === 'string') : [];
+}
+
+/** Encodes the ConfChange that adds a voter or a learner. `requestId` must not be zero. */
+export function encodeAddition(member: Member, requestId: bigint): Uint8Array {
+  const { id, name, peerUrls, isLearner } = member;
+  // The ID is spliced in, because JSON.stringify cannot encode 64-bit integers.
+  const rest = JSON.stringify({
+    peerURLs: peerUrls,
+    ...(isLearner && { isLearner }),
+    ...(name !== '' && { name }),
+  });
+  return encodeConfChange({
+    id: requestId,
+    type: isLearner ? ConfChangeType.AddLearnerNode : ConfChangeType.AddNode,
+    nodeId: id,
+    context: new TextEncoder().encode(`{"id":${id},${rest.slice(1)}`),
+  });
 }

@@ -5,7 +5,7 @@ import { TlsSource } from '../../base/tls/tls.ts';
 import { tlsFilesOf } from '../../config/load.ts';
 import type { SourceConfig } from '../../config/options/source.ts';
 
-const PATH = '/v2/keys/';
+export const V2_KEYS_PATH = '/v2/keys/';
 /** Enough of the response to see the first key, whatever its value. The rest is not read. */
 const MAX_BYTES = 4_096;
 
@@ -63,10 +63,11 @@ export async function hasV2Keys(
   try {
     for (const endpoint of config.sourceEndpoints) {
       const url = endpoint.includes('://') ? endpoint : `http://${endpoint}`;
-      const listing = await readListingStart(url, tls, signal).catch(() => undefined);
+      const hasKeys = await openStream(url, { path: V2_KEYS_PATH, tls, signal })
+        .then(listsV2Keys)
+        .catch(() => undefined);
       signal.throwIfAborted();
-      // An empty directory has no such field.
-      if (listing !== undefined) return listing.includes('"nodes":[');
+      if (hasKeys !== undefined) return hasKeys;
     }
     return undefined;
   } finally {
@@ -74,13 +75,13 @@ export async function hasV2Keys(
   }
 }
 
-/** Reads the first bytes of the v2 root directory listing. */
-async function readListingStart(url: string, tls: TlsSource, signal: AbortSignal): Promise<string> {
-  const response = await openStream(url, { path: PATH, tls, signal });
+/** Reads the first bytes of the v2 root directory listing, and returns true if it has keys. */
+export async function listsV2Keys(response: AsyncIterable<Buffer>): Promise<boolean> {
   let text = '';
   for await (const chunk of response) {
     text += String(chunk);
     if (text.length > MAX_BYTES) break;
   }
-  return text;
+  // An empty directory has no such field.
+  return text.includes('"nodes":[');
 }

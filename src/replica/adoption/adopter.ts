@@ -2,6 +2,7 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { Condition } from '../../base/util/condition.ts';
+import { encodeAddition } from '../../etcd/wire/conf-change.ts';
 import { type Entry, EntryType } from '../../etcd/wire/types.ts';
 import { requestId } from '../../sources/raft/request-id.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
@@ -9,7 +10,6 @@ import {
   type AdoptionGoal,
   type AdoptionPlan,
   type AdoptionView,
-  encodeAddition,
   encodeNoOp,
   isAdoptable,
   isAdopted,

@@ -1,9 +1,10 @@
 import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { Message } from '../../etcd/wire/types.ts';
+import { PEER_VERSION } from '../../transport/post-message.ts';
 import { StreamReader } from '../../transport/stream-reader.ts';
 import { newTransportStats, type TransportIdentity } from '../../transport/types.ts';
-import { PEER_VERSION, type PeerPorts } from '../peer/peer-ports.ts';
+import type { PeerPorts } from '../peer/peer-ports.ts';
 
 interface NeutralLinkOptions {
   readonly identity: TransportIdentity;

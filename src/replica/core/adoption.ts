@@ -1,5 +1,4 @@
-import type { Member } from '../../base/model/changes.ts';
-import { ConfChangeType, decodeConfChange, encodeConfChange } from '../../etcd/wire/conf-change.ts';
+import { ConfChangeType, decodeConfChange } from '../../etcd/wire/conf-change.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { message as raftMessage } from '../../etcd/wire/raft-message.ts';
 import { type Entry, EntryType, type Message, MessageType } from '../../etcd/wire/types.ts';
@@ -158,23 +157,6 @@ export function isForeignChange({ type, data }: Entry, virtual: readonly bigint[
   if (type !== EntryType.ConfChange) return true;
   const change = decodeConfChange(data);
   return change.type !== ConfChangeType.AddNode || !virtual.includes(change.nodeId);
-}
-
-/** Encodes the ConfChange that adds a voter or a learner. `requestId` must not be zero. */
-export function encodeAddition(member: Member, requestId: bigint): Uint8Array {
-  const { id, name, peerUrls, isLearner } = member;
-  // The ID is spliced in, because JSON.stringify cannot encode 64-bit integers.
-  const rest = JSON.stringify({
-    peerURLs: peerUrls,
-    ...(isLearner && { isLearner }),
-    ...(name !== '' && { name }),
-  });
-  return encodeConfChange({
-    id: requestId,
-    type: isLearner ? ConfChangeType.AddLearnerNode : ConfChangeType.AddNode,
-    nodeId: id,
-    context: new TextEncoder().encode(`{"id":${id},${rest.slice(1)}`),
-  });
 }
 
 /**

@@ -9,13 +9,17 @@ import {
 } from '../core/readiness.ts';
 import type { PeerClient } from '../peer/peer-client.ts';
 import { versionsOf } from '../preflight.ts';
+import { ClientPorts } from '../promote/client-ports.ts';
 import { inspectCluster } from '../readiness/member-inspector.ts';
 import { problemOf } from '../switchover/plan.ts';
 import type { PlannedCluster, SwitchoverPlan } from '../switchover/record.ts';
 import { findSeedingProblem, requireCompatibleVersions } from '../versions.ts';
 import { type PromotedState, readPromoted, seedingProblems } from './promoted.ts';
+import { findV2Keys, V2_KEYS_FILE } from './v2-keys.ts';
 
 const UNCHECKED = "the old source's client ports can be checked only once it has a leader";
+
+const ERASES_V2_KEYS = `the old source has keys in the v2 API, which were not replicated and will be erased. They are saved in ${V2_KEYS_FILE}, except for hidden keys, whose names begin with "_"`;
 
 interface CheckOptions {
   readonly plan: SwitchoverPlan;
@@ -26,11 +30,14 @@ interface CheckOptions {
   /** True if the old source may have no leader until it is adopted. */
   readonly isFenced: boolean;
   readonly commonRevision: number;
+  readonly signal: AbortSignal;
 }
 
 interface CheckedClusters {
   /** The old source's raft term; 0 if it could not be read. */
   readonly term: number;
+  readonly leader: bigint | undefined;
+  readonly promotedLeader: bigint | undefined;
   readonly revision: number | undefined;
   readonly promotedRevision: number | undefined;
   readonly blockers: readonly string[];
@@ -54,6 +61,13 @@ export async function checkClusters(
   // A member that has started without a leader serves no clients. The adoption checks it again.
   const unsaveable = old.flatMap(savingProblem);
   const blockers = isFenced ? [] : [...unsaveable];
+  let extras: OldSourceExtras | undefined;
+  if (unsaveable.length === 0) {
+    const problem = await problemOf(async () => {
+      extras = await readExtras(context, options);
+    });
+    if (problem !== undefined) blockers.push(problem);
+  }
   let promoted: PromotedState | undefined;
   // Uses the client API as replication will.
   const failure = await problemOf(async () => {
@@ -84,10 +98,40 @@ export async function checkClusters(
   ]);
   return {
     term: highest('term'),
+    leader: extras?.leader,
+    promotedLeader: promoted?.leader,
     revision: highest('revision') || undefined,
     promotedRevision: promoted?.revision,
     blockers: [...blockers, ...readiness.blockers],
-    warnings: [...readiness.warnings, ...(isFenced && unsaveable.length > 0 ? [UNCHECKED] : [])],
+    warnings: [
+      ...readiness.warnings,
+      ...(extras?.hasV2Keys ? [ERASES_V2_KEYS] : []),
+      ...(isFenced && unsaveable.length > 0 ? [UNCHECKED] : []),
+    ],
+  };
+}
+
+/** What the members' reports do not cover. */
+interface OldSourceExtras {
+  readonly leader: bigint | undefined;
+  readonly hasV2Keys: boolean;
+}
+
+async function readExtras(
+  context: Context,
+  { plan, sourcePeers: { http, tls: peerTls }, signal }: CheckOptions,
+): Promise<OldSourceExtras> {
+  using clientPorts = new ClientPorts(context, {
+    members: plan.source.real,
+    http,
+    peerTls,
+    isSource: true,
+  });
+  const ports = (await clientPorts.find()).flatMap(found => found.slice(0, 1));
+  const metrics = await Promise.all(ports.map(port => port.metrics()));
+  return {
+    leader: metrics.find(each => each.value('etcd_server_is_leader') === 1)?.memberId,
+    hasV2Keys: (await findV2Keys(ports, signal)) !== undefined,
   };
 }
 

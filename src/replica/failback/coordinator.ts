@@ -215,6 +215,8 @@ export class FailbackCoordinator {
       configAfter: plan => this.#configAfter(plan),
       givenRevision: commonRevision,
       interrupted: this.#host.record().pending?.plan,
+      learnerPort: () => this.#host.supervisor.current?.session?.link.transport.server,
+      signal: this.#context.signal,
     });
   }
 
@@ -280,8 +282,14 @@ export class FailbackCoordinator {
     const from = await source.fence(signal);
     await this.#enter(attempt, 'saving');
     const next = this.#contextWith(this.#configAfter(plan));
-    const promotedId = plan.standby.clusterId;
-    const saved = await saveOldSource(next, { from, folder, commonRevision, promotedId, signal });
+    const saved = await saveOldSource(next, {
+      from,
+      folder,
+      commonRevision,
+      cluster: plan.standby,
+      ports: source.clientPorts,
+      signal,
+    });
     const { dataDir } = next.config;
     await rm(dataDir.path, { recursive: true, force: true });
     await mkdir(dataDir.path, { mode: 0o700 });

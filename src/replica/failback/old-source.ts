@@ -11,6 +11,7 @@ import type { PeerHttp } from '../../transport/peer-http.ts';
 import { Adopter } from '../adoption/adopter.ts';
 import { encodeRemoval } from '../core/leadership-transfer.ts';
 import { isOwn, ledBy } from '../ha/own-members.ts';
+import type { ClientPort } from '../promote/client-ports.ts';
 import { Fencer } from '../switchover/fencer.ts';
 import type { SwitchoverPlan } from '../switchover/record.ts';
 import { type MemberClient, MemberClients } from './member-clients.ts';
@@ -50,6 +51,11 @@ export class OldSource implements Disposable {
     this.#http = http;
     this.#tls = tls;
     this.#adopter = new Adopter({ cluster, termLimit, http, logger: context.logger });
+  }
+
+  /** One for each member, once the cluster is adopted. */
+  get clientPorts(): readonly ClientPort[] {
+    return this.#clients?.all.map(({ port }) => port) ?? [];
   }
 
   /** Does everything that needs a leader, and checks that the members can reach their next one. */

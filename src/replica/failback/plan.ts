@@ -6,18 +6,18 @@ import type { Config } from '../../config/options.ts';
 import { advertiseUrls, standbyAdvertiseUrls } from '../../config/own-urls.ts';
 import { openSourceClient } from '../../config/source-client.ts';
 import { findCluster } from '../../sources/raft/learner-member.ts';
-import { ownMember } from '../../sources/raft/source-members.ts';
+import { newMemberId, ownMember } from '../../sources/raft/source-members.ts';
 import { type ClusterView, discover } from '../../transport/discovery.ts';
 import { formatId, type PeerHttp } from '../../transport/peer-http.ts';
+import type { PeerServer } from '../../transport/server.ts';
 import { isVirtual, requireDistinctIdSuffixes } from '../cluster.ts';
 import { termLimitAfter } from '../core/claim.ts';
-import { checkListenUrls } from '../peer/listen-check.ts';
 import { openPeerClient } from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
 import { readRecordedClusters, readRecordSummary } from '../record-file.ts';
+import { virtualPortProblem } from '../switchover/connections.ts';
 import {
   type InstanceSurvey,
-  newMemberId,
   newVirtualMembers,
   planProblems,
   problemOf,
@@ -26,6 +26,7 @@ import {
 import type { PlannedCluster, SwitchoverPlan } from '../switchover/record.ts';
 import { checkClusters } from './check-clusters.ts';
 import { findLeftovers, sharesUrl, withLeftovers } from './leftovers.ts';
+import { nextLearnerProblem } from './next-learner.ts';
 import { readPromotionFacts } from './promotion-facts.ts';
 
 /*
@@ -54,6 +55,9 @@ export interface FailbackRequest {
   readonly givenRevision: number | undefined;
   /** The switchover that the promotion overtook. It may have left the old source without a leader. */
   readonly interrupted: SwitchoverPlan | undefined;
+  /** The learner's port, if the promoted session still has it open. */
+  readonly learnerPort: () => PeerServer | undefined;
+  readonly signal: AbortSignal;
 }
 
 /**
@@ -63,7 +67,7 @@ export interface FailbackRequest {
  */
 export async function planFailback(
   context: Context,
-  { instances, configAfter, givenRevision, interrupted }: FailbackRequest,
+  { instances, configAfter, givenRevision, interrupted, learnerPort, signal }: FailbackRequest,
 ): Promise<CheckedFailback> {
   const { config, logger } = context;
   const { dataDir } = config;
@@ -111,13 +115,14 @@ export async function planFailback(
     termLimit: interrupted?.termLimit ?? 0,
   };
   const commonRevision = givenRevision ?? facts.commonRevision;
-  const { term, ...found } = await checkClusters(context, {
+  const { term, leader, promotedLeader, ...found } = await checkClusters(context, {
     plan: draft,
     nextConfig: configAfter(draft),
     sourcePeers,
     standbyPeers,
     isFenced: leftovers.length > 0,
     commonRevision: commonRevision ?? 0,
+    signal,
   });
   const problems = [
     ...source.problems,
@@ -125,11 +130,29 @@ export async function planFailback(
     ...planProblems(instances, draft, source.members),
     ...revisionProblems(givenRevision, facts.commonRevision),
     await problemOf(() => requireDistinctIdSuffixes(draft.source, standby.real)),
-    await problemOf(() =>
-      checkListenUrls(config.switchoverListenPeerUrls, sourcePeers.tls, logger),
-    ),
     ...found.blockers,
   ];
+  if (!problems.some(Boolean)) {
+    const next = { ...context, config: configAfter(draft) };
+    problems.push(
+      await virtualPortProblem(context, {
+        cluster: draft.source,
+        leader,
+        peers: sourcePeers,
+        signal,
+      }),
+    );
+    const server = learnerPort();
+    const inUse = server && { server, http: sourcePeers.http };
+    problems.push(
+      await nextLearnerProblem(next, {
+        cluster: draft.standby,
+        leader: promotedLeader,
+        inUse,
+        signal,
+      }),
+    );
+  }
   return {
     ...found,
     plan: { ...draft, termLimit: Math.max(draft.termLimit, termLimitAfter(term)) },
@@ -208,17 +231,13 @@ function membershipProblems(
   standby: Survey,
   plan: SwitchoverPlan,
 ): readonly (string | false)[] {
-  const { learner } = plan.standby;
   const isPlanned = ({ id }: Member): boolean =>
     plan.source.virtual.some(member => member.id === id);
-  const other = standby.members.find(({ id, isLearner }) => isLearner && id !== learner.id);
   return [
     source.members.some(member => isVirtual(member) && !isPlanned(member)) &&
       'the old source already has virtual members: check that no other etcd-syncer is using it',
     standby.members.some(isVirtual) &&
       'the promoted cluster still has virtual members: run `etcd-syncer promote` again',
-    other !== undefined &&
-      `the promoted cluster has a learner, ${formatId(other.id)}, and may not admit etcd-syncer's: promote or remove it`,
   ];
 }
 

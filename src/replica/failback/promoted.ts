@@ -3,7 +3,7 @@ import { diskSpaceShortage } from '../../base/util/files.ts';
 import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
-import { toNumber } from '../../etcd/client/int64.ts';
+import { toId, toNumber } from '../../etcd/client/int64.ts';
 import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { formatId } from '../../transport/peer-http.ts';
 
@@ -17,6 +17,7 @@ export interface PromotedState {
   readonly revision: number;
   readonly databaseBytes: number;
   readonly version: string;
+  readonly leader?: bigint | undefined;
 }
 
 export interface SeedingNeeds {
@@ -33,8 +34,14 @@ export async function readPromoted(client: EtcdClient, config: Config): Promise<
   const key = utf8ToByteString(config.checkpointPrefix);
   return await tryEachEndpoint(client.endpoints, async () => {
     const { clusterId, revision } = await readHeader(client, key);
-    const { dbSize, version } = await client.status();
-    return { clusterId, revision, databaseBytes: toNumber(dbSize), version };
+    const { dbSize, version, leader } = await client.status();
+    return {
+      clusterId,
+      revision,
+      databaseBytes: toNumber(dbSize),
+      version,
+      leader: toId(leader) || undefined,
+    };
   });
 }
 

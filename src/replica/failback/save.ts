@@ -9,10 +9,14 @@ import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { saveSnapshot } from '../../mirror/source/save-snapshot.ts';
 import type { SavedData } from '../../server/status/switchover-status.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
+import type { ClientPort } from '../promote/client-ports.ts';
+import type { PlannedCluster } from '../switchover/record.ts';
 import { writeChanges } from './changes.ts';
 import { compareWithPromoted } from './differences.ts';
+import { nextLearnerProblem } from './next-learner.ts';
 import type { FencedMember } from './old-source.ts';
 import { readPromoted, seedingProblems } from './promoted.ts';
+import { saveV2Keys, V2_KEYS_FILE } from './v2-keys.ts';
 
 /** The format of summary.json and changes.jsonl. */
 const FORMAT = 1;
@@ -20,23 +24,25 @@ const STALLED_MS = 30_000;
 
 export interface SaveOptions {
   readonly from: FencedMember;
+  /** Of all the old source's members, because only some may serve the v2 API. */
+  readonly ports: readonly ClientPort[];
   /** Replaced if it exists. */
   readonly folder: string;
   readonly commonRevision: number;
-  /** The cluster ID that the promoted cluster had in the plan. */
-  readonly promotedId: bigint;
+  /** The promoted cluster, as planned. */
+  readonly cluster: PlannedCluster;
   readonly signal: AbortSignal;
 }
 
 /**
  * Saves the fenced cluster's data for the operator: a snapshot, the changes after the common
- * revision, and a summary. Resolves once all three are durable. Throws FAILBACK_FAILED if the old
- * source could not be seeded afterwards.
+ * revision, any v2 keys, and a summary. Resolves once they are durable. Throws FAILBACK_FAILED if
+ * the old source could not be seeded afterwards.
  *
  * @param context its source is the promoted cluster
  */
 export async function saveOldSource(context: Context, options: SaveOptions): Promise<SavedData> {
-  const { from, folder, commonRevision, promotedId, signal } = options;
+  const { from, folder, commonRevision, cluster, ports, signal } = options;
   await rm(folder, { recursive: true, force: true });
   await mkdir(folder, { mode: 0o700 });
   const path = join(folder, 'snapshot.db');
@@ -49,6 +55,7 @@ export async function saveOldSource(context: Context, options: SaveOptions): Pro
     const text = `the snapshot of ${from.member.name} is incomplete, or older than its revision ${from.revision}`;
     throw new SyncerError('FAILBACK_FAILED', text);
   }
+  await saveV2Keys(join(folder, V2_KEYS_FILE), [...new Set([from.port, ...ports])], signal);
   const changesPath = join(folder, 'changes.jsonl');
   using promoted = await openSourceClient(context);
   const compare = () => compareWithPromoted(snapshot, promoted);
@@ -56,7 +63,7 @@ export async function saveOldSource(context: Context, options: SaveOptions): Pro
     folder,
     common_revision: commonRevision,
     revision,
-    changes: await writeChanges(changesPath, snapshot.rows(), commonRevision, signal),
+    changes: await writeChanges(changesPath, snapshot, commonRevision, signal),
     ...(compactRevision > commonRevision && { compacted_revision: compactRevision }),
     ...(await orAborted(tryEachEndpoint(promoted.endpoints, compare), signal)),
   };
@@ -65,9 +72,11 @@ export async function saveOldSource(context: Context, options: SaveOptions): Pro
   await replaceFile(join(folder, 'summary.json'), `${summary}\n`);
   await syncDirectory(dirname(folder));
   const state = await orAborted(readPromoted(promoted, context.config), signal);
-  const needs = { clusterId: promotedId, commonRevision, dir: folder, unsavedBytes: 0 };
+  const needs = { clusterId: cluster.clusterId, commonRevision, dir: folder, unsavedBytes: 0 };
   const problems = await seedingProblems(state, needs);
   if (problems.length > 0) throw new SyncerError('FAILBACK_FAILED', problems.join('; '));
+  const problem = await nextLearnerProblem(context, { cluster, leader: state.leader, signal });
+  if (problem !== undefined) throw new SyncerError('FAILBACK_FAILED', problem);
   return saved;
 }
 

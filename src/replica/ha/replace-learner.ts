@@ -5,13 +5,17 @@ import { advertiseUrls } from '../../config/own-urls.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { acquireLearner } from '../../sources/raft/acquire-learner.ts';
 import { planLearner } from '../../sources/raft/ha/learner-plan.ts';
+import { requireReachableMember } from '../../sources/raft/join-source.ts';
 import {
   type LearnerMembership,
   refuseOtherSource,
   untilMembersAreCurrent,
 } from '../../sources/raft/learner-member.ts';
+import { promotedLearnerError } from '../../sources/raft/learner-promoted.ts';
 import type { SourceAccess } from '../../sources/raft/source-access.ts';
 import { listMembers, ownMember, removeMember } from '../../sources/raft/source-members.ts';
+import { refuseIfLeft } from '../../storage/data-dir/left-learner.ts';
+import { verifyPeerUrls } from '../../transport/verify-peer-urls.ts';
 
 interface ReplaceLearnerOptions {
   readonly source: SourceAccess;
@@ -38,17 +42,19 @@ export async function replaceLearner(
     throw new SyncerError('INTERNAL', 'no client is configured for the source');
   const onRetry = (error: SyncerError): void => void errors.record(error);
   const what = "remove another instance's learner";
-  const remove = (): Promise<void> => removeOtherLearners(context, client, options);
-  await retry(remove, { logger, signal, what, maxDelayMs: 1_000, onRetry });
+  const remove = (): Promise<boolean> => removeOtherLearners(context, client, options);
+  const hasRemoved = await retry(remove, { logger, signal, what, maxDelayMs: 1_000, onRetry });
   const checkReady = async (): Promise<void> => signal.throwIfAborted();
-  return await acquireLearner(context, source, { signal, onRetry, checkReady });
+  const isTakeover = hasRemoved || options.formerId !== undefined;
+  return await acquireLearner(context, source, { signal, onRetry, checkReady, isTakeover });
 }
 
+/** Removes nothing unless this instance could run a learner. Returns true if it removed any. */
 async function removeOtherLearners(
   { config, logger }: RunContext,
   client: EtcdClient,
-  { clusterId, formerId, signal }: ReplaceLearnerOptions,
-): Promise<void> {
+  { source: { http, peerTls: tls }, clusterId, formerId, signal }: ReplaceLearnerOptions,
+): Promise<boolean> {
   await untilMembersAreCurrent({ source: client, clusterId, signal });
   const listed = await listMembers(client);
   refuseOtherSource({ clusterId }, listed.clusterId);
@@ -67,9 +73,19 @@ async function removeOtherLearners(
     hasEntry: () => false,
     lostLearnerId: atOwnUrl === identity?.memberId ? undefined : atOwnUrl,
   });
+  if (remove.length === 0) return false;
+  if (identity !== undefined) {
+    await refuseIfLeft(config.dataDir, identity.memberId);
+    if (await config.dataDir.promotedLearners.has(identity.memberId))
+      throw await promotedLearnerError(config, client, identity.memberId);
+  }
+  await requireReachableMember(http, listed.members, config.sourcePeers);
+  const urls = { listenUrls: config.listenPeerUrls, advertiseUrls: peerUrls };
+  await verifyPeerUrls({ ...urls, http, tls, logger, signal });
   for (const id of remove) {
     signal.throwIfAborted();
     await removeMember(client, id);
     logger.warn({ member_id: id.toString(16) }, "removed another instance's learner");
   }
+  return true;
 }

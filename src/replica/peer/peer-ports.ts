@@ -1,13 +1,10 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
-import { encodeMessage, message as raftMessage } from '../../etcd/wire/raft-message.ts';
-import { type Entry, type Message, MessageType } from '../../etcd/wire/types.ts';
+import type { Entry, Message } from '../../etcd/wire/types.ts';
 import { type ClusterView, fetchMembers } from '../../transport/discovery.ts';
 import { formatId, type PeerHttp, peerHeaders, peerUrl } from '../../transport/peer-http.ts';
-
-/** The server version sent in peer headers. Any that all supported releases accept will do. */
-export const PEER_VERSION = '3.5.0';
+import { PEER_VERSION, postMessage, proposalTo } from '../../transport/post-message.ts';
 
 /**
  * Requests to the peer ports of one cluster's members. They need neither a login nor a membership
@@ -45,7 +42,9 @@ export class PeerPorts {
    */
   async awaitApplied(member: Member): Promise<void> {
     const url = await this.#url(member, '/downgrade/enabled');
-    requireStatus(url, 200, await this.http.get(url));
+    const { status } = await this.http.get(url);
+    if (status !== 200)
+      throw new SyncerError('PEER_UNREACHABLE', `${url} returned status ${status}`);
   }
 
   /** Hands entries to a member, and resolves once it has a leader to forward them to. */
@@ -66,9 +65,7 @@ export class PeerPorts {
   }
 
   async #post(member: Member, message: Message): Promise<void> {
-    const url = await this.#url(member, '/raft');
-    const response = await this.http.post(url, this.#headers(message.from), encodeMessage(message));
-    requireStatus(url, 204, response);
+    await postMessage(this.http, { clusterId: this.clusterId, peerUrls: [] }, member, message);
   }
 
   async #url(member: Member, path: string): Promise<string> {
@@ -78,13 +75,4 @@ export class PeerPorts {
   #headers(memberId: bigint): Record<string, string> {
     return peerHeaders({ clusterId: this.clusterId, memberId, peerUrls: [] }, PEER_VERSION);
   }
-}
-
-function proposalTo({ id }: Member, entries: readonly Entry[]): Message {
-  return raftMessage({ type: MessageType.Prop, from: id, to: id, entries });
-}
-
-function requireStatus(url: string, wanted: number, { status }: { readonly status: number }): void {
-  if (status !== wanted)
-    throw new SyncerError('PEER_UNREACHABLE', `${url} returned status ${status}`);
 }

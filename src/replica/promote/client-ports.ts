@@ -1,4 +1,6 @@
+import type { IncomingMessage } from 'node:http';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { openStream } from '../../base/http/client.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
 import type { Context } from '../../config/context.ts';
@@ -22,6 +24,7 @@ export interface ClientPortsOptions {
 /** A client port that has been verified to belong to the expected member. */
 export interface ClientPort {
   readonly metrics: () => Promise<MemberMetrics>;
+  readonly get: (path: string, signal: AbortSignal) => Promise<IncomingMessage>;
   /**
    * Creates a client with the source's credentials, so it has root access if those do. The caller
    * must close it.
@@ -107,7 +110,11 @@ export class ClientPorts implements Disposable {
     // From this host, an advertised URL may lead to a different server, which must not receive
     // the password.
     if ((await metrics()).memberId !== id) throw new Error(`${url} leads to another server`);
-    return { metrics, connect: () => this.#connect(url, tls) };
+    return {
+      metrics,
+      get: (path, signal) => openStream(url, { path, tls, signal }),
+      connect: () => this.#connect(url, tls),
+    };
   }
 
   #connect(url: string, tls: TlsSource): EtcdClient {

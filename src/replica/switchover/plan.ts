@@ -1,4 +1,3 @@
-import { randomBytes } from 'node:crypto';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import type { Member } from '../../base/model/changes.ts';
@@ -9,23 +8,26 @@ import { openSourceClient } from '../../config/source-client.ts';
 import { isWildcard } from '../../config/values.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
-import { hasUrl, ownMember } from '../../sources/raft/source-members.ts';
+import { hasV2Keys } from '../../mirror/source/v2-keys.ts';
+import { hasUrl, newMemberId, ownMember } from '../../sources/raft/source-members.ts';
 import { fetchMembers } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { hasSameMembers, requireDistinctIdSuffixes, virtualName } from '../cluster.ts';
 import { termLimitAfter } from '../core/claim.ts';
 import { describeProblems } from '../core/readiness.ts';
 import { hasPublished, withAttributes } from '../membership/attributes.ts';
-import { checkListenUrls } from '../peer/listen-check.ts';
 import { openPeerClient } from '../peer/peer-client.ts';
 import { findWeakerPort } from '../requests/preflight.ts';
 import type { ReplicaSession } from '../session.ts';
 import { oldestMinorVersion } from '../versions.ts';
+import { learnerPortProblem, virtualPortProblem } from './connections.ts';
 import type { SwitchoverPlan } from './record.ts';
 
 /* Plans a switchover, and checks everything that can be checked without changing either cluster. */
 
 const READ_INDEX_TIMEOUT_MS = 5_000;
+const V2_KEYS_STAY =
+  'the source has keys in the v2 API, which the standby lacks. As a standby, it loses them with its next snapshot: save them first';
 
 export interface CheckedPlan {
   readonly plan: SwitchoverPlan;
@@ -75,21 +77,33 @@ export async function planSwitchover(
     ...replicationProblems(session),
     ...planProblems(instances, plan, source.members),
     await problemOf(() => requireDistinctIdSuffixes(plan.standby, plan.source.real)),
-    await problemOf(() =>
-      checkListenUrls(config.switchoverListenPeerUrls, sourcePeers.tls, logger),
-    ),
     await problemOf(
       () => readFromSource(contextOf(configAfter(plan), logger)),
       "the standby's client port is needed once it is the source (set --dest-endpoints, --dest-cacert, --dest-cert and --dest-key): ",
     ),
   ];
   const blockers = problems.filter(problem => typeof problem === 'string');
+  if (blockers.length === 0) {
+    const {
+      transport: { server },
+      learner: { leader },
+    } = session.link;
+    const fromSource = { cluster: plan.source, leader, peers: sourcePeers, signal };
+    const fromStandby = { cluster: plan.standby, peers: standbyPeers, signal };
+    const found = [
+      await virtualPortProblem(context, fromSource),
+      await learnerPortProblem(context, fromStandby, server && { server, http: sourcePeers.http }),
+    ];
+    blockers.push(...found.filter(problem => problem !== undefined));
+  }
   // The comparison of hashes loads both clusters, so it runs only if nothing else is wrong.
   if (blockers.length > 0) return { plan, blockers, warnings: [] };
   const found = [...(await session.readiness.prove('all', signal))];
   const text =
     config.forwardsAfterSwitchover && findWeakerPort(plan.standby.real, plan.source.real);
   if (text) found.push({ code: 'STANDBY_FORWARDS', text, isBlocker: false });
+  if (await hasV2Keys(config, logger, signal))
+    found.push({ code: 'V2_KEYS_LEFT_OUT', text: V2_KEYS_STAY, isBlocker: false });
   return { plan, ...describeProblems(found) };
 }
 
@@ -152,10 +166,6 @@ export function newVirtualMembers(
     isLearner: false,
   });
   return [virtualAt(0), ...real.map((_, i) => virtualAt(i + 1))];
-}
-
-export function newMemberId(): bigint {
-  return (randomBytes(8).readBigUInt64BE() >> 1n) | 1n;
 }
 
 /** Reads the member list from each of the given members, all of which must respond and agree. */

@@ -4,11 +4,11 @@ import { TlsSource } from '../../base/tls/tls.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { Context } from '../../config/context.ts';
 import { standbyFilesOf } from '../../config/load.ts';
+import { encodeAddition } from '../../etcd/wire/conf-change.ts';
 import { EntryType } from '../../etcd/wire/types.ts';
 import { knowsMember } from '../../sources/raft/former-learner.ts';
 import { requestId } from '../../sources/raft/request-id.ts';
 import { PeerHttp } from '../../transport/peer-http.ts';
-import { encodeAddition } from '../core/adoption.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
 import type { PlannedCluster } from './record.ts';
 

@@ -23,9 +23,11 @@ export function switchoverRoutes(coordinator: SwitchoverCoordinator): readonly R
     handle,
   });
   return [
-    route(SWITCHOVER_PATHS.check, async (_, response) =>
-      replyJson(response, await coordinator.check()),
-    ),
+    route(SWITCHOVER_PATHS.check, async (request, response) => {
+      // An unread body counts as stalled, which would close the connection during a long check.
+      request.resume();
+      replyJson(response, await coordinator.check());
+    }),
     route(SWITCHOVER_PATHS.begin, async (request, response) => {
       const parsed = BEGIN_BODY.safeParse(await readJson(request));
       if (!parsed.success) throw new RequestError(400, z.prettifyError(parsed.error));

@@ -6,6 +6,7 @@ import { pause, untilAborted, withTimeout } from '../../base/util/pause.ts';
 import type { RunContext } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { switchoverAdvertiseUrls } from '../../config/own-urls.ts';
+import { encodeAddition } from '../../etcd/wire/conf-change.ts';
 import type { LearnerMembership } from '../../sources/raft/learner-member.ts';
 import { requestId } from '../../sources/raft/request-id.ts';
 import type { SourceAccess } from '../../sources/raft/source-access.ts';
@@ -13,7 +14,7 @@ import { identityOf } from '../../storage/data-dir/identity.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { Adopter } from '../adoption/adopter.ts';
 import type { StandbyCluster } from '../cluster.ts';
-import { encodeAddition, isForeignChange } from '../core/adoption.ts';
+import { isForeignChange } from '../core/adoption.ts';
 import { claimOf, claimRecord } from '../core/claim.ts';
 import { describeProblems } from '../core/readiness.ts';
 import type {

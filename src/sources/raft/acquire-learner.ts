@@ -16,6 +16,8 @@ interface AcquireLearnerOptions {
    * could not start anyway.
    */
   readonly checkReady: (clusterId: bigint) => Promise<void>;
+  /** True if another instance had a learner before. */
+  readonly isTakeover?: boolean;
 }
 
 /**
@@ -29,11 +31,12 @@ interface AcquireLearnerOptions {
 export async function acquireLearner(
   { config, logger }: Context,
   source: SourceAccess,
-  { signal, onRetry, checkReady }: AcquireLearnerOptions,
+  { signal, onRetry, checkReady, isTakeover = false }: AcquireLearnerOptions,
 ): Promise<LearnerMembership> {
   const storedIdentity = await config.dataDir.identity.read();
   if (config.join && storedIdentity !== undefined)
     await refuseIfLeft(config.dataDir, storedIdentity.memberId);
+  const isFailback = (await config.dataDir.standbySaved.read()) !== undefined;
   const options = {
     http: source.http,
     source: source.client,
@@ -41,6 +44,7 @@ export async function acquireLearner(
     advertiseUrls: advertiseUrls(config),
     name: config.name,
     join: config.join,
+    isReplacement: isTakeover || isFailback || storedIdentity !== undefined,
     beforeAdding: async (clusterId: bigint) => {
       if (
         storedIdentity !== undefined &&

@@ -1,17 +1,17 @@
 import { isRetried } from '../../base/errors/error-codes.ts';
-import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
-import { dialedMembers } from '../../transport/dialed-members.ts';
-import { type ClusterView, discover, fetchMembers } from '../../transport/discovery.ts';
+import { type ClusterView, discover } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { refuseEtcdServer } from './ha/learner-plan.ts';
+import { joinSource, requireReachableMember } from './join-source.ts';
 import { detectPeerUrlMismatch } from './peer-url-mismatch.ts';
-import { addCommand, addLearner, listMembers, notListed, ownMember } from './source-members.ts';
+import { addCommand, listMembers, notListed, ownMember } from './source-members.ts';
 
 /*
  * Finds etcd-syncer's learner among the source's members by its peer URL, or adds it. A
@@ -21,6 +21,7 @@ import { addCommand, addLearner, listMembers, notListed, ownMember } from './sou
  */
 
 const RECHECK_MS = 5_000;
+const STRAGGLER_MS = 500;
 const ANY_KEY = new Uint8Array([1]);
 
 /** etcd-syncer's learner in the source, and the source's other members. */
@@ -43,6 +44,8 @@ export interface FindLearnerOptions {
   readonly advertiseUrls: readonly string[];
   readonly name: string;
   readonly join: boolean;
+  /** True if a standby already depends on the learner, which then does not wait for every member. */
+  readonly isReplacement?: boolean;
   /** Called with the cluster ID before a learner is added to the source. Rejects to prevent the addition. */
   readonly beforeAdding?: ((clusterId: bigint) => Promise<void>) | undefined;
   /** The cluster replicated so far; undefined on the first start. */
@@ -63,22 +66,26 @@ export interface FindLearnerOptions {
  * Also throws SEAT_SLOT_TAKEN, SOURCE_CLUSTER_MISMATCH or PEER_ELSEWHERE.
  */
 export async function findLearner(options: FindLearnerOptions): Promise<LearnerMembership> {
-  const { source, advertiseUrls } = options;
+  const { source, http, sourcePeers } = options;
   const peers = await peersOf(options);
-  const found = membershipIn(options, await discover(options.http, peers));
+  const stragglerMs = options.isReplacement ? STRAGGLER_MS : undefined;
+  const readViews = (): Promise<ClusterView[]> => discover(http, peers, stragglerMs);
+  const found = membershipIn(options, await readViews());
   if (found !== undefined) return found;
   await untilMembersAreCurrent(options);
-  const views = await discover(options.http, peers);
+  const views = await readViews();
   const listed = membershipIn(options, views);
   if (listed !== undefined) return listed;
   const isListed = await verifySameCluster(options, views);
   if (isListed || options.memberId !== undefined) throw notListed();
   if (!options.join || source === undefined) throw learnerMissing(options);
-  await requireReachableMember(options, views);
+  // Without --source-peers the members have already answered at their advertised URLs.
+  if (sourcePeers.length > 0)
+    await requireReachableMember(http, views[0]?.members ?? [], sourcePeers);
   await options.beforeAdding?.(clusterOf(views));
-  const id = await addLearner(source, advertiseUrls);
+  const id = await joinSource({ ...options, source });
   options.logger.info({ member_id: formatId(id) }, 'added a learner to the source');
-  const added = membershipIn(options, await discover(options.http, peers));
+  const added = membershipIn(options, await readViews());
   if (added === undefined) throw notListed();
   return added;
 }
@@ -141,27 +148,6 @@ export async function verifySameCluster(
   });
   if (mismatch !== undefined) throw mismatch;
   return ownMember(listed.members, advertiseUrls) !== undefined;
-}
-
-/**
- * Throws SOURCE_UNREACHABLE unless some member answers at the URLs that the learner will dial.
- * Those are the advertised URLs, so an answer at --source-peers is not enough.
- */
-async function requireReachableMember(
-  { http, sourcePeers }: FindLearnerOptions,
-  views: readonly ClusterView[],
-): Promise<void> {
-  // Without --source-peers the members have already answered at their advertised URLs.
-  if (sourcePeers.length === 0) return;
-  const members = views.flatMap(view => dialedMembers(view.members, sourcePeers));
-  const urls = members.flatMap(({ isLearner, peerUrls }) => (isLearner ? [] : peerUrls));
-  try {
-    await Promise.any([...new Set(urls)].map(url => fetchMembers(http, url)));
-  } catch (cause) {
-    const reasons = cause instanceof AggregateError ? cause.errors.map(errorText) : [];
-    const text = `the source answers at --source-peers, but no member answers at the URLs that the learner would dial: ${reasons.join('; ')}. The members' advertised host names must also resolve from this host, for example through /etc/hosts`;
-    throw new SyncerError('SOURCE_UNREACHABLE', text, {}, { cause });
-  }
 }
 
 /** Returns the source's cluster ID and members, without looking for a learner. */

@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -81,14 +82,15 @@ export async function addLearner(source: EtcdClient, peerUrls: readonly string[]
   }
 }
 
-async function slotTaken(source: EtcdClient, cause: SyncerError): Promise<SyncerError> {
+/** Returns SEAT_SLOT_TAKEN with the learner that the source has, or `cause` if it has none. */
+export async function slotTaken(source: EtcdClient, cause: SyncerError): Promise<SyncerError> {
   const { members } = await listMembers(source);
   const learner = members.find(({ isLearner }) => isLearner);
   if (learner === undefined) return cause;
   const id = learner.id.toString(16);
   const remove = `etcdctl member remove ${id} --endpoints=${source.endpoints.join(',')}`;
   const text = `learner ${id} (${learner.peerUrls.join(',')}) occupies the source's learner slot. If it belongs to an etcd-syncer that is no longer in use, run: \`${remove}\``;
-  return new SyncerError(cause.code, text, cause.details, { cause });
+  return new SyncerError('SEAT_SLOT_TAKEN', text, cause.details, { cause });
 }
 
 /** Removes a member. Returns false if it was already gone, for example after an earlier attempt. */
@@ -110,4 +112,8 @@ export async function removeMember(source: EtcdClient, id: bigint): Promise<bool
 export function notListed(cause?: unknown): SyncerError {
   const text = "the source's members do not list the learner yet";
   return new SyncerError('SOURCE_UNREACHABLE', text, {}, { cause });
+}
+
+export function newMemberId(): bigint {
+  return (randomBytes(8).readBigUInt64BE() >> 1n) | 1n;
 }

@@ -1,11 +1,11 @@
 import { EMPTY_BYTES } from '../../../src/base/model/bytes.ts';
 import type { Member } from '../../../src/base/model/changes.ts';
+import { encodeAddition } from '../../../src/etcd/wire/conf-change.ts';
 import { message as raftMessage } from '../../../src/etcd/wire/raft-message.ts';
 import { type Entry, EntryType, type Message, MessageType } from '../../../src/etcd/wire/types.ts';
 import {
   type AdoptionPlan,
   type AdoptionView,
-  encodeAddition,
   isAdoptable,
   isAdopted,
   isReleased,

@@ -1,5 +1,5 @@
+import { encodeAddition } from '../../../src/etcd/wire/conf-change.ts';
 import { EntryType } from '../../../src/etcd/wire/types.ts';
-import { encodeAddition } from '../../../src/replica/core/adoption.ts';
 import { termLimitAfter } from '../../../src/replica/core/claim.ts';
 import { Switchover, type SwitchoverProgress } from '../../../src/replica/core/switchover.ts';
 import { learnerMember } from './adopter.ts';

@@ -1,5 +1,6 @@
 import type { Position } from '../../../src/base/model/position.ts';
-import { encodeAddition, isForeignChange } from '../../../src/replica/core/adoption.ts';
+import { encodeAddition } from '../../../src/etcd/wire/conf-change.ts';
+import { isForeignChange } from '../../../src/replica/core/adoption.ts';
 import { claimOf, claimRecord } from '../../../src/replica/core/claim.ts';
 import type {
   Cut,

@@ -11,6 +11,7 @@ import {
   writeLearnerRecord,
 } from '../../../mirror/ha/learner-record.ts';
 import { discover } from '../../../transport/discovery.ts';
+import { joinSource, requireReachableMember } from '../join-source.ts';
 import {
   type FindLearnerOptions,
   findLearner,
@@ -20,7 +21,7 @@ import {
   untilMembersAreCurrent,
   verifySameCluster,
 } from '../learner-member.ts';
-import { addLearner, listMembers, removeMember } from '../source-members.ts';
+import { listMembers, removeMember } from '../source-members.ts';
 import { type LearnerFacts, planLearner } from './learner-plan.ts';
 
 /*
@@ -76,9 +77,10 @@ interface SharedLearner extends LearnerMembership {
 export async function acquireSharedLearner(options: SharedLearnerOptions): Promise<SharedLearner> {
   const { client, recordKey, instanceId, advertiseUrls, logger } = options;
   const { record, destination } = await readLearnerRecord(client, recordKey);
+  const members = await findMembers(options, record?.memberId);
   const plan = planLearner({
     record,
-    members: await findMembers(options, record?.memberId),
+    members,
     instanceId,
     peerUrls: advertiseUrls,
     hasEntry: options.hasEntry,
@@ -105,16 +107,18 @@ export async function acquireSharedLearner(options: SharedLearnerOptions): Promi
     // Checked for the first learner only, because a takeover must not wait for unreachable members.
     if (record === undefined)
       await verifySameCluster(options, await discover(options.http, await peersOf(options)));
+    else await requireReachableMember(options.http, members, options.sourcePeers);
     await options.beforeAdding?.(options.clusterId);
     // Record the URL first, so that the new learner is recognized even if this instance crashes
     // right after adding it.
     await saveRecord(options, { ...(record ?? { ...newRecord, memberId: 0n }), peerUrls });
   }
   for (const id of plan.remove) await removeStaleLearner(options, id);
-  const memberId = plan.keep ?? (await addSharedLearner(options, peerUrls));
+  const isReplacement = plan.remove.length > 0 || (record?.memberId ?? 0n) !== 0n;
+  const memberId = plan.keep ?? (await addSharedLearner({ ...options, isReplacement }, peerUrls));
   await saveRecord(options, { ...newRecord, memberId });
   logger.info({ member_id: memberId.toString(16), is_new: isNew }, 'acquired the shared learner');
-  const membership = await findLearner({ ...options, join: false, memberId });
+  const membership = await findLearner({ ...options, join: false, memberId, isReplacement });
   const isTakenOver = record?.memberId === memberId && record.instanceId !== instanceId;
   return { ...membership, handOver: isTakenOver ? record.handOver : undefined };
 }
@@ -220,10 +224,9 @@ async function addSharedLearner(
   options: SharedLearnerOptions,
   peerUrls: readonly string[],
 ): Promise<bigint> {
-  const { source, leadership, advertiseUrls } = options;
-  leadership.check();
+  options.leadership.check();
   try {
-    return await addLearner(source, advertiseUrls);
+    return await joinSource(options);
   } catch (error) {
     if (toSyncerError(error).code !== 'SEAT_SLOT_TAKEN') throw error;
     const learners = (await listCurrentMembers(options)).filter(({ isLearner }) => isLearner);
