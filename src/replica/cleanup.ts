@@ -55,8 +55,12 @@ export class Cleanup {
       // Keep everything once replication has ended: no new snapshot of the source can be taken.
       if (this.#timer === undefined || this.#leader.hasEnded) return;
       const nowMs = performance.now();
-      const pressure = this.#host.snapshots.lacksSpace ? 'critical' : pressureOn(log, maxLogBytes);
-      this.#detectStuckLog(pressure, nowMs);
+      const usage = pressureOn(log, maxLogBytes);
+      const isStuck = this.#checkStuck(usage, nowMs);
+      this.#leader.setLogStuck(isStuck);
+      const blocksProgress =
+        this.#host.snapshots.lacksSpace || (isStuck && !this.#leader.isLeading);
+      const pressure = blocksProgress ? 'critical' : usage;
       const index = Math.min(lastUnneeded(this.#needs, pressure), log.hardState.commit);
       await log.trim(index, this.#recentBytes(pressure));
       if (!this.#isSnapshotUnused) this.#snapshotNeededMs = nowMs;
@@ -74,12 +78,12 @@ export class Cleanup {
     return pressure === 'high' ? Math.min(RECENT_BYTES, maxLogBytes, log.disk.limitBytes) / 8 : 0;
   }
 
-  #detectStuckLog(pressure: Pressure, nowMs: number): void {
+  #checkStuck(pressure: Pressure, nowMs: number): boolean {
     const { hardState, base } = this.#options.log;
     const index = hardState.commit;
     if (index !== this.#lastCommit.index) this.#lastCommit = { index, atMs: nowMs };
     const couldFreeSpace = pressure !== 'low' && index > base.index;
-    this.#leader.setLogStuck(couldFreeSpace && nowMs - this.#lastCommit.atMs >= STUCK_MS);
+    return couldFreeSpace && nowMs - this.#lastCommit.atMs >= STUCK_MS;
   }
 
   get #needs(): Needs {

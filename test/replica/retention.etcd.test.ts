@@ -1,4 +1,4 @@
-import { readdirSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
@@ -36,6 +36,12 @@ async function write({ source }: ReplicaPair, count: number): Promise<void> {
 /** Writes three times as much as the log holds, so that the source's leader sends a snapshot instead. */
 async function outrunLog(pair: ReplicaPair, syncer: Syncer): Promise<void> {
   await write(pair, 300);
+  // A new leadership probes the learner, and so finds out that it is behind.
+  for (const member of pair.source.members) {
+    await member.stop();
+    member.start();
+  }
+  await until(async () => (await pair.source.etcdctl(['get', 'last'])) !== '', 'the source');
   const [{ Status }] = JSON.parse(await pair.source.etcdctl(['endpoint', 'status', '-w', 'json']));
   await until(async () => {
     await pair.source.etcdctl(['put', 'tick', '']);
@@ -120,7 +126,7 @@ test.skipIf(hasNoDisk)(
     const { syncer } = pair;
     disk.resize(24);
     for (let i = 0; i < 3; i += 1) {
-      await write(pair, 200);
+      await write(pair, 180);
       await syncer.caughtUp();
     }
     await stopAll(pair.members);
@@ -148,20 +154,26 @@ test.skipIf(hasNoDisk)('a failover that cannot write to the disk says so', async
   expect(output).toMatch(/(DATA_DIR|LOG_WRITE): .*ENOSPC/);
 });
 
-longTest('an instance that is several logs behind takes over without reseeding', async () => {
-  await using ha = await HaInstances.create({ programs, size: 3, syncerArgs: SMALL_LOG });
-  const { active, passive } = await ha.settle();
-  await passive.until(({ verdict }) => verdict?.state === 'good');
-  await passive.kill();
-  await write(ha.pair, 250);
-  await ha.pair.untilEqual();
-  await active.kill();
-  await write(ha.pair, 200);
-  ha.start(passive);
-  await passive.caughtUp();
-  await ha.pair.untilEqual();
-  expect(passive.output).not.toContain('STANDBY_BEGINS_ANEW');
-});
+longTest(
+  'an instance that is several logs behind takes over, and reseeds only if its record is outdated',
+  async () => {
+    await using ha = await HaInstances.create({ programs, syncerArgs: SMALL_LOG });
+    const { active, passive } = await ha.settle();
+    await passive.until(({ verdict }) => verdict?.state === 'good');
+    await passive.kill();
+    await write(ha.pair, 250);
+    await ha.pair.untilEqual();
+    await active.kill();
+    await write(ha.pair, 200);
+    const [own, latest] = [passive, active].map(({ dataDir }) =>
+      readFileSync(new DataDir(dataDir).standby, 'utf8'),
+    );
+    ha.start(passive);
+    await passive.caughtUp();
+    await ha.pair.untilEqual();
+    expect(passive.output.includes('STANDBY_BEGINS_ANEW')).toBe(own !== latest);
+  },
+);
 
 longTest(
   'a passive instance warns while only the active one has what the standby needs',

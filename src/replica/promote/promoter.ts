@@ -1,3 +1,5 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import type { RecordedError } from '../../base/errors/error-log.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { ModeContext } from '../../server/mode.ts';
@@ -8,6 +10,13 @@ import { WaitingPromotion } from './waiting-promotion.ts';
 
 /** How long a promotion waits for a session. After a restart, an unreachable source delays the session by some seconds. */
 const SESSION_WAIT_MS = 60_000;
+/** These end the process. It stays up this long first, so that `promote` can read the error. */
+const DISK_ERRORS: ReadonlySet<string> = new Set<ErrorCode>([
+  'DATA_DIR',
+  'LOG_WRITE',
+  'LOG_DAMAGED',
+]);
+const DISK_ERROR_LINGER_MS = 2_000;
 
 type PromoterContext = Pick<ModeContext, 'promotions' | 'logger' | 'signal'> & {
   readonly errors: Pick<ModeContext['errors'], 'recent'>;
@@ -82,7 +91,11 @@ export class Promoter {
     const { promotions, logger, signal } = this.#context;
     const previous = promotions.idle();
     const promotion = new ReplicaPromotion({ request, standby, logger });
-    promotions.add(promotion, () => previous.then(() => promotion.run(signal)));
+    promotions.add(promotion, async () => {
+      await previous;
+      await promotion.run(signal);
+      if (DISK_ERRORS.has(promotion.status.error?.code ?? '')) await sleep(DISK_ERROR_LINGER_MS);
+    });
   }
 
   /**
