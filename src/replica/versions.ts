@@ -105,6 +105,12 @@ export function newClusterVersion(current: string, standby: readonly string[]): 
   return Number.isFinite(oldest) && oldest > minorOf(current) ? `3.${oldest}.0` : undefined;
 }
 
+export function downgradeRefused(): SyncerError {
+  const text =
+    'rejected `etcdctl downgrade` at the standby: reseed its members on the older release instead, as in "Roll back an upgrade" in docs/replica-mode.md';
+  return new SyncerError('STANDBY_DOWNGRADE', text);
+}
+
 /** InternalRaftRequest: 100 header { 1 ID }, 1300 cluster_version_set { 1 ver }. */
 export function clusterVersionRequest(version: string, id: bigint): Uint8Array {
   return new Writer()

@@ -1,3 +1,5 @@
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
@@ -41,4 +43,33 @@ test('both sides are upgraded one minor version at a time, the standby first', a
   }
   expect(pair.syncer.isRunning).toBe(true);
   expect(await pair.ctl(['get', 'a', '--print-value-only'])).toBe(`${next.at(-1)?.version}\n`);
+});
+
+test('a downgrade of the standby is rejected, and reseeding rolls its upgrade back', async () => {
+  const [newer] = next;
+  if (old === undefined || newer === undefined) throw new Error('no etcd 3.5 or 3.6');
+  await using pair = await ReplicaPair.start({ programs: old, standbyPrograms: newer });
+  const { syncer, members, source } = pair;
+  await source.etcdctl(['put', 'a', '1']);
+  syncer.start();
+  await syncer.caughtUp();
+  const response = await fetch(`${members[0]?.clientUrl}/v3/maintenance/downgrade`, {
+    method: 'POST',
+    body: JSON.stringify({ action: 'ENABLE', version: '3.5' }),
+  });
+  expect(await response.text()).toContain('permission');
+  expect((await syncer.status()).last_errors.map(({ code }) => code)).toContain(
+    'STANDBY_DOWNGRADE',
+  );
+
+  await syncer.kill('SIGTERM');
+  rmSync(join(syncer.dataDir, 'standby.json'));
+  for (const member of members) {
+    await pair.loseDisk(member);
+    member.setProgram(old.etcd);
+    member.start();
+  }
+  syncer.start();
+  await syncer.caughtUp();
+  await pair.untilEqual();
 });

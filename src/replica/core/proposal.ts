@@ -43,9 +43,17 @@ const ATTRIBUTES = /^\/0\/members\/([0-9a-f]{1,16})\/attributes$/;
  * - alarm: any other new alarm. It would stop the standby or, if forwarded, the source, so it is
  *   rejected with an error.
  * - oversized: it is too large to be injected, and is rejected with an error.
+ * - downgrade: a step of `etcdctl downgrade`, which a standby does not support. It is rejected too.
  * - refused: no member should propose this, so it is dropped.
  */
-export type ProposalKind = 'own' | 'write' | 'no-space' | 'alarm' | 'oversized' | 'refused';
+export type ProposalKind =
+  | 'own'
+  | 'write'
+  | 'no-space'
+  | 'alarm'
+  | 'oversized'
+  | 'downgrade'
+  | 'refused';
 
 /** Decides how to handle an entry that the real member `from` has proposed. */
 export function classifyProposal({ type, data }: Entry, from: bigint): ProposalKind {
@@ -127,8 +135,9 @@ function classifyRequest(request: Request, from: bigint): ProposalKind {
       if (request.action === GET_ALARMS) return 'own';
       if (request.action === DEACTIVATE) return 'write';
       return request.alarm === NO_SPACE && request.memberId === from ? 'no-space' : 'alarm';
-    case 'cluster-version-set':
     case 'downgrade-info-set':
+      return 'downgrade';
+    case 'cluster-version-set':
     case 'downgrade-version-test':
     case 'lease-checkpoint':
       return 'refused';

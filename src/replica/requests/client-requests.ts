@@ -7,6 +7,7 @@ import { classifyProposal, MAX_ATTRIBUTES_BYTES, publishedBy } from '../core/pro
 import type { LeaderReady } from '../core/types.ts';
 import { WriteRejections } from '../core/write-rejections.ts';
 import { READ_INDEX_TIMEOUT_MS, type SnapshotSupplyOptions } from '../seeding/snapshot-supply.ts';
+import { downgradeRefused } from '../versions.ts';
 
 /**
  * Maximum ReadIndex requests in flight to the source. Further reads wait and share the next
@@ -135,7 +136,10 @@ export class ClientRequests {
     } else if (kind === 'write') this.#writes.add(entry, nowMs);
     else if (kind === 'no-space') this.#reportOverQuota(from);
     else if (kind === 'alarm' || kind === 'oversized') this.#rejections.add(entry.data);
-    else {
+    else if (kind === 'downgrade') {
+      this.#rejections.add(entry.data);
+      this.#options.report(downgradeRefused());
+    } else {
       const member = from.toString(16);
       this.#options.logger.debug({ member }, 'dropped an invalid proposal from a standby member');
     }

@@ -32,6 +32,14 @@ export const REPLICA_ERRORS = {
     effect: 'stops',
     appliesTo: ['replica'],
   },
+  STANDBY_DOWNGRADE: {
+    what: 'etcd-syncer rejected `etcdctl downgrade` at the standby. Replication is not affected.',
+    why: "etcd's downgrade procedure is carried out by the cluster's leader, and at a standby that is etcd-syncer, which only raises the cluster version.",
+    action:
+      'Do not start the older etcd on the members\' current data directories. While the source is healthy, reseed them on the older release, as in "Roll back an upgrade" in docs/replica-mode.md.',
+    effect: 'reported',
+    appliesTo: ['replica'],
+  },
   STANDBY_PATCH_FIRST: {
     what: 'A member of the standby runs an etcd release that cannot be sent a snapshot while auth is enabled. If it falls behind or loses its disk, it cannot catch up.',
     why: 'Before 3.5.6, etcd does not restore its auth state correctly from a snapshot, and then rejects writes that the source accepted.',
