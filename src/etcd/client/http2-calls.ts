@@ -9,10 +9,7 @@ import {
 } from './http2-connection.ts';
 import type { UnaryCallback } from './preopened-calls.ts';
 
-/**
- * Servers and proxies limit the streams per connection (nginx to 128), and unary calls need some of
- * them.
- */
+/** The most long-lived streams on one connection, however many the server allows. */
 const STREAMS_PER_CONNECTION = 32;
 /**
  * How many times a read's timeout is extended while only other calls receive data. Its response may
@@ -33,6 +30,8 @@ interface UnaryRequest extends GrpcRequest {
 interface PooledConnection {
   readonly connection: Http2Connection;
   readonly streams: Set<GrpcCall>;
+  /** The server's SETTINGS_MAX_CONCURRENT_STREAMS. Node.js queues the calls that exceed it. */
+  limit: number;
 }
 
 /**
@@ -45,6 +44,8 @@ export class Http2Calls {
   readonly #tls: TlsSource | undefined;
   #endpoint = '';
   #pool: PooledConnection[] = [];
+  /** The limit that was announced last, which a new connection assumes until it has its own. */
+  #lastLimit = Number.POSITIVE_INFINITY;
 
   constructor(tls: TlsSource | undefined) {
     this.#tls = tls;
@@ -52,7 +53,9 @@ export class Http2Calls {
 
   /** Makes a unary call. */
   send(endpoint: string, request: UnaryRequest, callback: UnaryCallback<Buffer>): void {
-    const { connection } = this.#poolFor(endpoint)[0] ?? this.#connect();
+    const { connection } =
+      this.#poolFor(endpoint).find(({ streams, limit }) => streams.size < Math.max(1, limit)) ??
+      this.#connect();
     const { timeoutMs, isRead } = request;
     let response: Buffer | undefined;
     const call = connection.call(request, {
@@ -87,7 +90,7 @@ export class Http2Calls {
    */
   open(endpoint: string, request: GrpcRequest, listener: GrpcListener): GrpcCall {
     const { connection, streams } =
-      this.#poolFor(endpoint).find(({ streams }) => streams.size < STREAMS_PER_CONNECTION) ??
+      this.#poolFor(endpoint).find(({ streams, limit }) => streams.size < streamCapacity(limit)) ??
       this.#connect();
     const call = connection.call(request, {
       onMessage: listener.onMessage,
@@ -129,9 +132,20 @@ export class Http2Calls {
   }
 
   #connect(): PooledConnection {
-    const connection = new Http2Connection(this.#endpoint, this.#tls);
-    const pooled = { connection, streams: new Set<GrpcCall>() };
+    const connection = new Http2Connection(this.#endpoint, this.#tls, limit => {
+      this.#lastLimit = limit;
+      pooled.limit = limit;
+      // Callers reopen these streams, which then get another connection.
+      for (const call of [...pooled.streams].slice(streamCapacity(limit)))
+        call.cancel(grpcStatus.CANCELLED, `the server allows only ${limit} streams per connection`);
+    });
+    const pooled: PooledConnection = { connection, streams: new Set(), limit: this.#lastLimit };
     this.#pool.push(pooled);
     return pooled;
   }
+}
+
+/** Long-lived streams get half of the server's limit, so that they cannot starve unary calls. */
+function streamCapacity(limit: number): number {
+  return Math.min(STREAMS_PER_CONNECTION, Math.max(1, Math.floor(limit / 2)));
 }

@@ -37,18 +37,28 @@ export class Http2Connection {
   /** Chunks received across all calls, used to tell a slow link from a dead one. */
   receivedChunks = 0;
 
-  constructor(endpoint: string, tls: TlsSource | undefined) {
+  /** @param onStreamLimit called whenever the server announces how many concurrent calls it allows */
+  constructor(
+    endpoint: string,
+    tls: TlsSource | undefined,
+    onStreamLimit: (limit: number) => void,
+  ) {
     const session = connect(urlOf(endpoint), {
       checkServerIdentity,
       ...tls?.material,
       lookup: lookUpRotated,
       maxSessionMemory: SESSION_MB,
+      // Further calls are queued until the server's limit is known, or it might refuse them.
+      peerMaxConcurrentStreams: 1,
       settings: { initialWindowSize: WINDOW_BYTES },
     });
     // The setting applies to each stream; the connection has its own window.
     session.once('connect', () => {
       if (!session.destroyed) session.setLocalWindowSize(WINDOW_BYTES);
     });
+    session.on('remoteSettings', ({ maxConcurrentStreams }) =>
+      onStreamLimit(maxConcurrentStreams ?? Number.POSITIVE_INFINITY),
+    );
     // A session error is also delivered to each call, which reports it.
     session.on('error', () => undefined);
     this.#session = session;
