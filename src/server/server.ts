@@ -62,6 +62,10 @@ export class Server<M extends Mode = Mode> {
       ...healthRoutes(metrics, {
         status,
         ready: () => !this.#hasStopped && this.mode.isReady,
+        promoted: () => {
+          const { phase, ha } = status();
+          return phase === 'promoted' || ha?.promoted === true;
+        },
         reason: () => status().verdict?.text ?? status().phase,
       }),
       ...this.mode.routes,

@@ -166,6 +166,7 @@ export class Contender<Data> {
   #takeovers = 0;
   #period: PeriodState | undefined;
   #hasSteppedDown = false;
+  #isPromoted = false;
   /** Set while no instance may lead, until an operator has resolved this error. */
   #haltReason: SyncerError | undefined;
   #haltEnded: AbortController | undefined;
@@ -196,6 +197,7 @@ export class Contender<Data> {
       replica: this.self.name,
       ...(writer === undefined ? {} : { writer: { name: writer.name, url: writer.url } }),
       takeovers: this.#takeovers,
+      ...(this.#isPromoted && { promoted: true }),
       ...(this.#haltReason === undefined ? {} : { halted: this.#haltReason.message }),
       ...(this.#follower === undefined ? {} : { standby: this.#follower.status }),
     };
@@ -389,6 +391,7 @@ export class Contender<Data> {
   async #validateCheckpoint(follower: Follower<Data>): Promise<Checkpoint | undefined> {
     const { client, finishesPromotion, isPromotionWaiting } = this.#options;
     const { checkpoint } = await readCheckpoint(client, this.#checkpointKey);
+    this.#isPromoted = checkpoint?.promoted !== undefined;
     if (checkpoint === undefined) return undefined;
     if (!finishesPromotion()) refusePromoted(checkpoint);
     validateHistory(checkpoint, { history: follower.history, isGone: isPromotionWaiting() });

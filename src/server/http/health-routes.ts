@@ -14,6 +14,8 @@ interface HealthSource {
   status(): unknown;
   /** True if replication has caught up at least once and is still running. */
   ready(): boolean;
+  /** True if a promotion has left this process with nothing to replicate. */
+  promoted?(): boolean;
   /** One sentence on why the process is not ready. */
   reason(): string;
 }
@@ -32,8 +34,11 @@ export function healthRoutes(metrics: Metrics, health: HealthSource): readonly R
       method: 'GET',
       path: '/readyz',
       access: 'open',
-      handle: (_, response) => {
-        const ready = health.ready();
+      handle: (request, response) => {
+        // Kubernetes stops a rolling update at the first pod that does not become ready.
+        const query = new URLSearchParams(request.url?.split('?')[1]);
+        const ready =
+          health.ready() || (query.get('promoted') === 'ok' && health.promoted?.() === true);
         replyText(response, ready ? 200 : 503, ready ? 'ok\n' : `${health.reason()}\n`);
       },
     },

@@ -21,6 +21,8 @@ export interface HaStatus {
    * Why no instance can become active until an operator runs `resync` or `promote --accept-loss`.
    */
   readonly halted?: string;
+  /** Mirror mode: present once the election has found the destination promoted. */
+  readonly promoted?: true;
   /** Present while this instance is passive. */
   readonly standby?: PassiveStatus;
   /** The number of passive instances that follow this one. Present while it is active. */

@@ -31,6 +31,11 @@ test('with --after-promote, a passive instance finishes the promotion if the act
     ha: { writer: { name: 'r0' } },
   });
   expect((await writer.status()).promotion?.step).toBe('settling leases');
+  for (const { httpAddress } of [writer, passive]) {
+    const statusOf = async (path: string) => (await fetch(`http://${httpAddress}${path}`)).status;
+    await expect.poll(() => statusOf('/readyz?promoted=ok')).toBe(200);
+    expect(await statusOf('/readyz')).toBe(503);
+  }
   await writer.kill('SIGKILL');
   await passive.until(({ promotion }) => promotion?.step === 'done', 90_000);
   const { promotion } = await passive.status();
