@@ -226,6 +226,9 @@ export const METRICS = {
     etcd_syncer_zookeeper_digest_mismatches_total: counter(
       "Transactions after which the local copy of the tree did not match the leader's digest. While this rises, the copy is unverified.",
     ),
+    etcd_syncer_zookeeper_digest_differs: gauge(
+      "1 while the local copy of the tree does not match the leader's digest.",
+    ),
     etcd_syncer_zookeeper_snapshots_total: counter(
       'Snapshots received from the ensemble. One per start is normal.',
     ),

@@ -34,6 +34,10 @@ function exportStatus(metrics: Metrics, current: Status): void {
   }
   metrics.set('etcd_syncer_bootstrap_writes', current.bootstrap?.writes ?? 0);
   exportHa(metrics, current.ha);
+  metrics.set(
+    'etcd_syncer_zookeeper_digest_differs',
+    Number(current.zookeeper?.digest_differs === true),
+  );
   if (current.replica !== undefined) exportReplica(metrics, current.replica);
   if (current.switchover !== undefined) exportSwitchover(metrics, current.switchover);
   const {

@@ -179,6 +179,8 @@ export interface Status extends SourceSections {
      * etcd-syncer.
      */
     readonly blocked: boolean;
+    /** Present from a start with --on-nonempty=merge until one with `prune`. */
+    readonly merged?: true;
   };
   readonly log_bytes: number;
   /**

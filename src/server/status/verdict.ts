@@ -292,6 +292,11 @@ function assessReplicating(status: Status, nowMs: number): Assessment {
     if (isErrorCode(code) && !isAboutAbsent)
       problems.push({ text, code, action: actionOf(code, 'replica') });
   }
+  if (status.zookeeper?.digest_differs === true) {
+    const code = 'ZOOKEEPER_DIGEST_MISMATCH';
+    const text = "the copy is unverified: its digest differs from the leader's";
+    problems.push({ text, code, action: actionOf(code, 'zookeeper') });
+  }
   if (check !== undefined && check.differences > 0) {
     problems.push({
       text: `the last check found ${formatCount(check.differences)} differences`,
@@ -311,7 +316,7 @@ function assessReplicating(status: Status, nowMs: number): Assessment {
   const { revision_state = 'high' } = destination;
   const notes = [
     ...(v2_keys === undefined ? [] : ['Keys of the v2 API are not replicated.']),
-    ...(status.zookeeper?.digest_differs === true ? [DIGEST_DIFFERS] : []),
+    ...(destination.merged === true ? [MERGED] : []),
     ...(revision_state === 'high' ? [] : [LOW_REVISION]),
   ];
   const [first, ...others] = problems;
@@ -358,8 +363,8 @@ const STOPPED: Assessment = {
 
 const SEEDING = "Sending a snapshot of the source to the standby's members";
 
-const DIGEST_DIFFERS =
-  "The local copy's digest differs from the leader's, so the copy is unverified: `etcd-syncer explain ZOOKEEPER_DIGEST_MISMATCH`.";
+const MERGED =
+  'Keys that only the destination has are kept (--on-nonempty=merge), including any whose deletion at the source etcd-syncer missed.';
 
 const LOW_REVISION =
   "The destination's revision is too low for clients that keep revisions, such as Kubernetes: `etcd-syncer explain DEST_REVISION_LOW`.";

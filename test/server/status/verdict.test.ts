@@ -26,6 +26,22 @@ describe('the verdict', () => {
     expect(detail).toBe('1 entry is pending, the oldest for 3 ms.');
   });
 
+  test('warns while the ZooKeeper digest differs', () => {
+    const zookeeper = { digest_differs: true } as NonNullable<Status['zookeeper']>;
+    expect(verdictOf({ ...healthy, zookeeper })).toMatchObject({
+      state: 'warning',
+      code: 'ZOOKEEPER_DIGEST_MISMATCH',
+    });
+  });
+
+  test('notes that a merged destination may keep deleted keys', () => {
+    const verdict = verdictOf({
+      ...healthy,
+      destination: { ...healthy.destination, merged: true },
+    });
+    expect(verdict).toMatchObject({ state: 'good', detail: expect.stringContaining('=merge') });
+  });
+
   test('allows two heartbeat intervals of silence when the source has a long interval', () => {
     const stateAt = (silent_seconds: number): string =>
       verdictOf({

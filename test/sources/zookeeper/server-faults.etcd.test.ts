@@ -25,7 +25,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('ZooKeeper serve
     await syncer.until(({ last_errors }) =>
       last_errors.some(({ code }) => code === 'ZOOKEEPER_DIGEST_MISMATCH'),
     );
-    await syncer.until(({ verdict }) => verdict?.detail.includes('is unverified') === true);
+    await syncer.until(({ verdict }) => verdict?.code === 'ZOOKEEPER_DIGEST_MISMATCH');
     // Digest verification resumes without a snapshot once the cause is gone.
     await shell.run('delete a /订单');
     await waitForKeys(pair, '/a', '/b');
