@@ -4,6 +4,7 @@ import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { HaPair, isWarm } from '../kit/ha-pair.ts';
+import { expectRenewalAfter } from '../kit/lease-renewal.ts';
 import { Program } from '../kit/program.ts';
 import { until } from '../kit/until.ts';
 
@@ -104,3 +105,23 @@ test.concurrent.each(['raft', 'watch'])(
     await until(async () => !(await hasKey()), 'the lease to expire');
   },
 );
+
+test.concurrent.each([
+  ['raft', false],
+  ['raft', true],
+  ['watch', true],
+])('--source=%s --ha=%s: a restart without the source renews the leases', async (kind, ha) => {
+  const syncerArgs = [`--source=${kind}`, `--ha=${ha}`];
+  await using setup = await HaPair.start({
+    source: programs,
+    destination: programs,
+    count: 1,
+    syncerArgs,
+  });
+  const { source, destination } = setup;
+  const lease = await putLeased(source, 600);
+  const syncer = await setup.startActive();
+  await source.members[0]?.stop('SIGKILL');
+  await syncer.kill('SIGTERM');
+  await expectRenewalAfter(() => syncer.start(), destination, lease);
+});

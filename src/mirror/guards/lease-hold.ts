@@ -1,5 +1,6 @@
 import { errorText } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, withTimeout } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { Context } from '../../config/context.ts';
@@ -21,6 +22,8 @@ const DEADLINE_MS = 2_000;
 const POLL_MS = 500;
 /** Limits how long the final renewal can delay the exit. Enough for about 100,000 leases. */
 const RENEW_TIMEOUT_MS = 15_000;
+/** A healthy source responds sooner, so a normal start does not pay for reading all leases. */
+const HOLD_DELAY_MS = 500;
 
 export interface LeaseHoldOptions extends Context {
   readonly clusterId: bigint;
@@ -92,7 +95,11 @@ export class LeaseHold {
     let endedCleanly = false;
     await this.#withClient(signal, async (client, keeper) => {
       const retryOptions = { logger, signal, what: 'read the checkpoint', maxDelayMs: POLL_MS };
-      const read = () => retry(() => this.#readCheckpoint(client), retryOptions);
+      const read = () =>
+        orAborted(
+          retry(() => this.#readCheckpoint(client), retryOptions),
+          signal,
+        );
       let checkpoint = await read();
       if (!this.#adoptAll(keeper, checkpoint)) return;
       keeper.start();
@@ -148,6 +155,25 @@ export class LeaseHold {
     }
     return true;
   }
+}
+
+/**
+ * Keeps the leases alive in the background while start-up waits for the source. Dispose of the
+ * result before the state is changed or closed.
+ */
+export function holdLeases(options: LeaseHoldOptions, state: ConfirmedState): Disposable {
+  const released = new AbortController();
+  const { signal } = released;
+  pause(HOLD_DELAY_MS, signal)
+    .then(() => new LeaseHold(options, state).keepUntil(signal))
+    .catch((error: unknown) => {
+      if (signal.aborted) return;
+      options.logger.warn(
+        { reason: errorText(error) },
+        'could not read the leases from the data directory',
+      );
+    });
+  return { [Symbol.dispose]: () => released.abort() };
 }
 
 function isReplicating(checkpoint: Checkpoint | undefined): checkpoint is Checkpoint {

@@ -2,6 +2,7 @@ import { isAboutSource } from '../../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { countEntriesBetween } from '../../base/model/position.ts';
+import { repeat } from '../../base/util/pause.ts';
 import type { RunContext } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { Fence } from '../../etcd/client/write-gate.ts';
@@ -11,6 +12,8 @@ import type { Phase, Progress } from '../../server/status/phase.ts';
 import type { Stall, StallSample } from '../../server/status/stall.ts';
 import { StallMonitor } from '../../server/status/stall-monitor.ts';
 import type { LocalState } from '../../storage/data-dir/storage.ts';
+import { requireWritable } from '../guards/destination-health.ts';
+import { holdLeases } from '../guards/lease-hold.ts';
 import { logLowRevision } from '../guards/revisions.ts';
 import { UpstreamWatch } from '../guards/upstream-watch.ts';
 import type { OpenedSource } from '../source/driver.ts';
@@ -39,6 +42,8 @@ import { StateCommitter } from './state-committer.ts';
  */
 
 const DRAIN_TIMEOUT_MS = 10_000;
+/** How often the destination's health is checked while there is nothing to write. */
+const PROBE_MS = 5_000;
 /** Above this many unconfirmed entries, throughput matters more than how recent the state is. */
 const MIN_BACKLOG_ENTRIES = 1_000;
 
@@ -325,7 +330,7 @@ export class Pipeline {
   async run(signal: AbortSignal): Promise<void> {
     try {
       if (this.#options.source.isStarted === true) this.#attachToSource();
-      else await this.source.start(signal);
+      else await this.#holdingLeases(this.source.start(signal));
       this.#startWriting(signal);
       this.#stalls.start(this.#abort.signal);
       const error = await this.#stopReason;
@@ -359,6 +364,13 @@ export class Pipeline {
     this.#onSourceProgress();
   }
 
+  /** Waits for a start-up step that may need the source. The writer does not renew leases yet. */
+  async #holdingLeases(step: Promise<void>): Promise<void> {
+    const { clusterId } = this.source.identity;
+    using _leases = holdLeases({ ...this.#context, clusterId }, this.storage.state.confirmedReader);
+    await step;
+  }
+
   /** Starts writing in the background. Any error other than an abort fails the pipeline. */
   #startWriting(signal: AbortSignal): void {
     this.#writing = this.#writeToDestination().catch((error: unknown) => {
@@ -381,7 +393,7 @@ export class Pipeline {
       refuseReversed: this.#options.refuseReversed,
     });
     logger.info({ index: checkpoint.index, term: checkpoint.term }, 'claimed the checkpoint');
-    await this.source.verify(checkpoint);
+    await this.#holdingLeases(this.source.verify(checkpoint));
     if (checkpoint.seeding === undefined) await storage.former.drop();
     this.#isNew = checkpoint.index === 0;
     this.#watchUpstream(this.#isNew);
@@ -397,6 +409,7 @@ export class Pipeline {
     this.#applying = this.#apply.run(checkpoint);
     const done = Promise.all([writer.run(), this.#applying]);
     this.#options.onWriting?.();
+    void repeat(() => this.#probeDestination(), PROBE_MS, this.#abort.signal);
     await done;
   }
 
@@ -445,6 +458,18 @@ export class Pipeline {
       (error: unknown) => {
         if (!signal.aborted) this.#fail(toSyncerError(error));
       },
+    );
+  }
+
+  /**
+   * Makes an idle writer rewrite the checkpoint if the destination looks unhealthy. That write
+   * reports the fault, and is retried until the destination has recovered.
+   */
+  async #probeDestination(): Promise<void> {
+    const { client, writer } = this.destination;
+    if (!this.isDrained || this.#isBlocked || this.#isFrozen) return;
+    await requireWritable(client, this.#context.config.checkpointPrefix).catch(() =>
+      writer.refreshCheckpoint(),
     );
   }
 

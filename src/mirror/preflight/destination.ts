@@ -8,10 +8,9 @@ import { type FilterConfig, keyFilterOf } from '../../config/key-filter.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { ProgramConfig } from '../../config/options/program.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { toId } from '../../etcd/client/int64.ts';
-import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
+import { faultIn, statusIfAllowed } from '../guards/destination-health.ts';
 import {
   type ClusterCheckpoints,
   isFailback,
@@ -47,25 +46,11 @@ export async function checkDestinationHealth(
   if (status === undefined) {
     return unknown(check, `cluster ${id.toString(16)} reports its alarms to the root role only`);
   }
-  const { errors, leader } = status;
-  const alarms = errors ?? [];
-  const fatalAlarm = (['NOSPACE', 'CORRUPT'] as const).find(alarm =>
-    alarms.some(text => text.includes(alarm)),
-  );
-  if (fatalAlarm !== undefined) return failed(check, `DEST_${fatalAlarm}`, alarms.join(', '));
-  if (toId(leader) === 0n) return failed(check, 'DEST_UNREACHABLE', 'the cluster has no leader');
+  const fault = faultIn(status);
+  if (fault !== undefined) return failed(check, fault.code, fault.message);
+  const alarms = status.errors ?? [];
   if (alarms.length > 0) return warning(check, 'DEST_REFUSED', alarms.join(', '));
   return ok(check, `cluster ${id.toString(16)}, no alarms`);
-}
-
-/** Returns undefined if the user lacks permission. */
-async function statusIfAllowed(client: EtcdClient): Promise<pb.StatusResponse | undefined> {
-  try {
-    return await client.status();
-  } catch (error) {
-    if (isEtcdError(error, 'permission denied')) return undefined;
-    throw error;
-  }
 }
 
 /**

@@ -33,6 +33,7 @@ export class BatchSender {
   #unwritten: Batch | undefined;
   #isSplitting = false;
   #splitEntries = 0;
+  #isRefreshRequested = false;
 
   constructor(parts: DestinationParts, options: BatchSenderOptions) {
     this.#destination = parts;
@@ -91,7 +92,12 @@ export class BatchSender {
   get refreshInMs(): number {
     const { checkpoint, ageMs } = this.#options.commits;
     const isReplicating = checkpoint !== undefined && checkpoint.promoted === undefined;
-    return isReplicating ? Math.max(0, REFRESH_MS - ageMs) : Number.POSITIVE_INFINITY;
+    if (!isReplicating) return Number.POSITIVE_INFINITY;
+    return this.#isRefreshRequested ? 0 : Math.max(0, REFRESH_MS - ageMs);
+  }
+
+  requestRefresh(): void {
+    this.#isRefreshRequested = true;
   }
 
   /**
@@ -99,6 +105,7 @@ export class BatchSender {
    * while the source is idle.
    */
   async refresh(): Promise<void> {
+    this.#isRefreshRequested = false;
     const last = this.#unwritten;
     const { index, seeding } = this.#checkpoint;
     const advances = seeding === undefined && last !== undefined && last.position.index > index;

@@ -299,6 +299,12 @@ export class DestinationWriter {
     if (this.#sender.refreshInMs === 0) this.#wake?.();
   }
 
+  /** Rewrites the checkpoint as soon as the writer is idle. */
+  refreshCheckpoint(): void {
+    this.#sender.requestRefresh();
+    this.#wake?.();
+  }
+
   /**
    * Queues the effects of the next entry.
    *

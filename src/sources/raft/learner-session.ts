@@ -3,6 +3,7 @@ import { errorText, type SyncerError, toSyncerError } from '../../base/errors/er
 import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { RunContext } from '../../config/context.ts';
+import { holdLeases } from '../../mirror/guards/lease-hold.ts';
 import type { SourceSession, SourceStart } from '../../mirror/source/driver.ts';
 import type { SourceConsumer } from '../../mirror/source/stream.ts';
 import { closeStorage, runThenClose, type Storage } from '../../storage/data-dir/storage.ts';
@@ -124,6 +125,9 @@ export class LearnerSession implements SourceSession {
       activePeriod?.takeStorage() ??
       (clusterId === undefined ? undefined : await openStorage(clusterId));
     try {
+      using _leases =
+        storage &&
+        holdLeases({ ...this.#context, clusterId: start.clusterId }, storage.state.confirmedReader);
       const last = (await config.dataDir.identity.read())?.memberId;
       const membership = await start.awaitSource(signal =>
         this.#join(start, source, storage, signal),

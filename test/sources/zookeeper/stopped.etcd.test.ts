@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
 import { CertificateFolder } from '../../kit/certs.ts';
+import { expectRenewalAfter } from '../../kit/lease-renewal.ts';
 import { Program } from '../../kit/program.ts';
 import { until } from '../../kit/until.ts';
 import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from './kit/jars.ts';
@@ -88,3 +89,20 @@ describe.skipIf(noZooKeeper)('a diverged ensemble', () => {
     expect(await syncer.kill('SIGTERM')).toBe(0);
   });
 });
+
+test.skipIf(noZooKeeper)(
+  'a restart without the ensemble renews the leases of its sessions',
+  async () => {
+    await using pair = await RegistryPair.start({});
+    const { syncer, ensemble, destination } = pair;
+    await using shell = new Shell(ensemble);
+    await shell.run('open a 30000');
+    await shell.run(`create a EPHEMERAL ${PROVIDER} 1`);
+    syncer.start();
+    await syncer.caughtUp();
+    await ensemble.servers[0]?.stop();
+    await syncer.kill('SIGTERM');
+    const [, lease = ''] = (await destination.etcdctl(['lease', 'list'])).split('\n');
+    await expectRenewalAfter(() => syncer.start(), destination, lease);
+  },
+);

@@ -1,0 +1,47 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
+import { toId } from '../../etcd/client/int64.ts';
+import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
+
+/**
+ * Throws DEST_NOSPACE, DEST_CORRUPT or DEST_UNREACHABLE if the destination would reject a write.
+ * Changes neither its keys nor its revision.
+ *
+ * @param writableKey a key that the user may write, which need not exist
+ */
+export async function requireWritable(
+  client: Pick<EtcdClient, 'status' | 'txnOf'>,
+  writableKey: string,
+): Promise<void> {
+  const status = await statusIfAllowed(client);
+  if (status !== undefined) {
+    const fault = faultIn(status);
+    if (fault !== undefined) throw fault;
+    return;
+  }
+  // An alarm rejects this transaction, although its condition (version < 0) is never true.
+  const key = Buffer.from(writableKey);
+  await client.txnOf({ compare: [{ result: 2, key }], success: [{ request_put: { key } }] });
+}
+
+/** Returns undefined if the user lacks permission: some releases require the root role. */
+export async function statusIfAllowed(
+  client: Pick<EtcdClient, 'status'>,
+): Promise<pb.StatusResponse | undefined> {
+  try {
+    return await client.status();
+  } catch (error) {
+    if (isEtcdError(error, 'permission denied')) return undefined;
+    throw error;
+  }
+}
+
+/** Returns the reason, if any, why a destination with this status rejects writes. */
+export function faultIn({ errors, leader }: pb.StatusResponse): SyncerError | undefined {
+  const alarms = (errors ?? []).join(', ');
+  const alarm = (['NOSPACE', 'CORRUPT'] as const).find(name => alarms.includes(name));
+  if (alarm !== undefined) return new SyncerError(`DEST_${alarm}`, alarms);
+  if (toId(leader) === 0n) return new SyncerError('DEST_UNREACHABLE', 'the cluster has no leader');
+  return undefined;
+}
