@@ -67,6 +67,7 @@ const LEASE = {
   bDies: '4',
   bothMoves: '5',
   keylessMoves: '6',
+  bothStays: '7',
 };
 
 test.concurrent.each(['raft', 'watch'])(
@@ -88,6 +89,7 @@ test.concurrent.each(['raft', 'watch'])(
     await atSource.register(LEASE.bDies, ['b/dies']);
     await atSource.register(LEASE.bothMoves, ['a/both', 'b/both']);
     await atSource.register(LEASE.keylessMoves, []);
+    await atSource.register(LEASE.bothStays, ['a/shared', 'b/shared']);
     // The clone has the same lease IDs: one without keys here, one with a key of its own.
     await atClone.register(LEASE.aMoves, []);
     await atClone.register(LEASE.bMoves, ['c/moves']);
@@ -142,7 +144,9 @@ test.concurrent.each(['raft', 'watch'])(
     await atSource.revoke(LEASE.aMoves);
     await moved.client.put('a/late').value('x').lease(LEASE.keylessMoves);
     await command(promote, ofB, b2);
-    moved.renewed.add(LEASE.bMoves);
+    moved.renewed.add(LEASE.bMoves).add(LEASE.bothStays);
+    // The last pair with keys on a lease restores its TTL.
+    expect(await moved.ttlOf(LEASE.bothStays)).toBe(TTL);
     await isDeleted('b/dies');
 
     await command(promote, ofC, c);
@@ -151,7 +155,15 @@ test.concurrent.each(['raft', 'watch'])(
     await watcher.cancel();
     expect(deleted).toEqual(['a/dies', 'b/both', 'b/dies']);
     const keys = await moved.client.getAll().inRange({ start: 'a', end: 'd' }).keys();
-    expect(keys).toEqual(['a/both', 'a/late', 'a/moves', 'b/moves', 'c/moves']);
+    expect(keys).toEqual([
+      'a/both',
+      'a/late',
+      'a/moves',
+      'a/shared',
+      'b/moves',
+      'b/shared',
+      'c/moves',
+    ]);
     expect([await moved.ttlOf(LEASE.aDies), await moved.ttlOf(LEASE.aMoves)]).toEqual([0, TTL]);
   },
 );

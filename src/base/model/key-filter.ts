@@ -20,6 +20,9 @@ export interface FilterOptions {
   readonly isRegistry?: boolean;
 }
 
+/** The options that select keys and rename them. */
+export type KeySelection = Pick<FilterOptions, 'prefixes' | 'excludePrefixes' | 'destPrefix'>;
+
 /** A range as etcd requests express it: key and range_end. */
 interface KeyRange {
   readonly key: ByteString;
@@ -82,6 +85,11 @@ export class KeyFilter {
   get isIdentity(): boolean {
     const { prefixes, excludePrefixes, destPrefix } = this.#options;
     return prefixes.length === 0 && excludePrefixes.length === 0 && destPrefix === undefined;
+  }
+
+  get selection(): KeySelection {
+    const { prefixes, excludePrefixes, destPrefix } = this.#options;
+    return { prefixes, excludePrefixes, destPrefix };
   }
 
   get checkpointPrefix(): ByteString {

@@ -132,6 +132,20 @@ export function writeCreateCompare(writer: Writer, key: ByteString, revision: nu
   writeCompare(writer, key, CREATE, revision);
 }
 
+const EQUAL = 0;
+const NOT_EQUAL = 3;
+
+/** Writes a compare of `lease(key)`, which is 0n if the key has no lease or does not exist. */
+export function writeLeaseCompare(
+  writer: Writer,
+  key: ByteString,
+  lease: bigint,
+  result = EQUAL,
+): void {
+  writer.uint(0x0a).uint(leaseCompareBytes(key, lease)).uintField(1, result).uintField(2, 4);
+  writer.byteStringField(3, key).int64Field(8, lease);
+}
+
 const VERSION = { target: 0, field: 4 };
 const CREATE = { target: 1, field: 5 };
 
@@ -171,10 +185,7 @@ export function writeGuardHead(
 ): void {
   const length = guardBytes(key, leases) + opBytes;
   writer.uint(0x12).uint(fieldBytes(length)).uint(0x22).uint(length);
-  for (const lease of leases) {
-    writer.uint(0x0a).uint(leaseCompareBytes(key, lease)).uintField(1, 3).uintField(2, 4);
-    writer.byteStringField(3, key).int64Field(8, lease);
-  }
+  for (const lease of leases) writeLeaseCompare(writer, key, lease, NOT_EQUAL);
 }
 
 function guardBytes(key: ByteString, leases: readonly bigint[]): number {

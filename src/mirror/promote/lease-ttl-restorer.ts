@@ -18,11 +18,13 @@ import { keysUnder } from '../../etcd/client/prefix.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import {
   writeBindOp,
+  writeLeaseCompare,
   writeNestedTxnHead,
   writePutOp,
   writeVersionCompare,
 } from '../../etcd/wire/txn-encode.ts';
 import type { LeaseKeeper } from '../writer/lease-keeper.ts';
+import type { PromotedPairs } from './promoted-pairs.ts';
 
 /** Requests in flight. Enough for the server to batch its fsyncs. */
 const IN_FLIGHT = 128;
@@ -64,6 +66,8 @@ interface LeaseTtlRestorerOptions {
    * by this etcd-syncer. Other leases are left alone.
    */
   readonly ownsKeys?: ((keys: readonly ByteString[]) => boolean) | undefined;
+  /** Finds the pairs whose keys on a lease are no reason to leave it alone. */
+  readonly findPromotedPairs?: (() => Promise<PromotedPairs>) | undefined;
   /** Retries a request while the destination is down. */
   readonly retry: <T>(what: string, attempt: () => Promise<T>) => Promise<T>;
   readonly signal: AbortSignal;
@@ -83,15 +87,21 @@ interface LeaseTtlRestorerOptions {
  * changes when the destination opens, so a delayed transaction has no effect. No other client may
  * write during this step: a key attached to a lease at that moment would be deleted with it.
  *
+ * A "shared" lease also has keys of pairs that were promoted earlier, whose clients may already be
+ * writing. Each of its keys is detached and reattached only if no client has given it another lease.
+ *
  * Methods throw DEST_CHECKPOINT_LOST if another process changes the checkpoint.
  */
 export class LeaseTtlRestorer {
   /** The restored leases: ID to TTL in seconds, as granted by the destination. */
   readonly restored = new Map<bigint, number>();
+  /** Shared leases whose owners may not renew them for a while: ID to that time in seconds. */
+  readonly keepaliveDelays = new Map<bigint, number>();
   readonly #options: LeaseTtlRestorerOptions;
   /** Key prefix of the intents. */
   readonly #intentPrefix: ByteString;
   #checkpointVersion: number | undefined;
+  #promotedPairs: PromotedPairs | undefined;
 
   constructor(options: LeaseTtlRestorerOptions) {
     this.#options = options;
@@ -126,7 +136,7 @@ export class LeaseTtlRestorer {
   /**
    * Recreates leases with their source TTLs. The shortest go first, since a raised TTL affects them
    * most. A lease stays raised if time or the keepalive budget runs out, if its keys do not fit
-   * into one transaction, or if it has foreign keys.
+   * into one transaction, or if it has foreign keys other than those of promoted pairs.
    *
    * @param raised each lease's ID, and its TTL at the source in seconds
    * @param untilMs the deadline, by performance.now()
@@ -137,6 +147,9 @@ export class LeaseTtlRestorer {
     untilMs: number,
     onProgress: (done: number, total: number) => void = () => undefined,
   ): Promise<void> {
+    const { findPromotedPairs, retry } = this.#options;
+    this.#promotedPairs =
+      findPromotedPairs && (await retry('find promoted pairs', findPromotedPairs));
     const queue = raised.toSorted(([, a], [, b]) => a - b);
     let keepalivesPerSecond = 0;
     for (let from = 0; from < queue.length; from += LEASES_PER_ROUND) {
@@ -146,8 +159,11 @@ export class LeaseTtlRestorer {
       const leases: Lease[] = [];
       await inParallel(slice, IN_FLIGHT, async ([id, ttl]) => {
         const keys = await this.#keysOf(id);
-        if (keys === undefined || this.#options.ownsKeys?.(keys) === false) return;
-        if (this.#fitsOneTxn(keys)) leases.push({ id, ttl, keys });
+        if (keys === undefined) return;
+        const others = keys.filter(key => this.#promotedPairs?.covers(key) !== true);
+        if (this.#options.ownsKeys?.(others) === false) return;
+        const lease = { id, ttl, keys, isShared: others.length < keys.length };
+        if (this.#fitsOneTxn(lease)) leases.push(lease);
       });
       await inParallel(inGroups(leases), GROUPS_IN_FLIGHT, group => this.#recreate(group));
       onProgress(from + slice.length, queue.length);
@@ -163,10 +179,12 @@ export class LeaseTtlRestorer {
    * Returns true if the keys fit into one transaction, in which the intent repeats each key in
    * base64.
    */
-  #fitsOneTxn(keys: readonly ByteString[]): boolean {
-    const { maxOps, batchBytes } = this.#options.limits;
-    const bytes = keys.reduce((sum, key) => sum + 3 * key.length, 0);
-    return keys.length < maxOps && bytes < batchBytes;
+  #fitsOneTxn({ keys, isShared }: Lease): boolean {
+    const { maxOps, childOps, batchBytes } = this.#options.limits;
+    const bytes = keys.reduce((sum, key) => sum + (isShared ? 4 : 3) * key.length, 0);
+    // A shared lease also needs a compare for each key, and compares cannot be nested.
+    const maxKeys = isShared ? (childOps || maxOps) - 1 : maxOps;
+    return keys.length < maxKeys && bytes < batchBytes;
   }
 
   async #recreate(group: readonly Lease[]): Promise<void> {
@@ -176,14 +194,9 @@ export class LeaseTtlRestorer {
     // that was applied.
     const name = randomBytes(16).toString('hex');
     const intentKey = (this.#intentPrefix + utf8ToByteString(name)) as ByteString;
-    // Version 0 (`DETACHED - 1`) means that the intent key does not exist yet.
-    const isDetached = await this.#write(intentKey, DETACHED - 1, [
-      writer => writePutOp(writer, intentKey, encodeIntent(group), 0n),
-      ...group.flatMap(({ keys }) => keys.map(key => bindOperation(key, 0n))),
-    ]);
-    // One of the leases has just expired, and its keys with it.
-    if (!isDetached) return;
+    if (!(await this.#detach(group, intentKey))) return;
     await inParallel(group, IN_FLIGHT / GROUPS_IN_FLIGHT, async lease => {
+      if (lease.isShared) await this.#noteKeepaliveDelay(lease);
       // Another writer may have attached a key since the first lookup, which can be seconds old.
       // Revoking the lease would delete that key.
       if (ownsKeys !== undefined && (await this.#keysOf(lease.id))?.length !== 0) return;
@@ -192,6 +205,34 @@ export class LeaseTtlRestorer {
       await this.#grant(lease);
     });
     await this.#reattach(group, intentKey);
+  }
+
+  /**
+   * Returns false if a lease has just expired with its keys, or if the user may not write another
+   * pair's keys. If a compare of a shared lease fails, its keys stay attached, so it is not revoked.
+   */
+  async #detach(group: readonly Lease[], intentKey: ByteString): Promise<boolean> {
+    const shared = group.filter(({ isShared }) => isShared);
+    const ops: Operation[] = [
+      writer => writePutOp(writer, intentKey, encodeIntent(group), 0n),
+      ...group.flatMap(({ keys }) => keys.map(key => bindOperation(key, 0n))),
+    ];
+    const bindings = shared.flatMap(({ id, keys }) => keys.map((key): Binding => [key, id]));
+    try {
+      // Version 0 (`DETACHED - 1`) means that the intent key does not exist yet.
+      return await this.#write(intentKey, DETACHED - 1, ops, bindings);
+    } catch (error) {
+      if (shared.length > 0 && isEtcdError(error, 'permission denied')) return false;
+      throw error;
+    }
+  }
+
+  async #noteKeepaliveDelay({ id, keys }: Lease): Promise<void> {
+    const seconds = await this.#options.retry(
+      "read a lease's remaining TTL",
+      async () => (await this.#promotedPairs?.keepaliveDelay(id, keys)) ?? 0,
+    );
+    if (seconds > 0) this.keepaliveDelays.set(id, seconds);
   }
 
   /**
@@ -232,30 +273,38 @@ export class LeaseTtlRestorer {
 
   /**
    * Reattaches keys to their leases. If a key is gone, etcd rejects the transaction, and the keys
-   * are then attached one by one.
+   * are then attached one by one, as those of a shared lease always are.
    */
   async #reattach(group: readonly Lease[], intentKey: ByteString): Promise<void> {
     const binds = group.flatMap(({ id, keys }) => keys.map(key => bindOperation(key, id)));
     const done: Operation = writer => writePutOp(writer, intentKey, EMPTY_BYTES, 0n);
-    if (await this.#write(intentKey, DETACHED, [...binds, done])) return;
-    for (const bind of binds) await this.#write(intentKey, DETACHED, [bind]);
+    const isShared = group.some(lease => lease.isShared);
+    if (!isShared && (await this.#write(intentKey, DETACHED, [...binds, done]))) return;
+    for (const { id, keys } of group) {
+      for (const key of keys)
+        await this.#write(intentKey, DETACHED, [bindOperation(key, id)], [[key, 0n]]);
+    }
     await this.#write(intentKey, DETACHED, [done]);
   }
 
   /**
    * Runs the operations in one transaction if the intent has the given version, so that a repeat
    * has no effect. Returns false, having changed nothing, if a key is gone.
+   *
+   * @param bindings further conditions: the lease that each of these keys must have
    */
   async #write(
     intentKey: ByteString,
     intentVersion: number,
     ops: readonly Operation[],
+    bindings: readonly Binding[] = [],
   ): Promise<boolean> {
     const { client, checkpointKey, limits, retry } = this.#options;
     const version = await this.#versionOfCheckpoint();
     const writer = new Writer(4_096);
     writeVersionCompare(writer, checkpointKey, version);
     writeVersionCompare(writer, intentKey, intentVersion);
+    for (const [key, lease] of bindings) writeLeaseCompare(writer, key, lease);
     writeOps(writer, ops, limits.childOps);
     const request = writer.finish();
     return await retry('change the lease bindings of keys', async () => {
@@ -290,6 +339,8 @@ export class LeaseTtlRestorer {
   }
 }
 
+type Binding = readonly [key: ByteString, lease: bigint];
+
 /** Encodes one operation into the success list of a transaction. */
 type Operation = (writer: Writer) => void;
 
@@ -317,8 +368,8 @@ function inGroups(leases: readonly Lease[]): Lease[][] {
   const groups: Lease[][] = [];
   let room = 0;
   for (const lease of leases) {
-    // A lease without keys still takes space in the intent.
-    const size = Math.max(1, lease.keys.length);
+    // A lease without keys still takes space in the intent. A shared one gets its own group.
+    const size = lease.isShared ? GROUP_KEYS : Math.max(1, lease.keys.length);
     if (size > room) {
       groups.push([]);
       room = GROUP_KEYS;
@@ -336,15 +387,18 @@ interface Lease {
   readonly id: bigint;
   readonly ttl: number;
   readonly keys: readonly ByteString[];
+  /** True if some of the keys belong to pairs that were promoted earlier. */
+  readonly isShared: boolean;
 }
 
 /** Encodes an intent: the leases, and the keys that are temporarily detached from them. */
 function encodeIntent(leases: readonly Lease[]): Uint8Array {
-  const rows = leases.map(({ id, ttl, keys }) => ({
+  const rows = leases.map(({ id, ttl, keys, isShared }) => ({
     // A JSON number cannot hold 64 bits.
     id: id.toString(),
     ttl,
     keys: keys.map(key => Buffer.from(key, 'latin1').toString('base64')),
+    shared: isShared || undefined,
   }));
   return Buffer.from(JSON.stringify({ format: FORMAT_VERSION, leases: rows }));
 }
@@ -354,13 +408,14 @@ function decodeIntent(bytes: Uint8Array): Lease[] {
   try {
     const { format, leases } = JSON.parse(Buffer.from(bytes).toString('utf8')) as {
       format: unknown;
-      leases: { id: string; ttl: number; keys: string[] }[];
+      leases: { id: string; ttl: number; keys: string[]; shared?: boolean }[];
     };
     if (format !== FORMAT_VERSION) throw new Error(`format ${String(format)}`);
-    return leases.map(({ id, ttl, keys }) => ({
+    return leases.map(({ id, ttl, keys, shared }) => ({
       id: BigInt(id),
       ttl,
       keys: keys.map(key => toByteString(Buffer.from(key, 'base64'))),
+      isShared: shared === true,
     }));
   } catch (cause) {
     const text =

@@ -17,6 +17,7 @@ import { type ConfirmedState, leasedKeys } from '../writer/lease-recovery.ts';
 import { LeaseScope } from '../writer/lease-scope.ts';
 import type { Checkpoint } from '../writer/types.ts';
 import { LeaseTtlRestorer } from './lease-ttl-restorer.ts';
+import { PromotedPairs } from './promoted-pairs.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
 import type { OnProgress } from './promotion-revisions.ts';
 import { QUIET_MS } from './settle-leases.ts';
@@ -89,6 +90,9 @@ export class PromotionLeases {
       checkpointKey,
       limits,
       ownsKeys: scope.isShared ? keys => scope.ownsKeys(keys, state) : undefined,
+      findPromotedPairs: scope.isFiltered
+        ? () => PromotedPairs.find(bulk, filter, checkpointKey)
+        : undefined,
       retry,
       signal,
     });
@@ -97,6 +101,10 @@ export class PromotionLeases {
   /** The leases whose source TTL was restored: ID to TTL in seconds. */
   get restored(): ReadonlyMap<bigint, number> {
     return this.#restorer.restored;
+  }
+
+  get keepaliveDelays(): ReadonlyMap<bigint, number> {
+    return this.#restorer.keepaliveDelays;
   }
 
   /**

@@ -102,6 +102,7 @@ export class MirrorPromotion {
   #seconds: number | undefined;
   #leaseCounts: PromotionStatus['leases'];
   #restoredLeases: ReadonlyMap<bigint, number> = new Map();
+  #keepaliveDelays: ReadonlyMap<bigint, number> = new Map();
   #error: SyncerError | undefined;
 
   constructor(context: PromotionContext, options: PromotionOptions) {
@@ -302,8 +303,9 @@ export class MirrorPromotion {
         store: new PromotionRecordStore(client, config.checkpointPrefix, clusterId),
         openedMs: this.#openedMs,
         leases: () => scope.neededLeases(state.confirmedReader),
-        ownsKeys: scope.isShared ? keys => scope.ownsKeys(keys, state.confirmedReader) : undefined,
+        ownsKeys: scope.isShared ? keys => scope.maySettle(keys, state.confirmedReader) : undefined,
         restored: this.#restoredLeases,
+        keepaliveDelays: this.#keepaliveDelays,
         floorSeconds: config.leaseTtlFloor,
         retry: (what, attempt) => this.#retry(what, attempt, signal),
         onProgress: counts => {
@@ -327,6 +329,7 @@ export class MirrorPromotion {
     this.#enter('asking the source');
     const barrier = await this.#readiness.query(replication, signal);
     this.#enter('draining');
+    if (await this.#isBlockedByAlarm(replication.destination.client, signal)) return;
     await this.#readiness.drain(replication, barrier, limitMs, signal);
     await this.#readiness.readRevision(replication.destination.client, signal);
     await this.#readiness.readCheckpoint(replication, signal);
@@ -352,6 +355,18 @@ export class MirrorPromotion {
     }
     if (!request.dryRun || leasesRaised === 0) return;
     this.#readiness.record({ rates: await revisions.measure(leasesRaised) });
+  }
+
+  /**
+   * A failover is never refused for an alarm: its writes are retried until the alarm is disarmed.
+   * Only a dry run fails if the destination is down.
+   */
+  async #isBlockedByAlarm(client: EtcdClient, signal: AbortSignal): Promise<boolean> {
+    const { dryRun, acceptLoss } = this.request;
+    const read = (): Promise<void> => this.#readiness.readAlarm(client);
+    if (dryRun) await tryEachEndpoint(this.#context.config.destEndpoints, read);
+    else if (!acceptLoss) await this.#retry("read the destination's alarms", read, signal);
+    return this.#readiness.facts.alarm !== undefined;
   }
 
   /**
@@ -486,7 +501,9 @@ export class MirrorPromotion {
     this.#readiness.record({ missed });
     await this.#readiness.readRevision(client, signal);
     this.#restoredLeases = leases.restored;
-    const raised = raisedLeases(replication, this.#leaseScope(this.#promotedCheckpoint));
+    this.#keepaliveDelays = leases.keepaliveDelays;
+    const scope = this.#leaseScope(this.#promotedCheckpoint);
+    const raised = raisedLeases(replication, scope);
     this.#readiness.record({ leasesRaised: raised.length });
     const ttl = config.leaseTtlFloor + WITNESS_RESERVE_SECONDS;
     const isComplete = missed === 0;
@@ -496,7 +513,12 @@ export class MirrorPromotion {
       await leases.renewIfPausedTooLong();
       const witness = await grantWitness(client, ttl);
       const openedMs = performance.now();
-      const updated = await store.change({ openMs: Date.now(), witness, isComplete });
+      const updated = await store.change({
+        openMs: Date.now(),
+        witness,
+        isComplete,
+        keys: scope.selection,
+      });
       this.#openedMs = openedMs;
       return updated;
     };

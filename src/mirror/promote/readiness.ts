@@ -11,6 +11,7 @@ import type {
   PromotionRequest,
   PromotionVerdict,
 } from '../../server/promotion/types.ts';
+import { requireWritable } from '../guards/destination-health.ts';
 import { readCheckpoint } from '../writer/checkpoint.ts';
 import { mayCompact } from '../writer/may-compact.ts';
 import { neededSeeding } from '../writer/on-nonempty.ts';
@@ -288,6 +289,17 @@ export class PromotionReadiness {
       // A checkpoint at index 0 means that the destination has received nothing yet.
       isConsistent: isConsistent && !isPartial && confirmed > 0,
     });
+  }
+
+  /** Checks for an alarm at the destination. Rejects if the destination is down. */
+  async readAlarm(client: EtcdClient): Promise<void> {
+    try {
+      await requireWritable(client, this.#context.config.checkpointPrefix);
+    } catch (error) {
+      const { code, message } = toSyncerError(error);
+      if (code !== 'DEST_NOSPACE' && code !== 'DEST_CORRUPT') throw error;
+      this.record({ alarm: { code, text: `the destination rejects writes: ${message.trim()}` } });
+    }
   }
 
   /**

@@ -27,6 +27,8 @@ interface SettlePromotedOptions
    * process did.
    */
   readonly openedMs: number | undefined;
+  /** Restored leases whose owners may not renew them for this many seconds; see PromotedPairs. */
+  readonly keepaliveDelays: ReadonlyMap<bigint, number>;
   /** Returns the replicated leases, with their source TTLs. */
   readonly leases: () => SettleOptions['leases'];
   readonly logger: Logger;
@@ -56,14 +58,31 @@ export async function settlePromoted(options: SettlePromotedOptions): Promise<Pr
   const [counts] = await Promise.all([
     settling,
     keepThroughGrace(restored, leaseGrace, client, logger, signal),
+    keepUntilOwnersRenew(options),
   ]);
   onProgress(counts);
   logger.info({ ...counts }, 'settled the leases');
+  // The pair that is promoted last needs the witness for the leases that were left to it.
+  const keepsWitness = promoted.keys !== undefined && counts.unknown > 0;
   const updated = await retry('record that the leases are settled', () =>
-    store.change({ areLeasesSettled: true, witness: undefined }),
+    store.change({ areLeasesSettled: true, witness: keepsWitness ? witness : undefined }),
   );
-  if (witness !== undefined) await retry('revoke a lease', () => revokeLease(client, witness));
+  if (witness !== undefined && !keepsWitness)
+    await retry('revoke a lease', () => revokeLease(client, witness));
   return updated;
+}
+
+/** Keeps shared leases alive until owners that switched earlier have seen the restored TTL. */
+async function keepUntilOwnersRenew(options: SettlePromotedOptions): Promise<void> {
+  const { client, restored, keepaliveDelays, logger, signal } = options;
+  const leases = new Map([...restored].filter(([id]) => keepaliveDelays.has(id)));
+  if (leases.size === 0) return;
+  const seconds = Math.max(...new Set(keepaliveDelays.values()));
+  logger.warn(
+    { leases: leases.size, seconds },
+    'renewing shared leases until their owners have seen the restored TTL: leave etcd-syncer running',
+  );
+  await keepThroughGrace(leases, seconds, client, logger, signal);
 }
 
 /**

@@ -50,6 +50,8 @@ export function evaluatePromotion(
 
 function findBlockers(facts: PromotionFacts, request: PromotionRequest): PromotionIssue[] {
   const { isSourceAnswering, lateWrites, isConsistent, differences } = facts;
+  // Nothing else is assessed after an alarm was found.
+  if (facts.alarm !== undefined) return [facts.alarm];
   const found: PromotionIssue[] = [];
   if (!isConsistent) {
     found.push({

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { EMPTY_BYTES, toByteString, utf8ToByteString } from '../../base/model/bytes.ts';
-import type { KeyFilter } from '../../base/model/key-filter.ts';
+import type { KeyFilter, KeySelection } from '../../base/model/key-filter.ts';
 import { SOURCE_KINDS } from '../../base/model/position.ts';
 import { HEX_ID, lenient, NATURAL, validItems } from '../../base/util/stored-json.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -120,6 +120,11 @@ function encodePromoted(promoted: Promoted): object {
     highest_revision: promoted.highestRevision,
     open_ms: promoted.openMs,
     witness: promoted.witness?.toString(16),
+    keys: promoted.keys && {
+      prefixes: promoted.keys.prefixes,
+      exclude_prefixes: promoted.keys.excludePrefixes,
+      dest_prefix: promoted.keys.destPrefix,
+    },
     bump_to: promoted.bumpTo,
     lease_grace: promoted.leaseGrace,
     lease_limit: promoted.leaseLimit,
@@ -147,6 +152,23 @@ const SEEDING = z.object({
   base: z.enum(['state', 'destination']),
 });
 
+/** One character per byte. */
+const PREFIX = z.string().transform(text => text as ByteString);
+
+const SELECTION = z
+  .object({
+    prefixes: z.array(PREFIX),
+    exclude_prefixes: z.array(PREFIX),
+    dest_prefix: PREFIX.optional(),
+  })
+  .transform(
+    (fields): KeySelection => ({
+      prefixes: fields.prefixes,
+      excludePrefixes: fields.exclude_prefixes,
+      destPrefix: fields.dest_prefix,
+    }),
+  );
+
 const PROMOTED = z
   .object({
     at_ms: NATURAL,
@@ -154,6 +176,7 @@ const PROMOTED = z
     highest_revision: NATURAL,
     open_ms: NATURAL.optional(),
     witness: lenient(HEX_ID),
+    keys: lenient(SELECTION),
     bump_to: NATURAL.optional(),
     lease_grace: NATURAL,
     lease_limit: NATURAL.optional(),
@@ -166,6 +189,7 @@ const PROMOTED = z
       highestRevision: fields.highest_revision,
       openMs: fields.open_ms,
       witness: fields.witness,
+      keys: fields.keys,
       bumpTo: fields.bump_to,
       leaseGrace: fields.lease_grace,
       leaseLimit: fields.lease_limit,

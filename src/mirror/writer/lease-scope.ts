@@ -1,6 +1,6 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { StateReader } from '../../base/model/changes.ts';
-import type { KeyFilter } from '../../base/model/key-filter.ts';
+import type { KeyFilter, KeySelection } from '../../base/model/key-filter.ts';
 import { filterHash } from './checkpoint.ts';
 import { ownershipOf } from './ownership.ts';
 import type { Checkpoint } from './types.ts';
@@ -70,6 +70,19 @@ export class LeaseScope {
   /** True if this destination key is in a replicated range. */
   covers(key: ByteString): boolean {
     return this.#filterMatchesCheckpoint && this.#filter.isTarget(key);
+  }
+
+  /** The prefixes that this pair replicates; undefined if it replicates all keys, or they are unknown. */
+  get selection(): KeySelection | undefined {
+    return this.isFiltered && this.#filterMatchesCheckpoint ? this.#filter.selection : undefined;
+  }
+
+  /**
+   * True if this pair may revoke an abandoned lease with these keys after its promotion. A lease
+   * may be empty only because another pair has detached its keys in order to restore its TTL.
+   */
+  maySettle(keys: readonly ByteString[], state: Pick<StateReader, 'getKeyHead'>): boolean {
+    return keys.length === 0 ? !this.isFiltered : this.ownsKeys(keys, state);
   }
 
   /** True when every one of these destination keys was written by this pair. */

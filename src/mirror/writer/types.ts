@@ -1,5 +1,6 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { AuthMutation, AuthState } from '../../base/model/changes.ts';
+import type { KeySelection } from '../../base/model/key-filter.ts';
 import type { Position, SourceEntry, SourceKind } from '../../base/model/position.ts';
 
 /** A change to make at the destination. Keys are already filtered and renamed. */
@@ -146,6 +147,8 @@ export interface Promoted {
    * renewed, so its remaining TTL gives the time since then without trusting a wall clock.
    */
   readonly witness?: bigint | undefined;
+  /** The prefixes that were opened to clients, for other pairs that share leases with this one. */
+  readonly keys?: KeySelection | undefined;
   /** If set, the destination's revision is raised above this before it is opened to clients. */
   readonly bumpTo: number | undefined;
   /** Seconds added to each lease's TTL, to give its owner time to switch to the destination. */

@@ -202,6 +202,8 @@ export interface PromotionFacts {
   readonly work?: RevisionWork | undefined;
   /** Set after replication has ended: true if the revision is being raised or has been. */
   readonly isRaised?: boolean;
+  /** The alarm that makes the destination reject writes, if any. */
+  readonly alarm?: PromotionIssue | undefined;
   /** True if the destination user may compact; undefined = not checked. */
   readonly mayCompact?: boolean | undefined;
   /** The number of differences that the comparison found; undefined = no comparison was made. */

@@ -2,10 +2,13 @@ import { pino } from 'pino';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
 import { KeyFilter } from '../../../src/base/model/key-filter.ts';
+import { keyFilterOf } from '../../../src/config/key-filter.ts';
+import { loadConfig } from '../../../src/config/load.ts';
 import { txnLimits } from '../../../src/config/txn-limits.ts';
 import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { toNumber } from '../../../src/etcd/client/int64.ts';
 import { LeaseTtlRestorer } from '../../../src/mirror/promote/lease-ttl-restorer.ts';
+import { PromotedPairs } from '../../../src/mirror/promote/promoted-pairs.ts';
 import { rewriteStaleKeys } from '../../../src/mirror/promote/stale-keys.ts';
 import { LeaseKeeper } from '../../../src/mirror/writer/lease-keeper.ts';
 import { availableReleases } from '../../kit/binaries.ts';
@@ -44,7 +47,15 @@ function lifetimes(
   const kept = ['txn', 'range', 'deleteRange', 'leaseGrant', 'leaseRevoke', 'leaseTimeToLive'];
   const methods = kept.map(name => [name, client[name as 'txn'].bind(client)]);
   const patched = { ...Object.fromEntries(methods), ...overrides } as EtcdClient;
-  return new LeaseTtlRestorer({ client: patched, checkpointKey, ownsKeys, ...options });
+  const filter = keyFilterOf(loadConfig({ prefix: ['promoted/'] }, {}));
+  const findPromotedPairs = async () => new PromotedPairs(client, [{ filter, witness: undefined }]);
+  return new LeaseTtlRestorer({
+    client: patched,
+    checkpointKey,
+    ownsKeys,
+    findPromotedPairs,
+    ...options,
+  });
 }
 
 async function leaseWith(id: bigint, count: number): Promise<void> {
@@ -189,4 +200,35 @@ test('rewrites keys whose revision is not above the limit, keeping their values 
   await rewriteStaleKeys(Number.MAX_SAFE_INTEGER, large, done => written.push(done), compact);
   expect(written.at(-1)).toBe(all.kvs?.length);
   expect(compactions).toBe(1 + Math.floor((all.kvs?.length ?? 0) / 64));
+});
+
+const isOwn = (keys: readonly string[]): boolean => keys.every(key => key.startsWith('key/'));
+
+test('restores a lease shared with a promoted pair, and allows for an owner that saw the raised TTL', async () => {
+  await leaseWith(-91n, 1);
+  await client.put({ key: Buffer.from('promoted/lock'), lease: -91n });
+  const restorer = lifetimes({}, isOwn);
+  await restorer.restore([[-91n, 30]], Number.POSITIVE_INFINITY);
+  expect(await leaseInfo(-91n)).toEqual({ ttl: 30, keys: 2 });
+  expect([...restorer.keepaliveDelays]).toEqual([[-91n, 200]]);
+});
+
+test.each([
+  ['before it is detached', 1, 600],
+  ['while it is detached', 2, 30],
+])("keeps the new lease that a client gives a promoted pair's key %s", async (_, nthTxn, ttl) => {
+  const [id, newId] = [BigInt(100 + nthTxn), BigInt(200 + nthTxn)];
+  const key = Buffer.from(`promoted/${id}`);
+  await leaseWith(id, 1);
+  await leaseWith(newId, 0);
+  await client.put({ key, lease: id });
+  let txns = 0;
+  const txn: EtcdClient['txn'] = async request => {
+    txns += 1;
+    if (txns === nthTxn) await client.put({ key, lease: newId });
+    return await client.txn(request);
+  };
+  await lifetimes({ txn }, isOwn).restore([[id, 30]], Number.POSITIVE_INFINITY);
+  expect(await leaseInfo(id)).toEqual({ ttl, keys: 1 });
+  expect((await leaseInfo(newId)).keys).toBe(1);
 });

@@ -7,6 +7,7 @@ import { Metrics } from '../../../src/base/metrics.ts';
 import { promotionText } from '../../../src/cli/promote-report.ts';
 import { keyFilterOf } from '../../../src/config/key-filter.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
+import { toLong } from '../../../src/etcd/client/int64.ts';
 import { MirrorPromotion } from '../../../src/mirror/promote/promotion.ts';
 import type { PromotionPipeline } from '../../../src/mirror/promote/promotion-pipeline.ts';
 import { AuthRecheck, type AuthRecheckOptions } from '../../../src/mirror/writer/auth-recheck.ts';
@@ -52,6 +53,7 @@ function highClient(checkpoint: Checkpoint): object {
       return { kvs, header: { revision: 5_000 } };
     },
     compact: async () => ({}),
+    status: async () => ({ leader: toLong(1n) }),
     bulk: { txn: async () => ({}) },
   };
 }
@@ -268,6 +270,7 @@ test('after a crash, renews leases before it raises the revision', async () => {
   };
   const client = {
     compact: async () => ({}),
+    status: async () => ({ leader: toLong(1n) }),
     range: async ({ range_end, count_only }: { range_end?: Uint8Array; count_only?: boolean }) => {
       // No key is missing its lease. The count request reads the destination's current revision.
       if (range_end !== undefined || count_only === true) return { kvs: [] };
