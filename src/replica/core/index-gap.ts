@@ -6,8 +6,12 @@ const MAX_GAP = 50_000_000;
 const STANDBY_BATCH = 10_000;
 /** Well below the 5,000 entries that etcd keeps for a slow follower. */
 const SOURCE_BATCH = 1_000;
-/** A burst of logins shares one round, which begins after this pause or at the latest delay. */
+/**
+ * A round begins when logins pause. Each recent round lengthens that pause by as much, so that
+ * periodic logins leave a round for the moment at which their clients move.
+ */
 const QUIET_MS = 1_000;
+/** Logins that never pause get a round after this long, from the first half of the budget. */
 const MAX_DELAY_MS = 60_000;
 /** The source's budget: this many rounds at once, and one more for each interval. */
 const MAX_ROUNDS = 10;
@@ -97,8 +101,9 @@ export class IndexGap {
   #beginRound(indexes: Indexes, nowMs: number): boolean {
     this.#aheadSinceMs = this.tokensAhead(indexes) > 0 ? (this.#aheadSinceMs ?? nowMs) : undefined;
     if (this.#aheadSinceMs === undefined || !this.#hasBudget(nowMs)) return false;
-    const isQuiet = nowMs - this.#token.atMs >= QUIET_MS;
-    if (!isQuiet && nowMs - this.#aheadSinceMs < MAX_DELAY_MS) return false;
+    const isOverdue =
+      nowMs - this.#aheadSinceMs >= MAX_DELAY_MS && this.#usedRounds(nowMs) < MAX_ROUNDS / 2;
+    if (nowMs < this.#quietAtMs(nowMs) && !isOverdue) return false;
     this.#aheadSinceMs = undefined;
     this.#refilledMs = Math.max(this.#refilledMs, nowMs) + ROUND_INTERVAL_MS;
     this.#roundEnd = indexes.standby;
@@ -107,10 +112,22 @@ export class IndexGap {
   }
 
   #isAboutToLevel(nowMs: number): boolean {
-    return this.#hasBudget(nowMs) && nowMs - this.#token.atMs < 3 * QUIET_MS;
+    return (
+      this.#mayPadSource &&
+      this.#usedRounds(nowMs) < MAX_ROUNDS / 2 &&
+      nowMs < this.#quietAtMs(nowMs) + QUIET_MS
+    );
   }
 
   #hasBudget(nowMs: number): boolean {
-    return this.#mayPadSource && this.#refilledMs - nowMs <= (MAX_ROUNDS - 1) * ROUND_INTERVAL_MS;
+    return this.#mayPadSource && this.#usedRounds(nowMs) < MAX_ROUNDS;
+  }
+
+  #quietAtMs(nowMs: number): number {
+    return this.#token.atMs + (1 + this.#usedRounds(nowMs)) * QUIET_MS;
+  }
+
+  #usedRounds(nowMs: number): number {
+    return Math.max(0, Math.ceil((this.#refilledMs - nowMs) / ROUND_INTERVAL_MS));
   }
 }
