@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { ErrorLog } from '../../../src/base/errors/error-log.ts';
+import { replyJson } from '../../../src/base/http/reply.ts';
 import { createLogger } from '../../../src/base/logger.ts';
 import { Metrics } from '../../../src/base/metrics.ts';
 import { loadConfig } from '../../../src/config/load.ts';
@@ -11,6 +12,7 @@ import { toLong } from '../../../src/etcd/client/int64.ts';
 import { Contender } from '../../../src/mirror/ha/contender.ts';
 import { encodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
 import { HttpServer } from '../../../src/server/http/server.ts';
+import { buildStatus } from '../../../src/server/status/build-status.ts';
 import { positionsFrame } from '../../../src/sources/raft/ha/feed-frames.ts';
 import { LOG_PATH } from '../../../src/sources/raft/ha/log-feed.ts';
 import { PassiveFollower } from '../../../src/sources/raft/ha/passive-follower.ts';
@@ -72,6 +74,19 @@ test.each([
       path: LOG_PATH,
       access: 'operator',
       handle: (_, response) => void response.write(positionsFrame(positions)),
+    });
+    const status = buildStatus('replicating', 1, [], undefined);
+    const source = { ...status.source, cluster_id: CLUSTER.toString(16) };
+    http.add({
+      method: 'GET',
+      path: '/status',
+      access: 'open',
+      handle: (_, response) =>
+        replyJson(response, {
+          ...status,
+          source,
+          destination: { ...status.destination, cluster_id: '0' },
+        }),
     });
     await http.listen();
     const config = loadConfig({ dataDir, httpTokenFile, haLeaseTtl: `${LEASE_SECONDS}s` }, {});
