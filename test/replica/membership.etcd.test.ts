@@ -165,3 +165,15 @@ longTest(
     await ha.settle();
   },
 );
+
+test("a later snapshot keeps the members' client URLs", async () => {
+  await using pair = await startSwitchable({ programs, size: 3 });
+  const [a, b] = membersOf(pair);
+  // This moves the next snapshot past the entries in which the members published their URLs.
+  await untilFlows(pair, a, b);
+  await pair.loseDisk(b);
+  b.start(['--initial-cluster-state=existing']);
+  await untilFlows(pair, a, b);
+  const list = await pair.ctl(['member', 'list'], b);
+  for (const { clientUrl } of pair.members) expect(list).toContain(clientUrl);
+});
