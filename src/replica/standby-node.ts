@@ -2,10 +2,17 @@ import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import { Condition } from '../base/util/condition.ts';
 import { type Message, MessageType } from '../etcd/wire/types.ts';
 import { Cleanup, type CleanupOptions } from './cleanup.ts';
-import { Leader, type LeaderOptions } from './core/leader.ts';
+import { Leader } from './core/leader.ts';
 import { FIRST_RETRY_MS, LeadershipTransfer } from './core/leadership-transfer.ts';
 import { ReadResponses } from './core/read-responses.ts';
-import type { Claim, LeaderEvent, LeaderReady, LeaderRecord, SourceRange } from './core/types.ts';
+import type {
+  Claim,
+  LeaderEvent,
+  LeaderOptions,
+  LeaderReady,
+  LeaderRecord,
+  SourceRange,
+} from './core/types.ts';
 import { LeaderSteps } from './promote/leader-steps.ts';
 import { ClientRequests, type ClientRequestsOptions } from './requests/client-requests.ts';
 import { RunReader, type RunReaderOptions } from './run-reader.ts';

@@ -79,6 +79,24 @@ export class Followers {
     return 2 * waiting.length >= this.#members.size;
   }
 
+  /** True if every connected member is following. */
+  get doAllFollow(): boolean {
+    return this.connected.every(({ state }) => state === 'following');
+  }
+
+  /** True if a majority is connected, and every connected member has reported its last index. */
+  get areLastIndexesKnown(): boolean {
+    const { connected } = this;
+    const isMajority = 2 * connected.length > this.#members.size;
+    return isMajority && connected.every(({ lastIndex }) => lastIndex !== undefined);
+  }
+
+  /** The highest standby index that all following members have, and a majority too. */
+  get minMatch(): number {
+    const following = this.all.filter(({ state }) => state === 'following');
+    return Math.min(this.commit, ...following.map(({ match }) => match));
+  }
+
   get(id: bigint): Progress | undefined {
     return this.#members.get(id);
   }

@@ -13,8 +13,8 @@ import { PromotionState } from './promotion-state.ts';
 import { lastTermOf, leadershipOf } from './terms.ts';
 import type {
   Batch,
-  Claim,
   LeaderEvent,
+  LeaderOptions,
   LeaderReady,
   LeaderRecord,
   MemberView,
@@ -26,19 +26,6 @@ import type {
  * heartbeat.
  */
 const HEARTBEAT_MS = 100;
-
-export interface LeaderOptions {
-  /** The virtual member that acts as the leader. */
-  readonly id: bigint;
-  /** The real members. Only they vote and count towards the commit index. */
-  readonly members: readonly bigint[];
-  readonly record: LeaderRecord | undefined;
-  readonly claim?: Claim | undefined;
-  /** Returns true while the members follow this instance's `Takeover`, which they may abandon. */
-  readonly holdsTakeover?: (() => boolean) | undefined;
-  /** Returns a random number between 0 and 1. */
-  readonly random: () => number;
-}
 
 /**
  * The raft leader of the standby, which replicates the source's log to the real members (the
@@ -246,11 +233,8 @@ export class Leader {
 
   /** True if all connected members have the whole log and form a majority. */
   get areAllCaughtUp(): boolean {
-    const { connected } = this.#followers;
-    const haveWholeLog = connected.every(
-      ({ state, match }) => state === 'following' && match === this.lastIndex,
-    );
-    return haveWholeLog && this.isMajorityCaughtUp;
+    const { doAllFollow, minMatch } = this.#followers;
+    return doAllFollow && minMatch === this.lastIndex && this.isMajorityCaughtUp;
   }
 
   /**
@@ -270,23 +254,12 @@ export class Leader {
   get needsBaseSnapshot(): boolean {
     if (!this.#isLeading || this.#logMap !== undefined || this.#onRecorded !== undefined)
       return false;
-    const { connected } = this.#followers;
-    return (
-      this.#candidate.election.isMajority(connected.length) &&
-      connected.every(({ lastIndex }) => lastIndex !== undefined)
-    );
+    return this.#followers.areLastIndexesKnown;
   }
 
   /** The last source entry that every connected member has; 0 if any of them is not following. */
   get confirmedByAll(): number {
-    const doAllFollow = this.#followers.connected.every(({ state }) => state === 'following');
-    return doAllFollow ? this.sourceAt(this.#minMatch) : 0;
-  }
-
-  /** The highest standby index that all following members have, and a majority too. */
-  get #minMatch(): number {
-    const following = this.#followers.all.filter(({ state }) => state === 'following');
-    return Math.min(this.commit, ...following.map(({ match }) => match));
+    return this.#followers.doAllFollow ? this.sourceAt(this.#followers.minMatch) : 0;
   }
 
   /** Call this when a member has opened both of its streams. */
@@ -713,8 +686,8 @@ export class Leader {
     const span = logMap.next(term, data, this.#lastMapped, next.type);
     const source = next.replaces?.first === span.source + 1 ? next.replaces.last : span.source;
     const extended = logMap.with({ ...span, source });
-    const isSeeding = this.#followers.connected.some(({ state }) => state !== 'following');
-    const kept = withinLimits(extended, this.commit, this.#minMatch, isSeeding || this.hasEnded);
+    const { doAllFollow, minMatch } = this.#followers;
+    const kept = withinLimits(extended, this.commit, minMatch, !doAllFollow || this.hasEnded);
     this.#replaceLog(kept, Math.min(this.#leadershipStart, span.first), source);
   }
 

@@ -9,6 +9,19 @@ import type { PromotionRecord } from './promotion-state.ts';
  * etcd-syncer.
  */
 
+export interface LeaderOptions {
+  /** The virtual member that acts as the leader. */
+  readonly id: bigint;
+  /** The real members. Only they vote and count towards the commit index. */
+  readonly members: readonly bigint[];
+  readonly record: LeaderRecord | undefined;
+  readonly claim?: Claim | undefined;
+  /** Returns true while the members follow this instance's `Takeover`, which they may abandon. */
+  readonly holdsTakeover?: (() => boolean) | undefined;
+  /** Returns a random number between 0 and 1. */
+  readonly random: () => number;
+}
+
 /** The leader's persistent state. A change takes effect only once it is on disk. */
 export interface LeaderRecord extends PromotionRecord {
   /** The highest term in which etcd-syncer has campaigned or led. */
