@@ -1,9 +1,12 @@
 import { ERROR_CODES } from '../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import type { Member } from '../base/model/changes.ts';
-import { Condition } from '../base/util/condition.ts';
+import { mostSettled } from '../base/util/most-settled.ts';
 import type { PeerHttp } from './peer-http.ts';
 import { formatId, peerErrorCode, peerUrl } from './peer-http.ts';
+
+/** A takeover waits this long for the last members. A request to a lost host takes seconds to fail. */
+export const STRAGGLER_MS = 500;
 
 /** One peer's view of the cluster. */
 export interface ClusterView {
@@ -62,25 +65,6 @@ export async function discover(
     isConnectionError ? common : 'SOURCE_UNREACHABLE',
     `could not reach any peer of the source: ${errors.map(({ message }) => message).join('; ')}`,
   );
-}
-
-/** Like `Promise.allSettled`, but omits what is still pending `graceMs` after most have succeeded. */
-async function mostSettled<T>(
-  promises: readonly Promise<T>[],
-  graceMs: number,
-): Promise<PromiseSettledResult<T>[]> {
-  const results: PromiseSettledResult<T>[] = [];
-  const settled = new Condition();
-  for (const promise of promises)
-    void Promise.allSettled([promise]).then(([result]) => {
-      results.push(result);
-      settled.notify();
-    });
-  const isComplete = (): boolean => results.length === promises.length;
-  const successes = (): number => results.filter(({ status }) => status === 'fulfilled').length;
-  await settled.until(() => isComplete() || successes() > promises.length / 2);
-  await settled.until(isComplete, { timeoutMs: graceMs });
-  return [...results];
 }
 
 /**

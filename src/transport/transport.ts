@@ -5,6 +5,7 @@ import type { TlsSource } from '../base/tls/tls.ts';
 import { retry } from '../base/util/retry.ts';
 import type { Message } from '../etcd/wire/types.ts';
 import { ALL_PEERS, type AllowedPeers } from './allowed-peers.ts';
+import { STRAGGLER_MS } from './discovery.ts';
 import { DuplicateIdDetector } from './duplicate-id-detector.ts';
 import { MembersPoll } from './members-poll.ts';
 import { Peer } from './peer.ts';
@@ -149,7 +150,7 @@ export class Transport {
     for (const member of members) this.#addPeer(member);
     await retry(
       async () => {
-        if (await this.#versions.poll()) return;
+        if (await this.#versions.poll(STRAGGLER_MS)) return;
         // All members may have moved since they were looked up.
         await this.#members.poll();
         const text = `no member of the source reported its version: ${this.#versions.failure}`;

@@ -1,4 +1,5 @@
 import { errorText } from '../base/errors/errors.ts';
+import { mostSettled } from '../base/util/most-settled.ts';
 import { repeat } from '../base/util/pause.ts';
 import { type PeerHttp, peerUrl } from './peer-http.ts';
 import type { PeerMember, TransportEvents } from './types.ts';
@@ -74,9 +75,16 @@ export class VersionCache {
     this.#events.onVersions(new Map(this.#versions));
   }
 
-  /** Queries all members once. Returns true if any member's version is known. */
-  async poll(): Promise<boolean> {
-    await Promise.all(this.#peers().map(peer => this.#fetchVersion(peer)));
+  /**
+   * Queries all members once. Returns true if any member's version is known.
+   *
+   * @param stragglerMs how long to wait for the rest once most queries have ended
+   */
+  async poll(stragglerMs = Number.POSITIVE_INFINITY): Promise<boolean> {
+    await mostSettled(
+      this.#peers().map(peer => this.#fetchVersion(peer)),
+      stragglerMs,
+    );
     // Get the peers again: a member that joined in the meantime may already have reported its
     // version.
     const peers = this.#peers();

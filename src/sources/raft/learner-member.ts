@@ -5,7 +5,7 @@ import type { Member } from '../../base/model/changes.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
-import { type ClusterView, discover } from '../../transport/discovery.ts';
+import { type ClusterView, discover, STRAGGLER_MS } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { refuseEtcdServer } from './ha/learner-plan.ts';
@@ -21,7 +21,6 @@ import { addCommand, listMembers, notListed, ownMember } from './source-members.
  */
 
 const RECHECK_MS = 5_000;
-const STRAGGLER_MS = 500;
 const ANY_KEY = new Uint8Array([1]);
 
 /** etcd-syncer's learner in the source, and the source's other members. */

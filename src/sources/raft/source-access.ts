@@ -6,8 +6,9 @@ import { openSourceClient } from '../../config/source-client.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { DatabaseSizes } from '../../mirror/source/database-sizes.ts';
 import type { IdentifiedSource } from '../../mirror/source/source.ts';
+import { discover, STRAGGLER_MS } from '../../transport/discovery.ts';
 import { PeerHttp } from '../../transport/peer-http.ts';
-import { findCluster } from './learner-member.ts';
+import { findCluster, peersOf } from './learner-member.ts';
 import { watchPeerCertificate } from './peer-certificate.ts';
 
 export interface SourceAccess extends Disposable {
@@ -77,18 +78,21 @@ export async function identifyRaftSource(context: Context): Promise<IdentifiedSo
  * none.
  */
 export async function requireSourceLeader(context: Context): Promise<void> {
-  const { config } = context;
-  await identifyRaftSource(context);
+  const { sourceEndpoints, sourcePeers } = context.config;
+  using source = await openSource(context);
   let failure: unknown = new SyncerError('SOURCE_UNREACHABLE', 'the source has no leader');
-  for (const endpoint of config.sourceEndpoints) {
-    const endpoints = [endpoint];
-    using client = await openSourceClient(context, { endpoints });
+  const peersAt = async (endpoint: string): Promise<readonly string[]> => {
     try {
+      using client = await openSourceClient(context, { endpoints: [endpoint] });
       const { leader } = await client.status();
-      if (leader?.isZero() === false) return;
+      if (leader?.isZero() === false) return await peersOf({ source: client, sourcePeers });
     } catch (error) {
       failure = error;
     }
-  }
-  throw failure;
+    throw failure;
+  };
+  const peers = await Promise.any(sourceEndpoints.map(peersAt)).catch(() =>
+    Promise.reject(failure),
+  );
+  await discover(source.http, peers, STRAGGLER_MS);
 }
