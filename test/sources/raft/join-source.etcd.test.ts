@@ -53,3 +53,14 @@ test.concurrent("an instance that cannot open the learner's port leaves the othe
   expect(passive.output).toContain('LISTEN_FAILED');
   expect(await ha.pair.source.etcdctl(['member', 'list'])).toContain(active.peerUrl);
 });
+
+longTest('in replica mode, a takeover works while a member of the standby hangs', async () => {
+  await using ha = await HaInstances.create({ programs: await binariesFor('3.6'), size: 3 });
+  const { active, passive } = await ha.settle();
+  await ha.pair.untilEqual();
+  ha.pair.members[2]?.signal('SIGSTOP');
+  await active.kill();
+  await passive.until(isActive, 40_000);
+  const put = ['put', 'a', '1', '--command-timeout=2s'];
+  await until(async () => (await ha.pair.ctl(put)) === 'OK\n', 'a write at the standby');
+});
