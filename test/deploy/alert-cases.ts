@@ -199,6 +199,10 @@ export const ALERT_CASES: readonly AlertCase[] = [
     change: { [series('etcd_syncer_source_comparisons_total')]: '0+0.1x180' },
   },
   {
+    alert: 'EtcdSyncerZooKeeperUnverified',
+    change: { [series('etcd_syncer_zookeeper_digest_differs')]: '1x180' },
+  },
+  {
     alert: 'EtcdSyncerZooKeeperSnapshots',
     change: { [series('etcd_syncer_zookeeper_snapshots_total')]: '0+0.1x180' },
   },

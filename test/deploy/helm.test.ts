@@ -161,7 +161,7 @@ describe.runIf(HELM !== undefined)('the rendered chart', () => {
 
       const scheme = config.httpCertFile === undefined ? 'HTTP' : 'HTTPS';
       expect(livenessProbe.httpGet).toEqual({ path: '/livez', port: 'http', scheme });
-      expect(readinessProbe.httpGet).toEqual({ path: '/readyz', port: 'http', scheme });
+      expect(readinessProbe.httpGet).toEqual({ path: '/readyz?promoted=ok', port: 'http', scheme });
     },
   );
 

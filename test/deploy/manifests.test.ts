@@ -280,10 +280,10 @@ describe('kubernetes', () => {
   test('the probes use paths that are served', () => {
     const served = readText('src/server/http/health-routes.ts');
     for (const probe of [container.livenessProbe, container.readinessProbe]) {
-      expect(served).toContain(`path: '${probe.httpGet.path}'`);
+      expect(served).toContain(`path: '${probe.httpGet.path.split('?')[0]}'`);
     }
     expect(container.livenessProbe.httpGet.path).toBe('/livez');
-    expect(container.readinessProbe.httpGet.path).toBe('/readyz');
+    expect(container.readinessProbe.httpGet.path).toBe('/readyz?promoted=ok');
   });
 
   test('every mount has a volume, and every configured file is in a mount', () => {

@@ -102,7 +102,7 @@ spec:
           # Ready means caught up and replicating, or following the active instance. No Service waits for it.
           readinessProbe:
             httpGet:
-              path: /readyz
+              path: /readyz?promoted=ok
               port: http
               scheme: HTTPS
             periodSeconds: 5

@@ -255,6 +255,14 @@ groups:
           summary: The watch keeps missing events, forcing comparisons of all keys
           runbook: docs/runbooks.md#etcdsyncereventslost
 
+      - alert: EtcdSyncerZooKeeperUnverified
+        expr: etcd_syncer_zookeeper_digest_differs{job="etcd-syncer"} == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The copy of the ZooKeeper tree does not match the leader's digest
+          runbook: docs/runbooks.md#etcdsyncerzookeeperunverified
+
       - alert: EtcdSyncerZooKeeperSnapshots
         # One snapshot per start is normal.
         expr: increase(etcd_syncer_zookeeper_snapshots_total{job="etcd-syncer"}[1h]) > 3

@@ -139,10 +139,10 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # Ready means caught up and replicating, or following the active instance. No Service waits for it.
+          # Ready means caught up and replicating, following the active instance, or promoted. No Service waits for it.
           readinessProbe:
             httpGet:
-              path: /readyz
+              path: /readyz?promoted=ok
               port: http
               scheme: {{ include "scheme" . | upper }}
             periodSeconds: 5
