@@ -57,7 +57,9 @@ async function isIndependent(
       const voters = (await orAborted(ports.listAt(member), timeout)).filter(
         each => !each.isLearner,
       );
-      const started = voters.filter(({ clientUrls }) => clientUrls.length > 0);
+      const started = voters.filter(
+        ({ id, clientUrls }) => clientUrls.length > 0 || real.some(known => known.id === id),
+      );
       return (
         2 * started.length > voters.length ||
         voters.some(({ name }) => name.endsWith(PROMOTING_SUFFIX))
