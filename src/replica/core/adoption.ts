@@ -1,3 +1,4 @@
+import { EMPTY_BYTES } from '../../base/model/bytes.ts';
 import { ConfChangeType, decodeConfChange } from '../../etcd/wire/conf-change.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { message as raftMessage } from '../../etcd/wire/raft-message.ts';
@@ -160,11 +161,11 @@ export function isForeignChange({ type, data }: Entry, virtual: readonly bigint[
 }
 
 /**
- * Encodes a request that changes nothing: it lists the alarms. An empty entry would not do, because
- * members repeat a pending ReadIndex request after each, which stalls them (read-responses.ts).
+ * Encodes a request that changes nothing: it lists the alarms. An empty entry would not do: after one,
+ * a leader renews every lease, and members repeat a pending ReadIndex request (read-responses.ts).
  */
 export function encodeNoOp(requestId: bigint): Uint8Array {
   // InternalRaftRequest { 10 alarm {}, 100 header { 1 ID } }
   const header = new Writer().int64Field(1, requestId).finish();
-  return Uint8Array.of(0x52, 0, ...new Writer().bytesField(100, header).finish());
+  return new Writer().bytesField(10, EMPTY_BYTES).bytesField(100, header).finish();
 }

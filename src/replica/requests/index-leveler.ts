@@ -2,10 +2,10 @@ import { errorText } from '../../base/errors/errors.ts';
 import { compareBytes, EMPTY_BYTES } from '../../base/model/bytes.ts';
 import { repeat, withTimeout } from '../../base/util/pause.ts';
 import type { Context } from '../../config/context.ts';
-import { Writer } from '../../etcd/wire/cursor.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
 import { isRequestOf, requestId } from '../../sources/raft/request-id.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
+import { encodeNoOp } from '../core/adoption.ts';
 import { IndexGap } from '../core/index-gap.ts';
 import { type Login, simpleLoginOf } from '../core/proposal.ts';
 import type { Problem } from '../core/readiness.ts';
@@ -118,7 +118,7 @@ export class IndexLeveler {
 
   async #padSource(count: number): Promise<void> {
     const { node, forwarder, learner, signal } = this.#parts;
-    const padding = encodePadding(requestId(learner));
+    const padding = encodeNoOp(requestId(learner));
     if (!forwarder.proposeCopies(padding, count)) return;
     this.#isAwaitingPadding = true;
     try {
@@ -153,15 +153,4 @@ export class IndexLeveler {
     }
     await node.stepped.until(() => node.leader.isMapped(passed), { signal });
   }
-}
-
-/**
- * Encodes the query for alarms that `etcdctl endpoint health` sends. An empty entry would not do: a
- * leader that applies one renews every lease.
- *
- * InternalRaftRequest { 10 alarm {}, 100 header { 1 ID } }
- */
-function encodePadding(id: bigint): Uint8Array {
-  const header = new Writer().int64Field(1, id).finish();
-  return new Writer().bytesField(10, EMPTY_BYTES).bytesField(100, header).finish();
 }
