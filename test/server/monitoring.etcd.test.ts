@@ -52,7 +52,6 @@ const ABSENT: Readonly<Record<Configuration, { figures: readonly Figure[]; words
       'destination.operations',
       'destination.guard_failures',
       'destination.retries',
-      'destination.consistent',
       'auth_held',
     ],
     words: /--dest-endpoints|^(checkpoint|resolved|batches)/m,
