@@ -1,5 +1,5 @@
-import { expect } from 'vitest';
 import type { EtcdCluster } from './cluster.ts';
+import { until } from './until.ts';
 
 /** Lets a lease age, runs `action`, and expects a keepalive to follow. The lease's ID is in hex. */
 export async function expectRenewalAfter(
@@ -9,9 +9,8 @@ export async function expectRenewalAfter(
 ): Promise<void> {
   const remaining = async (): Promise<number> =>
     Number(/remaining\((\d+)s/.exec(await cluster.etcdctl(['lease', 'timetolive', lease]))?.[1]);
-  const polling = { interval: 500 };
   const aged = (await remaining()) - 2;
-  await expect.poll(remaining, polling).toBeLessThan(aged);
+  await until(async () => (await remaining()) < aged, 'the lease to age');
   action();
-  await expect.poll(remaining, polling).toBeGreaterThanOrEqual(aged);
+  await until(async () => (await remaining()) >= aged, 'the lease to be renewed');
 }
