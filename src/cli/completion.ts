@@ -15,7 +15,7 @@ export function completionCommand(parent: Command): void {
     .description('print a shell completion script')
     .addHelpText('after', EXAMPLES)
     .action((shell: (typeof SHELLS)[number]) => {
-      process.stdout.write(shell === 'fish' ? fish(parent) : bash(parent, shell === 'zsh'));
+      process.stdout.write({ bash, zsh, fish }[shell](parent));
     });
 }
 
@@ -34,16 +34,39 @@ function offeredOptions({ options }: Command): Command['options'] {
   return options.filter(({ hidden }) => !hidden);
 }
 
-function bash(program: Command, isZsh: boolean): string {
-  const cases = nextWords(program).map(([names, next]) => `    '${names}'*) next='${next}' ;;`);
-  return `${isZsh ? 'autoload -U +X bashcompinit && bashcompinit\n' : ''}_etcd_syncer() {
+/** The branches of a `case` over the words before the cursor. Each sets `next`. */
+function caseBranches(program: Command): string {
+  return nextWords(program)
+    .map(([names, next]) => `    '${names}'*) next='${next}' ;;`)
+    .join('\n');
+}
+
+function bash(program: Command): string {
+  return `_etcd_syncer() {
   local next before=("\${COMP_WORDS[@]:1:$((COMP_CWORD-1))}")
   case "\${before[*]}" in
-${cases.join('\n')}
+${caseBranches(program)}
   esac
   COMPREPLY=($(compgen -W "$next" -- "\${COMP_WORDS[COMP_CWORD]}"))
 }
 complete -o default -F _etcd_syncer etcd-syncer
+`;
+}
+
+/** Unlike bash, zsh does not split a word at "=", so `compset` skips the flag before a path. */
+function zsh(program: Command): string {
+  return `_etcd_syncer() {
+  if compset -P 1 '--*='; then
+    _files
+    return
+  fi
+  local next
+  case "\${words[2,CURRENT-1]}" in
+${caseBranches(program)}
+  esac
+  compadd -- \${=next} || _files
+}
+compdef _etcd_syncer etcd-syncer
 `;
 }
 

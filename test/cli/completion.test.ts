@@ -1,34 +1,67 @@
-import { describe, expect, test } from 'vitest';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
 import { findProgram } from '../kit/find-program.ts';
 import { MAIN } from '../kit/main-file.ts';
 import { runCommand } from '../kit/run-command.ts';
 
-describe.each([
-  ['bash', ''],
-  ['zsh', 'autoload compinit && compinit -uD'],
-])('completion in %s', (name, setup) => {
-  const shell = findProgram(`${name.toUpperCase()}_BIN`, [name]);
+const BASH = findProgram('BASH_BIN', ['bash']);
+const ZSH = findProgram('ZSH_BIN', ['zsh']);
 
-  test.runIf(shell !== undefined).each([
-    [['prom'], 'promote'],
-    [['promote', '--accept-l'], '--accept-loss'],
-  ])(
-    '%j offers %s',
-    async (words, expected) => {
-      const script = [
-        setup,
-        await runCommand(process.execPath, [MAIN, 'completion', name]),
-        `COMP_WORDS=(etcd-syncer ${words.join(' ')}); COMP_CWORD=${words.length}`,
-        '_etcd_syncer',
-        `printf '%s\\n' "\${COMPREPLY[@]}"`,
-      ];
-      const offered = await runCommand(shell!, ['-fc', script.join('\n')]);
-      expect(offered.split('\n')).toContain(expected);
-    },
-    60_000,
-  );
+/** Types $1, Tab and Enter in an interactive zsh, where etcd-syncer only records its arguments. */
+const TYPE_IN_ZSH = `
+zmodload zsh/zpty
+zpty shell "$0" -fi
+zpty -w shell 'autoload compinit; compinit -uD; source ./completion; etcd-syncer() { print -rn -- "$*" > arguments }'
+zpty -w shell "etcd-syncer $1\t; exit"
+zpty -r shell > /dev/null
+cat arguments`;
 
+function completionFor(shell: string): Promise<string> {
+  return runCommand(process.execPath, [MAIN, 'completion', shell]);
+}
+
+test.runIf(BASH !== undefined).each([
+  [['prom'], 'promote'],
+  [['promote', '--accept-l'], '--accept-loss'],
+])(
+  'bash completes %j with %s',
+  async (words, expected) => {
+    const script = [
+      await completionFor('bash'),
+      `COMP_WORDS=(etcd-syncer ${words.join(' ')}); COMP_CWORD=${words.length}`,
+      '_etcd_syncer',
+      `printf '%s\\n' "\${COMPREPLY[@]}"`,
+    ];
+    const offered = await runCommand(BASH!, ['-fc', script.join('\n')]);
+    expect(offered.split('\n')).toContain(expected);
+  },
+  60_000,
+);
+
+test.runIf(ZSH !== undefined).each([
+  ['prom', 'promote'],
+  ['promote --accept-l', 'promote --accept-loss'],
+  ['log dump --from-w', 'log dump --from-wal'],
+  ['run --config pa', 'run --config pair.yaml'],
+  ['run --config=pa', 'run --config=pair.yaml'],
+  ['run --data-dir=var/s', 'run --data-dir=var/state'],
+])(
+  'zsh completes "%s" to "%s"',
+  async (typed, expected) => {
+    const cwd = mkdtempSync(join(tmpdir(), 'etcd-syncer-completion-'));
+    onTestFinished(() => rmSync(cwd, { recursive: true }));
+    mkdirSync(join(cwd, 'var/state'), { recursive: true });
+    writeFileSync(join(cwd, 'pair.yaml'), '');
+    writeFileSync(join(cwd, 'completion'), await completionFor('zsh'));
+    expect(await runCommand(ZSH!, ['-fc', TYPE_IN_ZSH, ZSH!, typed], { cwd })).toBe(expected);
+  },
+  60_000,
+);
+
+for (const [name, shell] of Object.entries({ bash: BASH, zsh: ZSH })) {
   test.runIf(shell === undefined)(`not run: ${name} is not on the PATH`, () => {
     expect(shell).toBeUndefined();
   });
-});
+}
