@@ -1,9 +1,13 @@
 // Fetches the etcd releases that the tests and the demo run against, and prints their locations.
 import { ensureAllBinaries, HOW_TO_PROVIDE_ETCD } from '../test/kit/binaries.ts';
 
+const results = await ensureAllBinaries().catch((error: Error) => {
+  process.stderr.write(`${error.message}\n`);
+  process.exit(1);
+});
 const rows: string[][] = [['LINE', 'VERSION', 'FROM', 'FOLDER']];
 const missing: string[] = [];
-for (const result of await ensureAllBinaries()) {
+for (const result of results) {
   const { line, version } = result.wanted;
   if ('binaries' in result) {
     const { binaries } = result;

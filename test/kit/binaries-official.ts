@@ -16,11 +16,14 @@ let unreachable: UnreachableError | undefined;
  * Downloads etcd's release archive for this machine, verifies it against the release's SHA256SUMS,
  * and unpacks its executables into `target`. Throws with the reason on failure.
  */
-export async function fetchOfficial(wanted: WantedRelease, target: string): Promise<Fetched> {
+export async function fetchOfficial(
+  wanted: WantedRelease,
+  release: URL,
+  target: string,
+): Promise<Fetched> {
   if (process.platform !== 'linux') throw new Error('etcd is downloaded only on Linux');
   if (unreachable !== undefined) throw unreachable;
   const { line, version } = wanted;
-  const release = releaseUrl(version);
   const folder = `etcd-v${version}-linux-${GO_ARCH}`;
   const file = `${folder}.tar.gz`;
 
@@ -43,9 +46,15 @@ export async function fetchOfficial(wanted: WantedRelease, target: string): Prom
   return { version, origin: `release from ${release.host}` };
 }
 
-/** The URL of the directory with a release's files. */
-function releaseUrl(version: string): URL {
+/** The URL of the directory with a release's files. Throws if ETCD_DOWNLOAD_URL is invalid. */
+export function releaseUrl(version: string): URL {
   const base = process.env.ETCD_DOWNLOAD_URL || DEFAULT_BASE_URL;
+  // Such a URL may still parse, with the user name as its host and the password in its path.
+  if (/^https?:\/\/.*([#?/\\]|%(?![0-9a-f]{2})).*@/i.test(base)) {
+    throw new Error(
+      'ETCD_DOWNLOAD_URL has one of # ? / \\ % in its user name or password: percent-encode it, such as %23 for #',
+    );
+  }
   if (!/^https?:\/\//.test(base) || !URL.canParse(base)) {
     throw new Error('ETCD_DOWNLOAD_URL must be an http:// or https:// URL');
   }

@@ -198,6 +198,18 @@ describe('an official release', () => {
     vi.stubEnv('ETCD_DOWNLOAD_URL', mirror.url.host);
     await expect(kit.binariesFor('3.5')).rejects.toThrow('ETCD_DOWNLOAD_URL must be');
   });
+
+  test.each(['#', '?', '/', '%'])('stops at an unencoded %s in the password', async character => {
+    // The second login makes a valid URL, in which the user name has become the host.
+    for (const login of ['ci:secret', mirror.url.host]) {
+      vi.stubEnv('ETCD_DOWNLOAD_URL', `http://${login}${character}secret@${mirror.url.host}`);
+      await reloadKit();
+      const message = await kit.anyBinaries('3.4', '3.5.30').catch(String);
+      expect(message).toContain('percent-encode');
+      expect(message).not.toContain('secret');
+    }
+    expect({ printed, requested }).toEqual({ printed: '', requested: [] });
+  });
 });
 
 describe('download', () => {

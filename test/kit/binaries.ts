@@ -42,7 +42,7 @@ let allResults: Promise<readonly ReleaseResult[]> | undefined;
 /**
  * Obtains every wanted release from `ETCD_BIN_DIR`, the `PATH`, the cache, etcd's release archives,
  * Debian packages or the Go module, in that order. An unavailable release is returned with the
- * reason. Runs once per process.
+ * reason, but an invalid `ETCD_DOWNLOAD_URL` throws. Runs once per process.
  */
 export function ensureAllBinaries(): Promise<readonly ReleaseResult[]> {
   allResults ??= ensureEach();
@@ -123,10 +123,12 @@ async function findOrFetch(wanted: WantedRelease): Promise<ReleaseResult> {
     const made = await fromCache(wanted);
     if (made !== undefined) return { wanted, binaries: made };
     // Imported on demand, because loading undici replaces the dispatcher of the global fetch.
-    const { fetchOfficial } = await import('./binaries-official.ts');
+    const { fetchOfficial, releaseUrl } = await import('./binaries-official.ts');
+    // Not one of the attempts: an invalid URL would fail again for every release.
+    const url = releaseUrl(wanted.version);
     const reasons = new Set<string>();
     for (const attempt of [
-      (folder: string) => fetchOfficial(wanted, folder),
+      (folder: string) => fetchOfficial(wanted, url, folder),
       (folder: string) => fetchFromDebian(wanted, folder, false),
       (folder: string) => buildWithGo(wanted, folder),
       (folder: string) => fetchFromDebian(wanted, folder, true),
