@@ -22,6 +22,14 @@ const KUBERNETES_SERVICE_SUFFIX =
  */
 const PASSWORDS = ['source-password', 'dest-password'] as const;
 
+/**
+ * Variables that replace an option's default. The systemd unit uses them, because a flag or the
+ * option's own variable would override the operator's configuration file.
+ */
+export const DEFAULT_VARIABLES: Readonly<Partial<Record<OptionName, string>>> = {
+  afterPromote: 'ETCD_SYNCER_AFTER_PROMOTE_DEFAULT',
+};
+
 /** Command-line flags by option name; undefined if a flag was not given. */
 export type GivenFlags = Readonly<Partial<Record<OptionName, unknown>>>;
 
@@ -99,7 +107,11 @@ function toConfig(settings: readonly Setting[]): Config {
 /** Returns the ETCD_SYNCER_* variables that match no option, and are probably misspelled. */
 export function unknownVariables(environment: NodeJS.ProcessEnv): readonly string[] {
   const flags = Object.values(OPTIONS).flatMap(namesOf);
-  const known = new Set([...flags, ...PASSWORDS].map(environmentName));
+  const known = new Set([
+    ...flags.map(environmentName),
+    ...PASSWORDS.map(environmentName),
+    ...Object.values(DEFAULT_VARIABLES),
+  ]);
   return Object.keys(environment).filter(
     name =>
       name.startsWith(environmentName('')) &&
@@ -207,7 +219,11 @@ function findRawSetting(
     if (text !== undefined) return { value: text, origin: 'variable', from: variable };
   }
   const [inFile] = namesOf(option).flatMap(key => file.get(key) ?? []);
-  return inFile ?? { value: option.default, origin: 'default', from: 'default' };
+  if (inFile !== undefined) return inFile;
+  const variable = DEFAULT_VARIABLES[name];
+  const text = variable && readVariable(environment, variable);
+  if (text) return { value: text, origin: 'variable', from: variable };
+  return { value: option.default, origin: 'default', from: 'default' };
 }
 
 function readVariable(environment: NodeJS.ProcessEnv, name: string): string | undefined {

@@ -1,10 +1,16 @@
-import { existsSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
 import { modeOf } from '../../src/cli/modes.ts';
 import { refuseUnsafeOptions } from '../../src/config/applicability.ts';
-import { loadConfig, loadSettings } from '../../src/config/load.ts';
+import {
+  DEFAULT_VARIABLES,
+  loadConfig,
+  loadSettings,
+  unknownVariables,
+} from '../../src/config/load.ts';
 import { namesOf, type Option } from '../../src/config/option.ts';
 import { environmentName, OPTIONS } from '../../src/config/options.ts';
 import { optionWarnings } from '../../src/config/warnings.ts';
@@ -17,6 +23,7 @@ const RUN_FLAGS = OPTION_LIST.filter(({ commands }) => commands.includes('run'))
 );
 const ENVIRONMENT = [
   ...OPTION_LIST.flatMap(namesOf).map(environmentName),
+  ...Object.values(DEFAULT_VARIABLES),
   // Passwords have variables, but no flags of their own.
   'ETCD_SYNCER_SOURCE_PASSWORD',
   'ETCD_SYNCER_DEST_PASSWORD',
@@ -132,6 +139,22 @@ describe('systemd', () => {
     expect(unit).toMatch(/^Restart=on-failure$/m);
     expect(unit).toMatch(/^RestartPreventExitStatus=2$/m);
     expect(readText('src/cli/main.ts')).toContain('const EXIT_USAGE = 2;');
+  });
+
+  test.each([
+    ['by default', {}, {}, '', true],
+    ['unless a flag says otherwise', { afterPromote: 'false' }, {}, '', false],
+    ['unless a variable says otherwise', {}, { ETCD_SYNCER_AFTER_PROMOTE: 'false' }, '', false],
+    ['unless the file says otherwise', {}, {}, 'after-promote: false', false],
+  ])('stays up after a promotion %s', (_, flags, variables, yaml, expected) => {
+    const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-unit-'));
+    onTestFinished(() => rmSync(dir, { recursive: true }));
+    const config = join(dir, 'config.yaml');
+    writeFileSync(config, yaml);
+    const ofUnit = [...unit.matchAll(/^Environment=(\w+)=(.*)$/gm)].map(match => match.slice(1));
+    const environment = { ...Object.fromEntries(ofUnit), ...variables };
+    expect(loadConfig({ ...flags, config }, environment).afterPromote).toBe(expected);
+    expect(unknownVariables(environment)).toEqual([]);
   });
 
   test('every line is a section, a comment or a setting', () => {

@@ -68,7 +68,15 @@ export const packagesArm64: Drill = {
     try {
       await unpackTarball('arm64', tree);
       await runLifeCycle(
-        { name: 'arm64', root: '/', configFile, dataDir, cli, service: [...cli, 'run'], upgrade },
+        {
+          name: 'arm64',
+          root: '/',
+          configFile,
+          dataDir,
+          cli,
+          service: [...cli, 'run', '--after-promote'],
+          upgrade,
+        },
         options,
         findings,
       );
@@ -95,13 +103,18 @@ async function installDeb(root: DebianRoot): Promise<Installation> {
   // The root has no systemd, so the drill creates the state directory and runs the unit's command.
   await root.run('install', '--directory', '--owner=nobody', '--mode=700', DATA_DIR);
   const execStart = await root.run('sed', '-n', 's|%S|/var/lib|; s/^ExecStart=//p', UNIT);
+  const variables = await root.run('sed', '-n', 's/^Environment=//p', UNIT);
   return {
     name: 'deb',
     root: root.path('/'),
     configFile: CONFIG,
     dataDir: DATA_DIR,
     cli: root.command(`ETCD_SYNCER_CONFIG=${CONFIG}`, 'etcd-syncer'),
-    service: root.command(...UNPRIVILEGED, ...execStart.trim().split(' ')),
+    service: root.command(
+      ...variables.trim().split('\n'),
+      ...UNPRIVILEGED,
+      ...execStart.trim().split(' '),
+    ),
     upgrade: () => root.run('dpkg', '--install', '/new.deb'),
   };
 }
@@ -142,7 +155,7 @@ async function installTarball(root: DebianRoot): Promise<Installation> {
     configFile,
     dataDir: '/srv/standby data',
     cli,
-    service: [...cli, 'run'],
+    service: [...cli, 'run', '--after-promote'],
     upgrade,
   };
 }

@@ -29,7 +29,7 @@ export interface Installation {
   upgrade(): Promise<unknown>;
 }
 
-/** Replicates between two new clusters, upgrades, loses the source, and promotes. */
+/** Replicates between two new clusters, upgrades, loses the source, promotes, and restarts. */
 export async function runLifeCycle(
   installation: Installation,
   options: DrillOptions,
@@ -99,6 +99,14 @@ export async function runLifeCycle(
     await cli('promote', '--accept-loss');
     expectText('phase after `promote`', (await status()).phase, 'promoted');
     expectText('write to the standby', await destination.etcdctl(['put', 'promoted', '1']), 'OK');
+  });
+
+  await whileRunning(installation.service, async () => {
+    await until(
+      async () => (await status()).phase === 'promoted',
+      'the restart after the promotion',
+      SETTLE_MS,
+    );
   });
 }
 
