@@ -75,7 +75,7 @@ export const SOURCE_ERRORS = {
     action: `Check that --source-endpoints and --source-peers name the right cluster. If not, correct them and restart etcd-syncer. If the source was recreated or restored, ${COMPARE_DATA}, and decide which data to keep. For the destination's, run \`etcd-syncer promote --accept-loss\` and move clients there. For the source's, ${BACK_UP_DESTINATION}, then run \`etcd-syncer resync\` with the same options as \`run\`, which overwrites the destination. While you decide, let the service keep restarting: each start renews the destination's leases, which expire after --lease-ttl-floor (10 minutes by default).`,
     actionIn: {
       replica:
-        'Check that --source-endpoints and --source-peers name the right cluster. If not, correct them and restart etcd-syncer. If the source was recreated, keep the old standby until you know that its data is not needed. To replicate the new source, set up a new standby and start etcd-syncer with an empty --data-dir.',
+        'Check that --source-endpoints and --source-peers name the right cluster. If not, correct them and restart etcd-syncer. If the source was recreated, keep the old standby until you know that its data is not needed. To replicate the new source, set up a new standby and start etcd-syncer with an empty --data-dir ("Empty the data directory" in docs/maintenance.md).',
     },
     effect: 'stops',
     appliesTo: APPLIES.always,
@@ -85,7 +85,7 @@ export const SOURCE_ERRORS = {
     why: 'The source was restored from a backup, recreated with the same URLs and token, or started with --force-new-cluster, or it lost acknowledged data. The destination is unchanged, and may hold newer data than the source.',
     action: `Compare the keys that matter at the destination (\`etcdctl get --prefix KEY\`) with the source, and decide which side's data to keep. For the destination's, run \`etcd-syncer promote --accept-loss\` and move clients there. For the source's, ${BACK_UP_DESTINATION}, then run \`etcd-syncer resync\` with the same options as \`run\`, which overwrites the destination. While you decide, leave the service enabled, even if it keeps restarting, unless the message says not to restart: it renews the destination's leases, which expire after --lease-ttl-floor (10 minutes by default).`,
     actionIn: {
-      replica: `To decide which side's data to keep, ${COMPARE_DATA}. For the standby's, disable etcd-syncer and use the standby in place of the source, as in "Without etcd-syncer" in docs/replica-mode.md. For the source's, set up a new standby and start etcd-syncer with an empty --data-dir.`,
+      replica: `To decide which side's data to keep, ${COMPARE_DATA}. For the standby's, disable etcd-syncer and use the standby in place of the source, as in "Without etcd-syncer" in docs/replica-mode.md. For the source's, set up a new standby and start etcd-syncer with an empty --data-dir ("Empty the data directory" in docs/maintenance.md).`,
     },
     effect: 'stops',
     effectText:
