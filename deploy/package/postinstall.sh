@@ -14,6 +14,8 @@ if [ -d /run/systemd/system ]; then
   systemctl daemon-reload
   # A running process loads code on demand, from files that have just been replaced.
   if systemctl --quiet is-active etcd-syncer.service; then
-    systemctl try-restart etcd-syncer.service
+    # Debian's wrapper obeys policy-rc.d.
+    invoke=$(command -v deb-systemd-invoke || echo systemctl)
+    "$invoke" try-restart etcd-syncer.service
   fi
 fi

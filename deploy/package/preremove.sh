@@ -7,5 +7,7 @@ case "$1" in
     if [ -d /run/systemd/system ]; then
       systemctl disable --now etcd-syncer.service
     fi
+    # The link remains if the unit is masked, or if systemd is not running.
+    rm -f /etc/systemd/system/multi-user.target.wants/etcd-syncer.service
     ;;
 esac

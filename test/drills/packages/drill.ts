@@ -1,6 +1,6 @@
 // Installs and uses the files that `npm run package` wrote to release/.
 import { existsSync } from 'node:fs';
-import { appendFile, cp, mkdir, mkdtemp, rm } from 'node:fs/promises';
+import { appendFile, cp, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { machine, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { VERSION } from '../../../src/base/version.ts';
@@ -38,6 +38,7 @@ export const packages: Drill = {
     findings.none('Node.js in the root', node.split('\n').filter(Boolean));
     await findings.part('deb', async () => runLifeCycle(await installDeb(root), options, findings));
     await findings.part('rpm', () => inspectRpm(root, findings));
+    await findings.part('restart', () => checkRestartPolicy(root, findings));
     await findings.part('removal', () => removeDeb(root, findings));
     await findings.part('tarball', async () =>
       runLifeCycle(await installTarball(root), options, findings),
@@ -119,12 +120,38 @@ async function installDeb(root: DebianRoot): Promise<Installation> {
   };
 }
 
+/** systemd cannot run in the root, so a script takes the place of systemctl and prints its calls. */
+async function checkRestartPolicy(root: DebianRoot, findings: Findings): Promise<void> {
+  const [systemctl, policy] = ['/usr/bin/systemctl', '/usr/sbin/policy-rc.d'];
+  const writeScript = (path: string, line: string): Promise<void> =>
+    writeFile(root.path(path), `#!/bin/sh\n${line}\n`, { mode: 0o700 });
+  await root.run('mkdir', '-p', '/run/systemd/system');
+  await writeScript(systemctl, 'echo systemctl "$@"');
+  for (const isAllowed of [true, false]) {
+    await writeScript(policy, isAllowed ? 'exit 0' : 'exit 101');
+    const output = await root.run('dpkg', '--install', '/new.deb');
+    const restarted = output.includes('systemctl try-restart');
+    findings.check(
+      `deb: policy-rc.d ${isAllowed ? 'allows' : 'forbids'} the restart`,
+      restarted === isAllowed,
+      restarted ? 'restarted' : 'not restarted',
+    );
+  }
+  await root.run('rm', '-r', '/run/systemd/system', systemctl, policy);
+}
+
 async function removeDeb(root: DebianRoot, findings: Findings): Promise<void> {
+  const wants = '/etc/systemd/system/multi-user.target.wants';
+  await root.run('mkdir', '-p', wants);
+  await root.run('ln', '-s', UNIT, wants);
+  await root.run('ln', '-s', '/dev/null', '/etc/systemd/system/etcd-syncer.service');
   for (const [action, kept] of Object.entries({ remove: [CONFIG, DATA_DIR], purge: [DATA_DIR] })) {
     await root.run('dpkg', `--${action}`, 'etcd-syncer');
     const left = [TREE, UNIT, CONFIG, DATA_DIR].filter(path => existsSync(root.path(path)));
     findings.check(`deb: left after ${action}`, left.join() === kept.join(), left.join(', '));
   }
+  const links = await root.run('find', wants, '-name', 'etcd-syncer.service');
+  findings.none('deb: links that enable the masked unit', links.split('\n').filter(Boolean));
 }
 
 /** Compares the rpm with the installed deb. */
