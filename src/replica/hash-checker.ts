@@ -56,6 +56,13 @@ interface Hash {
   readonly compacted: number;
 }
 
+/** What to do right before a member is asked for its hash. */
+interface HashPreparation {
+  readonly beforeSource: (member: Member) => Promise<void>;
+  /** It must wait until the member has applied what the source has committed. */
+  readonly beforeStandby: (member: Member) => Promise<void>;
+}
+
 type MemberHash = readonly [Member, Hash];
 
 /** A compaction whose hashes have not been compared yet. */
@@ -144,20 +151,18 @@ export class HashChecker {
   /**
    * Compares the members with the source's current hash, without stopping replication. Returns the
    * first difference, and throws if any of them cannot be compared.
-   *
-   * @param awaitApplied resolves once a member has applied what the source has committed
    */
   async findDifference(
     members: readonly Member[],
-    awaitApplied: (member: Member) => Promise<void>,
+    { beforeSource, beforeStandby }: HashPreparation,
   ): Promise<string | undefined> {
     const { source, standby } = this.#options;
     for (let attempt = 0; attempt < MAX_FAILURES; attempt += 1) {
-      const expected = await this.#fetchFromAny(source, 0);
+      const expected = await this.#fetchFromAny(source, 0, beforeSource);
       const isComparable = ({ revision, compacted }: Hash): boolean =>
         revision === expected.revision && compacted === expected.compacted;
       const hashOf = async (member: Member): Promise<MemberHash> => {
-        await awaitApplied(member);
+        await beforeStandby(member);
         // This fails if the member lacks the revision or has compacted it. The next request tells.
         const hash = await this.#fetchHash(standby, member, expected.revision).catch(
           () => undefined,
@@ -307,7 +312,11 @@ export class HashChecker {
     return hasMatch;
   }
 
-  async #fetchFromAny(cluster: HashedCluster, revision: number): Promise<Hash> {
+  async #fetchFromAny(
+    cluster: HashedCluster,
+    revision: number,
+    prepare?: HashPreparation['beforeSource'],
+  ): Promise<Hash> {
     const voters = cluster.members().filter(({ isLearner }) => !isLearner);
     let failure: unknown = new Error('the cluster has no voting member to query');
     const rank = ({ id }: Member): number => Number(id === cluster.leader?.());
@@ -315,6 +324,7 @@ export class HashChecker {
       try {
         // A member that hangs would otherwise take up the whole timeout for a hash.
         await cluster.http.get(peerUrl(await cluster.http.urlOf(member), '/version'));
+        await prepare?.(member);
         return await this.#fetchHash(cluster, member, revision);
       } catch (error) {
         failure = error;

@@ -280,7 +280,7 @@ export class ReplicaSession {
     });
     this.readiness = new Readiness(context, {
       requestProblems: nowMs => [...this.forwarder.problems, ...this.leveler.problems(nowMs)],
-      source: { clusterId: learner.clusterId, client },
+      source: { clusterId: learner.clusterId, client, http: source.http, peerTls: source.tls },
       standby: { clusterId: cluster.clusterId, ...clientPorts },
       node: this.node,
       hashes: this.hashes,

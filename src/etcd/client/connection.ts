@@ -22,6 +22,9 @@ import { isRead, type WriteGate } from './write-gate.ts';
 const DEADLINE_MS = 5_000;
 const TXN = 'KV/Txn';
 const RANGE = 'KV/Range';
+export const HASH = 'Maintenance/Hash';
+/** The member reads its whole database before it responds. */
+const HASH_DEADLINE_MS = 120_000;
 
 export interface EtcdClientOptions {
   readonly endpoints: readonly string[];
@@ -386,6 +389,7 @@ export class EtcdConnection {
     if (this.#isClosed) {
       throw new SyncerError(sideCode('DEST_UNREACHABLE', this.side), 'the client is closed');
     }
+    if (method === HASH) return HASH_DEADLINE_MS;
     const { gate, deadlineMs = DEADLINE_MS } = this.#options;
     if (gate === undefined || isRead(method)) return deadlineMs;
     gate.check();

@@ -9,7 +9,7 @@ import {
 import { Reader, Writer } from '../wire/cursor.ts';
 import { etcdserverpb as pb } from '../wire/generated/rpc.js';
 import { notEtcd } from './cluster-identity.ts';
-import { type Decoder, EtcdConnection, encode, type StreamListener } from './connection.ts';
+import { type Decoder, EtcdConnection, encode, HASH, type StreamListener } from './connection.ts';
 import { MAX_RECEIVE_BYTES } from './endpoints.ts';
 import { isEtcdError } from './grpc-errors.ts';
 import type { GrpcCall } from './http2-connection.ts';
@@ -222,6 +222,11 @@ export class EtcdClient extends EtcdConnection {
   async requireRoot(): Promise<void> {
     const request = new Writer().uintField(1, Number.MAX_SAFE_INTEGER).finish();
     await ignoreEtcdError('future revision', this.call('Maintenance/HashKV', request, AS_BYTES));
+  }
+
+  /** Makes the member read its database into the page cache. Unlike HashKV, it blocks no writes. */
+  async preloadDatabase(): Promise<void> {
+    await this.call(HASH, EMPTY_BYTES, AS_BYTES);
   }
 
   status(): Promise<pb.StatusResponse> {

@@ -17,7 +17,7 @@ export interface ClientPortsOptions {
   /** The HTTP client and certificates for the standby's peer ports. */
   readonly http: PeerHttp;
   readonly peerTls: TlsSource;
-  /** True for the old source in a failback, to which the --dest-* options do not apply. */
+  /** True for members of the source, to which the --dest-* options do not apply. */
   readonly isSource?: boolean;
 }
 

@@ -67,6 +67,11 @@ export class MemberInspector implements Disposable {
     return { name, ...this.#figures, revision };
   }
 
+  /** See `EtcdClient.preloadDatabase`. Does nothing if the client port is unusable. */
+  async preloadDatabase(): Promise<void> {
+    await this.#connection?.client.preloadDatabase();
+  }
+
   [Symbol.dispose](): void {
     void this.#queue.run(async () => this.#disconnect());
   }

@@ -1,6 +1,7 @@
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
+import type { Member } from '../../base/model/changes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { repeat } from '../../base/util/pause.ts';
 import type { RunContext } from '../../config/context.ts';
@@ -16,7 +17,7 @@ import {
 } from '../core/readiness.ts';
 import type { HashChecker } from '../hash-checker.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
-import { ClientPorts, type ClientPortsOptions } from '../promote/client-ports.ts';
+import { ClientPorts, type ClientPortsOptions, tryEachPort } from '../promote/client-ports.ts';
 import type { StandbyNode } from '../standby-node.ts';
 import { MemberInspector } from './member-inspector.ts';
 
@@ -38,7 +39,10 @@ const NOT_CHECKED: Problem = {
 };
 
 export interface ReadinessParts {
-  readonly source: { readonly clusterId: bigint; readonly client: EtcdClient };
+  readonly source: Omit<ClientPortsOptions, 'members'> & {
+    readonly clusterId: bigint;
+    readonly client: EtcdClient;
+  };
   readonly standby: ClientPortsOptions & { readonly clusterId: bigint };
   readonly node: Pick<StandbyNode, 'leader' | 'isWithholdingHeartbeats' | 'wantsSpaceAlarm'>;
   readonly hashes: Pick<HashChecker, 'findDifference'>;
@@ -246,10 +250,17 @@ export class Readiness {
     const members = inspectors.map(({ member }) => member);
     const isComplete = members.length === this.#inspectors.length;
     this.#triedMs = performance.now();
+    // A member applies no writes while it hashes, so it must not wait for its disk meanwhile.
+    const skipPreload = (error: unknown): void =>
+      this.#context.logger.info({ reason: errorText(error) }, 'could not preload a database');
     try {
-      const difference = await this.#parts.hashes.findDifference(members, member =>
-        this.#peers.awaitApplied(member),
-      );
+      const difference = await this.#parts.hashes.findDifference(members, {
+        beforeSource: member => this.#preloadSource(member).catch(skipPreload),
+        beforeStandby: async member => {
+          await inspectors[members.indexOf(member)]?.preloadDatabase().catch(skipPreload);
+          await this.#peers.awaitApplied(member);
+        },
+      });
       if (difference !== undefined) await this.#setDifference(difference);
       else if (isComplete && this.hasDifference) {
         await this.#setDifference(undefined);
@@ -263,6 +274,15 @@ export class Readiness {
       this.#context.logger.info(text);
       return [{ code: 'STANDBY_UNCOMPARED', text, isBlocker: true }];
     }
+  }
+
+  async #preloadSource(member: Member): Promise<void> {
+    using ports = new ClientPorts(this.#context, {
+      ...this.#parts.source,
+      members: [member],
+      isSource: true,
+    });
+    await tryEachPort(await ports.findFor(member), client => client.preloadDatabase());
   }
 
   async #setDifference(difference: string | undefined): Promise<void> {
