@@ -60,7 +60,12 @@ export function promotionText(status: PromotionStatus, url?: string): string {
     ['destination', status.destination],
     ['received', String(status.received)],
     ['committed', `${status.committed}, as last reported by the source`],
-    ['confirmed', `${status.confirmed}, at the destination${revision}`],
+    [
+      'confirmed',
+      status.confirmed === 0 && status.received > 0 && status.unapplied === 0
+        ? 'not known until the standby has a leader'
+        : `${status.confirmed}, at the destination${revision}`,
+    ],
     [
       'not applied',
       status.unapplied === 0

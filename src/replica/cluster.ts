@@ -1,6 +1,7 @@
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import type { Member } from '../base/model/changes.ts';
-import { type ClusterView, fetchMembers } from '../transport/discovery.ts';
+import { mostSettled } from '../base/util/most-settled.ts';
+import { type ClusterView, fetchMembers, STRAGGLER_MS } from '../transport/discovery.ts';
 import type { PeerHttp } from '../transport/peer-http.ts';
 
 /**
@@ -39,7 +40,10 @@ export async function discoverStandby(
   hasEnded = false,
   knownId?: bigint,
 ): Promise<StandbyCluster> {
-  const results = await Promise.allSettled(peers.map(url => fetchStandbyMembers(http, url)));
+  const results = await mostSettled(
+    peers.map(url => fetchStandbyMembers(http, url)),
+    STRAGGLER_MS,
+  );
   const views = results.flatMap(result => (result.status === 'fulfilled' ? [result.value] : []));
   // Use the most common list: a member that was disconnected may have a stale one.
   const [view] = views.toSorted(

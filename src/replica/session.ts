@@ -280,7 +280,7 @@ export class ReplicaSession {
     });
     this.readiness = new Readiness(context, {
       requestProblems: nowMs => [...this.forwarder.problems, ...this.leveler.problems(nowMs)],
-      source: { clusterId: learner.clusterId, client, http: source.http, peerTls: source.tls },
+      source: { clusterId: learner.clusterId, client, http: source.http, peerTls: source.peerTls },
       standby: { clusterId: cluster.clusterId, ...clientPorts },
       node: this.node,
       hashes: this.hashes,
@@ -402,10 +402,7 @@ export class ReplicaSession {
       await retry(() => this.standby.start(), { logger, signal, what });
       if (ha !== undefined) this.#attach(ha);
       if (handover !== undefined) await this.#claim(handover);
-      if (!isOffline) {
-        await this.link.start(signal);
-        this.monitor.start();
-      }
+      if (!isOffline) await this.#connectToSource();
       this.#versions.check();
       this.#advanceCommit();
       if (!signal.aborted && this.#failure === undefined) this.node.start();
@@ -440,6 +437,17 @@ export class ReplicaSession {
   async leaveSource(): Promise<void> {
     this.#sourceLeft.abort();
     await this.link.stop();
+  }
+
+  /** Waits for the source, unless a failover gives up on it meanwhile. */
+  async #connectToSource(): Promise<void> {
+    const { disconnected } = this.promotable;
+    try {
+      await this.link.start(AbortSignal.any([this.#options.signal, disconnected]));
+      this.monitor.start();
+    } catch (error) {
+      if (error !== disconnected.reason) throw error;
+    }
   }
 
   #attach({ takeover, feed }: ActiveInstance): void {

@@ -164,6 +164,7 @@ export class Transport {
         onRetry: error => this.#options.onRetry?.(error),
       },
     );
+    signal.throwIfAborted();
     await this.#server.listen(listenUrls);
     this.#running = true;
     this.#dialTimer = setTimeout(() => {

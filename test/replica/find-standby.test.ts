@@ -18,6 +18,7 @@ vi.mock('../../src/sources/raft/remove-learner.ts');
 vi.mock('../../src/replica/adoption/adopter.ts');
 // The standby has no virtual members left.
 vi.mock('../../src/transport/discovery.ts', () => ({
+  STRAGGLER_MS: 0,
   fetchMembers: async () => ({
     clusterId: STANDBY,
     members: [{ id: 4n, name: 's0', peerUrls: [PEER], clientUrls: [], isLearner: false }],

@@ -118,3 +118,15 @@ test.concurrent('a switchover does not promote next to a source that was recover
   await pair.syncer.untilLogged('would create a second primary');
   expect(await writableClusters(pair)).toEqual([pair.source.members]);
 });
+
+test.concurrent('a failover completes if the source dies while a session is starting', async () => {
+  await using pair = await startSwitchable({ programs, size: 3 });
+  await pair.syncer.kill();
+  // The session waits a moment for this member, before it connects to the source.
+  pair.members[2]?.signal('SIGSTOP');
+  pair.syncer.start();
+  await pair.syncer.until(({ replica }) => replica !== undefined);
+  await kill(pair.source.members);
+  await succeed(pair, 'promote', '--accept-loss');
+  await untilWritable(pair, pair.members[0]);
+});

@@ -29,6 +29,7 @@ class CaughtUpStandby implements Promotable {
   revisionAtEnd: number | undefined;
   revision = 20;
   isCorrupt = false;
+  hasQuorum = true;
   watchResetFailure: string | undefined;
   directWrite: DirectWrite | undefined;
   streams: ClientStreams = streams();
@@ -95,8 +96,8 @@ class CaughtUpStandby implements Promotable {
   }
 }
 
-async function promote(standby: Promotable, acceptLoss = false) {
-  const request = { dryRun: false, acceptLoss } as PromotionRequest;
+async function promote(standby: Promotable, acceptLoss = false, dryRun = false) {
+  const request = { dryRun, acceptLoss } as PromotionRequest;
   const promotion = new ReplicaPromotion({ request, standby, logger: pino({ enabled: false }) });
   await promotion.run(new AbortController().signal);
   return promotion.status;
@@ -299,4 +300,17 @@ test('writes that the source accepts after replication has ended are reported as
     false,
     [{ text: expect.stringContaining('2 more writes') }],
   ]);
+});
+
+test("a failover's dry run is not ready without a quorum", async () => {
+  const standby = Object.assign(new CaughtUpStandby(0), { hasQuorum: false });
+  expect(await promote(standby, true, true)).toMatchObject({
+    ready: false,
+    error: { code: 'PROMOTE_INCONSISTENT' },
+  });
+});
+
+test("a failover's dry run reports no loss for entries that the election will deliver", async () => {
+  const standby = Object.assign(new CaughtUpStandby(0, false), { confirmed: 0 });
+  expect(await promote(standby, true, true)).toMatchObject({ ready: true, unapplied: 0 });
 });

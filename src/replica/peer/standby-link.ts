@@ -5,6 +5,7 @@ import type { Member } from '../../base/model/changes.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import type { Message } from '../../etcd/wire/types.ts';
 import type { AllowedPeers } from '../../transport/allowed-peers.ts';
+import { STRAGGLER_MS } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { ServedStream } from '../../transport/served-stream.ts';
 import { PeerServer } from '../../transport/server.ts';
@@ -111,7 +112,7 @@ export class StandbyLink {
    */
   async start(): Promise<void> {
     if (this.#dialTimer !== undefined) return;
-    if (!(await this.versions.poll())) {
+    if (!(await this.versions.poll(STRAGGLER_MS))) {
       const text = `could not read the etcd version of any standby member: ${this.versions.failure}`;
       throw new SyncerError('STANDBY_UNREACHABLE', text);
     }

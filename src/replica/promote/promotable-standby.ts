@@ -77,8 +77,7 @@ export class PromotableStandby implements Promotable {
   #revisionAtEnd: number | undefined;
   /** The last revision read from the source, and a commit index that includes it. */
   #sourceReading: { revision: number; index: Promise<number | undefined> } | undefined;
-  /** True if the learner has no connection to the source, so it cannot propose its own removal. */
-  #isDisconnected: boolean;
+  readonly #disconnection = new AbortController();
   #hasMarked = false;
   /** See `PromotionFacts`. Kept here too, in case it could not be stored. */
   #uncommittedEntries = 0;
@@ -86,7 +85,12 @@ export class PromotableStandby implements Promotable {
   constructor(context: Context, parts: SessionParts) {
     this.#context = context;
     this.#parts = parts;
-    this.#isDisconnected = parts.isOffline;
+    if (parts.isOffline) this.#disconnection.abort();
+  }
+
+  /** Aborted once the learner has given up on the source, and so cannot propose its own removal. */
+  get disconnected(): AbortSignal {
+    return this.#disconnection.signal;
   }
 
   get clusterId(): bigint {
@@ -127,6 +131,11 @@ export class PromotableStandby implements Promotable {
 
   get isLeading(): boolean {
     return this.#parts.node.leader.isLeading;
+  }
+
+  get hasQuorum(): boolean {
+    const { members } = this.#parts.node.leader;
+    return members.filter(({ state }) => state !== 'away').length > members.length / 2;
   }
 
   get hasCompleteLog(): boolean {
@@ -286,7 +295,7 @@ export class PromotableStandby implements Promotable {
       ((await reading?.index) ?? Number.POSITIVE_INFINITY) <= (this.endedAt ?? 0);
     if (reading !== undefined && isReplicated)
       await this.#storeCommonRevision(() => reading.revision);
-    const isRemoved = this.#isDisconnected
+    const isRemoved = this.disconnected.aborted
       ? await removeLearner(this.#context, learner).then(
           () => true,
           () => false,
@@ -306,7 +315,7 @@ export class PromotableStandby implements Promotable {
    */
   async #disconnect(): Promise<void> {
     const { isOffline, link, node, log } = this.#parts;
-    this.#isDisconnected = true;
+    this.#disconnection.abort();
     if (!isOffline) {
       await link.transport.stop();
       await link.node.stop();

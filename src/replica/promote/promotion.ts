@@ -72,6 +72,8 @@ export interface Promotable {
    * members is disconnected.
    */
   readonly isLeading: boolean;
+  /** True if a majority of the members is connected. */
+  readonly hasQuorum: boolean;
   /** True if the local log has every source entry that the standby's log refers to. */
   readonly hasCompleteLog: boolean;
   /** True if a majority of the members has all known entries. */
@@ -189,6 +191,8 @@ export class ReplicaPromotion implements Promotion {
     const { standby } = this.#options;
     const { received, committed, confirmed, silentMs, clusterId } = standby;
     const isComplete = this.#missedWrites === 0 && !this.#hasDirectWrites;
+    // A failover that begins with an election sends the members the whole local log.
+    const willSendAll = this.request.dryRun && !standby.isLeading && standby.hasCompleteLog;
     return {
       step: this.#step,
       dry_run: this.request.dryRun,
@@ -204,7 +208,7 @@ export class ReplicaPromotion implements Promotion {
       confirmed,
       // After a lossless promotion, the remaining entries are not writes: the removal of the
       // learner, for example.
-      unapplied: isComplete ? 0 : Math.max(0, received - confirmed),
+      unapplied: isComplete || willSendAll ? 0 : Math.max(0, received - confirmed),
       revision: this.#revision,
       highest_revision: this.#revision + (this.#missedWrites ?? 0),
       destination_revision: this.#standbyRevision,
@@ -513,6 +517,11 @@ export class ReplicaPromotion implements Promotion {
    */
   async #drainOffline(signal: AbortSignal): Promise<void> {
     const { standby } = this.#options;
+    if (this.request.dryRun && !standby.hasQuorum) {
+      const text =
+        "most of the standby's members are not connected, so a failover cannot complete until they are started";
+      throw this.#recordBlocker(new SyncerError('PROMOTE_INCONSISTENT', text));
+    }
     const isDone = (isStragglerWaitOver: boolean): boolean =>
       !standby.isLeading || this.#isCaughtUp(isStragglerWaitOver);
     if (standby.isLeading)

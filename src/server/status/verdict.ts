@@ -132,7 +132,7 @@ function assess(status: Status, isConnecting: boolean, nowMs: number): Assessmen
   const failback = status.switchover?.failback;
   if (failback !== undefined && !hasOutcome(failback)) return assessFailback(failback);
   if (phase === 'promoted') return assessPromoted(status);
-  if (phase === 'promoting') return assessPromoting(status.promotion);
+  if (phase === 'promoting') return assessPromoting(status);
   const switchover = activeSwitchover(status.switchover);
   if (switchover !== undefined) return assessSwitchover(switchover);
   const fault = REPLICATION_PHASES.includes(phase) && !isConnecting ? findFault(status) : undefined;
@@ -426,7 +426,20 @@ function assessPassive(ha: Status['ha']): Assessment {
       };
 }
 
-function assessPromoting(promotion: Status['promotion']): Assessment {
+function assessPromoting({ promotion, replica }: Status): Assessment {
+  const members = replica?.members ?? [];
+  const away = members.filter(({ state }) => state === 'away').map(({ id }) => id);
+  // The members also disconnect for the last moment of a promotion, when they have every entry.
+  const isStuck = replica !== undefined && (!replica.leading || replica.committed < replica.index);
+  if (isStuck && away.length > 0 && 2 * away.length >= members.length) {
+    return {
+      kind: 'promoting without a quorum',
+      state: 'bad',
+      text: 'The promotion is waiting: too few standby members are connected',
+      detail: '',
+      action: `Leave etcd-syncer running, and start these standby members: ${away.join(', ')}.`,
+    };
+  }
   const { step = 'asking the source', progress } = promotion ?? {};
   const progressText = progress === undefined ? '' : `: ${describeStepProgress(progress)}`;
   const text = 'Promotion in progress: do not switch clients yet';
