@@ -74,7 +74,7 @@ function hasTitle(file: string, title: string): boolean {
   const parts = title.split('...').map(part => part.trim());
   return readFileSync(join(root, 'test', file), 'utf8')
     .split('\n')
-    .filter(line => /^\s*(?:test\b|['"`])/.test(line))
+    .filter(line => /^\s*(?:test\b|\].*\)\(|['"`])/.test(line))
     .some(line => {
       let at = 0;
       return parts.every(part => {
