@@ -29,7 +29,7 @@ import {
 import { firstOwnMember, isOwn } from './ha/own-members.ts';
 import { isBeingPromoted } from './ha/promotion-mark.ts';
 import { checkListenUrls } from './peer/listen-check.ts';
-import { readRecordSummary } from './record-file.ts';
+import { readRecordedClusters, readRecordSummary } from './record-file.ts';
 import { checkForwarding } from './requests/preflight.ts';
 import { directedConfig, readKnownClusters, virtualFlagPrefix } from './switchover/direction.ts';
 import { checkSwitchoverOptions } from './switchover/preflight.ts';
@@ -97,7 +97,8 @@ async function* checkStandby(
     );
     let cluster: StandbyCluster | undefined;
     yield* await collectFindings('standby', async () => {
-      cluster = await discoverStandby(http, urls, identity?.clusterId);
+      cluster = await discoverUnlessPromoted(options, http, identity?.clusterId);
+      if (cluster === undefined) return unknown('standby', 'it no longer has virtual members');
       // Another instance is promoting the standby, and this one will copy its record.
       if (config.ha && isBeingPromoted(cluster)) return ok('standby', 'being promoted');
       requireMajority(cluster);
@@ -130,6 +131,25 @@ async function* checkStandby(
   } finally {
     signal.removeEventListener('abort', close);
     close();
+  }
+}
+
+/**
+ * Returns undefined within `run` if another instance may have promoted the standby. `findStandby`
+ * decides what that means.
+ */
+async function discoverUnlessPromoted(
+  { config, isStandalone }: SourcePreflightOptions,
+  http: PeerHttp,
+  sourceId: bigint | undefined,
+): Promise<StandbyCluster | undefined> {
+  const recorded =
+    config.ha && !isStandalone ? await readRecordedClusters(config.dataDir.standby) : undefined;
+  try {
+    return await discoverStandby(http, config.standbyPeers, sourceId, false, recorded?.standby);
+  } catch (error) {
+    if (error instanceof SyncerError && error.code === 'STANDBY_REMOVED') return undefined;
+    throw error;
   }
 }
 

@@ -150,7 +150,8 @@ export class Replication {
 
   async run(): Promise<void> {
     const { dataDir, ha } = this.#context.config;
-    if (this.#arrangement === undefined && (await this.#idleIfPromoted())) return;
+    if (await this.#isAfterPromotion()) return await this.#idle();
+    if (this.#arrangement === undefined) await requireNoEndMarker(dataDir);
     try {
       // If the source's history diverges, the standby needs no marker: nothing more is sent to it.
       await followUnlessDiverged(
@@ -159,25 +160,22 @@ export class Replication {
         async () => undefined,
       );
     } catch (error) {
-      if (!ha || toSyncerError(error).code !== 'STANDBY_REMOVED') throw error;
+      if (toSyncerError(error).code !== 'STANDBY_REMOVED') throw error;
       // Another instance's switchover may have promoted the standby. Its record stops this
       // replication, or has just done so.
-      if (this.#context.signal.aborted) return;
-      if (this.#group.switchoverStep() === undefined) throw error;
+      if (ha && this.#context.signal.aborted) return;
+      const isSwitchingOver = ha && this.#group.switchoverStep() !== undefined;
+      if (!isSwitchingOver && !(await this.#isAfterPromotion())) throw error;
       this.#instance = undefined;
       await this.#idle();
     }
   }
 
-  /** Returns false if replication may start. Throws if an end marker forbids it. */
-  async #idleIfPromoted(): Promise<boolean> {
-    const { config } = this.#context;
-    if (!config.afterPromote || (await config.dataDir.standbyPromoted.read()) === undefined) {
-      await requireNoEndMarker(config.dataDir);
-      return false;
-    }
-    await this.#idle();
-    return true;
+  /** True if --after-promote applies. `findStandby` marks a promotion that this process missed. */
+  async #isAfterPromotion(): Promise<boolean> {
+    const { afterPromote, dataDir } = this.#context.config;
+    if (!afterPromote || this.#arrangement !== undefined) return false;
+    return (await dataDir.standbyPromoted.read()) !== undefined;
   }
 
   /** Stays idle instead of exiting, or a supervisor would keep restarting the process. */

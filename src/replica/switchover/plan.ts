@@ -236,7 +236,9 @@ export function planProblems(
   ];
   return [
     ...instances.problems,
-    urls.length < needed &&
+    // An instance that does not respond may have the missing URLs.
+    instances.problems.length === 0 &&
+      urls.length < needed &&
       `the source has ${source.real.length} voting members, so it needs ${needed} virtual members: set ${flagPrefix}-listen-peer-urls to ${needed} free ports${instanceCount > 1 ? ' over all instances' : ''}, and restart etcd-syncer`,
     instanceCount > 1 &&
       !hasEachItsOwn &&
