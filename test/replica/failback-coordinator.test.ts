@@ -34,6 +34,7 @@ function setUp(duringWrite: (step: string) => Promise<void> | undefined = () => 
   const logger = pino({ enabled: false });
   const context = { config, logger, errors: { report: vi.fn() }, promotions: { clear: vi.fn() } };
   const supervisor = { stopAll: vi.fn(), start: vi.fn(), fail: vi.fn() };
+  const announce = vi.fn();
   const steps: string[] = [];
   let record: SwitchoverRecord = { count: 0 };
   const coordinator = new FailbackCoordinator(context as unknown as ModeContext, {
@@ -46,13 +47,14 @@ function setUp(duringWrite: (step: string) => Promise<void> | undefined = () => 
       record = next;
       steps.push(step);
     },
+    announce,
     requireNoSwitchover: async () => undefined,
     surveyInstances: async () => ({ virtualUrls: [], problems: [] }),
   });
   const resume = (step: PendingFailback['step']) =>
     coordinator.resume({ plan: PLAN, commonRevision: 3, startedMs: 0, step });
   const untilStep = (step: string) => until(() => coordinator.status?.step === step, step);
-  return { coordinator, config, logger, supervisor, steps, resume, untilStep };
+  return { coordinator, announce, config, logger, supervisor, steps, resume, untilStep };
 }
 
 /** A promise that stays pending until `open` is called. */
@@ -107,4 +109,15 @@ test('seeds the old source although the previous direction cannot be deleted', a
   await untilStep('completed');
   expect(supervisor.start).toHaveBeenCalledOnce();
   expect(warn).toHaveBeenCalledWith({ reason: 'EBUSY' }, expect.any(String));
+});
+
+test('completes only once the other instances have the final record', async () => {
+  const { coordinator, announce, steps, resume, untilStep } = setUp();
+  const stored = gate();
+  announce.mockReturnValue(stored.opened);
+  resume('seeding');
+  await until(() => steps.includes('none'), 'the final record');
+  expect(coordinator.status?.step).toBe('seeding');
+  stored.open();
+  await untilStep('completed');
 });

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import { longTest } from '../kit/long.ts';
 import { checkSwitchover, switchOver, untilAllEqual } from '../kit/switchover.ts';
+import { until } from '../kit/until.ts';
 import { HaInstances } from './ha-instances.ts';
 import { ClientsOnBothSides } from './switchover-clients.ts';
 import { untilRoles } from './switchover-fixture.ts';
@@ -30,7 +31,7 @@ test.concurrent('all instances follow a switchover, and take over in either dire
     await untilRoles(pair, roles, passive);
     await clients.untilWriting();
     const { blockers } = await checkSwitchover({ syncer: passive });
-    expect(blockers.join()).toContain(`${active.httpAddress} does not respond`);
+    expect(blockers).toEqual([expect.stringContaining(`${active.httpAddress} does not respond`)]);
     ({ active, passive } = await ha.settle());
   }
   await clients.assertOneHistory(members);
@@ -64,6 +65,28 @@ test.concurrent('after a failback, an instance with a new data directory learns 
   await pair.source.etcdctl(['put', 'forwarded', '1']);
   await untilAllEqual(pair);
   expect(await pair.source.etcdctl(['get', 'only-old'])).toBe('');
+});
+
+test.concurrent('an instance that missed the promotion idles, and stores the failback before it completes', async () => {
+  await using ha = await HaInstances.create(SMALL);
+  const { pair } = ha;
+  const { active: absent, passive: survivor } = await ha.settle();
+  await Promise.all([absent.kill(), pair.source.members[0]?.stop('SIGKILL')]);
+  await survivor.until(status => status.ha?.role === 'candidate');
+  expect(await ha.run(survivor, ['promote', '--accept-loss'])).toMatchObject({ code: 0 });
+  for (const member of pair.source.members) member.start();
+  await pair.source.leader();
+  ha.start(absent, ['--after-promote']);
+  await absent.until(({ phase }) => phase === 'promoted');
+
+  const failback = ha.run(survivor, ['failback', '--yes']);
+  await until(() => survivor.output.includes('failback complete'), 'the failback');
+  await absent.kill();
+  expect(await failback).toMatchObject({ code: 0 });
+  await survivor.kill();
+  ha.start(absent);
+  await untilRoles(pair, 'reversed', absent);
+  expect(absent.output).not.toMatch(/STANDBY_REMOVED|STANDBY_MEMBERS/);
 });
 
 longTest.concurrent(

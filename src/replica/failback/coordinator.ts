@@ -37,6 +37,8 @@ export interface FailbackHost {
   /** Returns the configuration for a record's direction. */
   readonly configFor: (record: SwitchoverRecord) => Config;
   readonly write: (record: SwitchoverRecord) => Promise<void>;
+  /** See `SwitchoverSync.announce`. */
+  readonly announce: (signal: AbortSignal) => Promise<void>;
   /** Throws if a switchover is in progress. A suspended rollback does not count. */
   readonly requireNoSwitchover: () => Promise<void>;
   readonly surveyInstances: () => Promise<InstanceSurvey>;
@@ -233,6 +235,10 @@ export class FailbackCoordinator {
     const isSaved = attempt.pending.step === 'seeding';
     if (isSaved) await this.#seed(attempt);
     await this.#writes.run(() => this.#host.write({ ...this.#host.record(), failback: undefined }));
+    if (isSaved) {
+      attempt.waitingFor = () => 'the other instances to follow in the new direction';
+      await this.#host.announce(this.#halt.signal);
+    }
     attempt.outcome = isSaved ? 'completed' : 'rolled-back';
     if (isSaved) {
       logger.info(attempt.pending.saved, "failback complete; restart the old source's clients");

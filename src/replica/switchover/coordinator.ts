@@ -84,6 +84,7 @@ export class SwitchoverCoordinator {
       record: () => this.#record,
       configFor: record => this.#configFor(record),
       write: record => this.#write(record),
+      announce: async signal => await this.sync?.announce(signal),
       requireNoSwitchover: () => this.#requireNoSwitchover(),
       surveyInstances: () => this.#surveyInstances(),
     });
@@ -91,6 +92,7 @@ export class SwitchoverCoordinator {
       clusters: this.#clusters,
       state: () => this.#state,
       isFailingBack: () => this.#record.failback !== undefined,
+      isReady: () => supervisor.running?.isReady === true,
       virtualUrls: () => switchoverAdvertiseUrls(this.#config),
       leaderRecord: async () => (this.#active ? await this.#nextLeaderRecord?.read() : undefined),
       onRecord: (record, leaderRecord) => this.#enqueue(() => this.#accept(record, leaderRecord)),

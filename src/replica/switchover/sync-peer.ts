@@ -28,6 +28,8 @@ export const SYNC_MESSAGE = z.object({
   record: RECORD_TEXT.optional(),
   /** True while the sender carries out a switchover or failback. */
   isRunning: z.boolean(),
+  /** True if the sender replicates, or follows the instance that does. Older releases omit it. */
+  isReady: z.boolean().optional(),
   /** The URLs that the sender offers for the virtual members of the next switchover. */
   virtualUrls: z.array(URL_TEXT).max(64),
   /** In requests during a claim or promotion: the leader's record for the new direction. */

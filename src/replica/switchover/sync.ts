@@ -1,5 +1,6 @@
 import { RequestError, readJson, replyJson } from '../../base/http/reply.ts';
 import { Condition } from '../../base/util/condition.ts';
+import { pause } from '../../base/util/pause.ts';
 import { instanceUrl } from '../../config/own-urls.ts';
 import type { Route } from '../../server/http/routes.ts';
 import type { ModeContext } from '../../server/mode.ts';
@@ -21,6 +22,7 @@ import {
 } from './sync-peer.ts';
 
 const TICK_MS = 250;
+const ANNOUNCE_MS = 10_000;
 /** How long an instance leaves the resumption of a switchover to each one with a lower URL. */
 const TURN_MS = 1_000;
 /** The leader's record lists the claim's entries, of which there may be thousands. */
@@ -38,6 +40,7 @@ export interface SyncHost {
   readonly state: () => InstanceState;
   readonly isFailingBack: () => boolean;
   /** See `SyncMessage`. */
+  readonly isReady: () => boolean;
   readonly virtualUrls: () => readonly string[];
   readonly leaderRecord: () => Promise<string | undefined>;
   /** Resolves once the records are stored, or have been found to be outdated. Never rejects. */
@@ -107,6 +110,26 @@ export class SwitchoverSync {
     await Promise.all(responsive.map(peer => this.#send(peer)));
   }
 
+  /**
+   * Resolves once every other instance has stored the current direction, and what a takeover needs
+   * in it. Unlike `share`, it waits up to ANNOUNCE_MS for those that are slow or restarting.
+   */
+  async announce(signal: AbortSignal): Promise<void> {
+    const { count } = this.#host.state().record;
+    const deadlineMs = performance.now() + ANNOUNCE_MS;
+    const announceTo = async (peer: SyncPeer): Promise<void> => {
+      do {
+        await this.#send(peer);
+        const { record, isReady = true } = peer.message ?? {};
+        if (record?.count === count && isReady) return;
+        await pause(TICK_MS, signal).catch(() => undefined);
+      } while (!signal.aborted && performance.now() < deadlineMs);
+      const text = 'an instance does not follow in the new direction yet: keep this one running';
+      this.#context.logger.warn({ url: peer.url }, text);
+    };
+    await Promise.all(this.#others.map(announceTo));
+  }
+
   /** Asks the other instances for their part in a new switchover or failback. */
   async survey(): Promise<InstanceSurvey> {
     const responses = await this.#exchangeWithAll();
@@ -143,6 +166,7 @@ export class SwitchoverSync {
       url: instanceUrl(this.#context.config),
       ...(!isFailingBack && { record: printRecord(record) }),
       isRunning: isRunning || isFailingBack,
+      isReady: this.#host.isReady(),
       virtualUrls: [...this.#host.virtualUrls()],
     };
   }
