@@ -6,6 +6,9 @@ import { tryEachEndpoint } from '../etcd/client/try-each-endpoint.ts';
 import type { Context } from './context.ts';
 import { loadLogin, tlsFilesOf } from './load.ts';
 
+/** The pause after a rejected login, since each attempt costs the source a bcrypt hash. */
+export const LOGIN_RETRY_MS = 30_000;
+
 /**
  * Creates a client for --source-endpoints, or for specific members, with the configured credentials
  * and TLS files.

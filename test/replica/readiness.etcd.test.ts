@@ -4,7 +4,10 @@ import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
+import { changeRootPassword } from '../kit/root-password.ts';
 import { checkSwitchover, untilSwitchable } from '../kit/switchover.ts';
+import type { Syncer } from '../kit/syncer.ts';
+import { HaInstances } from './ha-instances.ts';
 import { command, succeed } from './operator.ts';
 import { startSwitchable } from './switchover-fixture.ts';
 
@@ -106,3 +109,33 @@ test.concurrent.each(['3.5', '3.6', '3.7'])(
     });
   },
 );
+
+test('every instance names a dead standby, a rejected login and a dead source', async () => {
+  const syncerArgs = ['--source-user=root:secret'];
+  await using ha = await HaInstances.create({ programs, sourceSize: 1, size: 1, syncerArgs });
+  const { source, members } = ha.pair;
+  await source.etcdctl(['user', 'add', 'root:secret']);
+  await source.etcdctl(['auth', 'enable']);
+  const { active, passive } = await ha.settle();
+  const expectVerdict = (instance: Syncer, verdict: object) =>
+    expect
+      .poll(async () => (await instance.status()).verdict, { timeout: 30_000 })
+      .toMatchObject(verdict);
+  await expectVerdict(passive, { state: 'good' });
+
+  await members[0]?.stop('SIGKILL');
+  await expectVerdict(passive, { state: 'warning', code: 'STANDBY_UNREACHABLE' });
+  members[0]?.start();
+  const roles = await ha.settle();
+  for (const instance of [active, passive]) await expectVerdict(instance, { state: 'good' });
+
+  await changeRootPassword(source, 'secret', 'rotated');
+  const rejected = { code: 'SOURCE_UNAUTHORISED', action: expect.stringContaining('restart') };
+  for (const instance of [active, passive]) await expectVerdict(instance, rejected);
+  await roles.active.kill();
+  await expectVerdict(roles.passive, { ...rejected, state: 'bad', side: 'source' });
+
+  await source.members[0]?.stop('SIGKILL');
+  const action = expect.stringContaining('--accept-loss');
+  await expectVerdict(roles.passive, { code: 'SOURCE_UNREACHABLE', side: 'source', action });
+});

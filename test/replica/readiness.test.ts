@@ -47,3 +47,8 @@ test("a member differs only if its revision is outside the source's two readings
   expect(findRevisionDifference([HEALTHY], 8, 9)).toContain('revision 10, but the source is at 9');
   expect(findRevisionDifference([{ ...HEALTHY, ...DOWN }], 11, 12)).toBeUndefined();
 });
+
+test('a rejected login is not blamed on the client port', () => {
+  const report = { name: 'a', accessFailure: 'authentication failed', isLoginRejected: true };
+  expect(assessMembers([report], 'all')).toMatchObject([{ code: 'SOURCE_UNAUTHORISED' }]);
+});

@@ -8,7 +8,12 @@ import { pause } from '../../base/util/pause.ts';
 import type { Config } from '../../config/options.ts';
 import { instanceUrl } from '../../config/own-urls.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import type { HaStatus, Role } from '../../server/status/ha-status.ts';
+import {
+  blockerAt,
+  type HaStatus,
+  type Role,
+  type TakeoverBlocker,
+} from '../../server/status/ha-status.ts';
 import { checkpointKey, readCheckpoint } from '../writer/checkpoint.ts';
 import type { Checkpoint } from '../writer/types.ts';
 import { refusePromoted, validateHistory } from '../writer/validate-checkpoint.ts';
@@ -86,6 +91,10 @@ export interface PassiveRole<Data> {
   readonly heartbeatIntervalMs: number;
   /** Rejects if this instance cannot reach the source. */
   readonly probeSource: () => Promise<unknown>;
+  /** Returns why this instance could not use the source now. Unlike `probeSource`, it is free. */
+  readonly sourceFailure: () => SyncerError | undefined;
+  /** Keeps `sourceFailure` up to date until the signal is aborted, if the follower does not. */
+  readonly checkSource?: (signal: AbortSignal) => Promise<void>;
 }
 
 export interface ContenderOptions<Data> extends PassiveRole<Data> {
@@ -169,6 +178,9 @@ export class Contender<Data> {
   #isPromoted = false;
   /** Set while no instance may lead, until an operator has resolved this error. */
   #haltReason: SyncerError | undefined;
+  /** Why the latest poll of the leader key failed. */
+  #pollFailure: SyncerError | undefined;
+  #checksEnded: AbortController | undefined;
   #haltEnded: AbortController | undefined;
 
   constructor(options: ContenderOptions<Data>) {
@@ -192,6 +204,7 @@ export class Contender<Data> {
 
   get status(): HaStatus {
     const writer = this.#role === 'writer' ? this.self : this.#leader;
+    const blocker = this.#blocker;
     return {
       role: this.#role,
       replica: this.self.name,
@@ -200,7 +213,17 @@ export class Contender<Data> {
       ...(this.#isPromoted && { promoted: true }),
       ...(this.#haltReason === undefined ? {} : { halted: this.#haltReason.message }),
       ...(this.#follower === undefined ? {} : { standby: this.#follower.status }),
+      ...(blocker && { blocker }),
     };
+  }
+
+  get #blocker(): TakeoverBlocker | undefined {
+    if (this.#follower === undefined || this.#isPromoted) return undefined;
+    return (
+      blockerAt('source', this.#haltReason) ??
+      blockerAt('destination', this.#pollFailure) ??
+      blockerAt('source', this.#options.sourceFailure())
+    );
   }
 
   /** True if this instance is passive, and a takeover could continue from its data. */
@@ -289,7 +312,10 @@ export class Contender<Data> {
    * Stays passive until this instance wins the election. Closes the follower's data if it rejects.
    */
   async #awaitElection(follower: Follower<Data>): Promise<Leadership> {
+    const { checkSource, errors } = this.#options;
     follower.start();
+    this.#checksEnded = new AbortController();
+    checkSource?.(this.#checksEnded.signal).catch(cause => errors.report(toSyncerError(cause)));
     try {
       return await this.#campaign(follower);
     } catch (error) {
@@ -297,6 +323,7 @@ export class Contender<Data> {
       await this.#options.close(await follower.stop());
       throw error;
     } finally {
+      this.#checksEnded.abort();
       this.#haltEnded?.abort();
     }
   }
@@ -325,7 +352,9 @@ export class Contender<Data> {
           const checkpoint = await this.#validateCheckpoint(follower);
           if (checkpoint?.promoted !== undefined) await follower.unfollow();
         }
+        if (this.#isPromoted) this.#checksEnded?.abort();
         this.#recordLeader(leader);
+        this.#pollFailure = undefined;
         if (leader === undefined) {
           vacantSinceMs ??= performance.now();
           if (performance.now() - vacantSinceMs >= this.#campaignDelayMs(follower)) {
@@ -343,6 +372,7 @@ export class Contender<Data> {
         if (PERMANENT.has(failure.code)) throw failure;
         if (failure.code === 'SOURCE_HISTORY_DIVERGED') this.#halt(failure, follower);
         else errors.record(failure);
+        this.#pollFailure = failure;
         logger.debug(
           { code: failure.code, reason: failure.message },
           'could not read the leader key',

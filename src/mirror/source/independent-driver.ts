@@ -59,8 +59,11 @@ export class IndependentDriver implements SourceDriver<BufferedSource> {
       close: source => source.close(),
       probeSource: async () => {
         if (follower?.isSourceConnected === true) return;
-        throw new SyncerError('SOURCE_UNREACHABLE', 'this instance is not connected to the source');
+        throw notConnected();
       },
+      // A follower that is not warm may not have tried to connect yet.
+      sourceFailure: () =>
+        follower?.isWarm && !follower.isSourceConnected ? notConnected() : undefined,
     };
   }
 
@@ -97,4 +100,8 @@ export class IndependentDriver implements SourceDriver<BufferedSource> {
     await inherited?.close();
     return await BufferedSource.open(this.#context, this.#connect, clusterId);
   }
+}
+
+function notConnected(): SyncerError {
+  return new SyncerError('SOURCE_UNREACHABLE', 'this instance is not connected to the source');
 }

@@ -1,4 +1,4 @@
-import type { ErrorCode } from '../../base/errors/error-codes.ts';
+import { type ErrorCode, isSourceAccessDenied } from '../../base/errors/error-codes.ts';
 import { formatBytes } from '../../base/util/units.ts';
 import { quorumOf } from './adoption.ts';
 
@@ -17,6 +17,8 @@ export interface MemberReport {
   readonly applyFailure?: string | undefined;
   /** Why its client port cannot be used with the root role. */
   readonly accessFailure?: string | undefined;
+  /** True if that failure is a wrong password. The standby has the source's users. */
+  readonly isLoginRejected?: boolean;
   readonly revision?: number | undefined;
   readonly term?: number;
   readonly leases?: number | undefined;
@@ -50,16 +52,24 @@ export function assessMembers(
     const text = 'a CORRUPT alarm makes the members reject reads and writes';
     problems.push({ code: 'STANDBY_ALARM', text, isBlocker: true });
   }
-  for (const { name, applyFailure, accessFailure } of reports) {
+  for (const { name, applyFailure, accessFailure, isLoginRejected } of reports) {
     if (applyFailure !== undefined) {
       const text = `member ${name} is not applying entries (${applyFailure})`;
       problems.push({ code: 'STANDBY_NOT_APPLYING', text, isBlocker: areTooFew });
+    } else if (accessFailure !== undefined && isLoginRejected) {
+      const text = `member ${name} rejects the source's login, so its data is not verified and a failover may not cancel its watches (${accessFailure})`;
+      problems.push({ code: 'SOURCE_UNAUTHORISED', text, isBlocker: false });
     } else if (accessFailure !== undefined) {
       const text = `the client port of member ${name} is unusable, so its data is not verified and a failover may not cancel its watches (${accessFailure})`;
       problems.push({ code: 'STANDBY_CLIENT_PORT', text, isBlocker: false });
     }
   }
   return problems;
+}
+
+/** Orders problems for the verdict: a rejected login or a missing role also fails other checks. */
+export function deniedAccessFirst(a: Problem, b: Problem): number {
+  return Number(isSourceAccessDenied(b.code)) - Number(isSourceAccessDenied(a.code));
 }
 
 export function assessQuota({

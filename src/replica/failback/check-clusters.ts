@@ -90,7 +90,7 @@ export async function checkClusters(
   const readiness = describeProblems([
     // A source needs only one usable client port.
     ...assessMembers(promotedMembers, 'majority').filter(
-      ({ code }) => code !== 'STANDBY_CLIENT_PORT',
+      ({ code }) => code !== 'STANDBY_CLIENT_PORT' && code !== 'SOURCE_UNAUTHORISED',
     ),
     ...old.flatMap(
       report => assessQuota({ ...report, databaseBytes: promoted?.databaseBytes }) ?? [],

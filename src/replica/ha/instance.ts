@@ -80,6 +80,7 @@ export class Instance {
   readonly #follower: FeedFollower;
   #summary: RecordSummary | undefined;
   #active: ActivePeriod | undefined;
+  #passive: PassivePeriod | undefined;
   #feed: Feed | undefined;
   #takeovers = 0;
   #failedTakeovers = 0;
@@ -113,7 +114,13 @@ export class Instance {
     };
     if (this.isActive)
       return { role: 'writer', ...common, standbys: this.#feed?.followerCount ?? 0 };
-    return { role: active ? 'standby' : 'candidate', ...common, standby: this.#follower.status };
+    const blocker = this.#passive?.blocker;
+    return {
+      role: active ? 'standby' : 'candidate',
+      ...common,
+      standby: this.#follower.status,
+      ...(blocker && { blocker }),
+    };
   }
 
   /** Throws PROMOTE_STANDBY if another instance is active. If none is, this one will take over. */
@@ -241,10 +248,11 @@ export class Instance {
     cluster: StandbyCluster,
     takeover: TakeoverLink | undefined,
   ): Promise<PassiveOutcome | undefined> {
-    const { sourceId, promoter } = this.#host;
+    const { source, sourceId, promoter } = this.#host;
     const failures = this.#failedTakeovers;
-    return new PassivePeriod(context, {
+    this.#passive = new PassivePeriod(context, {
       sourceId,
+      sourceClient: source.client,
       cluster,
       http: this.#http,
       takeover,
@@ -258,7 +266,8 @@ export class Instance {
       own: () => this.#info,
       others: () => this.#finder.others,
       backoffMs: failures && Math.min(MAX_BACKOFF_MS, FIRST_BACKOFF_MS * 2 ** (failures - 1)),
-    }).run();
+    });
+    return this.#passive.run();
   }
 
   async #takeOver(context: ModeContext, takeover: TakeoverLink, isOffline: boolean): Promise<void> {

@@ -1,7 +1,12 @@
+import { isSourceAccessDenied } from '../../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { pause, repeat } from '../../base/util/pause.ts';
+import { LOGIN_RETRY_MS } from '../../config/source-client.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { ModeContext } from '../../server/mode.ts';
+import { blockerAt, type TakeoverBlocker } from '../../server/status/ha-status.ts';
 import { isFatal } from '../../sources/raft/ha/feed-client.ts';
+import { SourceCheck } from '../../sources/raft/ha/source-check.ts';
 import { requireSourceLeader } from '../../sources/raft/source-access.ts';
 import { readDivergence } from '../../storage/data-dir/divergence.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
@@ -33,6 +38,8 @@ export type PassiveOutcome =
 
 interface PassivePeriodOptions {
   readonly sourceId: bigint;
+  /** The client that a takeover would use. */
+  readonly sourceClient: EtcdClient | undefined;
   readonly cluster: StandbyCluster;
   /** A client for the standby's peer ports. */
   readonly http: PeerHttp;
@@ -60,6 +67,7 @@ export class PassivePeriod {
   readonly #options: PassivePeriodOptions;
   readonly #end = new AbortController();
   readonly #signal: AbortSignal;
+  readonly #sourceCheck: SourceCheck;
   readonly #startedMs = performance.now();
   #summary: RecordSummary | undefined;
   #outcome: PassiveOutcome | undefined;
@@ -67,6 +75,8 @@ export class PassivePeriod {
   #neededSinceMs: number | undefined;
   /** undefined until the source has been probed for this takeover. */
   #hasSource: boolean | undefined;
+  #probeFailure: SyncerError | undefined;
+  #probeDueMs = 0;
   #lastError = '';
 
   constructor(context: ModeContext, options: PassivePeriodOptions) {
@@ -74,15 +84,29 @@ export class PassivePeriod {
     this.#options = options;
     this.#summary = options.summary;
     this.#signal = AbortSignal.any([context.signal, this.#end.signal]);
+    this.#sourceCheck = new SourceCheck(context);
+  }
+
+  /** Why this instance could not take over now. */
+  get blocker(): TakeoverBlocker | undefined {
+    const { takeover, isSwitchingOver } = this.#options;
+    // A promotion or switchover disconnects the clusters on purpose.
+    if (this.#signal.aborted || this.#summary?.hasEnded || isSwitchingOver()) return undefined;
+    return (
+      blockerAt('destination', takeover?.failure) ??
+      blockerAt('source', this.#probeFailure ?? this.#sourceCheck.failure)
+    );
   }
 
   /** Returns undefined if the process is stopping. Throws if an end marker arrives. */
   async run(): Promise<PassiveOutcome | undefined> {
     const loop = (work: () => Promise<void>, delayMs: number): Promise<void> =>
       repeat(work, delayMs, this.#signal).finally(() => this.#end.abort());
-    // These two only read, and may wait long for a dead host, so a takeover does not wait for them.
+    const { sourceClient } = this.#options;
+    // These only read, and may wait long for a dead host, so a takeover does not wait for them.
     void loop(() => this.#probeSource(), TICK_MS);
     void loop(() => this.#checkMembership(), MEMBERSHIP_POLL_MS);
+    if (sourceClient !== undefined) void this.#sourceCheck.run(sourceClient, this.#signal);
     await Promise.all([
       loop(() => this.#follow(), FOLLOW_RETRY_MS),
       loop(async () => this.#decide(performance.now()), TICK_MS),
@@ -99,6 +123,8 @@ export class PassivePeriod {
     if (isLed || this.#options.isSwitchingOver()) {
       this.#neededSinceMs = undefined;
       this.#hasSource = undefined;
+      this.#probeFailure = undefined;
+      this.#probeDueMs = 0;
       takeover?.withdraw();
       return;
     }
@@ -160,10 +186,16 @@ export class PassivePeriod {
   /** Never rejects. */
   async #probeSource(): Promise<void> {
     const sinceMs = this.#neededSinceMs;
-    if (sinceMs === undefined) return;
+    const nowMs = performance.now();
+    const isDue = nowMs >= this.#probeDueMs || this.#options.promoter.isWaiting;
+    if (sinceMs === undefined || !isDue) return;
     const failure = await requireSourceLeader(this.#context).then(() => undefined, toSyncerError);
     if (sinceMs !== this.#neededSinceMs || this.#signal.aborted) return;
     this.#hasSource = failure === undefined;
+    this.#probeFailure = failure;
+    // A probe that reaches the source logs in, and the standby may stay down for days.
+    if (failure === undefined || isSourceAccessDenied(failure.code))
+      this.#probeDueMs = nowMs + Math.min(LOGIN_RETRY_MS, (nowMs - sinceMs) / 2);
     if (failure !== undefined) this.#note(failure);
     // The pause rejects only when the period ends.
     await pause(PROBE_RETRY_MS, this.#signal).catch(() => undefined);

@@ -1,3 +1,4 @@
+import { SyncerError } from '../../base/errors/errors.ts';
 import { type Message, MessageType } from '../../etcd/wire/types.ts';
 import type { StandbyCluster } from '../cluster.ts';
 import { HeldRequests } from '../core/held-requests.ts';
@@ -52,6 +53,15 @@ export class TakeoverLink {
   /** See `Takeover.isHeld`. */
   get isHeld(): boolean {
     return this.#takeover?.isHeld(performance.now()) === true;
+  }
+
+  /** Why the members could not elect this instance; undefined if a majority is connected. */
+  get failure(): SyncerError | undefined {
+    const { real } = this.cluster;
+    const connected = real.filter(({ id }) => this.link.links.get(id)?.isConnected);
+    if (connected.length > real.length / 2) return undefined;
+    const text = `${connected.length} of ${real.length} standby members are connected to it`;
+    return new SyncerError('STANDBY_UNREACHABLE', text);
   }
 
   /** The term of the latest campaign. */

@@ -3,6 +3,7 @@ import type { Member } from '../../base/model/changes.ts';
 import { SerialQueue } from '../../base/util/serial-queue.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toId, toNumber } from '../../etcd/client/int64.ts';
 import { databaseSizeFromMetrics } from '../../mirror/source/database-sizes.ts';
 import { formatId } from '../../transport/peer-http.ts';
@@ -95,7 +96,8 @@ export class MemberInspector implements Disposable {
       this.#failingSinceMs = undefined;
     } catch (error) {
       this.#disconnect();
-      this.#update({ accessFailure: errorText(error) });
+      const isLoginRejected = isEtcdError(error, 'authentication failed');
+      this.#update({ accessFailure: errorText(error), isLoginRejected });
       this.#failingSinceMs ??= nowMs;
       this.#refreshDueMs = nowMs + Math.min(MAX_BACKOFF_MS, (nowMs - this.#failingSinceMs) / 2);
     }

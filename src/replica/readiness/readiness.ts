@@ -1,15 +1,17 @@
-import type { ErrorCode } from '../../base/errors/error-codes.ts';
+import { type ErrorCode, isSourceAccessDenied } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { repeat } from '../../base/util/pause.ts';
 import type { RunContext } from '../../config/context.ts';
+import { LOGIN_RETRY_MS } from '../../config/source-client.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import {
   assessMembers,
+  deniedAccessFirst,
   findRevisionDifference,
   type MemberReport,
   type Needed,
@@ -29,8 +31,6 @@ const SETTLE_MS = 3_000;
 const REPORT_AFTER_MS = 10_000;
 /** A command checks its plan and then begins. Both share one comparison of hashes. */
 const PROOF_VALID_MS = 5_000;
-/** The pause after a rejected login, since each attempt costs the source a bcrypt hash. */
-const LOGIN_RETRY_MS = 30_000;
 
 const NOT_CHECKED: Problem = {
   code: 'STANDBY_UNCOMPARED',
@@ -203,7 +203,7 @@ export class Readiness {
     this.#problems = [
       ...assessMembers(reports, 'majority'),
       ...(hasLeader ? this.#sourceProblems : []),
-    ];
+    ].toSorted(deniedAccessFirst);
     this.#updateFigures(reports, before);
     const difference = before && after && findRevisionDifference(reports, before, after);
     if (difference && !this.hasDifference) await this.#setDifference(difference);
@@ -241,7 +241,12 @@ export class Readiness {
 
   get #sourceProblems(): readonly Problem[] {
     if (this.#sourceFailure === undefined) return [];
-    const text = `could not read the source's revision to compare it (${this.#sourceFailure.error.message})`;
+    const { code, message } = this.#sourceFailure.error;
+    if (isSourceAccessDenied(code))
+      return [
+        { code, text: `the source rejects etcd-syncer's login (${message})`, isBlocker: false },
+      ];
+    const text = `could not read the source's revision to compare it (${message})`;
     return [{ code: 'STANDBY_UNCOMPARED', text, isBlocker: false }];
   }
 

@@ -1,3 +1,5 @@
+import type { SyncerError } from '../../base/errors/errors.ts';
+
 /**
  * The roles of an instance under --ha, by their names in /status and the metrics. `writer` is the
  * active instance, `standby` is a passive instance that follows it, and `candidate` is trying to
@@ -25,8 +27,23 @@ export interface HaStatus {
   readonly promoted?: true;
   /** Present while this instance is passive. */
   readonly standby?: PassiveStatus;
+  /** Present while this instance is passive, and could not take over. */
+  readonly blocker?: TakeoverBlocker;
   /** The number of passive instances that follow this one. Present while it is active. */
   readonly standbys?: number;
+}
+
+export interface TakeoverBlocker {
+  readonly side: 'source' | 'destination';
+  readonly code: string;
+  readonly message: string;
+}
+
+export function blockerAt(
+  side: TakeoverBlocker['side'],
+  error: SyncerError | undefined,
+): TakeoverBlocker | undefined {
+  return error && { side, code: error.code, message: error.message };
 }
 
 /** The status of a passive instance. */

@@ -9,6 +9,7 @@ import { formatBytes, formatCount, formatEntries, formatSeconds } from '../../ba
 import { describeStep, describeStepProgress } from '../promotion/types.ts';
 import { describeFailbackStep, hasOutcome } from './failback-text.ts';
 import { configurationIn, isConnected, isSilent } from './figures.ts';
+import type { TakeoverBlocker } from './ha-status.ts';
 import type { Phase } from './phase.ts';
 import { describeStall } from './stall.ts';
 import type { SnapshotProgress, Status, Verdict } from './status.ts';
@@ -128,7 +129,7 @@ function assess(status: Status, isConnecting: boolean, nowMs: number): Assessmen
   if (phase === 'stopped') return STOPPED;
   const independent = assessIndependent(status, nowMs);
   if (independent !== undefined) return independent;
-  if (phase === 'standby') return assessPassive(status.ha);
+  if (phase === 'standby') return assessPassive(status);
   const failback = status.switchover?.failback;
   if (failback !== undefined && !hasOutcome(failback)) return assessFailback(failback);
   if (phase === 'promoted') return assessPromoted(status);
@@ -387,19 +388,43 @@ function assessBootstrap(progress: Status['bootstrap']): Assessment {
   return { ...assessment, detail: `${counts}, ${formatCount(writes)} writes so far.` };
 }
 
-function assessPassive(ha: Status['ha']): Assessment {
+function adviseOn(
+  { side, code }: TakeoverBlocker,
+  status: Status,
+): Pick<Assessment, 'side' | 'code' | 'action'> {
+  return {
+    side,
+    code,
+    ...(isErrorCode(code) && { action: actionOf(code, configurationIn(status)) }),
+  };
+}
+
+function assessPassive(status: Status): Assessment {
+  const { ha } = status;
+  const blocker = ha?.blocker;
   const writer = ha?.writer;
   if (writer === undefined) {
-    const halted = ha?.halted;
+    const reason = blocker && `This instance cannot take over: ${blocker.message}.`;
     return {
       kind: 'no active instance',
       side: 'destination',
       state: 'bad',
       text: 'No instance is active: nothing is being replicated',
-      detail: halted ?? 'This instance is trying to take over.',
+      detail: ha?.halted ?? reason ?? 'This instance is trying to take over.',
+      ...(blocker && adviseOn(blocker, status)),
+      ...(blocker?.code === 'SOURCE_UNREACHABLE' && { hint: FAILOVER_HINT }),
     };
   }
   const detail = `${writer.name} is active: ${writer.url}.`;
+  if (blocker !== undefined) {
+    return {
+      kind: 'cannot take over',
+      state: 'warning',
+      text: `This instance is passive and cannot take over: ${blocker.message}`,
+      detail,
+      ...adviseOn(blocker, status),
+    };
+  }
   if (ha?.standby?.warm === true && ha.standby.lacks_entries === true) {
     return {
       kind: 'lacks entries',

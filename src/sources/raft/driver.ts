@@ -1,4 +1,6 @@
+import { untilAborted } from '../../base/util/pause.ts';
 import type { RunContext } from '../../config/context.ts';
+import { openSourceClient } from '../../config/source-client.ts';
 import type { PassiveRole } from '../../mirror/ha/contender.ts';
 import type {
   ActivePeriod,
@@ -12,6 +14,7 @@ import { closeStorage, openStorage, type Storage } from '../../storage/data-dir/
 import { feedRoutes } from './ha/log-feed.ts';
 import { PassiveFollower } from './ha/passive-follower.ts';
 import { SharedLearnerPeriod } from './ha/shared-learner-period.ts';
+import { SourceCheck } from './ha/source-check.ts';
 import { LearnerSession } from './learner-session.ts';
 import { requireSourceLeader } from './source-access.ts';
 
@@ -38,6 +41,7 @@ export class RaftDriver implements SourceDriver<Storage> {
 
   passive({ clusterId }: HaElection): PassiveRole<Storage> {
     const { config } = this.#context;
+    const check = new SourceCheck(this.#context);
     return {
       // An upper bound: the source's heartbeat interval is shorter than its election timeout.
       heartbeatIntervalMs: config.sourceElectionTimeout * 1_000,
@@ -48,6 +52,12 @@ export class RaftDriver implements SourceDriver<Storage> {
       },
       close: closeStorage,
       probeSource: () => requireSourceLeader(this.#context),
+      sourceFailure: () => check.failure,
+      checkSource: async signal => {
+        using client = await openSourceClient(this.#context);
+        // Closing the client ends a read that is waiting for a dead host.
+        await Promise.race([check.run(client, signal), untilAborted(signal)]);
+      },
     };
   }
 

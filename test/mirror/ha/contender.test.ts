@@ -110,6 +110,7 @@ test.each([
       heartbeatIntervalMs: 1_000,
       probeSource: async () => undefined,
       finishesPromotion: () => false,
+      sourceFailure: () => undefined,
       isPromotionWaiting: () => false,
     });
     const leading = contender.run(async ({ data }) => await closeStorage(data));
@@ -150,6 +151,7 @@ test('no instance becomes active while the source has diverged, unless it is ask
     heartbeatIntervalMs: 1_000,
     probeSource: async () => undefined,
     finishesPromotion: () => false,
+    sourceFailure: () => undefined,
     isPromotionWaiting: () => isPromotionWaiting,
   });
   const leading = contender.run(async ({ data }) => await closeStorage(data));
