@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { isAboutSource } from '../base/errors/error-codes.ts';
 import { errorText, type SyncerError } from '../base/errors/errors.ts';
+import { backoffMs } from '../base/util/backoff.ts';
 import { withTimeout } from '../base/util/pause.ts';
 import type { ModeContext } from '../server/mode.ts';
 import { State } from '../storage/state/state.ts';
@@ -8,7 +9,7 @@ import { LeaseHold } from './guards/lease-hold.ts';
 import type { Checkpoint } from './writer/types.ts';
 
 /** Exponential back-off between attempts, similar to a supervisor's. */
-const RETRY_MS = { first: 10_000, max: 300_000 };
+const BACKOFF = { firstMs: 10_000, maxMs: 300_000 };
 
 interface SourceFailuresOptions {
   /** Returns true if a promotion is waiting for replication to start again. */
@@ -29,7 +30,7 @@ interface SourceFailuresOptions {
 export class SourceFailures {
   readonly #context: ModeContext;
   readonly #options: SourceFailuresOptions;
-  #retryMs = RETRY_MS.first;
+  #failures = 0;
   #resumedMs = 0;
 
   constructor(context: ModeContext, options: SourceFailuresOptions) {
@@ -88,10 +89,9 @@ export class SourceFailures {
   }
 
   #nextDelayMs(): number {
-    if (performance.now() - this.#resumedMs > RETRY_MS.max) this.#retryMs = RETRY_MS.first;
-    const delayMs = this.#retryMs;
-    this.#retryMs = Math.min(RETRY_MS.max, 2 * delayMs);
-    return delayMs;
+    if (performance.now() - this.#resumedMs > BACKOFF.maxMs) this.#failures = 0;
+    this.#failures += 1;
+    return backoffMs(this.#failures, BACKOFF);
   }
 
   /** Returns undefined if the data directory has no readable state. */

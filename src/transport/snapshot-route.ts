@@ -3,6 +3,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { errorText } from '../base/errors/errors.ts';
 import type { Logger } from '../base/logger.ts';
+import { backoffMs } from '../base/util/backoff.ts';
 import { WireError } from '../etcd/wire/cursor.ts';
 import type { Message } from '../etcd/wire/types.ts';
 import {
@@ -14,7 +15,8 @@ import {
 import type { TermVerifier } from './term-verifier.ts';
 import type { SnapshotTransfer, TransportEvents, TransportStats } from './types.ts';
 
-const MAX_REFUSAL_DOUBLINGS = 3;
+/** The backoff grows to at most this multiple of its first value. */
+const MAX_REFUSAL_GROWTH = 8;
 const MAX_REFUSAL_MS = 60 * 60_000;
 /**
  * Delay before refusing a snapshot that cannot be accepted now. Without it, the leader would resend
@@ -132,9 +134,10 @@ export class SnapshotRoute {
    */
   #startBackoff(error: unknown, minWaitMs = 0): void {
     const { refusalMs, onRefused } = this.#options;
-    const doublings = Math.min(this.#refusals, MAX_REFUSAL_DOUBLINGS);
-    const waitMs = Math.min(Math.max(refusalMs, minWaitMs) * 2 ** doublings, MAX_REFUSAL_MS);
+    const firstMs = Math.max(refusalMs, minWaitMs);
+    const maxMs = Math.min(firstMs * MAX_REFUSAL_GROWTH, MAX_REFUSAL_MS);
     this.#refusals += 1;
+    const waitMs = backoffMs(this.#refusals, { firstMs, maxMs });
     this.#refusedUntilMs = performance.now() + waitMs;
     onRefused(error, waitMs);
   }
@@ -191,10 +194,10 @@ class Transfer implements SnapshotTransfer {
 
   receivedBytes = (): number => this.#socket.bytesRead - this.#startBytes;
 
-  abort(reason: Error, backoffMs = 0): void {
+  abort(reason: Error, minWaitMs = 0): void {
     if (this.ended.aborted) return;
     this.reason = reason;
-    this.backoffMs = backoffMs;
+    this.backoffMs = minWaitMs;
     this.#socket.destroy();
   }
 

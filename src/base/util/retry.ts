@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isRetried } from '../errors/error-codes.ts';
 import { type SyncerError, toSyncerError } from '../errors/errors.ts';
 import type { Logger } from '../logger.ts';
+import { backoffMs } from './backoff.ts';
 
 const INITIAL_DELAY_MS = 100;
 const MAX_DELAY_MS = 10_000;
@@ -37,10 +38,10 @@ export async function retry<T>(attempt: () => Promise<T>, options: RetryOptions)
   const isPermanent = options.isPermanent ?? (({ code }) => !isRetried(code));
   const random = options.random ?? Math.random;
   const pause = options.sleep ?? defaultSleep;
-  let ceiling = INITIAL_DELAY_MS;
+  const limits = { firstMs: INITIAL_DELAY_MS, maxMs: options.maxDelayMs ?? MAX_DELAY_MS };
   let attempts = 0;
   let lastCode = '';
-  for (;;) {
+  for (let failures = 1; ; failures += 1) {
     signal.throwIfAborted();
     try {
       return await attempt();
@@ -48,6 +49,7 @@ export async function retry<T>(attempt: () => Promise<T>, options: RetryOptions)
       signal.throwIfAborted();
       const error = toSyncerError(cause);
       if (isPermanent(error)) throw error;
+      const ceiling = backoffMs(failures, limits);
       const delayMs = Math.ceil(random() * ceiling);
       attempts = error.code === lastCode ? attempts + 1 : 1;
       lastCode = error.code;
@@ -60,7 +62,6 @@ export async function retry<T>(attempt: () => Promise<T>, options: RetryOptions)
       }
       options.onRetry?.(error);
       await pause(delayMs, signal);
-      ceiling = Math.min(ceiling * 2, options.maxDelayMs ?? MAX_DELAY_MS);
     }
   }
 }

@@ -1,6 +1,7 @@
 import { errorText } from '../../base/errors/errors.ts';
 import { replyJson } from '../../base/http/reply.ts';
 import type { Logger } from '../../base/logger.ts';
+import { backoffMs } from '../../base/util/backoff.ts';
 import type { HttpConfig } from '../../config/options/http.ts';
 import { openRemote } from '../../server/admin-client.ts';
 import type { Route } from '../../server/http/routes.ts';
@@ -35,10 +36,8 @@ export class StepDownRequester {
   readonly #options: StepDownRequesterOptions;
   #isInFlight = false;
   #url: string | undefined;
-  /**
-   * Doubles each time the same instance declines, because every attempt costs the source a login.
-   */
-  #retryMs = RETRY_MS;
+  /** Refusals by the same instance. Requests back off, because each costs the source a login. */
+  #refusals = 0;
   #notBeforeMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: StepDownRequesterOptions) {
@@ -53,7 +52,7 @@ export class StepDownRequester {
   consider(url: string | undefined): void {
     if (url !== this.#url) {
       this.#url = url;
-      this.#retryMs = RETRY_MS;
+      this.#refusals = 0;
       this.#notBeforeMs = Math.min(this.#notBeforeMs, performance.now() + RETRY_MS);
     }
     if (url === undefined || this.#isInFlight || performance.now() < this.#notBeforeMs) return;
@@ -91,9 +90,8 @@ export class StepDownRequester {
   }
 
   #nextRetryMs(): number {
-    const retryMs = this.#retryMs;
-    this.#retryMs = Math.min(2 * retryMs, MAX_RETRY_MS);
-    return retryMs;
+    this.#refusals += 1;
+    return backoffMs(this.#refusals, { firstMs: RETRY_MS, maxMs: MAX_RETRY_MS });
   }
 }
 

@@ -1,5 +1,6 @@
 import { isRetried } from '../../base/errors/error-codes.ts';
 import { errorText, type SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { backoffMs } from '../../base/util/backoff.ts';
 import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { RunContext } from '../../config/context.ts';
@@ -20,7 +21,7 @@ import { openSource, type SourceAccess } from './source-access.ts';
 
 const RETRY_MS = 2_000;
 /** Replacing the learner changes the source's membership, so repeated replacements back off. */
-const REPLACE_DELAY_MS = { first: 100, last: 60_000 };
+const REPLACE_BACKOFF = { firstMs: 100, maxMs: 60_000 };
 
 export interface LearnerSessionOptions {
   /**
@@ -49,7 +50,7 @@ export class LearnerSession implements SourceSession {
   #feed: LogFeed | undefined;
   /** A learner that cannot be resumed because its log is lost. */
   #lostLearner: bigint | undefined;
-  #replaceDelayMs = REPLACE_DELAY_MS.first;
+  #replacements = 0;
 
   constructor(context: RunContext, options: LearnerSessionOptions) {
     this.#context = context;
@@ -93,8 +94,8 @@ export class LearnerSession implements SourceSession {
     this.#lostLearner = (await config.dataDir.identity.read())?.memberId;
     // Under --ha the next `acquire` removes it, as the learner record at the destination dictates.
     if (activePeriod === undefined) await this.#removeLearner();
-    await pause(Math.random() * this.#replaceDelayMs, signal);
-    this.#replaceDelayMs = Math.min(2 * this.#replaceDelayMs, REPLACE_DELAY_MS.last);
+    this.#replacements += 1;
+    await pause(Math.random() * backoffMs(this.#replacements, REPLACE_BACKOFF), signal);
     return true;
   }
 

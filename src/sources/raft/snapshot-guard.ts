@@ -1,6 +1,7 @@
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
+import { backoffMs } from '../../base/util/backoff.ts';
 import { formatBytes } from '../../base/util/units.ts';
 import type { DatabaseSize, DatabaseSizes } from '../../mirror/source/database-sizes.ts';
 import {
@@ -64,10 +65,10 @@ export class SnapshotGuard {
   async watch(transfer: SnapshotTransfer): Promise<void> {
     const startMs = performance.now();
     if (this.#caughtUpSinceSnapshot(startMs)) this.#rounds = 0;
-    const backoffMs =
+    const remainingMs =
       snapshotBackoffMs(this.#rounds, this.#transferMs) - (startMs - this.#lastSnapshotMs);
-    if (backoffMs > 0) {
-      transfer.abort(repeatedSnapshotsError(this.#rounds), backoffMs);
+    if (remainingMs > 0) {
+      transfer.abort(repeatedSnapshotsError(this.#rounds), remainingMs);
       return;
     }
     transfer.ended.addEventListener('abort', () => {
@@ -190,8 +191,7 @@ const STALL_MS = 30_000;
  * learner up. It starts at the duration of the last transfer and doubles with each further round.
  */
 export function snapshotBackoffMs(rounds: number, durationMs: number): number {
-  if (rounds < USUAL_ROUNDS) return 0;
-  return Math.min(durationMs * 2 ** (rounds - USUAL_ROUNDS), MAX_BACKOFF_MS);
+  return backoffMs(rounds - USUAL_ROUNDS + 1, { firstMs: durationMs, maxMs: MAX_BACKOFF_MS });
 }
 
 interface BacklogOptions {

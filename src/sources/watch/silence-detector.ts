@@ -1,6 +1,7 @@
+import { backoffMs } from '../../base/util/backoff.ts';
+
 /** A stream that is behind the source and receives nothing for this long is reopened. The wait doubles each time. */
-const FIRST_TIMEOUT_MS = 10_000;
-const MAX_TIMEOUT_MS = 160_000;
+const TIMEOUT = { firstMs: 10_000, maxMs: 160_000 };
 /** Events that are in flight get this long to arrive before their range is read. */
 const READ_AFTER_MS = 200;
 /** Reads of a range take at most 1/READ_SHARE of the time, to limit the load on the source. */
@@ -17,7 +18,7 @@ export type SilenceAction = 'wait' | 'read' | 'reopen';
 export class SilenceDetector {
   #lastBytes: number | undefined;
   #silentSinceMs = 0;
-  #timeoutMs = FIRST_TIMEOUT_MS;
+  #reopens = 0;
   #readStartedMs: number | undefined;
   #nextReadMs = 0;
   /** A read has shown that the range has changed, so the stream should deliver events. */
@@ -39,14 +40,14 @@ export class SilenceDetector {
     if (this.#readStartedMs !== undefined) return 'wait';
     const silentMs = nowMs - this.#silentSinceMs;
     // When reopening has not helped, the stream may go through a proxy that was not recognized.
-    const needsRead = !answersProgress || this.#timeoutMs > FIRST_TIMEOUT_MS;
+    const needsRead = !answersProgress || this.#reopens > 0;
     if (needsRead && !this.#isChanged) {
       if (silentMs < READ_AFTER_MS || nowMs < this.#nextReadMs) return 'wait';
       this.#readStartedMs = nowMs;
       return 'read';
     }
-    if (silentMs < this.#timeoutMs) return 'wait';
-    this.#timeoutMs = Math.min(2 * this.#timeoutMs, MAX_TIMEOUT_MS);
+    if (silentMs < backoffMs(this.#reopens + 1, TIMEOUT)) return 'wait';
+    this.#reopens += 1;
     this.#lastBytes = undefined;
     return 'reopen';
   }
@@ -61,7 +62,7 @@ export class SilenceDetector {
 
   /** Records that the stream has delivered events or progress, so it works. */
   delivered(): void {
-    this.#timeoutMs = FIRST_TIMEOUT_MS;
+    this.#reopens = 0;
   }
 
   /** Lifts the rate limit on reads once, for a waiting promotion. */

@@ -1,5 +1,6 @@
 import { SyncerError } from '../../../base/errors/errors.ts';
 import type { Member } from '../../../base/model/changes.ts';
+import { backoffMs } from '../../../base/util/backoff.ts';
 import type { LearnerRecord } from '../../../mirror/ha/learner-record.ts';
 import { hasUrl } from '../source-members.ts';
 
@@ -46,8 +47,7 @@ interface LearnerPlan {
   readonly delayMs: number;
 }
 
-const FIRST_DELAY_MS = 1_000;
-const MAX_DELAY_MS = 60_000;
+const BACKOFF = { firstMs: 1_000, maxMs: 60_000 };
 
 /**
  * Decides which learner a newly active instance uses. An instance may resume a learner only if it
@@ -80,8 +80,7 @@ export function planLearner(facts: LearnerFacts): LearnerPlan {
     throw new SyncerError('SEAT_PROMOTED', text, { command });
   }
   const failedAttempts = keep === undefined ? (record?.fruitless ?? 0) : 0;
-  const delayMs =
-    failedAttempts === 0 ? 0 : Math.min(MAX_DELAY_MS, FIRST_DELAY_MS * 2 ** (failedAttempts - 1));
+  const delayMs = backoffMs(failedAttempts, BACKOFF);
   // An earlier promotion to voter no longer blocks anything if a learner with one of the pair's
   // URLs exists: an operator must have added it deliberately since then.
   const promoted = pairMembers.length === 0 ? record?.promoted : undefined;

@@ -1,6 +1,7 @@
 import { rm } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
+import { backoffMs } from '../../../base/util/backoff.ts';
 import type { RunContext } from '../../../config/context.ts';
 import type { Entry } from '../../../etcd/wire/types.ts';
 import type { Follower } from '../../../mirror/ha/follower.ts';
@@ -28,8 +29,7 @@ import { corruptFeed, FeedDecoder, type FeedFrame, type FeedPositions } from './
 
 const READ_BYTES = 512 * 1024;
 const SILENT_MS = 3_000;
-const RETRY_MS = 250;
-const MAX_RETRY_MS = 5_000;
+const BACKOFF = { firstMs: 250, maxMs: 5_000 };
 /** State copies are expensive for the active instance, so they are retried less often. */
 const COPY_RETRY_MS = 5_000;
 /**
@@ -175,7 +175,7 @@ export class PassiveFollower implements Follower<Storage> {
   }
 
   async #run(): Promise<void> {
-    let delayMs = RETRY_MS;
+    let emptyStreams = 0;
     while (!this.#abort.signal.aborted) {
       if (this.#url === undefined) {
         await new Promise<void>(resolve => {
@@ -192,8 +192,8 @@ export class PassiveFollower implements Follower<Storage> {
         if (!this.#stream.signal.aborted) this.#handleFailure(toSyncerError(error));
         if (this.#failure !== undefined) return;
       }
-      delayMs = this.#lastFrameMs > lastFrameMs ? RETRY_MS : Math.min(2 * delayMs, MAX_RETRY_MS);
-      await this.#pause(Math.max(delayMs, this.#extraDelayMs));
+      emptyStreams = this.#lastFrameMs > lastFrameMs ? 0 : emptyStreams + 1;
+      await this.#pause(Math.max(backoffMs(emptyStreams + 1, BACKOFF), this.#extraDelayMs));
       this.#extraDelayMs = 0;
     }
   }
