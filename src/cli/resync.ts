@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { requireEndpoints } from '../config/required.ts';
-import { type ResyncReport, resync } from '../mirror/check/resync.ts';
+import { type ResyncReport, resync } from '../mirror/resync/resync.ts';
 import { printResult, stderrLogger } from './command-io.ts';
 import { addOptions } from './command-options.ts';
 import { loadKeyConfig, requireMirror } from './load-config.ts';

@@ -20,7 +20,7 @@ import { saveSnapshot } from '../source/save-snapshot.ts';
 import type { IdentifySource } from '../source/source.ts';
 import { HeldAuthFiles } from '../writer/auth/held-auth.ts';
 import { checkpointKey, encodeCheckpoint, filterHash } from '../writer/checkpoint.ts';
-import { destinationTtl } from '../writer/lease-keeper.ts';
+import { destinationTtl } from '../writer/leases/lease-keeper.ts';
 import { renamedAuth } from '../writer/planner/renamed-auth.ts';
 import type { Checkpoint } from '../writer/types.ts';
 import { type StandbyAuth, standbyAuth } from './standby-auth.ts';

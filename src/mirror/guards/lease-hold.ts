@@ -9,9 +9,9 @@ import { keyFilterOf } from '../../config/key-filter.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { checkpointKey, readCheckpoint } from '../writer/checkpoint.ts';
-import { LeaseKeeper } from '../writer/lease-keeper.ts';
-import type { ConfirmedState } from '../writer/lease-recovery.ts';
-import { LeaseScope } from '../writer/lease-scope.ts';
+import { LeaseKeeper } from '../writer/leases/lease-keeper.ts';
+import type { ConfirmedState } from '../writer/leases/lease-recovery.ts';
+import { LeaseScope } from '../writer/leases/lease-scope.ts';
 import type { Checkpoint } from '../writer/types.ts';
 
 const DEADLINE_MS = 2_000;

@@ -10,7 +10,7 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { AuthWriter } from '../writer/auth/auth-writer.ts';
 import { HeldAuthFiles } from '../writer/auth/held-auth.ts';
 import { checkpointKey } from '../writer/checkpoint.ts';
-import { LeaseKeeper } from '../writer/lease-keeper.ts';
+import { LeaseKeeper } from '../writer/leases/lease-keeper.ts';
 import type { DestinationParts } from '../writer/parts.ts';
 import { DestinationWriter, type WriterOptions } from '../writer/writer.ts';
 

@@ -21,7 +21,7 @@ import type { ReplicationEnd, RetireResult, SourceStream } from '../source/strea
 import { logUnmatchedPrefixes } from '../source/unmatched-prefixes.ts';
 import { settleAtStart } from '../writer/auth/settle-held.ts';
 import { KeyRestorer } from '../writer/key-restorer.ts';
-import { LeaseSweep } from '../writer/lease-sweep.ts';
+import { LeaseSweep } from '../writer/leases/lease-sweep.ts';
 import { ownershipOf } from '../writer/ownership.ts';
 import { renamedAuth } from '../writer/planner/renamed-auth.ts';
 import type { Checkpoint } from '../writer/types.ts';

@@ -12,7 +12,7 @@ import type { KeySnapshot, SnapshotRow } from '../../storage/snapshot/snapshot-f
 import type { State } from '../../storage/state/state.ts';
 import { storeReader, type TableReader } from '../../storage/state/state-tables.ts';
 import type { Store } from '../../storage/state/store.ts';
-import type { SeedingTarget } from '../writer/seeding.ts';
+import type { SeedingTarget } from '../writer/seeding/seeding.ts';
 import type { DestinationWriter } from '../writer/writer.ts';
 import { BootstrapProgress } from './bootstrap-progress.ts';
 import { SkippedDeletes } from './skipped-deletes.ts';

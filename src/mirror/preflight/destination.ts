@@ -20,8 +20,8 @@ import { compareRevisions, readRevisions } from '../guards/revisions.ts';
 import { findLoop, isActive, pairReversedError } from '../guards/upstream.ts';
 import { checkpointKey, readCheckpoint } from '../writer/checkpoint.ts';
 import { mayCompact } from '../writer/may-compact.ts';
-import { neededSeeding } from '../writer/on-nonempty.ts';
 import { refuseSource, type SourceIdentity } from '../writer/refuse-source.ts';
+import { neededSeeding } from '../writer/seeding/on-nonempty.ts';
 import { refusePromoted } from '../writer/validate-checkpoint.ts';
 import { type Limit, maxRequestBytes, maxTxnOps } from './limits.ts';
 

@@ -23,7 +23,7 @@ import {
   writePutOp,
   writeVersionCompare,
 } from '../../etcd/wire/txn-encode.ts';
-import type { LeaseKeeper } from '../writer/lease-keeper.ts';
+import type { LeaseKeeper } from '../writer/leases/lease-keeper.ts';
 import type { PromotedPairs } from './promoted-pairs.ts';
 
 /** Requests in flight. Enough for the server to batch its fsyncs. */

@@ -21,7 +21,7 @@ import type { State } from '../../storage/state/state.ts';
 import { hasRevisions } from '../guards/revisions.ts';
 import type { RetireResult } from '../source/stream.ts';
 import { settleHeld } from '../writer/auth/settle-held.ts';
-import { LeaseScope } from '../writer/lease-scope.ts';
+import { LeaseScope } from '../writer/leases/lease-scope.ts';
 import { renamedAuth } from '../writer/planner/renamed-auth.ts';
 import type { Checkpoint } from '../writer/types.ts';
 import { leasesCutShort, PromotionLeases, raisedLeases } from './promotion-leases.ts';

@@ -14,7 +14,7 @@ import type {
 import { requireWritable } from '../guards/destination-health.ts';
 import { readCheckpoint } from '../writer/checkpoint.ts';
 import { mayCompact } from '../writer/may-compact.ts';
-import { neededSeeding } from '../writer/on-nonempty.ts';
+import { neededSeeding } from '../writer/seeding/on-nonempty.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
 import { PromotionRecordStore } from './promotion-record-store.ts';
 import { evaluatePromotion } from './verdict.ts';

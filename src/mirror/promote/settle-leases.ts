@@ -6,7 +6,7 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toId, toNumber } from '../../etcd/client/int64.ts';
 import { leaseKeys, revokeLease } from '../../etcd/client/leases.ts';
 import type { LeaseCounts } from '../../server/promotion/types.ts';
-import { LeaseKeeper } from '../writer/lease-keeper.ts';
+import { LeaseKeeper } from '../writer/leases/lease-keeper.ts';
 
 /*
  * The last step of a promotion. During replication, leases at the destination are "raised" to at

@@ -6,7 +6,7 @@ import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeTouchOp } from '../../etcd/wire/txn-encode.ts';
-import { keyPages } from '../writer/key-pages.ts';
+import { keyPages } from '../writer/paging/key-pages.ts';
 
 const IN_FLIGHT = 16;
 /**

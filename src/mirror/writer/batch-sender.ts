@@ -1,7 +1,7 @@
 import { yieldTurn } from '../../base/util/yield-turn.ts';
 import { entryId } from '../../etcd/wire/entry-id.ts';
 import type { GuardedCommits } from './guarded-commits.ts';
-import type { LeaseRecovery } from './lease-recovery.ts';
+import type { LeaseRecovery } from './leases/lease-recovery.ts';
 import { splitOversize } from './oversize.ts';
 import type { DestinationParts } from './parts.ts';
 import { type Batch, hasEffects, type OversizeEntry } from './planner/batch.ts';

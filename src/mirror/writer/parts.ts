@@ -4,7 +4,7 @@ import type { KeyFilter } from '../../base/model/key-filter.ts';
 import type { TxnLimits } from '../../config/txn-limits.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { AuthWriter } from './auth/auth-writer.ts';
-import type { LeaseKeeper } from './lease-keeper.ts';
+import type { LeaseKeeper } from './leases/lease-keeper.ts';
 
 /** The client, helpers and settings shared by all code that writes to a destination. */
 export interface DestinationParts {

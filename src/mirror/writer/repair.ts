@@ -8,14 +8,14 @@ import { readAuth } from '../../etcd/client/read-auth.ts';
 import { authDifference } from './auth/auth-difference.ts';
 import { isUtf8Name } from './auth/auth-subject.ts';
 import type { GuardedCommits } from './guarded-commits.ts';
-import { type ConfirmedState, type LeaseRecovery, leasedKeys } from './lease-recovery.ts';
-import { LeaseScope } from './lease-scope.ts';
+import { type ConfirmedState, type LeaseRecovery, leasedKeys } from './leases/lease-recovery.ts';
+import { LeaseScope } from './leases/lease-scope.ts';
 import { foreignAuth, isSessionLease, type Ownership, ownershipOf } from './ownership.ts';
+import { liveLeases } from './paging/state-pages.ts';
 import type { DestinationParts } from './parts.ts';
 import { type KeyOp, OpBuffer, opOf, splitOps } from './planner/key-op.ts';
 import type { KeyContent } from './planner/page-cursor.ts';
 import { renamedAuth } from './planner/renamed-auth.ts';
-import { liveLeases } from './state-pages.ts';
 import type { Checkpoint } from './types.ts';
 
 /** Number of keys read at once. Their values are in memory together. */

@@ -3,7 +3,7 @@ import type { KeyRange } from '../../base/model/ranges.ts';
 import { isResponseTooLarge } from '../../etcd/client/grpc-errors.ts';
 import { KeyValueFields } from '../../etcd/wire/backend.ts';
 import { Reader } from '../../etcd/wire/cursor.ts';
-import { PAGE_BYTES, Pager } from '../../mirror/writer/pager.ts';
+import { PAGE_BYTES, Pager } from '../../mirror/writer/paging/pager.ts';
 import type { RangePage } from './messages.ts';
 import type { RangeReader } from './range-reader.ts';
 

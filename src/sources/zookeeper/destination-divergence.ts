@@ -4,7 +4,7 @@ import { retry } from '../../base/util/retry.ts';
 import type { Context } from '../../config/context.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
-import { targetPages } from '../../mirror/writer/key-pages.ts';
+import { targetPages } from '../../mirror/writer/paging/key-pages.ts';
 import type { Checkpoint } from '../../mirror/writer/types.ts';
 import type { KeySnapshot } from '../../storage/snapshot/snapshot-file.ts';
 import { hex } from './packets.ts';

@@ -5,7 +5,7 @@ import { createLogger } from '../../../src/base/logger.ts';
 import { NEW_AUTH_STATE } from '../../../src/base/model/auth.ts';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
 import { SnapshotInstall } from '../../../src/mirror/pipeline/snapshot-install.ts';
-import type { SeedingTarget } from '../../../src/mirror/writer/seeding.ts';
+import type { SeedingTarget } from '../../../src/mirror/writer/seeding/seeding.ts';
 import type { Checkpoint } from '../../../src/mirror/writer/types.ts';
 import type { DestinationWriter } from '../../../src/mirror/writer/writer.ts';
 import { PendingSnapshots } from '../../../src/storage/snapshot/pending-snapshots.ts';

@@ -10,7 +10,7 @@ import { toNumber } from '../../../src/etcd/client/int64.ts';
 import { LeaseTtlRestorer } from '../../../src/mirror/promote/lease-ttl-restorer.ts';
 import { PromotedPairs } from '../../../src/mirror/promote/promoted-pairs.ts';
 import { rewriteStaleKeys } from '../../../src/mirror/promote/stale-keys.ts';
-import { LeaseKeeper } from '../../../src/mirror/writer/lease-keeper.ts';
+import { LeaseKeeper } from '../../../src/mirror/writer/leases/lease-keeper.ts';
 import { availableReleases } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 

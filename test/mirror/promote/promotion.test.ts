@@ -10,7 +10,10 @@ import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import { MirrorPromotion } from '../../../src/mirror/promote/promotion.ts';
 import type { PromotionPipeline } from '../../../src/mirror/promote/promotion-pipeline.ts';
-import { AuthRecheck, type AuthRecheckOptions } from '../../../src/mirror/writer/auth-recheck.ts';
+import {
+  AuthRecheck,
+  type AuthRecheckOptions,
+} from '../../../src/mirror/writer/auth/auth-recheck.ts';
 import { encodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
 import type { DestinationParts } from '../../../src/mirror/writer/parts.ts';
 import type { Checkpoint } from '../../../src/mirror/writer/types.ts';

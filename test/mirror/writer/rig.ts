@@ -12,11 +12,11 @@ import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { AuthWriter } from '../../../src/mirror/writer/auth/auth-writer.ts';
 import { HeldAuthFiles } from '../../../src/mirror/writer/auth/held-auth.ts';
 import { checkpointKey } from '../../../src/mirror/writer/checkpoint.ts';
-import { LeaseKeeper } from '../../../src/mirror/writer/lease-keeper.ts';
-import type { OnNonempty } from '../../../src/mirror/writer/on-nonempty.ts';
+import { LeaseKeeper } from '../../../src/mirror/writer/leases/lease-keeper.ts';
 import { effectsOf } from '../../../src/mirror/writer/planner/effects.ts';
-import type { Rows } from '../../../src/mirror/writer/row-fill.ts';
-import type { SeedingReport } from '../../../src/mirror/writer/seeding.ts';
+import type { OnNonempty } from '../../../src/mirror/writer/seeding/on-nonempty.ts';
+import type { Rows } from '../../../src/mirror/writer/seeding/row-fill.ts';
+import type { SeedingReport } from '../../../src/mirror/writer/seeding/seeding.ts';
 import { DestinationWriter } from '../../../src/mirror/writer/writer.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
 

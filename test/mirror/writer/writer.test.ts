@@ -8,7 +8,7 @@ import { KeyFilter } from '../../../src/base/model/key-filter.ts';
 import { txnLimits } from '../../../src/config/txn-limits.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import type { AuthWriter } from '../../../src/mirror/writer/auth/auth-writer.ts';
-import { LeaseKeeper } from '../../../src/mirror/writer/lease-keeper.ts';
+import { LeaseKeeper } from '../../../src/mirror/writer/leases/lease-keeper.ts';
 import { DestinationWriter, type WriterOptions } from '../../../src/mirror/writer/writer.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
 import { advanceUntil, useFakeClock } from '../../kit/clock.ts';

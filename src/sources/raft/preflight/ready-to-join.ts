@@ -12,8 +12,8 @@ import {
 } from '../../../mirror/preflight/destination.ts';
 import { checkDisk } from '../../../mirror/preflight/local.ts';
 import { checkpointKey, readCheckpoint } from '../../../mirror/writer/checkpoint.ts';
-import { neededSeeding } from '../../../mirror/writer/on-nonempty.ts';
 import { refuseSharedLeases } from '../../../mirror/writer/refuse-source.ts';
+import { neededSeeding } from '../../../mirror/writer/seeding/on-nonempty.ts';
 import {
   convertCheckpoint,
   validateCheckpoint,

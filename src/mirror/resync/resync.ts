@@ -1,0 +1,167 @@
+import { randomBytes } from 'node:crypto';
+import { isSourceAccessDenied } from '../../base/errors/error-codes.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { type ByteString, EMPTY_BYTES, utf8ToByteString } from '../../base/model/bytes.ts';
+import type { Context } from '../../config/context.ts';
+import { openDestinationClient } from '../../config/destination-client.ts';
+import { keyFilterOf } from '../../config/key-filter.ts';
+import type { Config } from '../../config/options.ts';
+import { openSourceClient } from '../../config/source-client.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { toNumber } from '../../etcd/client/int64.ts';
+import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
+import { readDivergence } from '../../storage/data-dir/divergence.ts';
+import type { IdentifySource } from '../source/source.ts';
+import {
+  checkpointKey,
+  type ExistingCheckpoint,
+  filterHash,
+  readCheckpoint,
+  readCheckpoints,
+  replaceCheckpoints,
+  tryDecodeCheckpoint,
+} from '../writer/checkpoint.ts';
+import { sameClusterError } from '../writer/refuse-source.ts';
+import { neededSeeding } from '../writer/seeding/on-nonempty.ts';
+import type { Checkpoint } from '../writer/types.ts';
+import { planResync, type ResyncPlan } from './plan-resync.ts';
+
+/**
+ * Replacing the checkpoint races with a running etcd-syncer, which keeps updating it until it sees
+ * the replacement.
+ */
+const ATTEMPTS = 20;
+
+interface ResyncOptions extends Context {
+  readonly identify: IdentifySource;
+  readonly dryRun: boolean;
+  readonly isForced: boolean;
+}
+
+export interface ResyncReport extends ResyncPlan {
+  readonly clusterId: bigint;
+  readonly sourceRevision: number | undefined;
+}
+
+/**
+ * Implements `resync`, for a source whose past has changed, as after a restore from a backup. It
+ * only replaces the checkpoint, the key at the destination that records how far replication has
+ * got. The new checkpoint makes a running etcd-syncer, or the next one to start, discard its data
+ * directory and compare the whole destination with the source's current data.
+ *
+ * Throws SAME_CLUSTER, DEST_NOT_EMPTY, or a refusal from `planResync`.
+ */
+export async function resync(options: ResyncOptions): Promise<ResyncReport> {
+  const { config } = options;
+  const { clusterId } = await options.identify(options);
+  const hasSourceEndpoints = config.sourceEndpoints.length > 0;
+  using source = hasSourceEndpoints ? await openSourceClient(options) : undefined;
+  using client = await openDestinationClient(options);
+  for (let attempt = 1; ; attempt += 1) {
+    const report = await attemptResync(options, source, client, clusterId);
+    if (report !== undefined) return report;
+    if (attempt === ATTEMPTS) {
+      throw new SyncerError(
+        'DEST_UNREACHABLE',
+        'the checkpoint changed during every attempt to replace it: try again',
+      );
+    }
+  }
+}
+
+/** Returns undefined if a checkpoint changed concurrently. */
+async function attemptResync(
+  { config, dryRun, isForced }: ResyncOptions,
+  source: EtcdClient | undefined,
+  client: EtcdClient,
+  clusterId: bigint,
+): Promise<ResyncReport | undefined> {
+  const prefix = utf8ToByteString(config.checkpointPrefix);
+  const key = checkpointKey(prefix, clusterId);
+  const atAnyEndpoint = <T>(request: () => Promise<T>) =>
+    tryEachEndpoint(config.destEndpoints, request);
+  // This throws on an unreadable checkpoint. An operator may have overwritten it on purpose to lock
+  // out every etcd-syncer, and a resync must not undo that.
+  const atDestination = await atAnyEndpoint(() => readCheckpoint(client, key));
+  const sourceRevision = await readSourceRevision(
+    source,
+    key,
+    atDestination.checkpoint,
+    atDestination.answeredBy === clusterId,
+  );
+  const found = await atAnyEndpoint(() => readCheckpoints(client, prefix));
+  const plan = planResync({
+    clusterId,
+    sourceRevision,
+    found,
+    filter: filterHash(keyFilterOf(config)),
+    recordedDivergence: (await readDivergence(config.dataDir))?.message,
+    isForced,
+    nowMs: Date.now(),
+  });
+  const report = { ...plan, clusterId, sourceRevision };
+  if (plan.next === undefined) return report;
+  const next =
+    plan.before === undefined ? await applyNonemptyPolicy(plan.next, config, client) : plan.next;
+  if (dryRun) return report;
+  const writer = randomBytes(8).toString('hex');
+  const changes = [{ key, version: versionOf(found, clusterId), checkpoint: { ...next, writer } }];
+  const { before } = plan;
+  if (before !== undefined && before.clusterId !== clusterId) {
+    // The source has a new cluster ID. `successor` stops any process that still follows the old
+    // one.
+    const superseded = { ...before, successor: clusterId, writer };
+    const version = versionOf(found, before.clusterId);
+    changes.push({ key: checkpointKey(prefix, before.clusterId), version, checkpoint: superseded });
+  }
+  return (await replaceCheckpoints(client, changes)) ? report : undefined;
+}
+
+/**
+ * Applies --on-nonempty to a destination without a checkpoint, whose keys may belong to other
+ * writers. Throws DEST_NOT_EMPTY if the policy refuses them.
+ */
+async function applyNonemptyPolicy(
+  next: Omit<Checkpoint, 'writer'>,
+  config: Config,
+  client: EtcdClient,
+): Promise<Omit<Checkpoint, 'writer'>> {
+  const { onNonempty } = config;
+  await neededSeeding(undefined, client, keyFilterOf(config), onNonempty);
+  return onNonempty === 'merge' ? { ...next, keepsForeign: true } : next;
+}
+
+function versionOf(found: readonly ExistingCheckpoint[], clusterId: bigint): number {
+  return found.find(({ checkpoint }) => checkpoint.clusterId === clusterId)?.version ?? 0;
+}
+
+/**
+ * Reads the source's revision linearizably, which also proves that the source is usable: a
+ * consistent standby must not be given up for a source that cannot be replicated. Returns undefined
+ * if the user lacks permission, or if only peer URLs are configured.
+ *
+ * Throws SAME_CLUSTER if the source has the destination's own checkpoint.
+ */
+async function readSourceRevision(
+  source: EtcdClient | undefined,
+  key: ByteString,
+  atDestination: Checkpoint | undefined,
+  hasSameClusterId: boolean,
+): Promise<number | undefined> {
+  if (source === undefined) return undefined;
+  try {
+    const { header, kvs } = await tryEachEndpoint(source.endpoints, () =>
+      source.range({ key: Buffer.from(key, 'latin1') }),
+    );
+    const atSource = tryDecodeCheckpoint(kvs?.[0]?.value ?? EMPTY_BYTES);
+    // Compare the IDs of the processes that wrote the checkpoints, because the position may advance
+    // between the two reads.
+    if (hasSameClusterId && atSource?.writer === atDestination?.writer)
+      throw sameClusterError(atDestination?.clusterId ?? 0n);
+    return toNumber(header?.revision);
+  } catch (error) {
+    const { code } = toSyncerError(error);
+    if (isSourceAccessDenied(code)) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,187 @@
+import { SyncerError } from '../../../base/errors/errors.ts';
+import type { ByteString } from '../../../base/model/bytes.ts';
+import type { KeyFilter } from '../../../base/model/key-filter.ts';
+import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
+import { checkpointKey, filterHash, readCheckpoints } from '../checkpoint.ts';
+import type { CheckpointScope } from '../guarded-commits.ts';
+import { targetPages } from '../paging/key-pages.ts';
+import type { DestinationParts } from '../parts.ts';
+import type { Checkpoint, SeedingMark } from '../types.ts';
+import { fullComparisonMark } from '../validate-checkpoint.ts';
+
+/*
+ * Applies --on-nonempty at startup, just before the writer claims the checkpoint (the destination
+ * key that records replication's progress). Keys that etcd-syncer did not write are "foreign":
+ * `refuse` stops at them, `merge` keeps them and `prune` deletes them. A seeding mark in the
+ * checkpoint requests a comparison of all keys with the source's before replication continues.
+ */
+
+/** The policy for keys that the destination already holds before the first write. */
+export type OnNonempty = 'refuse' | 'merge' | 'prune';
+
+interface ClaimOptions {
+  readonly onNonempty: OnNonempty;
+  readonly isSourceGone: boolean;
+}
+
+/**
+ * Decides which settings to record in the claimed checkpoint, and whether the destination must be
+ * compared first. Throws like neededSeeding.
+ *
+ * @param found the destination's checkpoint
+ */
+export async function planClaim(
+  found: Checkpoint | undefined,
+  { client, filter, auth, logger }: DestinationParts,
+  { onNonempty, isSourceGone }: ClaimOptions,
+): Promise<CheckpointScope & Pick<Checkpoint, 'seeding'>> {
+  const replicatesAuth = auth !== undefined;
+  // A comparison needs the source. In a promotion without it, changed prefixes are an error and
+  // nothing is pruned.
+  const mode = isSourceGone ? 'refuse' : onNonempty;
+  const needed = await neededSeeding(found, client, filter, mode);
+  // Later entries would not supply the users and roles that were skipped until now.
+  const lacksAuth = found?.skipsAuth === true && replicatesAuth;
+  // In a service registry, other clients may bind replicated keys to their own leases, which may
+  // have expired while no process was watching. Compare to restore those keys, but only if the
+  // comparison keeps foreign ones.
+  const mayLackSharedKeys =
+    filter.sharesKeys && (found?.index ?? 0) > 0 && keepsForeign(found, mode);
+  const seeding =
+    (lacksAuth || mayLackSharedKeys) && !isSourceGone ? fullComparisonMark(found) : needed;
+  if (found?.keepsForeign === true && mode === 'prune') {
+    logger.warn('--on-nonempty=prune: keys that exist only at the destination will be deleted');
+  }
+  // A comparison covers only the new prefixes, so it cannot find keys under the old ones.
+  if (hasOtherFilter(found, filter)) {
+    logger.warn(
+      'keys written under the previous prefixes are kept even if the new prefixes exclude them: delete them manually',
+    );
+  }
+  return {
+    filter: filterHash(filter),
+    skipsAuth: !replicatesAuth || (lacksAuth && isSourceGone),
+    keepsForeign: onNonempty === 'merge' || keepsForeign(found, mode),
+    seeding,
+  };
+}
+
+/** Returns true if the destination was written with different prefixes. */
+function hasOtherFilter(found: Checkpoint | undefined, filter: KeyFilter): boolean {
+  return found?.filter !== undefined && found.filter !== filterHash(filter);
+}
+
+/**
+ * Returns true if keys that exist only at the destination may be foreign and must be kept. That
+ * holds from a start with `merge` until a start with `prune`.
+ *
+ * @param found the destination's checkpoint
+ */
+export function keepsForeign(found: Checkpoint | undefined, mode: OnNonempty): boolean {
+  return mode === 'merge' || (mode !== 'prune' && found?.keepsForeign === true);
+}
+
+/**
+ * Checks that the replicated ranges may be written, and returns a seeding mark if the destination
+ * must be compared first. Throws DEST_NOT_EMPTY if existing keys are in the way and the mode is
+ * `refuse`.
+ *
+ * @param found the destination's checkpoint
+ */
+export async function neededSeeding(
+  found: Checkpoint | undefined,
+  client: EtcdClient,
+  filter: KeyFilter,
+  mode: OnNonempty,
+): Promise<SeedingMark | undefined> {
+  return found === undefined
+    ? await seedingWithoutCheckpoint(client, filter, mode)
+    : seedingWithCheckpoint(found, filter, mode);
+}
+
+/**
+ * Applies --on-nonempty before the first checkpoint is written. If the replicated ranges hold keys,
+ * `refuse` throws DEST_NOT_EMPTY with an example, and `merge` keeps them. `prune` requests a
+ * comparison, which deletes only the keys that the source lacks. Checkpoints and keys that the
+ * filter excludes are always kept.
+ */
+async function seedingWithoutCheckpoint(
+  client: EtcdClient,
+  filter: KeyFilter,
+  mode: OnNonempty,
+): Promise<SeedingMark | undefined> {
+  if (mode === 'merge') {
+    await refuseFormerCluster(client, filter);
+    return undefined;
+  }
+  const pages = targetPages({
+    client,
+    filter,
+    after: '' as ByteString,
+    keysOnly: true,
+    // The caller retries the whole check.
+    retry: (_, attempt) => attempt(),
+  });
+  for await (const [first] of pages) {
+    if (mode === 'prune') return fullComparisonMark(undefined);
+    throw new SyncerError(
+      'DEST_NOT_EMPTY',
+      `the destination already holds keys, such as ${JSON.stringify(first?.[0])}`,
+    );
+  }
+  return undefined;
+}
+
+/**
+ * Throws DEST_CHECKPOINT_FOREIGN instead of merging into data that another cluster ID left under
+ * the same prefixes. A source that was recreated, or restored with another token, has a new cluster
+ * ID. Its former keys would be treated as foreign, and those that it no longer has would stay
+ * forever.
+ */
+async function refuseFormerCluster(client: EtcdClient, filter: KeyFilter): Promise<void> {
+  const hash = filterHash(filter);
+  const former = (await readCheckpoints(client, filter.checkpointPrefix)).find(
+    ({ checkpoint: { filter: otherHash, successor, promoted } }) =>
+      otherHash === hash && successor === undefined && promoted === undefined,
+  );
+  if (former === undefined) return;
+  const id = former.checkpoint.clusterId.toString(16);
+  const text = `the destination holds data from cluster ${id} under these prefixes: if the source was restored or recreated from that cluster, run \`etcd-syncer resync\``;
+  throw new SyncerError('DEST_CHECKPOINT_FOREIGN', text);
+}
+
+/**
+ * Decides whether changed options require a comparison. Keys that the new filter adds were never
+ * written, and other keys may be in their place, so the destination must be compared; with
+ * `refuse`, DEST_NOT_EMPTY is thrown instead. It is also compared when foreign keys that were kept
+ * so far are now to be pruned.
+ */
+function seedingWithCheckpoint(
+  found: Checkpoint,
+  filter: KeyFilter,
+  mode: OnNonempty,
+): SeedingMark | undefined {
+  if (hasOtherFilter(found, filter)) refuseMisjoined(found, filter);
+  if (found.keepsForeign === true && mode === 'prune') return fullComparisonMark(found);
+  if (!hasOtherFilter(found, filter)) return undefined;
+  if (mode !== 'refuse') return fullComparisonMark(found);
+  throw new SyncerError(
+    'DEST_NOT_EMPTY',
+    'the destination was written with a different --prefix, --exclude-prefix or --dest-prefix: use the previous values, or set --on-nonempty to merge or prune to compare it with the source',
+  );
+}
+
+/**
+ * Throws DEST_PATHS_MISJOINED for keys that an earlier release wrote with the same options but
+ * under different names. No mode can repair them: a comparison does not cover /newFoo when the keys
+ * belong under /new/, and such a key may belong to another writer.
+ */
+function refuseMisjoined(found: Checkpoint, filter: KeyFilter): void {
+  const text = filter.concatenatedText;
+  if (text === undefined || found.filter !== filterHash({ text })) return;
+  const key = checkpointKey(filter.checkpointPrefix, found.clusterId);
+  throw new SyncerError(
+    'DEST_PATHS_MISJOINED',
+    `an earlier release joined --prefix and --dest-prefix with a missing or doubled slash, so the keys it wrote have wrong names. Delete those keys and the checkpoint ${key} at the destination, then start with an empty data directory`,
+  );
+}

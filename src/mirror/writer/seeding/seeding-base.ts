@@ -1,0 +1,75 @@
+import type { ByteString } from '../../../base/model/bytes.ts';
+import type { AuthState } from '../../../base/model/changes.ts';
+import type { Position } from '../../../base/model/position.ts';
+import type { ConfirmedState } from '../leases/lease-recovery.ts';
+import type { SeedingMark } from '../types.ts';
+
+/*
+ * Seeding brings the destination to a snapshot by writing the difference. That needs a "base" which
+ * says what the destination holds now: preferably the state (the local copy of the source's data),
+ * otherwise all keys read from the destination. The seeding mark, stored at the destination,
+ * records the base and the last key `reached`, so that an interrupted seeding can resume.
+ */
+
+/** The value of `reached` before the first key. */
+export const NO_KEY = '' as ByteString;
+
+/** The starting point of a seeding. */
+interface SeedingBase {
+  readonly mark: SeedingMark;
+  /** The state that the destination is known to hold; undefined if its keys must be read. */
+  readonly before: ConfirmedState | undefined;
+  /**
+   * The source's users and roles that the destination is known to have; undefined if they must be
+   * read. They must be read after most interruptions: the earlier attempt may have changed some, or
+   * its purpose may have been to copy users and roles that were not replicated until then.
+   */
+  readonly authBefore: AuthState | undefined;
+}
+
+/**
+ * Chooses what to compare the snapshot with, and the key to start from. The state describes the
+ * destination only if no lease was lost there since, because keys are deleted with their lease. An
+ * interrupted seeding is resumed under the same condition.
+ *
+ * @param interrupted the mark of an earlier attempt
+ * @param checkpointState the state as of the last entry that the destination has
+ * @param existingLeases the destination's leases
+ */
+export function chooseBase(
+  interrupted: SeedingMark | undefined,
+  { position, state }: { readonly position: Position; readonly state: ConfirmedState },
+  checkpointState: ConfirmedState | undefined,
+  existingLeases: ReadonlySet<bigint>,
+): SeedingBase {
+  const start = (base: SeedingMark['base']): SeedingMark => ({
+    ...position,
+    reached: NO_KEY,
+    base,
+  });
+  if (interrupted === undefined) {
+    const before =
+      checkpointState !== undefined && !hasLostLease(checkpointState, existingLeases)
+        ? checkpointState
+        : undefined;
+    const mark = start(before === undefined ? 'destination' : 'state');
+    return { mark, before, authBefore: checkpointState?.auth };
+  }
+  const isSameSnapshot = interrupted.index === position.index && interrupted.term === position.term;
+  const before = isSameSnapshot && interrupted.base === 'state' ? checkpointState : undefined;
+  // A resumed run that started from the state also takes users and roles from it, since the
+  // destination's passwords cannot be read.
+  const authBefore = before?.auth;
+  if (isSameSnapshot && !hasLostLease(state, existingLeases))
+    return { mark: interrupted, before, authBefore };
+  return { mark: start('destination'), before: undefined, authBefore };
+}
+
+/** Returns true if a lease that has keys in the state is missing at the destination. */
+function hasLostLease(state: ConfirmedState, existingLeases: ReadonlySet<bigint>): boolean {
+  for (const [id] of state.leases()) {
+    if (existingLeases.has(id)) continue;
+    for (const _ of state.scanAttachments(id)) return true;
+  }
+  return false;
+}

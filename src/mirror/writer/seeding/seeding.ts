@@ -1,0 +1,566 @@
+import { SyncerError } from '../../../base/errors/errors.ts';
+import { NEW_AUTH_STATE } from '../../../base/model/auth.ts';
+import type { ByteString } from '../../../base/model/bytes.ts';
+import type { AuthState } from '../../../base/model/changes.ts';
+import type { Position } from '../../../base/model/position.ts';
+import { visibleLeaseIds } from '../../../etcd/client/leases.ts';
+import { readAuth } from '../../../etcd/client/read-auth.ts';
+import { authDifference } from '../auth/auth-difference.ts';
+import type { GuardedCommits } from '../guarded-commits.ts';
+import { type ConfirmedState, leasedKeys, leaseIdsOf } from '../leases/lease-recovery.ts';
+import { LeaseScope } from '../leases/lease-scope.ts';
+import { foreignAuth, isSessionLease, type Ownership, ownershipOf } from '../ownership.ts';
+import { targetPages } from '../paging/key-pages.ts';
+import { statePages } from '../paging/state-pages.ts';
+import type { DestinationParts } from '../parts.ts';
+import { type DifferenceChunk, difference } from '../planner/difference.ts';
+import { fitsRequest, type KeyOp, OpBuffer, splitOps } from '../planner/key-op.ts';
+import type { KeyContent, KeyPage } from '../planner/page-cursor.ts';
+import { renamedAuth } from '../planner/renamed-auth.ts';
+import type { Checkpoint, SeedingMark } from '../types.ts';
+import { PipelinedBatches } from './pipelined-batches.ts';
+import { revisionsAfterState } from './recent-writes.ts';
+import { RowFill, type Rows } from './row-fill.ts';
+import { chooseBase, NO_KEY } from './seeding-base.ts';
+
+const GRANTS_AT_ONCE = 1_000;
+/** The state file's mapped memory is released after this many chunks, of up to 1 MiB each. */
+const CHUNKS_PER_RELEASE = 48;
+/**
+ * The mark stores at most this many bytes of the last key reached. It is sent with every batch, in
+ * the checkpoint and in the compare on its previous value, and must fit next to the keys.
+ * Truncating is safe: a prefix sorts before the key, so a restart only repeats some comparisons.
+ */
+const MAX_MARK_BYTES = 512;
+
+interface SeedingOptions {
+  readonly commits: GuardedCommits;
+  readonly signal: AbortSignal;
+  /** Returns the number of lease recoveries so far. */
+  readonly recoveries: () => number;
+}
+
+export interface SeedingTarget {
+  /** The position to bring the destination to. */
+  readonly position: Position;
+  readonly state: ConfirmedState;
+  /**
+   * Returns the state at the destination's checkpoint, or undefined if it is not available. Called
+   * once all earlier entries are confirmed.
+   */
+  readonly before: () => ConfirmedState | undefined;
+  /**
+   * Used if `before` returns no state. Returns the source's data at some other position. What it
+   * contains was replicated, and so may be deleted at the destination.
+   */
+  readonly owned?: () => ConfirmedState | undefined;
+  /** The last entry in `owned`. Keys that were written for later entries count as replicated too. */
+  readonly ownedIndex?: number;
+  /**
+   * The source's data from before the last `resync`, as far as it was written to the destination.
+   * Used like `owned`.
+   */
+  readonly former?: ConfirmedState | undefined;
+  /** Source keys that were deleted by entries after the checkpoint. They count as replicated. */
+  readonly deleted?: ReadonlySet<ByteString>;
+  /**
+   * Only for an empty destination: the rows that make up `state`. `state` has its leases from the
+   * start, and everything else once the rows have been read.
+   */
+  readonly rows?: Rows;
+  /** Releases the mapped memory of the file behind `state`. Called while it is not being read. */
+  readonly releaseMapped?: () => Promise<void>;
+  /**
+   * Called with the number of rows sent or keys compared, and the number of writes that they
+   * caused.
+   */
+  readonly onProgress: (done: number, writes: number) => void;
+  /** Called if sending the rows was not enough, and all keys are compared afterwards. */
+  readonly onComparing?: () => void;
+}
+
+export interface SeedingReport {
+  /** What the snapshot was compared with; `nothing` if the rows were sent as they were read. */
+  readonly base: SeedingMark['base'] | 'nothing';
+  /** The keys compared and written by this process, excluding earlier runs. */
+  readonly compared: number;
+  readonly puts: number;
+  readonly deletes: number;
+}
+
+/**
+ * Brings the destination to a snapshot by writing the difference. A key that the snapshot has is
+ * never deleted, even temporarily. The checkpoint (the destination key that records replication's
+ * position) keeps its old position until everything is written. Meanwhile it holds a "mark" with
+ * the last key reached, so that a restart can resume.
+ *
+ * A "state" is a local copy of the source's data at some position. Destination data is "foreign" if
+ * it does not belong to this pair (this etcd-syncer with its source and destination); see
+ * ownership.ts.
+ */
+export class Seeding {
+  readonly #destination: DestinationParts;
+  readonly #options: SeedingOptions;
+  readonly #target: SeedingTarget;
+  /** Leases whose TTL differs in the snapshot. etcd cannot change a TTL, so they are recreated. */
+  readonly #changedLeases = new Set<bigint>();
+  /** The destination revisions that this pair has written, but that no state reflects. */
+  #recentRevisions: ReadonlySet<number> = new Set();
+  /** The leases of the keys that were found with such a revision. */
+  readonly #recentLeases = new Set<bigint>();
+  #mark: SeedingMark;
+  /** The state that the destination is known to hold; undefined if its keys must be read. */
+  #destinationState: ConfirmedState | undefined;
+  /**
+   * A state that this pair has written to the destination. Its keys, users and roles may be
+   * deleted, and its leases revoked.
+   */
+  #replicatedState: ConfirmedState | undefined;
+  /**
+   * The destination's users and roles, with permissions under the destination's prefix; undefined
+   * if they must be read.
+   */
+  #authBefore: AuthState | undefined;
+  readonly #buffer: OpBuffer;
+  #compared = 0;
+  #puts = 0;
+  #deletes = 0;
+  /** True if sending the snapshot's rows was enough, so no keys had to be compared. */
+  #isFilled = false;
+  #chunks = 0;
+  readonly #batches: PipelinedBatches;
+
+  constructor(parts: DestinationParts, options: SeedingOptions, target: SeedingTarget) {
+    this.#destination = parts;
+    this.#options = options;
+    this.#target = target;
+    this.#buffer = new OpBuffer(parts.limits);
+    this.#batches = new PipelinedBatches(options.commits, options.signal);
+    this.#mark = { ...target.position, reached: NO_KEY, base: 'state' };
+  }
+
+  async run(): Promise<void> {
+    const { leases, filter, logger } = this.#destination;
+    const { commits } = this.#options;
+    const checkpointState = this.#target.before();
+    const { former, owned } = this.#target;
+    this.#replicatedState =
+      checkpointState ?? former ?? (this.#hasNoPosition ? undefined : owned?.());
+    const existingLeases = await this.#listDestinationLeases();
+    const interrupted = commits.checkpoint?.seeding;
+    const { mark, before, authBefore } = chooseBase(
+      interrupted,
+      this.#target,
+      checkpointState,
+      existingLeases,
+    );
+    this.#mark = mark;
+    this.#destinationState = before;
+    this.#authBefore = authBefore && renamedAuth(authBefore, filter);
+    const { base, reached } = mark;
+    logger.info({ ...this.#target.position, base, resumed: reached !== NO_KEY }, 'seeding');
+    this.#warnOfMerge();
+    // Write the mark first. Once a lost lease is granted again, nothing else shows that its keys
+    // are missing.
+    if (base === 'destination' && reached === NO_KEY) {
+      await commits.commit(this.#checkpoint(mark), new Map());
+    }
+    await this.#grantLeases(existingLeases);
+    leases.start();
+    this.#isFilled = await this.#fill();
+    if (!this.#isFilled) await this.#writeKeys();
+    await this.#recreateChangedLeases();
+    await this.#writeAuth();
+    await this.#revokeLeases(existingLeases);
+    await commits.commit(this.#checkpoint(undefined), new Map());
+    logger.info({ ...this.#target.position, ...this.report }, 'seeded');
+  }
+
+  get report(): SeedingReport {
+    return {
+      base: this.#isFilled ? 'nothing' : this.#mark.base,
+      compared: this.#compared,
+      puts: this.#puts,
+      deletes: this.#deletes,
+    };
+  }
+
+  async #listDestinationLeases(): Promise<Set<bigint>> {
+    const { client } = this.#destination;
+    const { commits } = this.#options;
+    const candidates = () => [
+      ...leaseIdsOf(this.#target.state),
+      ...leaseIdsOf(this.#replicatedState),
+    ];
+    return await commits.retry('list leases', () => visibleLeaseIds(client, candidates));
+  }
+
+  /** True until the destination has received its first entry or complete snapshot. */
+  get #hasNoPosition(): boolean {
+    return (this.#options.commits.checkpoint?.index ?? 0) === 0;
+  }
+
+  /**
+   * True if this pair has written to the destination before, even if a `resync` has since reset the
+   * position.
+   */
+  get #hasWritten(): boolean {
+    return !this.#hasNoPosition || this.#options.commits.checkpoint?.history !== undefined;
+  }
+
+  async #grantLeases(existingLeases: ReadonlySet<bigint>): Promise<void> {
+    const { leases } = this.#destination;
+    const { commits, signal } = this.#options;
+    let missing = new Map<bigint, number>();
+    const grant = async (): Promise<void> => {
+      await commits.retry('grant leases', () => leases.grant(missing));
+      missing = new Map();
+      signal.throwIfAborted();
+    };
+    const { state } = this.#target;
+    const scope = this.#leaseScope;
+    for (const [id, { ttl }] of [...state.leases()]) {
+      const isNeeded = scope.needs(id, state);
+      if (existingLeases.has(id)) this.#adoptLease(id, ttl, isNeeded);
+      else if (isNeeded || this.#isNewLease(id)) missing.set(id, ttl);
+      if (missing.size >= GRANTS_AT_ONCE) await grant();
+    }
+    await grant();
+  }
+
+  #adoptLease(id: bigint, ttl: number, isNeeded: boolean): void {
+    const { leases } = this.#destination;
+    if (!leases.has(id)) leases.adopt(id, ttl);
+    if (!isNeeded) return;
+    leases.markInUse(id);
+    const before = this.#destinationState?.getLease(id);
+    if (before !== undefined && !leases.isSameTtl(before.ttl, ttl)) this.#changedLeases.add(id);
+  }
+
+  /**
+   * True if this pair has definitely not granted the lease before, so it cannot have expired at the
+   * destination.
+   */
+  #isNewLease(id: bigint): boolean {
+    if (!this.#hasWritten) return true;
+    return this.#replicatedState !== undefined && this.#replicatedState.getLease(id) === undefined;
+  }
+
+  /** Decides which leases this pair needs. With a key filter, only those with replicated keys. */
+  get #leaseScope(): LeaseScope {
+    return new LeaseScope(this.#destination.filter, this.#options.commits.checkpoint);
+  }
+
+  get #ownership(): Ownership {
+    const { filter } = this.#destination;
+    const { commits } = this.#options;
+    return ownershipOf(filter, commits.checkpoint);
+  }
+
+  /**
+   * After --on-nonempty=merge, a key that the snapshot lacks is kept as foreign unless a local
+   * state contains it. Warns when no such state is available, because keys that the source has
+   * deleted then stay behind.
+   */
+  #warnOfMerge(): void {
+    if (this.#ownership.keys) return;
+    const { logger } = this.#destination;
+    const { index } = this.#target.position;
+    const begun = this.#interruptedSnapshotIndex;
+    if (begun !== undefined) {
+      logger.warn(
+        { begun, index },
+        'seeding from another snapshot was interrupted: keys that it wrote and the source has since deleted look like foreign keys, and are kept. To remove them, stop, finish seeding from that snapshot, and then use this one',
+      );
+    } else if (this.#hasWritten && this.#replicatedState === undefined && !this.#isAtCheckpoint) {
+      logger.warn(
+        '--on-nonempty=merge: keys that the source deleted recently may look like foreign keys, and stay at the destination. Look for them there and delete them manually',
+      );
+    }
+  }
+
+  /**
+   * True if the mark requests a comparison at the destination's own position. No entry is skipped
+   * then, so the source's later deletes still reach the destination.
+   */
+  get #isAtCheckpoint(): boolean {
+    const { index = 0, seeding } = this.#options.commits.checkpoint ?? {};
+    return seeding !== undefined && seeding.index > 0 && seeding.index <= index;
+  }
+
+  /**
+   * The index of another snapshot that was partly written. No local state records which keys it
+   * added.
+   */
+  get #interruptedSnapshotIndex(): number | undefined {
+    const { index = 0, seeding } = this.#options.commits.checkpoint ?? {};
+    // A mark at or before the checkpoint only requests a full comparison.
+    if (seeding === undefined || seeding.index <= index) return undefined;
+    // Only an older snapshot matters, because finishing it would establish which keys belong to
+    // this pair.
+    return seeding.index < this.#target.position.index ? seeding.index : undefined;
+  }
+
+  #mayDelete(key: ByteString, { lease, revision = 0 }: KeyContent): boolean {
+    if (this.#destinationState !== undefined || this.#ownership.keys) return true;
+    if (this.#recentRevisions.has(revision)) return true;
+    if (isSessionLease(lease, this.#destination.filter, this.#target.state)) return true;
+    const sourceKey = this.#destination.filter.unmap(key);
+    if (this.#target.deleted?.has(sourceKey) === true) return true;
+    return this.#replicatedState?.getKey(sourceKey) !== undefined;
+  }
+
+  /** Returns true if the operation's key is bound to a lease of another client. */
+  #isForeign({ expectedLease = 0n }: KeyOp): boolean {
+    if (expectedLease === 0n || this.#recentLeases.has(expectedLease)) return false;
+    return ![this.#target.state, this.#replicatedState, this.#destinationState].some(
+      state => state?.getLease(expectedLease) !== undefined,
+    );
+  }
+
+  /**
+   * Sends the snapshot's rows to an empty destination as they are read. Returns false if the keys
+   * must still be compared: there are no rows to send, too many were superseded, or a lease was
+   * lost along with its keys. In that case, and after an interruption, the checkpoint keeps the
+   * mark that requests a full comparison.
+   */
+  async #fill(): Promise<boolean> {
+    const { filter } = this.#destination;
+    const { signal, recoveries } = this.#options;
+    const { state, rows, onProgress } = this.#target;
+    if (rows === undefined) return false;
+    const recoveriesBefore = recoveries();
+    const fill = new RowFill(filter, state, rows.compactRevision);
+    // The caller found the destination empty, but a batch that was in flight then may have been
+    // committed since. The rows must be read even in that case, because reading them loads the
+    // state.
+    const isEmpty = this.#hasNoPosition;
+    let read = 0;
+    for await (const batch of rows.batches) {
+      for (const row of batch) {
+        if (!isEmpty || !fill.isWorthwhile) break;
+        const op = fill.op(row);
+        if (op === undefined) continue;
+        this.#add(...op);
+        if (this.#buffer.isFull) await this.#flush(NO_KEY);
+      }
+      read += batch.length;
+      onProgress(read, this.#puts + this.#deletes);
+      signal.throwIfAborted();
+    }
+    await this.#flush(NO_KEY);
+    await this.#batches.drain();
+    if (!isEmpty || !fill.isWorthwhile || recoveries() !== recoveriesBefore) {
+      this.#target.onComparing?.();
+      return false;
+    }
+    this.#compared = read;
+    return true;
+  }
+
+  async #writeKeys(): Promise<void> {
+    const { filter } = this.#destination;
+    const { signal } = this.#options;
+    const { state, onProgress } = this.#target;
+    const { reached } = this.#mark;
+    const existing =
+      this.#destinationState === undefined
+        ? this.#readDestination(reached)
+        : statePages(this.#destinationState, filter, reached);
+    const wanted = this.#unbindChangedLeases(statePages(state, filter, reached));
+    const mayDelete = this.#mayDelete.bind(this);
+    for await (const chunk of difference(existing, wanted, mayDelete, filter.sharesKeys)) {
+      for (const [key, op] of chunk.ops) {
+        if (this.#isForeign(op)) continue;
+        this.#add(key, op);
+        if (this.#buffer.isFull) await this.#flush(key);
+      }
+      this.#chunkDone(chunk);
+      onProgress(this.#compared, this.#puts + this.#deletes);
+      await this.#releaseMapped();
+      signal.throwIfAborted();
+    }
+    await this.#flush(this.#mark.reached);
+    await this.#batches.drain();
+  }
+
+  /** Yields the destination's keys, and notes which of them this pair wrote just before a crash. */
+  async *#readDestination(after: ByteString): AsyncGenerator<KeyPage> {
+    const { client, filter, checkpointKey } = this.#destination;
+    const { ownedIndex } = this.#target;
+    const { commits } = this.#options;
+    const retry = commits.retry.bind(commits);
+    if (ownedIndex !== undefined && (filter.sharesKeys || !this.#ownership.keys)) {
+      this.#recentRevisions = await retry('read earlier checkpoints', () =>
+        revisionsAfterState(client, checkpointKey, ownedIndex),
+      );
+    }
+    for await (const page of targetPages({ client, filter, after, keysOnly: false, retry })) {
+      for (const [, { lease, revision = 0 }] of page) {
+        if (this.#recentRevisions.has(revision)) this.#recentLeases.add(lease);
+      }
+      yield page;
+    }
+  }
+
+  async #releaseMapped(): Promise<void> {
+    this.#chunks += 1;
+    if (this.#chunks % CHUNKS_PER_RELEASE !== 0) return;
+    // An in-flight batch may fail because of a lost lease, and its recovery would read the state.
+    await this.#batches.drain();
+    await this.#target.releaseMapped?.();
+  }
+
+  #chunkDone({ reached, compared }: DifferenceChunk): void {
+    this.#compared += compared;
+    // With no operations buffered, every write up to `reached` has been sent, so the next batch may
+    // record this progress.
+    if (this.#buffer.isEmpty) this.#mark = { ...this.#mark, reached };
+  }
+
+  #add(key: ByteString, op: KeyOp): void {
+    this.#buffer.add(key, op);
+    if (op.kind === 'put') this.#puts += 1;
+    else this.#deletes += 1;
+  }
+
+  /**
+   * Sends the buffered operations without waiting, so that the next batch is computed while this
+   * one is in flight.
+   */
+  async #flush(reached: ByteString): Promise<void> {
+    if (this.#buffer.isEmpty) return;
+    const { ops, bytes } = this.#buffer.take();
+    this.#mark = { ...this.#mark, reached };
+    const checkpoint = this.#checkpoint(this.#mark);
+    if (fitsRequest(ops.size, bytes, this.#destination.limits)) {
+      await this.#batches.send({ checkpoint, ops });
+    } else await this.#commitInParts(checkpoint, ops);
+  }
+
+  /** Only the last part advances the mark. */
+  async #commitInParts(done: Checkpoint, ops: ReadonlyMap<ByteString, KeyOp>): Promise<void> {
+    const { limits } = this.#destination;
+    const { commits } = this.#options;
+    await this.#batches.drain();
+    const before = {
+      ...done,
+      seeding: commits.checkpoint?.seeding ?? { ...this.#mark, reached: NO_KEY },
+    };
+    const parts = splitOps(ops, limits);
+    for (const [i, part] of parts.entries()) {
+      await commits.commit(i === parts.length - 1 ? done : before, part);
+    }
+  }
+
+  /**
+   * Unbinds the keys of leases whose TTL has changed. Those leases will be recreated, which would
+   * delete their keys.
+   */
+  async *#unbindChangedLeases(pages: AsyncIterable<KeyPage>): AsyncGenerator<KeyPage> {
+    for await (const page of pages) {
+      yield this.#changedLeases.size === 0
+        ? page
+        : page.map(([key, existing]) =>
+            this.#changedLeases.has(existing.lease)
+              ? [key, { ...existing, lease: 0n }]
+              : [key, existing],
+          );
+    }
+  }
+
+  async #recreateChangedLeases(): Promise<void> {
+    const { leases, filter, limits } = this.#destination;
+    const { commits } = this.#options;
+    const { state } = this.#target;
+    for (const id of this.#changedLeases) {
+      const ttl = state.getLease(id)?.ttl ?? 0;
+      await commits.retry('recreate a lease', async () => {
+        // An interrupted run or an unanswered attempt may have recreated it already, and keys may
+        // be bound to it again.
+        if (!(await leases.hasWantedTtl(id, ttl))) await leases.revoke(new Set([id]));
+        await leases.grant(new Map([[id, ttl]]));
+      });
+      for (const ops of leasedKeys([id], state, filter, limits)) {
+        await commits.commit(this.#checkpoint(this.#mark), ops);
+        this.#puts += ops.size;
+      }
+    }
+  }
+
+  async #writeAuth(): Promise<void> {
+    const { auth, client, filter, logger } = this.#destination;
+    const { commits } = this.#options;
+    if (auth === undefined) return;
+    const wanted = renamedAuth(this.#target.state.auth, filter);
+    const owned = this.#authBefore ?? this.#replicatedState?.auth ?? NEW_AUTH_STATE;
+    const existing = this.#authBefore ?? {
+      ...(await commits.retry('read users and roles', () => readAuth(client))),
+      // The destination's `enabled` is not read. Auth is disabled only if an earlier source state
+      // had it enabled; otherwise etcd-syncer did not enable it, and leaves it alone.
+      enabled: owned.enabled && !wanted.enabled,
+    };
+    const changes = authDifference(existing, wanted, owned);
+    for (const change of changes) {
+      // A user of that name may already exist at the destination. Passing the wanted state makes
+      // AuthWriter revoke any extra roles that it has.
+      const after = change.kind === 'user-add' ? wanted : undefined;
+      await commits.retry('change users and roles', () => auth.apply(change, after));
+    }
+    await commits.retry('compare users and roles', () => auth.check(wanted));
+    const { users } = foreignAuth(existing, wanted, owned);
+    if (users.length > 0) {
+      logger.warn(
+        { users: users.map(name => Buffer.from(name, 'latin1').toString('utf8')) },
+        'the destination has users that the source does not have: keeping them',
+      );
+    }
+  }
+
+  /**
+   * Revokes the leases that the snapshot lacks, whose keys are gone by now. A lease that no state
+   * knows may have been granted just before a crash. It is revoked if it looks like one that
+   * etcd-syncer granted, unless the destination is shared.
+   */
+  async #revokeLeases(existingLeases: ReadonlySet<bigint>): Promise<void> {
+    const { leases } = this.#destination;
+    const { commits } = this.#options;
+    const owned = new Set<bigint>();
+    const unknown = new Set<bigint>();
+    for (const id of existingLeases) {
+      if (this.#target.state.getLease(id) !== undefined) continue;
+      (this.#replicatedState?.getLease(id) === undefined ? unknown : owned).add(id);
+    }
+    const scope = this.#leaseScope;
+    for (const id of owned)
+      if (this.#replicatedState && scope.needs(id, this.#replicatedState)) leases.markInUse(id);
+    await commits.retry('revoke leases', () => leases.revoke(owned));
+    if (!this.#ownership.leases) return;
+    await commits.retry('revoke leases', () => leases.revokeAbandoned(unknown));
+  }
+
+  /**
+   * With a mark, the checkpoint keeps its old position. Without one, it moves to the snapshot's.
+   */
+  #checkpoint(mark: SeedingMark | undefined): Checkpoint {
+    const { writerName } = this.#destination;
+    const { commits } = this.#options;
+    const { position, state } = this.#target;
+    const current = commits.checkpoint;
+    if (current === undefined)
+      throw new SyncerError('INTERNAL', 'seeding started before the checkpoint was claimed');
+    if (mark === undefined) {
+      const { clusterId } = current;
+      return { clusterId, ...position, revision: state.revision, writer: writerName, partsDone: 0 };
+    }
+    return {
+      ...current,
+      writer: writerName,
+      seeding: { ...mark, reached: truncateKey(mark.reached) },
+    };
+  }
+}
+
+function truncateKey(key: ByteString): ByteString {
+  return key.slice(0, MAX_MARK_BYTES) as ByteString;
+}

@@ -1,0 +1,36 @@
+import { expect, test } from 'vitest';
+import { utf8ToByteString as bytes } from '../../../../src/base/model/bytes.ts';
+import { KeyFilter } from '../../../../src/base/model/key-filter.ts';
+import type { EtcdClient } from '../../../../src/etcd/client/etcd-client.ts';
+import { toLong } from '../../../../src/etcd/client/int64.ts';
+import {
+  checkpointKey,
+  encodeCheckpoint,
+  filterHash,
+} from '../../../../src/mirror/writer/checkpoint.ts';
+import { neededSeeding } from '../../../../src/mirror/writer/seeding/on-nonempty.ts';
+import type { Checkpoint } from '../../../../src/mirror/writer/types.ts';
+
+const PREFIX = bytes('__etcd_syncer__/');
+const filter = new KeyFilter({
+  prefixes: [],
+  excludePrefixes: [],
+  destPrefix: undefined,
+  checkpointPrefix: PREFIX,
+});
+const EXISTING = { clusterId: 2n, index: 9, term: 2, revision: 5, writer: 'w', partsDone: 0 };
+
+function destinationWith(checkpoint: Checkpoint): EtcdClient {
+  const key = Buffer.from(checkpointKey(PREFIX, checkpoint.clusterId));
+  const row = { key, value: encodeCheckpoint(checkpoint), version: toLong(3n) };
+  return { range: async () => ({ kvs: [row] }) } as unknown as EtcdClient;
+}
+
+test('does not merge keys replicated under a former source cluster ID as if they were foreign', async () => {
+  const merge = async (change: Partial<Checkpoint>) =>
+    await neededSeeding(undefined, destinationWith({ ...EXISTING, ...change }), filter, 'merge');
+  const mark = filterHash(filter);
+  await expect(merge({ filter: mark })).rejects.toMatchObject({ code: 'DEST_CHECKPOINT_FOREIGN' });
+  expect(await merge({ filter: 'of other prefixes' })).toBeUndefined();
+  expect(await merge({ filter: mark, successor: 3n })).toBeUndefined();
+});
