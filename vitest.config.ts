@@ -63,14 +63,19 @@ const SLOW = [
   'transport/fake-leader',
 ].map(files => `test/${files}.test.ts`);
 
-/** The files that mock a module. Each needs a process of its own; all others share loaded modules. */
+/**
+ * The files that mock a module, or count timers, which an earlier file's closing connections may
+ * still set. Each needs a process of its own; all others share loaded modules.
+ */
 const MOCKING = readdirSync(join(import.meta.dirname, 'test'), {
   recursive: true,
   encoding: 'utf8',
 })
   .filter(file => file.endsWith('.test.ts'))
   .map(file => join('test', file))
-  .filter(file => readFileSync(join(import.meta.dirname, file), 'utf8').includes('vi.mock('));
+  .filter(file =>
+    /vi\.(mock|getTimerCount)\(/.test(readFileSync(join(import.meta.dirname, file), 'utf8')),
+  );
 
 /** `quick` for `npm test`, `rest` for `npm run test:rest`; without it, all files run. */
 const PART = process.env.TEST_PART;
