@@ -53,7 +53,7 @@ export class Cleanup {
     try {
       await log.fitToDisk();
       // Keep everything once replication has ended: no new snapshot of the source can be taken.
-      if (this.#timer === undefined || this.#leader.hasEnded) return;
+      if (this.#timer === undefined || this.#leader.hasEndedReplication) return;
       const nowMs = performance.now();
       const usage = pressureOn(log, maxLogBytes);
       const isStuck = this.#checkStuck(usage, nowMs);

@@ -29,7 +29,7 @@ export interface StandbyCluster {
  * Throws STANDBY_UNREACHABLE if no member responds. See `classifyMembers` for the other errors.
  *
  * @param peers the peer URLs of the real members (--standby-peers)
- * @param hasEnded true if a promotion has passed the point of no return, so the standby may have
+ * @param hasEndedReplication true if a promotion has passed the point of no return, so the standby may have
  *   its own leader already
  * @param knownId the standby's cluster ID, if another process may have promoted it unnoticed
  */
@@ -37,7 +37,7 @@ export async function discoverStandby(
   http: PeerHttp,
   peers: readonly string[],
   source: bigint | undefined,
-  hasEnded = false,
+  hasEndedReplication = false,
   knownId?: bigint,
 ): Promise<StandbyCluster> {
   const results = await mostSettled(
@@ -59,7 +59,7 @@ export async function discoverStandby(
   if (views.some(({ clusterId }) => clusterId !== view.clusterId)) {
     throw membershipError('--standby-peers lists members of different clusters');
   }
-  return classifyMembers(view, peers, source, hasEnded || view.clusterId === knownId);
+  return classifyMembers(view, peers, source, hasEndedReplication || view.clusterId === knownId);
 }
 
 /**
@@ -92,7 +92,7 @@ export function classifyMembers(
   { clusterId, members }: ClusterView,
   peers: readonly string[],
   source: bigint | undefined,
-  hasEnded = false,
+  hasEndedReplication = false,
 ): StandbyCluster {
   // Once the standby is seeded, identify the virtual members by name: real members may have been
   // replaced since.
@@ -106,7 +106,7 @@ export function classifyMembers(
     : peers.find(url => !real.some(({ peerUrls }) => peerUrls.includes(url)));
   if (missing !== undefined)
     throw membershipError(`no member has the peer URL ${missing} from --standby-peers`);
-  if (leader === undefined && hasEnded) {
+  if (leader === undefined && hasEndedReplication) {
     throw new SyncerError(
       'STANDBY_REMOVED',
       'the standby has been promoted and has its own leader',

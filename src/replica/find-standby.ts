@@ -19,7 +19,7 @@ interface FindStandbyOptions {
   readonly tls: TlsSource;
   readonly sourceId: bigint;
   /** See `discoverStandby`. */
-  readonly hasEnded: boolean;
+  readonly hasEndedReplication: boolean;
   /** The standby's cluster ID, if this process has seen its virtual members. */
   readonly seenId?: bigint | undefined;
   readonly signal: AbortSignal;
@@ -31,7 +31,7 @@ interface FindStandbyOptions {
  */
 export async function findStandby(
   context: RunContext,
-  { tls, sourceId, hasEnded, seenId, signal }: FindStandbyOptions,
+  { tls, sourceId, hasEndedReplication, seenId, signal }: FindStandbyOptions,
 ): Promise<StandbyCluster> {
   const { config, logger, errors } = context;
   const { dataDir } = config;
@@ -42,10 +42,16 @@ export async function findStandby(
   const http = new PeerHttp(tls);
   const discover = async (): Promise<StandbyCluster> => {
     try {
-      return await discoverStandby(http, config.standbyPeers, sourceId, hasEnded, knownId);
+      return await discoverStandby(
+        http,
+        config.standbyPeers,
+        sourceId,
+        hasEndedReplication,
+        knownId,
+      );
     } catch (error) {
       const { code } = toSyncerError(error);
-      if (!hasEnded && (code === 'STANDBY_REMOVED' || code === 'STANDBY_MEMBERS'))
+      if (!hasEndedReplication && (code === 'STANDBY_REMOVED' || code === 'STANDBY_MEMBERS'))
         await refuseIndependent(context, http);
       throw error;
     }
@@ -60,7 +66,7 @@ export async function findStandby(
     });
   } catch (error) {
     if (toSyncerError(error).code === 'STANDBY_REMOVED') {
-      if (hasEnded) await finishPromotion(context, http, signal);
+      if (hasEndedReplication) await finishPromotion(context, http, signal);
       await removePromotedLearner(context, sourceId);
       await markStandbyPromoted(dataDir);
     }
@@ -113,7 +119,7 @@ async function finishPromotion(
 /** Removes the learner of the recorded promotion, which under --ha may be another instance's. */
 async function removePromotedLearner(context: RunContext, clusterId: bigint): Promise<void> {
   const summary = await readRecordSummary(context.config.dataDir.standby);
-  if (summary?.hasEnded !== true) return;
+  if (summary?.hasEndedReplication !== true) return;
   const { learner: memberId } = summary;
   try {
     if (memberId === undefined) await removeStoredLearner(context);

@@ -54,7 +54,7 @@ export class ReplicaMonitor {
   }
 
   get stall(): Stall | undefined {
-    return this.#parts.node.leader.hasEnded ? undefined : this.#stalls.stall;
+    return this.#parts.node.leader.hasEndedReplication ? undefined : this.#stalls.stall;
   }
 
   get traffic(): Traffic {
@@ -81,9 +81,9 @@ export class ReplicaMonitor {
    * while the source is idle.
    */
   get isBlocked(): boolean {
-    const { members, isLeading, hasEnded } = this.#parts.node.leader;
+    const { members, isLeading, hasEndedReplication } = this.#parts.node.leader;
     const connected = members.filter(({ state }) => state !== 'away');
-    return !isLeading || (2 * connected.length <= members.length && !hasEnded);
+    return !isLeading || (2 * connected.length <= members.length && !hasEndedReplication);
   }
 
   get isLogFull(): boolean {
@@ -119,8 +119,8 @@ export class ReplicaMonitor {
 
   #stallSample(): StallSample {
     const { link, node } = this.#parts;
-    const { confirmed, hasEnded, needsSourceCommit } = node.leader;
-    const isBehind = !hasEnded && this.sourceCommitted > confirmed;
+    const { confirmed, hasEndedReplication, needsSourceCommit } = node.leader;
+    const isBehind = !hasEndedReplication && this.sourceCommitted > confirmed;
     // The leader cannot campaign until it has the source's commit index, so that wait is attributed
     // to the source.
     const isWaitingForStandby =

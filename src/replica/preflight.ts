@@ -68,7 +68,7 @@ export async function* replicaPreflight(given: SourcePreflightOptions): AsyncGen
   // been removed already.
   const isPromoting =
     !options.isStandalone &&
-    (await readRecordSummary(options.config.dataDir.standby))?.hasEnded === true;
+    (await readRecordSummary(options.config.dataDir.standby))?.hasEndedReplication === true;
   if (!options.signal.aborted && !isPromoting)
     yield* checkStandby(options, identity, virtualFlagPrefix(record));
 }

@@ -79,7 +79,7 @@ export interface RecordSummary {
    * True if a promotion has ended replication, which cannot be undone. The rest of the promotion
    * may still be unfinished.
    */
-  readonly hasEnded: boolean;
+  readonly hasEndedReplication: boolean;
 }
 
 /**
@@ -98,7 +98,7 @@ export async function readRecordSummary(path: string): Promise<RecordSummary | u
     leader: HEX_ID.safeParse(leader).data,
     lastTerm: record.places?.spans.at(-1)?.term ?? 0,
     members: MEMBER_IDS.parse(members),
-    hasEnded: record.ended !== undefined,
+    hasEndedReplication: record.ended !== undefined,
   };
 }
 

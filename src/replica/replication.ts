@@ -70,7 +70,7 @@ export interface ReplicationStart {
  * each membership of the standby. An offline session runs without the source, from the local log
  * alone, so that a failover is possible while the source is down.
  *
- * `hasEnded` means that a promotion has ended replication, not that a session has finished.
+ * `hasEndedReplication` means that a promotion has ended replication, not that a session has finished.
  * STANDBY_REMOVED means that etcd-syncer was removed from the standby, as a promotion does.
  */
 export class Replication {
@@ -211,7 +211,7 @@ export class Replication {
       const summary = await readRecordSummary(dataDir.standby);
       const cluster =
         arranged?.cluster ??
-        (await this.#discoverStandby(standbyTls, clusterId, summary?.hasEnded === true));
+        (await this.#discoverStandby(standbyTls, clusterId, summary?.hasEndedReplication === true));
       const storage = await openLearnerStorage(this.#context, clusterId);
       const parts = { source, standbyTls, storage, cluster };
       const run = async (): Promise<void> => {
@@ -241,8 +241,13 @@ export class Replication {
       sourceId,
       group: this.#group,
       promoter: this.#promoter,
-      discoverStandby: hasEnded =>
-        this.#discoverStandby(parts.standbyTls, sourceId, hasEnded, parts.cluster.clusterId),
+      discoverStandby: hasEndedReplication =>
+        this.#discoverStandby(
+          parts.standbyTls,
+          sourceId,
+          hasEndedReplication,
+          parts.cluster.clusterId,
+        ),
       session: () => this.#session,
       runSession: async sessionParts => {
         try {
@@ -261,7 +266,7 @@ export class Replication {
     const { signal } = this.#context;
     const identity = await this.#context.config.dataDir.identity.read();
     const former = identity && summary && formerMembership(identity, summary.members);
-    if (former !== undefined && summary?.hasEnded === true) {
+    if (former !== undefined && summary?.hasEndedReplication === true) {
       // The rest of the promotion does not need the source, which may be dead.
       await this.#runSessions({ ...parts, learner: former, isOffline: true, signal });
       return;
@@ -287,7 +292,7 @@ export class Replication {
     const joining = new AbortController();
     const offlineAbort = new AbortController();
     const startedMs = performance.now();
-    const isPromoted = (): boolean => this.#session?.hasEnded === true;
+    const isPromoted = (): boolean => this.#session?.hasEndedReplication === true;
     let offlineSession: Promise<void> | undefined;
     const stopOffline = async (): Promise<void> => {
       await this.#context.promotions.idle();
@@ -364,7 +369,7 @@ export class Replication {
       if (this.#arrangement === undefined || this.#arrangement.handover !== undefined)
         this.#promoter.onSession(session.promotable);
     };
-    const timer = setTimeout(allowPromotions, session.hasEnded ? 0 : CONNECT_TIMEOUT_MS);
+    const timer = setTimeout(allowPromotions, session.hasEndedReplication ? 0 : CONNECT_TIMEOUT_MS);
     try {
       await session.run(allowPromotions);
     } finally {
@@ -381,10 +386,10 @@ export class Replication {
   #discoverStandby(
     tls: TlsSource,
     sourceId: bigint,
-    hasEnded: boolean,
+    hasEndedReplication: boolean,
     seenId?: bigint,
   ): Promise<StandbyCluster> {
     const { signal } = this.#context;
-    return findStandby(this.#context, { tls, sourceId, hasEnded, seenId, signal });
+    return findStandby(this.#context, { tls, sourceId, hasEndedReplication, seenId, signal });
   }
 }

@@ -130,7 +130,7 @@ export class ReplicaSession {
       link: this.link,
       http: source.http,
       forwardsWrites: config.forwardWrites,
-      hasSource: () => !(this.hasEnded || this.#sourceLeft.signal.aborted),
+      hasSource: () => !(this.hasEndedReplication || this.#sourceLeft.signal.aborted),
       report: error => errors.report(error),
     });
     this.directWrites = new DirectWrites(storage.log, this.#forwarders);
@@ -177,7 +177,7 @@ export class ReplicaSession {
       logger,
       report: error => errors.report(error),
       onDiverged: error => {
-        if (!this.hasEnded) void markStandbyDiverged(config.dataDir, error).then(fail);
+        if (!this.hasEndedReplication) void markStandbyDiverged(config.dataDir, error).then(fail);
       },
       signal: until,
     });
@@ -187,7 +187,7 @@ export class ReplicaSession {
       source: learner.clusterId,
       isFollowing: member => this.node.leader.isFollowing(member),
       isConnected: member => this.standby.links.get(member)?.isConnected === true,
-      inject: data => (this.hasEnded ? undefined : this.node.add(data)),
+      inject: data => (this.hasEndedReplication ? undefined : this.node.add(data)),
     });
     const [{ id, peerUrls }, ...others] = cluster.virtual;
     this.#versions = new VersionChecker({
@@ -373,8 +373,8 @@ export class ReplicaSession {
     return this.#context.config.forwardWrites;
   }
 
-  get hasEnded(): boolean {
-    return this.node.leader.hasEnded;
+  get hasEndedReplication(): boolean {
+    return this.node.leader.hasEndedReplication;
   }
 
   /** The members whose client writes are forwarded to the source. */
@@ -496,9 +496,9 @@ export class ReplicaSession {
   }
 
   async #pollMembership(): Promise<void> {
-    if (this.hasEnded || this.#claimEndedMs === Number.POSITIVE_INFINITY) return;
+    if (this.hasEndedReplication || this.#claimEndedMs === Number.POSITIVE_INFINITY) return;
     const changed = await this.members.poll(this.node.isChangingMembers);
-    if (changed === undefined || this.hasEnded || this.#end.signal.aborted) return;
+    if (changed === undefined || this.hasEndedReplication || this.#end.signal.aborted) return;
     this.#nextCluster = changed;
     this.#end.abort();
   }
@@ -513,7 +513,7 @@ export class ReplicaSession {
   }
 
   #onRemoved(): void {
-    if (this.hasEnded) this.#removed.abort();
+    if (this.hasEndedReplication) this.#removed.abort();
     // Another process has rolled the switchover back.
     else if (this.#claimEndedMs === Number.POSITIVE_INFINITY) this.node.refuseClaim();
     else

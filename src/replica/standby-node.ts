@@ -62,8 +62,7 @@ export interface StandbyNodeOptions
  * standby's clients.
  *
  * Besides source entries, the standby's log has injected entries (kind `own`), such as the members'
- * logins. `leader.hasEnded` means that a promotion has ended replication; etcd-syncer still leads
- * until the leadership transfer. The methods `committed`, `received`, `connected` and
+ * logins. The methods `committed`, `received`, `connected` and
  * `disconnected` are event handlers. core/types.ts explains the leader's events.
  */
 export class StandbyNode {
@@ -188,10 +187,10 @@ export class StandbyNode {
    * heartbeats resume once revisions have been skipped, or earlier if a member lags.
    */
   get isWithholdingHeartbeats(): boolean {
-    const { hasEnded, revisionsToSkip, areAllCaughtUp } = this.leader;
+    const { hasEndedReplication, revisionsToSkip, areAllCaughtUp } = this.leader;
     // While a promotion waits for a lagging member, the others must not campaign: without pre-vote,
     // that would depose the leader.
-    const needsLeader = hasEnded && (revisionsToSkip === 0 || !areAllCaughtUp);
+    const needsLeader = hasEndedReplication && (revisionsToSkip === 0 || !areAllCaughtUp);
     return !needsLeader && this.#options.isSourceLost();
   }
 
@@ -317,7 +316,7 @@ export class StandbyNode {
         'a standby member has a higher term; stepping down and campaigning again',
       );
     } else if (event.kind === 'led-elsewhere') {
-      if (this.leader.hasEnded) this.#yieldLeadership();
+      if (this.leader.hasEndedReplication) this.#yieldLeadership();
       else
         report(
           new SyncerError('STANDBY_LED', "the standby's members are following another leader"),
@@ -333,7 +332,7 @@ export class StandbyNode {
     } else if (event.kind === 'given-away') this.#yieldLeadership();
     else if (event.kind === 'claim-refused') this.#isClaimRefused = true;
     // An appended proposal would reset the members' election timers, as a withheld heartbeat would.
-    else if (!this.isWithholdingHeartbeats || this.leader.hasEnded)
+    else if (!this.isWithholdingHeartbeats || this.leader.hasEndedReplication)
       this.requests.propose(event.member, event.entries);
   }
 

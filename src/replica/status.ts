@@ -62,7 +62,7 @@ export function replicaStatus(session: ReplicaSession): ModeStatus {
       ...(at === undefined ? {} : { compared_at: at.toISOString() }),
       ...(directWrite === undefined ? {} : { last_direct_write_at: directWrite.at.toISOString() }),
       ...(leases === undefined ? {} : { leases }),
-      forwards_writes: session.forwardsWrites && !leader.hasEnded,
+      forwards_writes: session.forwardsWrites && !leader.hasEndedReplication,
       ...(level && { index_gap: level.gap, tokens_ahead: level.tokensAhead }),
       initial_cluster: session.members.initialCluster,
       problems: [...session.members.problems, ...readiness.problems].map(({ code, text }) => ({

@@ -46,8 +46,14 @@ async function find({ record, seenId }: Known) {
     const scope = { source: SOURCE, standby, learner: LEARNER, members: [] };
     await writeRecord(config.dataDir.standby, scope, { term: 1, places: undefined, ...promotion });
   }
-  const hasEnded = record?.ended !== undefined;
-  const options = { tls, sourceId: SOURCE, hasEnded, seenId, signal: new AbortController().signal };
+  const hasEndedReplication = record?.ended !== undefined;
+  const options = {
+    tls,
+    sourceId: SOURCE,
+    hasEndedReplication,
+    seenId,
+    signal: new AbortController().signal,
+  };
   const context = { config, logger } as unknown as RunContext;
   const code = await findStandby(context, options).catch(error => error.code);
   return {

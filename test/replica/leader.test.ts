@@ -279,7 +279,7 @@ test('pending revisions are still skipped when the process is killed after repli
   const { standby, life: instance, directory } = settled();
   instance.take(instance.leader.endReplication(1_000));
   instance.write();
-  expect(instance.leader.hasEnded).toBe(true);
+  expect(instance.leader.hasEndedReplication).toBe(true);
   instance.take(instance.leader.addRevisionSkips([Uint8Array.of(INJECTED_MARK)]));
   // The process dies before the record reaches the disk.
   standby.instances = [];
@@ -343,7 +343,7 @@ test('with a silent source, replication ends at the end of the local log, and th
   next.take(next.leader.committed(standby.source));
   next.take(next.leader.endReplication(1_000));
   next.write();
-  expect(next.leader.hasEnded).toBe(true);
+  expect(next.leader.hasEndedReplication).toBe(true);
   standby.runRounds(next, 60);
   expect(next.leader.areAllCaughtUp).toBe(true);
   expect(next.events).toEqual(['leading']);

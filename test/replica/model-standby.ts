@@ -113,7 +113,7 @@ export class ModelInstance {
 
   /** Trims the local log to its last few entries. */
   trim(): void {
-    if (this.leader.hasEnded) return;
+    if (this.leader.hasEndedReplication) return;
     this.trimmed = Math.max(this.trimmed, this.held - 3);
   }
 

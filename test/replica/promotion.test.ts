@@ -36,7 +36,7 @@ class CaughtUpStandby implements Promotable {
   readonly hasCompleteLog: boolean = true;
   readonly isMajorityCaughtUp = true;
   readonly areAllCaughtUp = true;
-  hasEnded = false;
+  hasEndedReplication = false;
   lost = { skipped: 1_000, excess: 0 };
   readonly endedAt = 50;
   readonly done: string[] = [];
@@ -80,7 +80,7 @@ class CaughtUpStandby implements Promotable {
 
   async endReplication(isSourceLost: boolean) {
     this.done.push(isSourceLost ? 'end without a source' : 'end');
-    this.hasEnded = true;
+    this.hasEndedReplication = true;
     if (isSourceLost) this.revisionAtEnd = this.revision;
     if (isSourceLost && !this.isCorrupt) this.revision += this.lost.skipped;
     return isSourceLost ? this.lost : undefined;
@@ -121,7 +121,7 @@ test.each([1, 2])('a source that dies after %i answers counts as lost', async an
 
 test('removing the learner does not wait long for a source that was already silent', async () => {
   const [answering, silent] = [new CaughtUpStandby(3), new CaughtUpStandby(0)];
-  const resumed = Object.assign(new CaughtUpStandby(0), { hasEnded: true });
+  const resumed = Object.assign(new CaughtUpStandby(0), { hasEndedReplication: true });
   for (const standby of [answering, silent, resumed]) await promote(standby, true);
   expect([answering, silent, resumed].map(({ done }) => done.at(-1))).toEqual([
     'leave within 15000 ms',
@@ -277,7 +277,7 @@ test('a queued promotion that times out names the cause, and an interrupted one 
     code: 'PROMOTE_INCONSISTENT',
     message: expect.stringMatching(/STANDBY_UNREACHABLE.*Without etcd-syncer/),
   });
-  promoter.onSession(Object.assign(new CaughtUpStandby(0), { hasEnded: true }));
+  promoter.onSession(Object.assign(new CaughtUpStandby(0), { hasEndedReplication: true }));
   await advanceUntil(() => queue.current?.status?.step === 'done', 'the promotion');
 });
 
@@ -294,7 +294,7 @@ test('a dry run neither blocks a promotion nor cancels it', async () => {
 
 test('writes that the source accepts after replication has ended are reported as lost', async () => {
   const standby = new CaughtUpStandby(3);
-  standby.writesAfter = async () => (standby.hasEnded ? 2 : 0);
+  standby.writesAfter = async () => (standby.hasEndedReplication ? 2 : 0);
   const { complete, warnings } = await promote(standby);
   expect([complete, warnings]).toEqual([
     false,

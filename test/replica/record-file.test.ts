@@ -31,7 +31,7 @@ test('a record is read back after a restart', async () => {
     learner: 3n,
     lastTerm: 5,
     members: of.members,
-    hasEnded: true,
+    hasEndedReplication: true,
   });
 });
 
@@ -70,7 +70,7 @@ test('reads a record in the older format, which has no learner ID', async () => 
     learner: undefined,
     lastTerm: 5,
     members: [],
-    hasEnded: false,
+    hasEndedReplication: false,
   });
 });
 

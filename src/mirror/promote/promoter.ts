@@ -40,7 +40,7 @@ const SOURCE_NOT_REACHED =
  */
 class WaitingPromotion implements Promotion {
   readonly phase = undefined;
-  readonly hasEnded = false;
+  readonly isFinished = false;
   readonly isRecorded = false;
   readonly request: PromotionRequest;
   /** The status of an earlier attempt that a source failure interrupted. */

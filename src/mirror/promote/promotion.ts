@@ -139,7 +139,7 @@ export class MirrorPromotion {
   }
 
   /** True if the promotion is done, or was refused. */
-  get hasEnded(): boolean {
+  get isFinished(): boolean {
     return this.#step === 'done' || this.#step === 'refused';
   }
 
@@ -195,7 +195,7 @@ export class MirrorPromotion {
    */
   cancel(): boolean {
     const isTooLate = this.#options.isResumed === true || this.#isRecording || this.isRecorded;
-    if (isTooLate || this.hasEnded) return false;
+    if (isTooLate || this.isFinished) return false;
     const error = new SyncerError(
       'PROMOTE_CALLED_OFF',
       'cancelled before the promotion record was written',

@@ -128,7 +128,7 @@ export class Leader {
 
   /** undefined unless source entries are being replicated. */
   get indexes(): Indexes | undefined {
-    if (!this.acceptsEntries || this.hasEnded || this.commit < this.#leadershipStart)
+    if (!this.acceptsEntries || this.hasEndedReplication || this.commit < this.#leadershipStart)
       return undefined;
     return { source: this.#lastMapped, standby: this.lastIndex };
   }
@@ -191,7 +191,7 @@ export class Leader {
    * True once a promotion has ended replication for good: no further source entry enters the
    * standby's log. The leader keeps leading until it has transferred leadership.
    */
-  get hasEnded(): boolean {
+  get hasEndedReplication(): boolean {
     return this.#promotion.ended !== undefined;
   }
 
@@ -538,8 +538,8 @@ export class Leader {
       this.#requestRecord(term, this.#logMap, () => {
         this.#term = term;
         // A real member that is elected next must get a term above all of this leadership's.
-        const hasRivals = this.#candidate.isClaiming || this.hasEnded;
-        const sourceIndex = this.hasEnded ? undefined : this.#sourceIndex;
+        const hasRivals = this.#candidate.isClaiming || this.hasEndedReplication;
+        const sourceIndex = this.hasEndedReplication ? undefined : this.#sourceIndex;
         this.#candidate.begin(hasRivals ? lastTermOf(term) : term, nowMs, sourceIndex);
       });
     }
@@ -548,7 +548,9 @@ export class Leader {
   /** After replication has ended, the log is complete by definition. */
   get #hasSourceEntries(): boolean {
     const required = this.requiredSourceIndex ?? 0;
-    return this.hasEnded || this.#candidate.hasSourceEntries(this.#sourceIndex, required);
+    return (
+      this.hasEndedReplication || this.#candidate.hasSourceEntries(this.#sourceIndex, required)
+    );
   }
 
   #handleVote(vote: Message): void {
@@ -577,7 +579,7 @@ export class Leader {
    * may be writes from the members' own clients: after a promotion, or during a claim.
    */
   #yieldToMembers(): boolean {
-    if (this.hasEnded) this.#relinquish();
+    if (this.hasEndedReplication) this.#relinquish();
     else if (this.#candidate.isClaiming) {
       this.#isLeading = false;
       this.#candidate.withdraw();
@@ -622,7 +624,7 @@ export class Leader {
   #requestNextRecord(): void {
     const logMap = this.#logMap;
     if (logMap === undefined || this.#onRecorded !== undefined) return;
-    if (!this.#promotion.wantsEnd || this.hasEnded) {
+    if (!this.#promotion.wantsEnd || this.hasEndedReplication) {
       if (!this.#isLeading) return;
       if (this.#promotion.wantsReset) this.#reset();
       else this.#appendInjected(logMap);
@@ -640,7 +642,7 @@ export class Leader {
    * because its injected entries come first.
    */
   #mapCommitted(): void {
-    if (this.#onRecorded !== undefined || this.hasEnded) return;
+    if (this.#onRecorded !== undefined || this.hasEndedReplication) return;
     const mayOmit = this.#isLeading && !this.#promotion.wantsEnd;
     const omitted = mayOmit ? this.#injected.first?.replaces : undefined;
     this.#lastMapped = Math.max(this.#lastMapped, omitted ? omitted.first - 1 : this.#sourceIndex);
@@ -687,7 +689,12 @@ export class Leader {
     const source = next.replaces?.first === span.source + 1 ? next.replaces.last : span.source;
     const extended = logMap.with({ ...span, source });
     const { doAllFollow, minMatch } = this.#followers;
-    const kept = withinLimits(extended, this.commit, minMatch, !doAllFollow || this.hasEnded);
+    const kept = withinLimits(
+      extended,
+      this.commit,
+      minMatch,
+      !doAllFollow || this.hasEndedReplication,
+    );
     this.#replaceLog(kept, Math.min(this.#leadershipStart, span.first), source);
   }
 

@@ -209,7 +209,7 @@ export class FailbackCoordinator {
     const instances = await this.#host.surveyInstances();
     await this.#host.requireNoSwitchover();
     const promotion = this.#context.promotions.current;
-    if (promotion?.phase !== undefined && !promotion.hasEnded)
+    if (promotion?.phase !== undefined && !promotion.isFinished)
       throw refused('the promotion has not finished: wait for `etcd-syncer promote` to exit');
     const context = this.#contextWith(this.#config);
     return await planFailback(context, {

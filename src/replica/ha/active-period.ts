@@ -125,16 +125,16 @@ export class ActivePeriod {
     const { current } = this.#context.promotions;
     const session = this.#options.session();
     // A promotion that has ended replication is finished by whichever instance has its record.
-    if (mustStay() || session?.hasEnded || current?.isRecorded) return undefined;
+    if (mustStay() || session?.hasEndedReplication || current?.isRecorded) return undefined;
     if (this.#hasLed && this.#leaderTerm === 0) return 'the standby has another leader';
     // An instance that withholds its heartbeats gets no responses, and so sees no higher term.
     const other = activeAmong(others());
     if (other?.active && other.active.term > this.info.term) return `${other.name} has taken over`;
-    if (isOffline && current?.hasEnded) return 'no failover is in progress';
+    if (isOffline && current?.isFinished) return 'no failover is in progress';
     if (this.#hasLed) return undefined;
     if (nowMs - this.#heldMs > ELECTION_MS) return "the standby's members no longer follow it";
     const isSourceLost = session?.isSourceLost ?? nowMs - this.#startedMs > SESSION_TIMEOUT_MS;
-    const isPromoting = isOffline || (session !== undefined && current?.hasEnded === false);
+    const isPromoting = isOffline || (session !== undefined && current?.isFinished === false);
     return isSourceLost && !isPromoting ? 'it cannot follow the source' : undefined;
   }
 

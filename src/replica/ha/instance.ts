@@ -60,7 +60,7 @@ export interface InstanceHost {
   readonly storage: Storage;
   readonly promoter: Promoter;
   /** Reads the standby's membership. Throws STANDBY_REMOVED after a complete promotion. */
-  readonly discoverStandby: (hasEnded: boolean) => Promise<StandbyCluster>;
+  readonly discoverStandby: (hasEndedReplication: boolean) => Promise<StandbyCluster>;
   /** Runs one session, which `session` returns meanwhile. */
   readonly runSession: (
     parts: SessionStart & Pick<ReplicaSessionOptions, 'isOffline' | 'signal' | 'ha'>,
@@ -141,7 +141,7 @@ export class Instance {
         const outcome = await this.#runPeriods(cluster, cluster === first ? claiming : undefined);
         if (outcome === 'promoted' || signal.aborted) return outcome === 'promoted';
         const summary = await readRecordSummary(config.dataDir.standby);
-        const isPromoting = summary?.hasEnded === true || isBeingPromoted(cluster);
+        const isPromoting = summary?.hasEndedReplication === true || isBeingPromoted(cluster);
         cluster = await this.#host.discoverStandby(isPromoting);
       }
     } catch (error) {
@@ -161,12 +161,12 @@ export class Instance {
 
   get #info(): InstanceInfo {
     const { config } = this.#context;
-    const { lastTerm = 0, hasEnded = false } = this.#summary ?? {};
+    const { lastTerm = 0, hasEndedReplication = false } = this.#summary ?? {};
     return {
       name: config.instanceName ?? hostname(),
       url: instanceUrl(config),
       learnerUrls: [...advertiseUrls(config)],
-      rank: 2 * lastTerm + Number(hasEnded),
+      rank: 2 * lastTerm + Number(hasEndedReplication),
       ...(this.#active && { active: this.#active.info }),
     };
   }
@@ -228,7 +228,7 @@ export class Instance {
   #createLink(cluster: StandbyCluster): TakeoverLink | undefined {
     const { config, logger, errors } = this.#context;
     const ownUrls = standbyAdvertiseUrls(config);
-    const isPromoting = this.#summary?.hasEnded === true || isBeingPromoted(cluster);
+    const isPromoting = this.#summary?.hasEndedReplication === true || isBeingPromoted(cluster);
     if (!isPromoting) requireMajority(cluster);
     else if (!cluster.virtual.some(member => isOwn(member, ownUrls))) return undefined;
     return new TakeoverLink({

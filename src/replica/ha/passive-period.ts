@@ -91,7 +91,8 @@ export class PassivePeriod {
   get blocker(): TakeoverBlocker | undefined {
     const { takeover, isSwitchingOver } = this.#options;
     // A promotion or switchover disconnects the clusters on purpose.
-    if (this.#signal.aborted || this.#summary?.hasEnded || isSwitchingOver()) return undefined;
+    if (this.#signal.aborted || this.#summary?.hasEndedReplication || isSwitchingOver())
+      return undefined;
     return (
       blockerAt('destination', takeover?.failure) ??
       blockerAt('source', this.#probeFailure ?? this.#sourceCheck.failure)
@@ -118,8 +119,9 @@ export class PassivePeriod {
     const { takeover, promoter, own, others, backoffMs, cluster } = this.#options;
     const active = activeAmong(others());
     if (active !== undefined) promoter.refuseWaiting(() => notActive(active));
-    const hasEnded = this.#summary?.hasEnded === true;
-    const isLed = active !== undefined && (hasEnded || active.active?.isImpaired === false);
+    const hasEndedReplication = this.#summary?.hasEndedReplication === true;
+    const isLed =
+      active !== undefined && (hasEndedReplication || active.active?.isImpaired === false);
     if (isLed || this.#options.isSwitchingOver()) {
       this.#neededSinceMs = undefined;
       this.#hasSource = undefined;
@@ -130,7 +132,7 @@ export class PassivePeriod {
     }
     this.#neededSinceMs ??= nowMs;
     const waitedMs = nowMs - this.#neededSinceMs - campaignDelayMs(own(), others());
-    if (hasEnded) {
+    if (hasEndedReplication) {
       if (waitedMs >= RESUME_DELAY_MS) this.#finish('resume-promotion');
       return;
     }

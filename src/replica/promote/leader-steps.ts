@@ -66,7 +66,7 @@ export class LeaderSteps {
    */
   async end(revisionsToSkip: number, signal: AbortSignal): Promise<void> {
     this.#host.handleReady(this.#leader.endReplication(revisionsToSkip));
-    await this.#host.stepped.until(() => this.#leader.hasEnded, { signal });
+    await this.#host.stepped.until(() => this.#leader.hasEndedReplication, { signal });
   }
 
   /**

@@ -151,8 +151,8 @@ export class PromotableStandby implements Promotable {
     return this.#parts.node.leader.areAllCaughtUp;
   }
 
-  get hasEnded(): boolean {
-    return this.#parts.node.leader.hasEnded;
+  get hasEndedReplication(): boolean {
+    return this.#parts.node.leader.hasEndedReplication;
   }
 
   get endedAt(): number | undefined {
@@ -192,7 +192,7 @@ export class PromotableStandby implements Promotable {
   async writesAfter(index: number): Promise<number | undefined> {
     // Before replication ends, a revoke may just be a lease expiring. Afterwards the standby misses
     // it whatever its cause, so it counts.
-    const kinds = this.hasEnded
+    const kinds = this.hasEndedReplication
       ? new Set([...CLIENT_WRITES, 'lease-revoke' as const])
       : CLIENT_WRITES;
     return await countWrites(this.#parts.log, index, this.#parts.forwarders, kinds);

@@ -37,13 +37,13 @@ export class Promoter {
   /** True while a request is waiting for a session. */
   get isWaiting(): boolean {
     const { current } = this.#context.promotions;
-    return current instanceof WaitingPromotion && !current.hasEnded;
+    return current instanceof WaitingPromotion && !current.isFinished;
   }
 
   /** Refuses the request that is waiting for a session, if there is one. */
   refuseWaiting(error: () => SyncerError): void {
     const { current } = this.#context.promotions;
-    if (current instanceof WaitingPromotion && !current.hasEnded) current.refuse(error());
+    if (current instanceof WaitingPromotion && !current.isFinished) current.refuse(error());
   }
 
   /** Reports a promotion as refused after all, because its record has been dropped. */
@@ -73,9 +73,9 @@ export class Promoter {
    */
   onSession(standby: Promotable): void {
     const { current } = this.#context.promotions;
-    if (current?.hasEnded === false && !(current instanceof WaitingPromotion)) return;
-    if (standby.hasEnded) this.#run(FINISH_REQUEST, standby);
-    else if (current?.hasEnded === false) this.#run(current.request, standby);
+    if (current?.isFinished === false && !(current instanceof WaitingPromotion)) return;
+    if (standby.hasEndedReplication) this.#run(FINISH_REQUEST, standby);
+    else if (current?.isFinished === false) this.#run(current.request, standby);
   }
 
   /**

@@ -81,7 +81,7 @@ export interface Promotable {
   /** True if, in addition, every connected member has them. */
   readonly areAllCaughtUp: boolean;
   /** True once replication has ended for good, in this process or an earlier one. */
-  readonly hasEnded: boolean;
+  readonly hasEndedReplication: boolean;
   /** The last source entry that the standby receives; undefined until replication has ended. */
   readonly endedAt: number | undefined;
   /** Why the watches that were open at the standby could not be cancelled during a failover. */
@@ -173,7 +173,7 @@ export class ReplicaPromotion implements Promotion {
     this.request = options.request;
   }
 
-  get hasEnded(): boolean {
+  get isFinished(): boolean {
     return this.#step === 'done' || this.#step === 'refused';
   }
 
@@ -244,7 +244,7 @@ export class ReplicaPromotion implements Promotion {
 
   /** Cancels the promotion. Returns false if it is past the point of no return or has finished. */
   cancel(): boolean {
-    if (this.hasEnded || this.#step === 'ending replication') return false;
+    if (this.isFinished || this.#step === 'ending replication') return false;
     const text = 'the promotion was cancelled before replication ended';
     this.#cancellation.abort(new SyncerError('PROMOTE_CALLED_OFF', text));
     return true;
@@ -256,7 +256,7 @@ export class ReplicaPromotion implements Promotion {
     const signal = AbortSignal.any([until, this.#cancellation.signal]);
     try {
       let removalTimeoutMs = REMOVAL_TIMEOUT_MS;
-      if (!standby.hasEnded) {
+      if (!standby.hasEndedReplication) {
         if (!this.request.dryRun) await standby.prepareFailback();
         await this.#drain(signal);
         this.#warnAboutProblems();
@@ -299,7 +299,7 @@ export class ReplicaPromotion implements Promotion {
     } catch (error) {
       standby.releaseWrites();
       this.#error = toSyncerError(error);
-      if (!standby.hasEnded) this.#step = 'refused';
+      if (!standby.hasEndedReplication) this.#step = 'refused';
       logger.warn({ code: this.#error.code, reason: this.#error.message }, 'promotion failed');
     }
   }

@@ -17,7 +17,7 @@ export class WaitingPromotion implements Promotion {
     this.request = request;
   }
 
-  get hasEnded(): boolean {
+  get isFinished(): boolean {
     return this.#error !== undefined;
   }
 
@@ -49,7 +49,7 @@ export class WaitingPromotion implements Promotion {
   }
 
   cancel(): boolean {
-    if (this.hasEnded) return false;
+    if (this.isFinished) return false;
     this.refuse(
       new SyncerError('PROMOTE_CALLED_OFF', 'the promotion was cancelled before it started'),
     );

@@ -150,12 +150,17 @@ export class Readiness {
   /** False while the members' linearizable reads would time out, or no longer reflect the source. */
   get #hasLeader(): boolean {
     const { leader, isWithholdingHeartbeats } = this.#parts.node;
-    return leader.isLeading && leader.confirmed > 0 && !leader.hasEnded && !isWithholdingHeartbeats;
+    return (
+      leader.isLeading &&
+      leader.confirmed > 0 &&
+      !leader.hasEndedReplication &&
+      !isWithholdingHeartbeats
+    );
   }
 
   async #tick(nowMs: number): Promise<void> {
     const { leader } = this.#parts.node;
-    if (leader.hasEnded) return;
+    if (leader.hasEndedReplication) return;
     const checkable = this.#inspectors.filter(
       ({ member }) => this.#hasLeader && leader.isFollowing(member.id),
     );

@@ -76,7 +76,7 @@ export class ClientRequests {
    * could get a revision that the lost source has already issued.
    */
   get isHoldingWrites(): boolean {
-    return this.#isHolding || this.#leader.hasEnded;
+    return this.#isHolding || this.#leader.hasEndedReplication;
   }
 
   get isChangingMembers(): boolean {
@@ -187,14 +187,16 @@ export class ClientRequests {
             virtual: [id, ...others],
           });
     const canChange =
-      this.#host.areAllFollowing() && !this.isChangingMembers && !this.#leader.hasEnded;
+      this.#host.areAllFollowing() && !this.isChangingMembers && !this.#leader.hasEndedReplication;
     const busy = canChange
       ? undefined
       : 'another membership change or a snapshot transfer is in progress; try again later';
     const reason = violation ?? busy;
     if (reason !== undefined) {
       report(new SyncerError('STANDBY_CHANGE_REFUSED', `membership change rejected: ${reason}`));
-      const rejection = this.#leader.hasEnded ? undefined : encodeChangeRejection(data, id);
+      const rejection = this.#leader.hasEndedReplication
+        ? undefined
+        : encodeChangeRejection(data, id);
       if (rejection !== undefined)
         this.#host.handleReady(this.#leader.add([rejection], EntryType.ConfChange));
       return;

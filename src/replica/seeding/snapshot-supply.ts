@@ -156,7 +156,8 @@ export class SnapshotSupply {
       this.#rejections = 0;
     }
     if (!this.#isSeeded) this.#checkSeeded();
-    if (this.#leader.hasEnded && this.#lacksMajority) this.#storedAttempts ??= STORED_ATTEMPTS;
+    if (this.#leader.hasEndedReplication && this.#lacksMajority)
+      this.#storedAttempts ??= STORED_ATTEMPTS;
     if (!this.#isBusy && this.#needsSnapshot) void this.#seed();
     if (!this.suppliesReset) return;
     // Clients are waiting, so send this snapshot to all members in parallel.
@@ -206,7 +207,8 @@ export class SnapshotSupply {
   get #needsSnapshot(): boolean {
     // Once replication has ended, the source's history diverges from the standby's, so nothing is
     // downloaded. A minority gets its snapshot from the standby's next leader.
-    if (this.#leader.hasEnded) return this.#storedAttempts !== undefined && this.suppliesStored;
+    if (this.#leader.hasEndedReplication)
+      return this.#storedAttempts !== undefined && this.suppliesStored;
     if (this.#host.isChangingMembers()) return false;
     return (
       this.#leader.needsBaseSnapshot || this.#leader.members.some(({ state }) => state === 'behind')
@@ -245,7 +247,7 @@ export class SnapshotSupply {
     const { seeder, source, members, signal, logger } = this.#options;
     // Members may have served clients everything that the source has committed so far, so the
     // snapshot must not be older.
-    const minIndex = this.#leader.hasEnded
+    const minIndex = this.#leader.hasEndedReplication
       ? undefined
       : await source.readIndex(READ_INDEX_TIMEOUT_MS, signal);
     if (this.#leader.needsBaseSnapshot) {

@@ -262,7 +262,7 @@ export class SwitchoverCoordinator {
 
   get #isFailingOver(): boolean {
     const { current } = this.#context.promotions;
-    return current?.hasEnded === false && current.request.acceptLoss && !current.request.dryRun;
+    return current?.isFinished === false && current.request.acceptLoss && !current.request.dryRun;
   }
 
   get #state(): InstanceState {
@@ -337,7 +337,8 @@ export class SwitchoverCoordinator {
     const passive = await problemOf(() => replication?.requireNoOtherActive());
     if (passive !== undefined) throw refused(passive);
     if (this.#record.pending !== undefined) throw refused(RUNS_ELSEWHERE);
-    const isPromoted = promotions.current?.phase !== undefined || replication?.session?.hasEnded;
+    const isPromoted =
+      promotions.current?.phase !== undefined || replication?.session?.hasEndedReplication;
     if (isPromoted) throw refused('the standby has been promoted, or is being promoted');
     const session = replication?.connectedSession;
     if (session === undefined)

@@ -27,7 +27,7 @@ export async function isStandbyPromoted(
 ): Promise<boolean> {
   const { dataDir } = config;
   if ((await dataDir.standbyPromoted.read()) !== undefined) return true;
-  if ((await readRecordSummary(dataDir.standby))?.hasEnded === true) return true;
+  if ((await readRecordSummary(dataDir.standby))?.hasEndedReplication === true) return true;
   return await isIndependent(standby, standbyFilesOf(config), logger);
 }
 

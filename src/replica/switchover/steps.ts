@@ -289,7 +289,7 @@ export class ClusterSteps implements SwitchoverSteps {
     }
     node.holdWrites();
     node.committed(cut.source.index);
-    if (!promotable.hasEnded) await promotable.endReplication(false, signal);
+    if (!promotable.hasEndedReplication) await promotable.endReplication(false, signal);
     const { learner, virtual } = plan.standby;
     await promotable.transferLeadership(signal, {
       additions: () => [encodeAddition(learner, requestId(virtual[0].id))],

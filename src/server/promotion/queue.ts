@@ -29,7 +29,7 @@ export interface Promotion {
   /** The phase to report for the process; undefined = report the replication's phase. */
   readonly phase: Phase | undefined;
   /** True once the promotion has finished or was refused. */
-  readonly hasEnded: boolean;
+  readonly isFinished: boolean;
   /**
    * True once the promotion has begun to end replication durably. From then on it cannot be
    * cancelled or undone.
@@ -106,13 +106,13 @@ export class PromotionQueue {
     // A dry run does not block other requests, and only an identical request joins it.
     if (current.request.dryRun) {
       return (
-        !current.hasEnded && promoteCommandLine(current.request) === promoteCommandLine(request)
+        !current.isFinished && promoteCommandLine(current.request) === promoteCommandLine(request)
       );
     }
     // A promotion that is past the point of no return finishes with its stored options, so any
     // request joins it, whatever its own options.
     if (current.isRecorded) return true;
-    if (current.hasEnded) return false;
+    if (current.isFinished) return false;
     requireSameOptions(current.request, request);
     return true;
   }

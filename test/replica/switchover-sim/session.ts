@@ -38,7 +38,7 @@ export class ModelSession {
     onConnected: member => this.#handleReady(this.leader.connected(member)),
     onDisconnected: member => this.leader.disconnected(member),
     onRemoved: () => {
-      if (this.leader.hasEnded) this.#isRemoved = true;
+      if (this.leader.hasEndedReplication) this.#isRemoved = true;
       else if (this.options.handover && this.learner === undefined) this.isClaimRefused = true;
       else this.#process.crash('exit with STANDBY_REMOVED');
     },
@@ -108,8 +108,8 @@ export class ModelSession {
   async promote(addition: () => Uint8Array): Promise<void> {
     const { leader } = this;
     const process = this.#process;
-    if (!leader.hasEnded) this.#handleReady(leader.endReplication());
-    await process.until(() => leader.hasEnded);
+    if (!leader.hasEndedReplication) this.#handleReady(leader.endReplication());
+    await process.until(() => leader.hasEndedReplication);
     let proposedIn: number | undefined;
     while (!this.#isTransferring) {
       await this.#waitUntilCaughtUp();
@@ -172,7 +172,7 @@ export class ModelSession {
     const isSourceLost = (learner?.silentMs ?? 0) > 5 * ELECTION_TIMEOUT_MS;
     this.#handleReady(leader.tick(now, isSourceLost));
     this.#forwardWrites();
-    if (leader.isLeading && !leader.hasEnded) this.#supplySnapshots();
+    if (leader.isLeading && !leader.hasEndedReplication) this.#supplySnapshots();
   }
 
   #send(messages: readonly Message[]): void {
@@ -206,7 +206,10 @@ export class ModelSession {
     const detail = `at ${this.#standby.name} in term ${this.leader.term}`;
     this.#process.world.note(event.kind, this.#process, detail);
     if (event.kind === 'claim-refused') this.isClaimRefused = true;
-    if (event.kind === 'given-away' || (event.kind === 'led-elsewhere' && this.leader.hasEnded))
+    if (
+      event.kind === 'given-away' ||
+      (event.kind === 'led-elsewhere' && this.leader.hasEndedReplication)
+    )
       this.#startTransfer(undefined);
   }
 
