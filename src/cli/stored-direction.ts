@@ -1,6 +1,6 @@
 import { SyncerError, systemCode } from '../base/errors/errors.ts';
 import type { Config } from '../config/options.ts';
-import { withStoredDirection } from '../replica/switchover/direction.ts';
+import { withStoredDirection } from '../replica/records/direction.ts';
 import { stderrLogger } from './command-io.ts';
 
 /** These codes mean that the data directory is not this user's, or not on this host. */

@@ -6,7 +6,7 @@ import { openDestinationClient } from '../config/destination-client.ts';
 import type { Config } from '../config/options.ts';
 import { toId } from '../etcd/client/int64.ts';
 import { tryEachEndpoint } from '../etcd/client/try-each-endpoint.ts';
-import { withStoredDirection } from '../replica/switchover/direction.ts';
+import { withStoredDirection } from '../replica/records/direction.ts';
 import { openRunning, type RunningSyncer } from '../server/admin-client.ts';
 import type { Status } from '../server/status/status.ts';
 import { activeSwitchover } from '../server/status/switchover-text.ts';

@@ -18,23 +18,27 @@ import { describeSource } from '../sources/raft/preflight/source.ts';
 import { raftSource } from '../sources/raft/source.ts';
 import { openSource, type SourceAccess } from '../sources/raft/source-access.ts';
 import { PeerHttp } from '../transport/peer-http.ts';
-import { VersionCache } from '../transport/version-cache.ts';
+import { firstOwnMember, isOwn } from './cluster/own-members.ts';
+import { isBeingPromoted } from './cluster/promotion-mark.ts';
 import {
   discoverStandby,
   isSeeded,
   requireDistinctIdSuffixes,
   requireMajority,
   type StandbyCluster,
-} from './cluster.ts';
-import { firstOwnMember, isOwn } from './ha/own-members.ts';
-import { isBeingPromoted } from './ha/promotion-mark.ts';
+} from './cluster/standby-cluster.ts';
+import {
+  findSeedingProblem,
+  mayDiffer,
+  requireCompatibleVersions,
+  versionsOf,
+} from './cluster/versions.ts';
 import { checkListenUrls } from './peer/listen-check.ts';
-import { readRecordedClusters, readRecordSummary } from './record-file.ts';
+import { directedConfig, readKnownClusters, virtualFlagPrefix } from './records/direction.ts';
+import { readRecordedClusters, readRecordSummary } from './records/leader-record.ts';
+import { NO_SWITCHOVER, switchoverFile } from './records/switchover-record.ts';
 import { checkForwarding } from './requests/preflight.ts';
-import { directedConfig, readKnownClusters, virtualFlagPrefix } from './switchover/direction.ts';
 import { checkSwitchoverOptions } from './switchover/preflight.ts';
-import { NO_SWITCHOVER, switchoverFile } from './switchover/record.ts';
-import { findSeedingProblem, mayDiffer, requireCompatibleVersions } from './versions.ts';
 
 /*
  * The preflight checks of replica mode: those of the host and the source, then the standby's
@@ -212,16 +216,6 @@ async function checkVersions(
   if (mayDiffer(sourceVersions, standbyVersions))
     return warning(check, 'STANDBY_RELEASE_DIFFERS', text);
   return ok(check, text);
-}
-
-/** Returns the distinct etcd versions that the members run. */
-export async function versionsOf(
-  http: PeerHttp,
-  members: readonly Member[],
-): Promise<readonly string[]> {
-  const cache = new VersionCache(http, () => members, { onVersions: () => undefined });
-  await cache.poll();
-  return [...new Set(members.flatMap(({ id }) => cache.versionOf(id) ?? []))];
 }
 
 /**

@@ -6,13 +6,13 @@ import type { Mode, ModeContext } from '../server/mode.ts';
 import type { PromotionRequest } from '../server/promotion/types.ts';
 import type { ModeStatus } from '../server/status/build-status.ts';
 import { NO_TRAFFIC, type Traffic } from '../server/status/history.ts';
+import { Supervisor } from './control/supervisor.ts';
 import { failbackRoutes } from './failback/routes.ts';
 import { feedRoute } from './ha/feed.ts';
-import { InstanceList } from './ha/instance-list.ts';
 import { Promoter } from './promote/promoter.ts';
-import { Supervisor } from './supervisor.ts';
+import { withStoredDirection } from './records/direction.ts';
+import { InstanceList } from './records/instance-list.ts';
 import { SwitchoverCoordinator } from './switchover/coordinator.ts';
-import { withStoredDirection } from './switchover/direction.ts';
 import { switchoverRoutes } from './switchover/routes.ts';
 
 /*

@@ -6,8 +6,8 @@ import { standbyFilesOf } from '../config/load.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { readHeader } from '../etcd/client/header.ts';
 import { PeerHttp } from '../transport/peer-http.ts';
-import { discoverStandby } from './cluster.ts';
-import { ClientPorts, tryEachPort } from './promote/client-ports.ts';
+import { discoverStandby } from './cluster/standby-cluster.ts';
+import { ClientPorts, tryEachPort } from './peer/client-ports.ts';
 
 export interface DestinationAccess extends Disposable {
   readonly client: EtcdClient;

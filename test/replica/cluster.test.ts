@@ -5,12 +5,12 @@ import {
   requireDistinctIdSuffixes,
   requireMajority,
   snapshotMembers,
-} from '../../src/replica/cluster.ts';
+} from '../../src/replica/cluster/standby-cluster.ts';
 import {
   mayDiffer,
   newClusterVersion,
   requireCompatibleVersions,
-} from '../../src/replica/versions.ts';
+} from '../../src/replica/cluster/versions.ts';
 
 const SOURCE = 0xabcn;
 const REAL = 'http://10.1.0.1:2380';

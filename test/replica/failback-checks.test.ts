@@ -7,8 +7,8 @@ import { freeBytes } from '../../src/base/util/files.ts';
 import { contextOf } from '../../src/config/context.ts';
 import { loadConfig } from '../../src/config/load.ts';
 import { seedingProblems } from '../../src/replica/failback/promoted.ts';
-import { readPromotionFacts } from '../../src/replica/failback/promotion-facts.ts';
 import { PromotableStandby } from '../../src/replica/promote/promotable-standby.ts';
+import { readPromotionFacts } from '../../src/replica/records/promotion-facts.ts';
 
 vi.mock('../../src/replica/adoption/adopter.ts');
 

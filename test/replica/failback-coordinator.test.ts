@@ -4,10 +4,13 @@ import { join } from 'node:path';
 import { pino } from 'pino';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { loadConfig } from '../../src/config/load.ts';
+import type { Supervisor } from '../../src/replica/control/supervisor.ts';
 import { FailbackCoordinator } from '../../src/replica/failback/coordinator.ts';
-import type { Supervisor } from '../../src/replica/supervisor.ts';
-import { directedConfig } from '../../src/replica/switchover/direction.ts';
-import type { PendingFailback, SwitchoverRecord } from '../../src/replica/switchover/record.ts';
+import { directedConfig } from '../../src/replica/records/direction.ts';
+import type {
+  PendingFailback,
+  SwitchoverRecord,
+} from '../../src/replica/records/switchover-record.ts';
 import type { ModeContext } from '../../src/server/mode.ts';
 import { until } from '../kit/until.ts';
 

@@ -7,8 +7,8 @@ import { TlsSource } from '../../src/base/tls/tls.ts';
 import type { RunContext } from '../../src/config/context.ts';
 import { loadConfig, standbyFilesOf } from '../../src/config/load.ts';
 import { makePromotionDurable } from '../../src/replica/adoption/adopter.ts';
-import { findStandby } from '../../src/replica/find-standby.ts';
-import { writeRecord } from '../../src/replica/record-file.ts';
+import { findStandby } from '../../src/replica/control/find-standby.ts';
+import { writeRecord } from '../../src/replica/records/leader-record.ts';
 import { removeLearner } from '../../src/sources/raft/remove-learner.ts';
 
 const [SOURCE, STANDBY, LEARNER] = [1n, 2n, 3n];

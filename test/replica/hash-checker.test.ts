@@ -1,6 +1,6 @@
 import { pino } from 'pino';
 import { expect, test, vi } from 'vitest';
-import { HashChecker, type HashedCluster } from '../../src/replica/hash-checker.ts';
+import { HashChecker, type HashedCluster } from '../../src/replica/readiness/hash-checker.ts';
 import type { PeerHttp } from '../../src/transport/peer-http.ts';
 import { until } from '../kit/until.ts';
 

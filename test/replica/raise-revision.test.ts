@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { decodePayload } from '../../src/etcd/wire/internal-raft-request.ts';
-import { estimateLostRevisions, skipRevisions } from '../../src/replica/promote/skip-revisions.ts';
+import { estimateLostRevisions, skipRevisions } from '../../src/replica/core/skip-revisions.ts';
 
 test('skips twice as many revisions as the source may have issued, within bounds', () => {
   expect(estimateLostRevisions()).toEqual({ skipped: 1_000, excess: 0 });

@@ -9,7 +9,7 @@ import {
   readRecord,
   readRecordSummary,
   writeRecord,
-} from '../../src/replica/record-file.ts';
+} from '../../src/replica/records/leader-record.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'standby-record-'));
 const path = join(dir, 'standby.json');

@@ -5,7 +5,7 @@ import type { SyncerError } from '../../src/base/errors/errors.ts';
 import { encodeMemberAttrSet } from '../../src/etcd/wire/member-attributes.ts';
 import { message } from '../../src/etcd/wire/raft-message.ts';
 import { EntryType, type Message, MessageType } from '../../src/etcd/wire/types.ts';
-import { StandbyNode } from '../../src/replica/standby-node.ts';
+import { StandbyNode } from '../../src/replica/session/standby-node.ts';
 import { UNMEASURED } from '../../src/storage/log/disk-share.ts';
 import type { SegmentedLog } from '../../src/storage/log/segmented-log.ts';
 import { advanceUntil, useFakeClock } from '../kit/clock.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { isRunBy, isSuperseded } from '../../src/replica/switchover/precedence.ts';
-import type { SwitchoverRecord } from '../../src/replica/switchover/record.ts';
+import { isRunBy, isSuperseded } from '../../src/replica/records/precedence.ts';
+import type { SwitchoverRecord } from '../../src/replica/records/switchover-record.ts';
 
 const at = (step: string, id = 7n) =>
   ({

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { switchoverFile } from '../../src/replica/switchover/record.ts';
+import { switchoverFile } from '../../src/replica/records/switchover-record.ts';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 
 /* Samples of switchover.json in format 1. Every later release must read them, so never edit them. */

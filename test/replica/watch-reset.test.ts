@@ -6,8 +6,8 @@ import { createLogger } from '../../src/base/logger.ts';
 import { TlsSource } from '../../src/base/tls/tls.ts';
 import { contextOf } from '../../src/config/context.ts';
 import { loadConfig, standbyFilesOf } from '../../src/config/load.ts';
-import { WatchReset } from '../../src/replica/promote/watch-reset.ts';
 import type { SnapshotSender } from '../../src/replica/seeding/snapshot-sender.ts';
+import { WatchReset } from '../../src/replica/seeding/watch-reset.ts';
 import { PeerHttp } from '../../src/transport/peer-http.ts';
 
 const PAGE = 'etcd_server_id{server_id="a"} 1\netcd_server_proposals_applied_total 7\n';

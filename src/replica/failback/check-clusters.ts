@@ -1,19 +1,18 @@
 import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { openSourceClient } from '../../config/source-client.ts';
+import { findSeedingProblem, requireCompatibleVersions, versionsOf } from '../cluster/versions.ts';
 import {
   assessMembers,
   assessQuota,
   describeProblems,
   type MemberReport,
 } from '../core/readiness.ts';
+import { ClientPorts } from '../peer/client-ports.ts';
 import type { PeerClient } from '../peer/peer-client.ts';
-import { versionsOf } from '../preflight.ts';
-import { ClientPorts } from '../promote/client-ports.ts';
 import { inspectCluster } from '../readiness/member-inspector.ts';
+import type { PlannedCluster, SwitchoverPlan } from '../records/switchover-record.ts';
 import { problemOf } from '../switchover/plan.ts';
-import type { PlannedCluster, SwitchoverPlan } from '../switchover/record.ts';
-import { findSeedingProblem, requireCompatibleVersions } from '../versions.ts';
 import { type PromotedState, readPromoted, seedingProblems } from './promoted.ts';
 import { findV2Keys, V2_KEYS_FILE } from './v2-keys.ts';
 

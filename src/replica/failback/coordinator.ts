@@ -13,15 +13,15 @@ import type {
   SavedData,
 } from '../../server/status/switchover-status.ts';
 import { formatId, PeerHttp } from '../../transport/peer-http.ts';
-import type { Supervisor } from '../supervisor.ts';
-import type { InstanceSurvey } from '../switchover/plan.ts';
+import type { Supervisor } from '../control/supervisor.ts';
 import {
   describeCluster,
   describeNextStandby,
   type PendingFailback,
   type SwitchoverPlan,
   type SwitchoverRecord,
-} from '../switchover/record.ts';
+} from '../records/switchover-record.ts';
+import type { InstanceSurvey } from '../switchover/plan.ts';
 import { OldSource } from './old-source.ts';
 import { type CheckedFailback, planFailback, refused } from './plan.ts';
 import { saveOldSource } from './save.ts';

@@ -1,6 +1,6 @@
 import type { Member } from '../../base/model/changes.ts';
 import type { PeerPorts } from '../peer/peer-ports.ts';
-import type { PlannedCluster } from '../switchover/record.ts';
+import type { PlannedCluster } from '../records/switchover-record.ts';
 
 /*
  * If a failover has overtaken a switchover, the old source keeps that switchover's virtual members.

@@ -7,7 +7,7 @@ import {
   ClientPorts,
   type ClientPortsOptions,
   connectAsRoot,
-} from '../promote/client-ports.ts';
+} from '../peer/client-ports.ts';
 
 export interface MemberClient {
   readonly member: Member;

@@ -4,8 +4,8 @@ import { ownMember } from '../../sources/raft/source-members.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { openPeerClient } from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
+import type { PlannedCluster } from '../records/switchover-record.ts';
 import { learnerPortProblem, type PortInUse } from '../switchover/connections.ts';
-import type { PlannedCluster } from '../switchover/record.ts';
 
 interface NextLearnerOptions {
   readonly cluster: PlannedCluster;

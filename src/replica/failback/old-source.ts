@@ -9,11 +9,11 @@ import { requestId } from '../../sources/raft/request-id.ts';
 import { fetchMembers } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { Adopter } from '../adoption/adopter.ts';
+import { isOwn, ledBy } from '../cluster/own-members.ts';
 import { encodeRemoval } from '../core/leadership-transfer.ts';
-import { isOwn, ledBy } from '../ha/own-members.ts';
-import type { ClientPort } from '../promote/client-ports.ts';
+import type { ClientPort } from '../peer/client-ports.ts';
+import type { SwitchoverPlan } from '../records/switchover-record.ts';
 import { Fencer } from '../switchover/fencer.ts';
-import type { SwitchoverPlan } from '../switchover/record.ts';
 import { type MemberClient, MemberClients } from './member-clients.ts';
 
 /** Timeout for each wait. After a restart, the first one includes an election. */

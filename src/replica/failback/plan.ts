@@ -10,11 +10,13 @@ import { newMemberId, ownMember } from '../../sources/raft/source-members.ts';
 import { type ClusterView, discover } from '../../transport/discovery.ts';
 import { formatId, type PeerHttp } from '../../transport/peer-http.ts';
 import type { PeerServer } from '../../transport/server.ts';
-import { isVirtual, requireDistinctIdSuffixes } from '../cluster.ts';
+import { isVirtual, requireDistinctIdSuffixes } from '../cluster/standby-cluster.ts';
 import { termLimitAfter } from '../core/claim.ts';
 import { openPeerClient } from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
-import { readRecordedClusters, readRecordSummary } from '../record-file.ts';
+import { readRecordedClusters, readRecordSummary } from '../records/leader-record.ts';
+import { readPromotionFacts } from '../records/promotion-facts.ts';
+import type { PlannedCluster, SwitchoverPlan } from '../records/switchover-record.ts';
 import { virtualPortProblem } from '../switchover/connections.ts';
 import {
   type InstanceSurvey,
@@ -23,11 +25,9 @@ import {
   problemOf,
   surveyMembers,
 } from '../switchover/plan.ts';
-import type { PlannedCluster, SwitchoverPlan } from '../switchover/record.ts';
 import { checkClusters } from './check-clusters.ts';
 import { findLeftovers, sharesUrl, withLeftovers } from './leftovers.ts';
 import { nextLearnerProblem } from './next-learner.ts';
-import { readPromotionFacts } from './promotion-facts.ts';
 
 /*
  * Plans a failback without changing either cluster. As in a switchover's plan, `source` and

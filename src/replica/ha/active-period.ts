@@ -1,8 +1,8 @@
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { toSyncerError } from '../../base/errors/errors.ts';
 import type { ModeContext } from '../../server/mode.ts';
-import type { ReplicaSession } from '../session.ts';
-import { activeAmong, type InstanceInfo } from './instance-info.ts';
+import { activeAmong, type InstanceInfo } from '../cluster/instance-info.ts';
+import type { ReplicaSession } from '../session/session.ts';
 import type { TakeoverLink } from './takeover-link.ts';
 
 const CHECK_MS = 10;

@@ -7,6 +7,7 @@ import { SerialQueue } from '../../base/util/serial-queue.ts';
 import type { Route } from '../../server/http/routes.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
+import { readSharedFiles, type SharedFiles } from '../records/shared-files.ts';
 import {
   encodeUpdate,
   FEED_PATH,
@@ -16,7 +17,6 @@ import {
   type Update,
   type UpdateHeader,
 } from './feed-format.ts';
-import { readSharedFiles, type SharedFiles } from './shared-files.ts';
 
 const READ_BYTES = 4 * 1024 * 1024;
 /** How long a passive instance may take to acknowledge an update before it is left behind. */

@@ -13,8 +13,8 @@ import { corruptFeed } from '../../sources/raft/ha/feed-frames.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
 import type { TimestampFile } from '../../storage/data-dir/timestamp-file.ts';
 import { pressureOn } from '../core/retention.ts';
+import { storeSharedFiles } from '../records/shared-files.ts';
 import { decodeUpdate, FEED_PATH, type Update } from './feed-format.ts';
-import { storeSharedFiles } from './shared-files.ts';
 
 /** The active instance counts as lost after this long without a response. */
 const SILENT_MS = 1_500;

@@ -3,7 +3,7 @@ import type { Logger } from '../../base/logger.ts';
 import type { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 import type { LearnerUrls } from '../../storage/data-dir/learner-urls.ts';
 import { formatId, type PeerHttp, peerUrl } from '../../transport/peer-http.ts';
-import { INSTANCE_INFO, INSTANCE_PATH, type InstanceInfo } from './instance-info.ts';
+import { INSTANCE_INFO, INSTANCE_PATH, type InstanceInfo } from '../cluster/instance-info.ts';
 
 const TIMEOUT_MS = 1_000;
 

@@ -10,13 +10,17 @@ import { SourceCheck } from '../../sources/raft/ha/source-check.ts';
 import { requireSourceLeader } from '../../sources/raft/source-access.ts';
 import { readDivergence } from '../../storage/data-dir/divergence.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
-import { discoverStandby, hasSameMembers, type StandbyCluster } from '../cluster.ts';
-import { requireNoEndMarker } from '../end-markers.ts';
+import { activeAmong, campaignDelayMs, type InstanceInfo } from '../cluster/instance-info.ts';
+import { isBeingPromoted, isUnmarked, promotedElsewhere } from '../cluster/promotion-mark.ts';
+import {
+  discoverStandby,
+  hasSameMembers,
+  type StandbyCluster,
+} from '../cluster/standby-cluster.ts';
 import type { Promoter } from '../promote/promoter.ts';
-import { type RecordSummary, readRecordSummary } from '../record-file.ts';
+import { requireNoEndMarker } from '../records/end-markers.ts';
+import { type RecordSummary, readRecordSummary } from '../records/leader-record.ts';
 import type { FeedFollower } from './follower.ts';
-import { activeAmong, campaignDelayMs, type InstanceInfo } from './instance-info.ts';
-import { isBeingPromoted, isUnmarked, promotedElsewhere } from './promotion-mark.ts';
 import type { TakeoverLink } from './takeover-link.ts';
 
 const TICK_MS = 25;

@@ -1,6 +1,6 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { type Message, MessageType } from '../../etcd/wire/types.ts';
-import type { StandbyCluster } from '../cluster.ts';
+import type { StandbyCluster } from '../cluster/standby-cluster.ts';
 import { HeldRequests } from '../core/held-requests.ts';
 import { Takeover } from '../core/takeover.ts';
 import {

@@ -9,10 +9,9 @@ import { peerFilesOf, standbyFilesOf } from '../../config/load.ts';
 import { openSourceClient } from '../../config/source-client.ts';
 import { peersOf } from '../../sources/raft/learner-member.ts';
 import { type ClusterView, fetchMembers } from '../../transport/discovery.ts';
-import { isVirtual } from '../cluster.ts';
+import { hasPublished, withAttributes } from '../cluster/attributes.ts';
+import { isVirtual } from '../cluster/standby-cluster.ts';
 import { openPeerClient, type PeerClient } from '../peer/peer-client.ts';
-import type { SwitchoverRecord } from '../switchover/record.ts';
-import { hasPublished, withAttributes } from './attributes.ts';
 import {
   currentUrls,
   isListed,
@@ -25,13 +24,14 @@ import {
   SIDES,
   type Side,
   urlsOf,
-} from './known-clusters.ts';
+} from '../records/known-clusters.ts';
+import type { SwitchoverRecord } from '../records/switchover-record.ts';
 
 const POLL_MS = 2_000;
 
 /**
  * Keeps track of both clusters' members for as long as the process runs, whatever the direction,
- * and stores them for the next start. switchover/direction.ts turns them into addresses.
+ * and stores them for the next start. records/direction.ts turns them into addresses.
  */
 export class ClusterObserver {
   readonly #context: Context;

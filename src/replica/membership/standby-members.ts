@@ -5,6 +5,7 @@ import { areEncodable, encodeMemberAttrSet } from '../../etcd/wire/member-attrib
 import { requestId } from '../../sources/raft/request-id.ts';
 import type { ClusterView } from '../../transport/discovery.ts';
 import { formatId, type PeerHttp } from '../../transport/peer-http.ts';
+import { hasPublished, withAttributes } from '../cluster/attributes.ts';
 import {
   classifyMembers,
   fetchStandbyMembers,
@@ -13,10 +14,9 @@ import {
   requireMajority,
   type StandbyCluster,
   snapshotMembers,
-} from '../cluster.ts';
+} from '../cluster/standby-cluster.ts';
 import type { Problem } from '../core/readiness.ts';
-import { hasPublished, withAttributes } from './attributes.ts';
-import { isListed, knownClustersFile } from './known-clusters.ts';
+import { isListed, knownClustersFile } from '../records/known-clusters.ts';
 
 /** Intervals between polls: normally, and while anything is changing or wrong. */
 const POLL_MS = 10_000;

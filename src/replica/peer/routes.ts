@@ -6,7 +6,7 @@ import { pathOf } from '../../base/http/requests.ts';
 import type { Logger } from '../../base/logger.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import type { StreamKind } from '../../transport/types.ts';
-import { INSTANCE_PATH, type InstanceInfo } from '../ha/instance-info.ts';
+import { INSTANCE_PATH, type InstanceInfo } from '../cluster/instance-info.ts';
 
 const STREAM_PATH = /^\/raft\/stream\/(msgapp|message)\/([0-9a-f]{1,16})$/;
 const PROMOTE_PATH = /^\/members\/promote\/(\d{1,20})$/;

@@ -11,7 +11,7 @@ import { ServedStream } from '../../transport/served-stream.ts';
 import { PeerServer } from '../../transport/server.ts';
 import { newTransportStats } from '../../transport/types.ts';
 import { VersionCache } from '../../transport/version-cache.ts';
-import type { StandbyCluster } from '../cluster.ts';
+import type { StandbyCluster } from '../cluster/standby-cluster.ts';
 import { MemberLink } from './member-link.ts';
 import { PostingLink } from './posting-link.ts';
 import { VirtualMemberRoutes, type VirtualMemberRoutesOptions } from './routes.ts';

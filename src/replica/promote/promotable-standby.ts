@@ -13,28 +13,28 @@ import type { SourceAccess } from '../../sources/raft/source-access.ts';
 import type { SourceLink } from '../../sources/raft/source-link.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import { makePromotionDurable } from '../adoption/adopter.ts';
-import type { StandbyCluster } from '../cluster.ts';
+import { encodePromotionMark } from '../cluster/promotion-mark.ts';
+import type { StandbyCluster } from '../cluster/standby-cluster.ts';
 import type { Problem } from '../core/readiness.ts';
-import { markStandbyPromoted } from '../end-markers.ts';
-import { type PromotionFacts, storePromotionFacts } from '../failback/promotion-facts.ts';
-import type { Feed } from '../ha/feed.ts';
-import { encodePromotionMark } from '../ha/promotion-mark.ts';
-import type { HashChecker } from '../hash-checker.ts';
-import type { Readiness } from '../readiness/readiness.ts';
-import { READ_INDEX_TIMEOUT_MS } from '../seeding/snapshot-supply.ts';
-import type { StandbyNode } from '../standby-node.ts';
-import { ClientPorts, type ClientPortsOptions, hasCorruptAlarm } from './client-ports.ts';
-import { CLIENT_WRITES, type DirectWrite, type DirectWrites } from './direct-writes.ts';
-import type { TransferOptions } from './leader-steps.ts';
-import type { Promotable } from './promotion.ts';
 import {
   clearNoSpace,
   estimateLostRevisions,
   type LostRevisions,
   type SourceAlarms,
   skipRevisions,
-} from './skip-revisions.ts';
-import type { WatchReset } from './watch-reset.ts';
+} from '../core/skip-revisions.ts';
+import type { Feed } from '../ha/feed.ts';
+import { ClientPorts, type ClientPortsOptions, hasCorruptAlarm } from '../peer/client-ports.ts';
+import type { HashChecker } from '../readiness/hash-checker.ts';
+import type { Readiness } from '../readiness/readiness.ts';
+import { markStandbyPromoted } from '../records/end-markers.ts';
+import { type PromotionFacts, storePromotionFacts } from '../records/promotion-facts.ts';
+import { READ_INDEX_TIMEOUT_MS } from '../seeding/snapshot-supply.ts';
+import type { WatchReset } from '../seeding/watch-reset.ts';
+import { CLIENT_WRITES, type DirectWrite, type DirectWrites } from '../session/direct-writes.ts';
+import type { TransferOptions } from '../session/leader-steps.ts';
+import type { StandbyNode } from '../session/standby-node.ts';
+import type { Promotable } from './promotion.ts';
 
 const FAILURE_CHECK_MS = 250;
 
@@ -159,7 +159,7 @@ export class PromotableStandby implements Promotable {
     return this.#parts.node.leader.endedAt;
   }
 
-  /** True once this session has committed the promotion's mark (ha/promotion-mark.ts). */
+  /** True once this session has committed the promotion's mark (cluster/promotion-mark.ts). */
   get hasMarked(): boolean {
     return this.#hasMarked;
   }

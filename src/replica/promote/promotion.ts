@@ -14,8 +14,8 @@ import type {
 } from '../../server/promotion/types.ts';
 import type { Phase } from '../../server/status/phase.ts';
 import { describeProblem, describeProblems, type Problem } from '../core/readiness.ts';
-import type { DirectWrite } from './direct-writes.ts';
-import type { LostRevisions } from './skip-revisions.ts';
+import type { LostRevisions } from '../core/skip-revisions.ts';
+import type { DirectWrite } from '../session/direct-writes.ts';
 
 const READ_INDEX_TIMEOUT_MS = 5_000;
 const ALARM_TIMEOUT_MS = 2_000;

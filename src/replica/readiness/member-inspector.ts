@@ -8,14 +8,14 @@ import { toId, toNumber } from '../../etcd/client/int64.ts';
 import { databaseSizeFromMetrics } from '../../mirror/source/database-sizes.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import type { MemberReport } from '../core/readiness.ts';
-import { PeerPorts } from '../peer/peer-ports.ts';
 import {
   type ClientPort,
   ClientPorts,
   type ClientPortsOptions,
   connectAsRoot,
   type RootConnection,
-} from '../promote/client-ports.ts';
+} from '../peer/client-ports.ts';
+import { PeerPorts } from '../peer/peer-ports.ts';
 
 /** How often the larger responses are fetched: the /metrics page, and the list of leases. */
 const REFRESH_MS = 10_000;

@@ -9,6 +9,7 @@ import { LOGIN_RETRY_MS } from '../../config/source-client.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
+import type { Leader } from '../core/leader.ts';
 import {
   assessMembers,
   deniedAccessFirst,
@@ -17,10 +18,9 @@ import {
   type Needed,
   type Problem,
 } from '../core/readiness.ts';
-import type { HashChecker } from '../hash-checker.ts';
+import { ClientPorts, type ClientPortsOptions, tryEachPort } from '../peer/client-ports.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
-import { ClientPorts, type ClientPortsOptions, tryEachPort } from '../promote/client-ports.ts';
-import type { StandbyNode } from '../standby-node.ts';
+import type { HashChecker } from './hash-checker.ts';
 import { MemberInspector } from './member-inspector.ts';
 
 const TICK_MS = 100;
@@ -44,7 +44,11 @@ export interface ReadinessParts {
     readonly client: EtcdClient;
   };
   readonly standby: ClientPortsOptions & { readonly clusterId: bigint };
-  readonly node: Pick<StandbyNode, 'leader' | 'isWithholdingHeartbeats' | 'wantsSpaceAlarm'>;
+  readonly node: {
+    readonly leader: Leader;
+    readonly isWithholdingHeartbeats: boolean;
+    wantsSpaceAlarm(member: bigint): boolean;
+  };
   readonly hashes: Pick<HashChecker, 'findDifference'>;
   /** Problems with the clients' keepalives and tokens: the acute ones at `nowMs`, or else all. */
   readonly requestProblems: (nowMs?: number) => readonly Problem[];

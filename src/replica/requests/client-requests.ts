@@ -1,5 +1,6 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { type Entry, EntryType } from '../../etcd/wire/types.ts';
+import { downgradeRefused } from '../cluster/versions.ts';
 import { HeldRequests } from '../core/held-requests.ts';
 import type { Leader } from '../core/leader.ts';
 import { encodeChangeRejection, validateMemberChange } from '../core/member-change.ts';
@@ -7,7 +8,6 @@ import { classifyProposal, MAX_ATTRIBUTES_BYTES, publishedBy } from '../core/pro
 import type { LeaderReady } from '../core/types.ts';
 import { WriteRejections } from '../core/write-rejections.ts';
 import { READ_INDEX_TIMEOUT_MS, type SnapshotSupplyOptions } from '../seeding/snapshot-supply.ts';
-import { downgradeRefused } from '../versions.ts';
 
 /**
  * Maximum ReadIndex requests in flight to the source. Further reads wait and share the next

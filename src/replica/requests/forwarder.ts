@@ -2,10 +2,10 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { SourceLink } from '../../sources/raft/source-link.ts';
 import { type PeerHttp, peerUrl } from '../../transport/peer-http.ts';
+import { allAuthorizeNestedTxns } from '../cluster/versions.ts';
 import type { Problem } from '../core/readiness.ts';
 import { withReadsGuarded } from '../core/rewrite.ts';
 import type { LeaseResponse } from '../peer/routes.ts';
-import { allAuthorizeNestedTxns } from '../versions.ts';
 
 /** Members query their leader here for a lease's TTL. Unlike a keepalive, that is read-only. */
 const TIME_TO_LIVE_PATH = '/leases/internal';

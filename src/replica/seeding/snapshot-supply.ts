@@ -6,11 +6,11 @@ import type { Position } from '../../base/model/position.ts';
 import type { Condition } from '../../base/util/condition.ts';
 import type { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
+import { findSeedingProblem } from '../cluster/versions.ts';
 import type { Leader } from '../core/leader.ts';
 import type { LeaderReady, MemberView } from '../core/types.ts';
-import type { WatchReset } from '../promote/watch-reset.ts';
-import { findSeedingProblem } from '../versions.ts';
 import type { Seeder } from './seeder.ts';
+import type { WatchReset } from './watch-reset.ts';
 
 /** Timeout for reading the source's commit index. */
 export const READ_INDEX_TIMEOUT_MS = 5_000;
@@ -74,7 +74,7 @@ interface Host {
  * standby, and a single member when it needs entries that the local log no longer has.
  *
  * A failover may instead send the watch-reset snapshot: a copy of the standby's own database, whose
- * installation cancels the members' watches (promote/watch-reset.ts).
+ * installation cancels the members' watches (seeding/watch-reset.ts).
  */
 export class SnapshotSupply {
   readonly #options: SnapshotSupplyOptions;

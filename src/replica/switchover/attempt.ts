@@ -2,7 +2,7 @@ import type { SyncerError } from '../../base/errors/errors.ts';
 import type { SwitchoverAttempt } from '../../server/status/switchover-status.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import type { Switchover, SwitchoverOutcome } from '../core/switchover.ts';
-import type { SwitchoverPlan } from './record.ts';
+import type { SwitchoverPlan } from '../records/switchover-record.ts';
 import type { ClusterSteps } from './steps.ts';
 
 /** A switchover that this process runs, or has run. */

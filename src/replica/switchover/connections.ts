@@ -12,7 +12,7 @@ import type { PeerHttp } from '../../transport/peer-http.ts';
 import { PeerServer } from '../../transport/server.ts';
 import { DialBack } from '../peer/dial-back.ts';
 import type { PeerClient } from '../peer/peer-client.ts';
-import type { PlannedCluster } from './record.ts';
+import type { PlannedCluster } from '../records/switchover-record.ts';
 
 /*
  * Tests the connections to this instance that a switchover or failback adds: from the source to

@@ -13,16 +13,13 @@ import type { ModeContext } from '../../server/mode.ts';
 import type { SwitchoverCheck, SwitchoverStatus } from '../../server/status/switchover-status.ts';
 import { AtomicFile, TEXT_FORMAT } from '../../storage/data-dir/atomic-file.ts';
 import { formatId, PeerHttp } from '../../transport/peer-http.ts';
+import type { Supervisor } from '../control/supervisor.ts';
 import { Switchover, type SwitchoverProgress } from '../core/switchover.ts';
 import { FailbackCoordinator } from '../failback/coordinator.ts';
-import type { InstanceList } from '../ha/instance-list.ts';
 import { ClusterObserver } from '../membership/cluster-observer.ts';
-import type { Supervisor } from '../supervisor.ts';
-import { type Attempt, describeAttempt } from './attempt.ts';
-import { directedConfig, virtualFlagPrefix } from './direction.ts';
-import { isStandbyPromoted } from './later-decisions.ts';
-import { type CheckedPlan, type InstanceSurvey, planSwitchover, problemOf } from './plan.ts';
-import { type InstanceState, isSuperseded } from './precedence.ts';
+import { directedConfig, virtualFlagPrefix } from '../records/direction.ts';
+import type { InstanceList } from '../records/instance-list.ts';
+import { type InstanceState, isSuperseded } from '../records/precedence.ts';
 import {
   cutOf,
   describeCluster,
@@ -33,7 +30,10 @@ import {
   type SwitchoverPlan,
   type SwitchoverRecord,
   switchoverFile,
-} from './record.ts';
+} from '../records/switchover-record.ts';
+import { type Attempt, describeAttempt } from './attempt.ts';
+import { isStandbyPromoted } from './later-decisions.ts';
+import { type CheckedPlan, type InstanceSurvey, planSwitchover, problemOf } from './plan.ts';
 import { ClusterSteps } from './steps.ts';
 import { SwitchoverSync, type SyncHost } from './sync.ts';
 

@@ -5,10 +5,10 @@ import { Condition } from '../../base/util/condition.ts';
 import type { RunContext } from '../../config/context.ts';
 import { type Message, MessageType } from '../../etcd/wire/types.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
-import type { StandbyCluster } from '../cluster.ts';
+import type { InstanceInfo } from '../cluster/instance-info.ts';
+import type { StandbyCluster } from '../cluster/standby-cluster.ts';
 import { Fence } from '../core/fence.ts';
 import { HeldRequests } from '../core/held-requests.ts';
-import type { InstanceInfo } from '../ha/instance-info.ts';
 import { type StandbyHandlers, StandbyLink } from '../peer/standby-link.ts';
 
 const TICK_MS = 5;

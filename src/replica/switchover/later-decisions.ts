@@ -5,11 +5,11 @@ import type { TlsFiles } from '../../base/tls/tls.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import type { Context } from '../../config/context.ts';
 import { peerFilesOf, standbyFilesOf } from '../../config/load.ts';
-import { PROMOTING_SUFFIX } from '../cluster.ts';
+import { PROMOTING_SUFFIX } from '../cluster/standby-cluster.ts';
 import { openPeerClient } from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
-import { readRecordSummary } from '../record-file.ts';
-import type { PlannedCluster, SwitchoverPlan } from './record.ts';
+import { readRecordSummary } from '../records/leader-record.ts';
+import type { PlannedCluster, SwitchoverPlan } from '../records/switchover-record.ts';
 
 /*
  * Either outcome of a switchover makes one cluster writable. While it is interrupted, an operator

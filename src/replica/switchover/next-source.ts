@@ -3,7 +3,7 @@ import type { Member } from '../../base/model/changes.ts';
 import type { RunContext } from '../../config/context.ts';
 import { openSource, type SourceAccess } from '../../sources/raft/source-access.ts';
 import { peerUrl } from '../../transport/peer-http.ts';
-import type { PlannedCluster } from './record.ts';
+import type { PlannedCluster } from '../records/switchover-record.ts';
 
 /** The learner's two streams, its polls and its first messages each need one. */
 const CONNECTIONS_PER_MEMBER = 4;

@@ -12,16 +12,20 @@ import { hasV2Keys } from '../../mirror/source/v2-keys.ts';
 import { hasUrl, newMemberId, ownMember } from '../../sources/raft/source-members.ts';
 import { fetchMembers } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
-import { hasSameMembers, requireDistinctIdSuffixes, virtualName } from '../cluster.ts';
+import { hasPublished, withAttributes } from '../cluster/attributes.ts';
+import {
+  hasSameMembers,
+  requireDistinctIdSuffixes,
+  virtualName,
+} from '../cluster/standby-cluster.ts';
+import { oldestMinorVersion } from '../cluster/versions.ts';
 import { termLimitAfter } from '../core/claim.ts';
 import { describeProblems } from '../core/readiness.ts';
-import { hasPublished, withAttributes } from '../membership/attributes.ts';
 import { openPeerClient } from '../peer/peer-client.ts';
+import type { SwitchoverPlan } from '../records/switchover-record.ts';
 import { findWeakerPort } from '../requests/preflight.ts';
-import type { ReplicaSession } from '../session.ts';
-import { oldestMinorVersion } from '../versions.ts';
+import type { ReplicaSession } from '../session/session.ts';
 import { learnerPortProblem, virtualPortProblem } from './connections.ts';
-import type { SwitchoverPlan } from './record.ts';
 
 /* Plans a switchover, and checks everything that can be checked without changing either cluster. */
 

@@ -10,7 +10,7 @@ import { knowsMember } from '../../sources/raft/former-learner.ts';
 import { requestId } from '../../sources/raft/request-id.ts';
 import { PeerHttp } from '../../transport/peer-http.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
-import type { PlannedCluster } from './record.ts';
+import type { PlannedCluster } from '../records/switchover-record.ts';
 
 const RETRY_MS = 100;
 /** The cluster may refuse the learner for good, because it has another. */

@@ -6,8 +6,8 @@ import {
   roleAfter,
   SIDES,
   type Side,
-} from '../membership/known-clusters.ts';
-import { isSamePlan, NO_SWITCHOVER, type SwitchoverRecord } from './record.ts';
+} from '../records/known-clusters.ts';
+import { isSamePlan, NO_SWITCHOVER, type SwitchoverRecord } from '../records/switchover-record.ts';
 import type { SyncMessage } from './sync-peer.ts';
 
 /** What an instance knows about its own two clusters. */

@@ -13,7 +13,10 @@ import type { SourceAccess } from '../../sources/raft/source-access.ts';
 import { identityOf } from '../../storage/data-dir/identity.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { Adopter } from '../adoption/adopter.ts';
-import type { StandbyCluster } from '../cluster.ts';
+import { isOwn, ledBy } from '../cluster/own-members.ts';
+import type { StandbyCluster } from '../cluster/standby-cluster.ts';
+import type { Replication } from '../control/replication.ts';
+import type { Supervisor } from '../control/supervisor.ts';
 import { isForeignChange } from '../core/adoption.ts';
 import { claimOf, claimRecord } from '../core/claim.ts';
 import { describeProblems } from '../core/readiness.ts';
@@ -23,17 +26,14 @@ import type {
   SwitchoverProgress,
   SwitchoverSteps,
 } from '../core/switchover.ts';
-import { markStandbyPromoted } from '../end-markers.ts';
-import { isOwn, ledBy } from '../ha/own-members.ts';
-import { readRecordSummary, writeRecord } from '../record-file.ts';
-import type { Replication } from '../replication.ts';
-import type { ReplicaSession } from '../session.ts';
-import type { Supervisor } from '../supervisor.ts';
+import { markStandbyPromoted } from '../records/end-markers.ts';
+import { readRecordSummary, writeRecord } from '../records/leader-record.ts';
+import type { PlannedCluster, SwitchoverPlan } from '../records/switchover-record.ts';
+import type { ReplicaSession } from '../session/session.ts';
 import { Fencer } from './fencer.ts';
 import { requireSourceFenced } from './later-decisions.ts';
 import { openNextSource } from './next-source.ts';
 import { ensurePlannedLearner } from './planned-learner.ts';
-import type { PlannedCluster, SwitchoverPlan } from './record.ts';
 
 /** Timeout for each part of the adoption. Clients are served meanwhile. */
 const ADOPT_TIMEOUT_MS = 15_000;

@@ -6,8 +6,8 @@ import { SerialQueue } from '../../base/util/serial-queue.ts';
 import { HEX_ID } from '../../base/util/stored-json.ts';
 import type { Context } from '../../config/context.ts';
 import { openRemote, type RunningSyncer } from '../../server/admin-client.ts';
-import { URL_TEXT } from '../ha/instance-info.ts';
-import { RECORD_TEXT } from './record.ts';
+import { URL_TEXT } from '../cluster/instance-info.ts';
+import { RECORD_TEXT } from '../records/switchover-record.ts';
 
 export const SYNC_PATH = '/ha/switchover';
 /** An instance that has not been heard from for this long counts as lost. */

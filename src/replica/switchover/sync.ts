@@ -5,12 +5,12 @@ import { instanceUrl } from '../../config/own-urls.ts';
 import type { Route } from '../../server/http/routes.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import { otherClusters } from '../../server/same-clusters.ts';
-import type { InstanceList } from '../ha/instance-list.ts';
 import { type ClusterObserver, configuredUrls } from '../membership/cluster-observer.ts';
-import { type KnownCluster, SIDES, urlsOf } from '../membership/known-clusters.ts';
+import type { InstanceList } from '../records/instance-list.ts';
+import { type KnownCluster, SIDES, urlsOf } from '../records/known-clusters.ts';
+import { type InstanceState, isRunBy } from '../records/precedence.ts';
+import { printRecord, type SwitchoverRecord } from '../records/switchover-record.ts';
 import type { InstanceSurvey } from './plan.ts';
-import { type InstanceState, isRunBy } from './precedence.ts';
-import { printRecord, type SwitchoverRecord } from './record.ts';
 import { findOtherPair, type OwnPair } from './same-pair.ts';
 import {
   type OutgoingMessage,

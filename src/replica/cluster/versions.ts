@@ -1,8 +1,11 @@
-import { semanticsOf } from '../apply/semantics.ts';
-import type { Semantics } from '../apply/types.ts';
-import { SyncerError } from '../base/errors/errors.ts';
-import { compareVersions, versionNumbers } from '../base/model/versions.ts';
-import { Writer } from '../etcd/wire/cursor.ts';
+import { semanticsOf } from '../../apply/semantics.ts';
+import type { Semantics } from '../../apply/types.ts';
+import { SyncerError } from '../../base/errors/errors.ts';
+import type { Member } from '../../base/model/changes.ts';
+import { compareVersions, versionNumbers } from '../../base/model/versions.ts';
+import { Writer } from '../../etcd/wire/cursor.ts';
+import type { PeerHttp } from '../../transport/peer-http.ts';
+import { VersionCache } from '../../transport/version-cache.ts';
 
 /*
  * Version rules for replica mode. The standby's members apply the source's raft entries themselves,
@@ -126,4 +129,14 @@ export function clusterVersionRequest(version: string, id: bigint): Uint8Array {
 function minorOf(version: string): number {
   const [major, minor = 0] = versionNumbers(version);
   return major === 3 ? minor : 0;
+}
+
+/** Returns the distinct etcd versions that the members run. */
+export async function versionsOf(
+  http: PeerHttp,
+  members: readonly Member[],
+): Promise<readonly string[]> {
+  const cache = new VersionCache(http, () => members, { onVersions: () => undefined });
+  await cache.poll();
+  return [...new Set(members.flatMap(({ id }) => cache.versionOf(id) ?? []))];
 }

@@ -6,7 +6,7 @@ import { encodeRemoval } from '../core/leadership-transfer.ts';
 import { leadershipOf } from '../core/terms.ts';
 import type { LeaderReady } from '../core/types.ts';
 import type { SnapshotSupply } from '../seeding/snapshot-supply.ts';
-import type { WatchReset } from './watch-reset.ts';
+import type { WatchReset } from '../seeding/watch-reset.ts';
 
 /** How long to wait for lagging members once a majority has caught up. */
 const STRAGGLER_MS = 3_000;
@@ -70,7 +70,7 @@ export class LeaderSteps {
   }
 
   /**
-   * Commits an entry before any other step has an effect (ha/promotion-mark.ts). Client writes are
+   * Commits an entry before any other step has an effect (cluster/promotion-mark.ts). Client writes are
    * queued from now on.
    */
   async commitFirst(

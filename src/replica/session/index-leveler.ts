@@ -10,8 +10,8 @@ import { IndexGap } from '../core/index-gap.ts';
 import { type Login, simpleLoginOf } from '../core/proposal.ts';
 import type { Problem } from '../core/readiness.ts';
 import type { LeaderRecord } from '../core/types.ts';
-import type { StandbyNode } from '../standby-node.ts';
-import type { Forwarder } from './forwarder.ts';
+import type { Forwarder } from '../requests/forwarder.ts';
+import type { StandbyNode } from './standby-node.ts';
 
 /** The pause between batches, which limits the load on either cluster. */
 const TICK_MS = 50;

@@ -6,7 +6,7 @@ import type { SavedData, SwitchoverCheck } from '../../server/status/switchover-
 import { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { formatId } from '../../transport/peer-http.ts';
-import { initialCluster } from '../cluster.ts';
+import { initialCluster } from '../cluster/standby-cluster.ts';
 import type { Cut, SwitchoverProgress } from '../core/switchover.ts';
 
 /**

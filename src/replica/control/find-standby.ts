@@ -1,17 +1,22 @@
-import { errorText, SyncerError, toSyncerError } from '../base/errors/errors.ts';
-import type { Member } from '../base/model/changes.ts';
-import type { TlsSource } from '../base/tls/tls.ts';
-import { retry } from '../base/util/retry.ts';
-import type { RunContext } from '../config/context.ts';
-import { knowsMember } from '../sources/raft/former-learner.ts';
-import { removeLearner, removeStoredLearner } from '../sources/raft/remove-learner.ts';
-import { ownMember } from '../sources/raft/source-members.ts';
-import { PeerHttp } from '../transport/peer-http.ts';
-import { makePromotionDurable } from './adoption/adopter.ts';
-import { discoverStandby, fetchStandbyMembers, isVirtual, type StandbyCluster } from './cluster.ts';
-import { markStandbyPromoted } from './end-markers.ts';
-import { independent } from './membership/standby-members.ts';
-import { readRecordedClusters, readRecordSummary } from './record-file.ts';
+import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import type { Member } from '../../base/model/changes.ts';
+import type { TlsSource } from '../../base/tls/tls.ts';
+import { retry } from '../../base/util/retry.ts';
+import type { RunContext } from '../../config/context.ts';
+import { knowsMember } from '../../sources/raft/former-learner.ts';
+import { removeLearner, removeStoredLearner } from '../../sources/raft/remove-learner.ts';
+import { ownMember } from '../../sources/raft/source-members.ts';
+import { PeerHttp } from '../../transport/peer-http.ts';
+import { makePromotionDurable } from '../adoption/adopter.ts';
+import {
+  discoverStandby,
+  fetchStandbyMembers,
+  isVirtual,
+  type StandbyCluster,
+} from '../cluster/standby-cluster.ts';
+import { independent } from '../membership/standby-members.ts';
+import { markStandbyPromoted } from '../records/end-markers.ts';
+import { readRecordedClusters, readRecordSummary } from '../records/leader-record.ts';
 
 const MAX_DELAY_MS = 2_000;
 

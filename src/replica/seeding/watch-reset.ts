@@ -9,15 +9,15 @@ import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { saveSnapshot } from '../../mirror/source/save-snapshot.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
-import { requireFreeSpace, type SnapshotSender } from '../seeding/snapshot-sender.ts';
+import { MAX_SKIPPED_REVISIONS } from '../core/skip-revisions.ts';
 import {
   type ClientPort,
   ClientPorts,
   type ClientPortsOptions,
   hasCorruptAlarm,
   tryEachPort,
-} from './client-ports.ts';
-import { MAX_SKIPPED_REVISIONS } from './skip-revisions.ts';
+} from '../peer/client-ports.ts';
+import { requireFreeSpace, type SnapshotSender } from './snapshot-sender.ts';
 
 const POLL_MS = 50;
 /** Give up on a member that applies no entry, or sends no snapshot data, for this long. */

@@ -1,13 +1,13 @@
-import type { TlsSource } from '../base/tls/tls.ts';
-import type { LearnerMembership } from '../sources/raft/learner-member.ts';
-import type { SourceAccess } from '../sources/raft/source-access.ts';
-import type { Storage } from '../storage/data-dir/storage.ts';
-import type { StandbyCluster } from './cluster.ts';
-import type { Claim } from './core/types.ts';
-import type { Feed } from './ha/feed.ts';
-import type { InstanceInfo } from './ha/instance-info.ts';
-import type { TakeoverLink } from './ha/takeover-link.ts';
-import type { Fencer } from './switchover/fencer.ts';
+import type { TlsSource } from '../../base/tls/tls.ts';
+import type { LearnerMembership } from '../../sources/raft/learner-member.ts';
+import type { SourceAccess } from '../../sources/raft/source-access.ts';
+import type { Storage } from '../../storage/data-dir/storage.ts';
+import type { InstanceInfo } from '../cluster/instance-info.ts';
+import type { StandbyCluster } from '../cluster/standby-cluster.ts';
+import type { Claim } from '../core/types.ts';
+import type { Feed } from '../ha/feed.ts';
+import type { TakeoverLink } from '../ha/takeover-link.ts';
+import type { Fencer } from '../switchover/fencer.ts';
 
 /** Starts a session at a cluster that a switchover has just fenced, before it has a source. */
 export interface Handover {

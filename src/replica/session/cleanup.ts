@@ -1,6 +1,6 @@
-import type { Leader } from './core/leader.ts';
-import { lastUnneeded, type Needs, type Pressure, pressureOn } from './core/retention.ts';
-import type { SnapshotSupply, SnapshotSupplyOptions } from './seeding/snapshot-supply.ts';
+import type { Leader } from '../core/leader.ts';
+import { lastUnneeded, type Needs, type Pressure, pressureOn } from '../core/retention.ts';
+import type { SnapshotSupply, SnapshotSupplyOptions } from '../seeding/snapshot-supply.ts';
 
 const CLEANUP_MS = 250;
 /** An unused snapshot is kept this long, for members that start a little after the others. */

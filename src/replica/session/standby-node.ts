@@ -1,10 +1,9 @@
-import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
-import { Condition } from '../base/util/condition.ts';
-import { type Message, MessageType } from '../etcd/wire/types.ts';
-import { Cleanup, type CleanupOptions } from './cleanup.ts';
-import { Leader } from './core/leader.ts';
-import { FIRST_RETRY_MS, LeadershipTransfer } from './core/leadership-transfer.ts';
-import { ReadResponses } from './core/read-responses.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { Condition } from '../../base/util/condition.ts';
+import { type Message, MessageType } from '../../etcd/wire/types.ts';
+import { Leader } from '../core/leader.ts';
+import { FIRST_RETRY_MS, LeadershipTransfer } from '../core/leadership-transfer.ts';
+import { ReadResponses } from '../core/read-responses.ts';
 import type {
   Claim,
   LeaderEvent,
@@ -12,15 +11,16 @@ import type {
   LeaderReady,
   LeaderRecord,
   SourceRange,
-} from './core/types.ts';
-import { LeaderSteps } from './promote/leader-steps.ts';
-import { ClientRequests, type ClientRequestsOptions } from './requests/client-requests.ts';
-import { RunReader, type RunReaderOptions } from './run-reader.ts';
+} from '../core/types.ts';
+import { ClientRequests, type ClientRequestsOptions } from '../requests/client-requests.ts';
 import {
   READ_INDEX_TIMEOUT_MS,
   SnapshotSupply,
   type SnapshotSupplyOptions,
-} from './seeding/snapshot-supply.ts';
+} from '../seeding/snapshot-supply.ts';
+import { Cleanup, type CleanupOptions } from './cleanup.ts';
+import { LeaderSteps } from './leader-steps.ts';
+import { RunReader, type RunReaderOptions } from './run-reader.ts';
 
 const TICK_MS = 50;
 

@@ -1,13 +1,13 @@
 import { createReadStream } from 'node:fs';
 import { z } from 'zod';
-import { errorText, SyncerError, systemCode } from '../base/errors/errors.ts';
-import { replaceFile } from '../base/util/files.ts';
-import { HEX_ID, NATURAL, validItems } from '../base/util/stored-json.ts';
-import { decodePayload } from '../etcd/wire/internal-raft-request.ts';
-import { LogMap, type Span } from './core/log-map.ts';
-import { isQuery } from './core/proposal.ts';
-import { REWRITE_RULES_VERSION } from './core/rewrite.ts';
-import type { LeaderRecord } from './core/types.ts';
+import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
+import { replaceFile } from '../../base/util/files.ts';
+import { HEX_ID, NATURAL, validItems } from '../../base/util/stored-json.ts';
+import { decodePayload } from '../../etcd/wire/internal-raft-request.ts';
+import { LogMap, type Span } from '../core/log-map.ts';
+import { isQuery } from '../core/proposal.ts';
+import { REWRITE_RULES_VERSION } from '../core/rewrite.ts';
+import type { LeaderRecord } from '../core/types.ts';
 
 /*
  * Stores the leader's record: the raft state that etcd-syncer needs in order to lead the standby

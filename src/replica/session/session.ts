@@ -1,41 +1,41 @@
-import { errorText, SyncerError } from '../base/errors/errors.ts';
-import { untilAborted } from '../base/util/pause.ts';
-import { retry } from '../base/util/retry.ts';
-import type { RunContext } from '../config/context.ts';
-import { standbyAdvertiseUrls } from '../config/own-urls.ts';
-import { CatchUp } from '../server/status/catch-up.ts';
-import { LagClock } from '../server/status/lag.ts';
-import type { LearnerMembership } from '../sources/raft/learner-member.ts';
-import { isRequestOf, requestId } from '../sources/raft/request-id.ts';
-import { SourceLink } from '../sources/raft/source-link.ts';
-import type { SegmentedLog } from '../storage/log/segmented-log.ts';
-import { PeerHttp, peerHeaders } from '../transport/peer-http.ts';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { untilAborted } from '../../base/util/pause.ts';
+import { retry } from '../../base/util/retry.ts';
+import type { RunContext } from '../../config/context.ts';
+import { standbyAdvertiseUrls } from '../../config/own-urls.ts';
+import { CatchUp } from '../../server/status/catch-up.ts';
+import { LagClock } from '../../server/status/lag.ts';
+import type { LearnerMembership } from '../../sources/raft/learner-member.ts';
+import { isRequestOf, requestId } from '../../sources/raft/request-id.ts';
+import { SourceLink } from '../../sources/raft/source-link.ts';
+import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
+import { PeerHttp, peerHeaders } from '../../transport/peer-http.ts';
+import { isOwn } from '../cluster/own-members.ts';
 import {
   isVirtual,
   requireDistinctIdSuffixes,
   requireMajority,
   type StandbyCluster,
-} from './cluster.ts';
-import type { LeaderRecord } from './core/types.ts';
-import { markStandbyDiverged } from './end-markers.ts';
-import { isOwn } from './ha/own-members.ts';
-import { HashChecker } from './hash-checker.ts';
-import { FAST_POLL_MS, StandbyMembers } from './membership/standby-members.ts';
+} from '../cluster/standby-cluster.ts';
+import { clusterVersionRequest } from '../cluster/versions.ts';
+import type { LeaderRecord } from '../core/types.ts';
+import { FAST_POLL_MS, StandbyMembers } from '../membership/standby-members.ts';
+import { notDialed, type StandbyHandlers, StandbyLink } from '../peer/standby-link.ts';
+import { PromotableStandby } from '../promote/promotable-standby.ts';
+import { HashChecker } from '../readiness/hash-checker.ts';
+import { Readiness } from '../readiness/readiness.ts';
+import { markStandbyDiverged } from '../records/end-markers.ts';
+import { readRecord, writeRecord } from '../records/leader-record.ts';
+import { Forwarder } from '../requests/forwarder.ts';
+import { Seeder } from '../seeding/seeder.ts';
+import { SnapshotSender } from '../seeding/snapshot-sender.ts';
+import { WatchReset } from '../seeding/watch-reset.ts';
+import { DirectWrites } from './direct-writes.ts';
+import { IndexLeveler } from './index-leveler.ts';
 import { ReplicaMonitor } from './monitor.ts';
-import { notDialed, type StandbyHandlers, StandbyLink } from './peer/standby-link.ts';
-import { DirectWrites } from './promote/direct-writes.ts';
-import { PromotableStandby } from './promote/promotable-standby.ts';
-import { WatchReset } from './promote/watch-reset.ts';
-import { Readiness } from './readiness/readiness.ts';
-import { readRecord, writeRecord } from './record-file.ts';
-import { Forwarder } from './requests/forwarder.ts';
-import { IndexLeveler } from './requests/index-leveler.ts';
-import { Seeder } from './seeding/seeder.ts';
-import { SnapshotSender } from './seeding/snapshot-sender.ts';
 import type { ActiveInstance, Handover, ReplicaSessionOptions } from './session-options.ts';
 import { StandbyNode } from './standby-node.ts';
 import { VersionChecker } from './version-checker.ts';
-import { clusterVersionRequest } from './versions.ts';
 
 /** Interval between version checks. Members of either cluster may be upgraded at any time. */
 const VERSION_CHECK_MS = 5_000;

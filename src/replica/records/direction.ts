@@ -3,19 +3,14 @@ import { peerFilesOf, standbyFilesOf, tlsFilesOf } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
 import { standbyAdvertiseUrls } from '../../config/own-urls.ts';
 import { isWildcard } from '../../config/values.ts';
-import { hasPublished } from '../membership/attributes.ts';
-import {
-  currentUrls,
-  type KnownClusters,
-  knownClustersFile,
-  urlsOf,
-} from '../membership/known-clusters.ts';
+import { hasPublished } from '../cluster/attributes.ts';
+import { currentUrls, type KnownClusters, knownClustersFile, urlsOf } from './known-clusters.ts';
 import {
   NO_SWITCHOVER,
   type SwitchoverPlan,
   type SwitchoverRecord,
   switchoverFile,
-} from './record.ts';
+} from './switchover-record.ts';
 
 /*
  * The configuration file keeps describing the original direction of replication. This file derives

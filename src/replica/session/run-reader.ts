@@ -1,12 +1,12 @@
-import { SyncerError } from '../base/errors/errors.ts';
-import { EMPTY_BYTES } from '../base/model/bytes.ts';
-import { Reader, WireError } from '../etcd/wire/cursor.ts';
-import { decodeCompaction } from '../etcd/wire/requests/kv.ts';
-import { type Entry, EntryType } from '../etcd/wire/types.ts';
-import type { SegmentedLog } from '../storage/log/segmented-log.ts';
-import type { Run } from './core/log-map.ts';
-import { publishedBy } from './core/proposal.ts';
-import { type GuardTarget, rewriteEntry } from './core/rewrite.ts';
+import { SyncerError } from '../../base/errors/errors.ts';
+import { EMPTY_BYTES } from '../../base/model/bytes.ts';
+import { Reader, WireError } from '../../etcd/wire/cursor.ts';
+import { decodeCompaction } from '../../etcd/wire/requests/kv.ts';
+import { type Entry, EntryType } from '../../etcd/wire/types.ts';
+import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
+import type { Run } from '../core/log-map.ts';
+import { publishedBy } from '../core/proposal.ts';
+import { type GuardTarget, rewriteEntry } from '../core/rewrite.ts';
 
 /** Maximum bytes per append, the same as for an etcd leader. */
 const BATCH_BYTES = 1024 * 1024;

@@ -1,9 +1,9 @@
-import { errorText, SyncerError } from '../base/errors/errors.ts';
-import type { Logger } from '../base/logger.ts';
-import type { Member } from '../base/model/changes.ts';
-import { pause } from '../base/util/pause.ts';
-import { formatId, type PeerHttp, peerUrl } from '../transport/peer-http.ts';
-import { findRevisionDifference } from './core/readiness.ts';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import type { Member } from '../../base/model/changes.ts';
+import { pause } from '../../base/util/pause.ts';
+import { formatId, type PeerHttp, peerUrl } from '../../transport/peer-http.ts';
+import { findRevisionDifference } from '../core/readiness.ts';
 
 /**
  * Delays between a compaction and the attempts to compare its hash. Members compact in the

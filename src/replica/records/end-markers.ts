@@ -1,6 +1,6 @@
 import { rm } from 'node:fs/promises';
-import { errorText, SyncerError } from '../base/errors/errors.ts';
-import type { DataDir } from '../storage/data-dir/data-dir.ts';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 
 /*
  * After a divergence or a promotion, a restarted process must not lead the standby again. A marker

@@ -1,5 +1,5 @@
 import type { SwitchoverProgress } from '../core/switchover.ts';
-import { idOf, isSamePlan, type SwitchoverRecord } from './record.ts';
+import { idOf, isSamePlan, type SwitchoverRecord } from './switchover-record.ts';
 
 /*
  * Under --ha, the instances exchange their switchover records (sync.ts). This file decides whose

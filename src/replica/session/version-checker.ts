@@ -1,14 +1,14 @@
-import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
-import type { Member } from '../base/model/changes.ts';
-import { parseVersionResponse } from '../sources/raft/member-answers.ts';
-import type { StandbyLink } from './peer/standby-link.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import type { Member } from '../../base/model/changes.ts';
+import { parseVersionResponse } from '../../sources/raft/member-answers.ts';
 import {
   allAuthorizeNestedTxns,
   mayDiffer,
   newClusterVersion,
   oldestMinorVersion,
   requireCompatibleVersions,
-} from './versions.ts';
+} from '../cluster/versions.ts';
+import type { StandbyLink } from '../peer/standby-link.ts';
 
 interface VersionCheckerOptions {
   /** Returns the etcd versions of the source's members; empty while they are unknown. */

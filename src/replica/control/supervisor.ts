@@ -1,7 +1,7 @@
-import type { Config } from '../config/options.ts';
-import type { ModeContext } from '../server/mode.ts';
-import type { Feed } from './ha/feed.ts';
-import type { InstanceGroup } from './ha/instance.ts';
+import type { Config } from '../../config/options.ts';
+import type { ModeContext } from '../../server/mode.ts';
+import type { Feed } from '../ha/feed.ts';
+import type { InstanceGroup } from '../ha/instance.ts';
 import { Replication, type ReplicationStart } from './replication.ts';
 
 /**
@@ -45,7 +45,7 @@ export class Supervisor {
     this.#failed.abort(error);
   }
 
-  /** @param config the configuration for one direction (switchover/direction.ts) */
+  /** @param config the configuration for one direction (records/direction.ts) */
   start(config: Config, start: ReplicationStart = {}): Replication {
     const { environment, logger, errors, metrics, promotions } = this.#context;
     const abort = new AbortController();

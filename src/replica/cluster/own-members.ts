@@ -1,7 +1,7 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { hasUrl } from '../../sources/raft/source-members.ts';
-import type { StandbyCluster } from '../cluster.ts';
+import type { StandbyCluster } from './standby-cluster.ts';
 
 /* Under --ha, each instance owns the virtual members at its --standby-advertise-peer-urls. */
 

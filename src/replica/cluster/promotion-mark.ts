@@ -9,7 +9,7 @@ import {
   PROMOTING_SUFFIX,
   type StandbyCluster,
   virtualName,
-} from '../cluster.ts';
+} from './standby-cluster.ts';
 
 /*
  * An instance that was not following has no record of a promotion. It must not continue to

@@ -1,15 +1,15 @@
-import { errorText, SyncerError } from '../base/errors/errors.ts';
-import type { Member } from '../base/model/changes.ts';
-import { mostSettled } from '../base/util/most-settled.ts';
-import { type ClusterView, fetchMembers, STRAGGLER_MS } from '../transport/discovery.ts';
-import type { PeerHttp } from '../transport/peer-http.ts';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import type { Member } from '../../base/model/changes.ts';
+import { mostSettled } from '../../base/util/most-settled.ts';
+import { type ClusterView, fetchMembers, STRAGGLER_MS } from '../../transport/discovery.ts';
+import type { PeerHttp } from '../../transport/peer-http.ts';
 
 /**
  * Matches the name that a virtual member gets when the standby is seeded, that is, when it installs
  * its first snapshot from etcd-syncer. The name contains the source's cluster ID.
  */
 const VIRTUAL_NAME = /^etcd-syncer-of-([0-9a-f]{1,16})-\d+(?:-promoting)?$/;
-/** See ha/promotion-mark.ts. */
+/** See cluster/promotion-mark.ts. */
 export const PROMOTING_SUFFIX = '-promoting';
 
 /**

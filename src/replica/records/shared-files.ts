@@ -3,7 +3,7 @@ import { basename } from 'node:path';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { AtomicFile, TEXT_FORMAT } from '../../storage/data-dir/atomic-file.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
-import { isEndedRecord } from '../record-file.ts';
+import { isEndedRecord } from './leader-record.ts';
 
 /** The contents of the shared files by name; null for a file that does not exist. */
 export type SharedFiles = Readonly<Record<string, string | null>>;
