@@ -1,17 +1,15 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
 import { errorText, SyncerError, toSyncerError } from '../base/errors/errors.ts';
-import { printable } from '../base/util/printable.ts';
 import { FAILBACK_PATHS } from '../replica/failback/routes.ts';
 import type { RunningSyncer } from '../server/admin-client.ts';
-import { describeFailbackStep, hasOutcome } from '../server/status/failback-text.ts';
+import { hasOutcome } from '../server/status/failback-text.ts';
 import type { Status } from '../server/status/status.ts';
 import type { FailbackCheck, FailbackStatus } from '../server/status/switchover-status.ts';
 import { printResult, stderrLogger } from './command-io.ts';
 import { addOptions, configOf, parseCount } from './command-options.ts';
 import { confirm } from './confirm.ts';
+import { followFailback } from './failback-follow.ts';
 import { endText, planText } from './failback-report.ts';
-import { fetchStatus } from './status.ts';
 import { describeActiveInstance, givenOptions, openTarget, verifyTarget } from './target.ts';
 
 /*
@@ -21,7 +19,6 @@ import { describeActiveInstance, givenOptions, openTarget, verifyTarget } from '
 
 /** Planning contacts every member of both clusters, each with a timeout of its own. */
 const PLAN_TIMEOUT_MS = 120_000;
-const POLL_MS = 200;
 const EXIT_NOT_DONE = 3;
 
 const EXAMPLES = `
@@ -111,10 +108,10 @@ async function carryOut(
   const post = (path: string, body: unknown): Promise<unknown> =>
     running.call({ method: 'POST', path, body, asOperator: true, timeoutMs: PLAN_TIMEOUT_MS });
   if (flags.abort === true)
-    return await follow(running, (await post(FAILBACK_PATHS.abort, {})) as FailbackStatus);
+    return await resultOf(running, (await post(FAILBACK_PATHS.abort, {})) as FailbackStatus);
   if (latest !== undefined && !hasOutcome(latest) && flags.dryRun !== true) {
     process.stderr.write('A failback is already in progress: following it.\n');
-    return await follow(running, latest);
+    return await resultOf(running, latest);
   }
   const request = { common_revision: flags.commonRevision };
   const plan = (await post(FAILBACK_PATHS.check, request)) as FailbackCheck;
@@ -124,31 +121,11 @@ async function carryOut(
   const overwrite = plan.old_source.cluster_id;
   await confirm(`Overwrite cluster ${overwrite}?`, flags);
   const begun = (await post(FAILBACK_PATHS.begin, { ...request, overwrite })) as FailbackStatus;
-  return { ...(await follow(running, begun)), plan };
+  return { ...(await resultOf(running, begun)), plan };
 }
 
-/** Polls /status and prints each step until the failback ends. */
-async function follow(running: RunningSyncer, first: FailbackStatus): Promise<Result> {
-  let [failback, shown] = [first, ''];
-  while (!hasOutcome(failback)) {
-    const text = `${printable(describeFailbackStep(failback))}\n`;
-    if (text !== shown) process.stderr.write(text);
-    shown = text;
-    await sleep(POLL_MS);
-    const { switchover } = await fetchStatus(running).catch((error: unknown) => {
-      const advice =
-        'the failback resumes when etcd-syncer starts; repeat this command to follow it';
-      throw new SyncerError(
-        toSyncerError(error).code,
-        `${errorText(error)}: ${advice}`,
-        {},
-        { cause: error },
-      );
-    });
-    if (switchover?.failback?.started_at !== first.started_at)
-      throw new SyncerError('INTERRUPTED', 'etcd-syncer was restarted: see `etcd-syncer status`');
-    failback = switchover.failback;
-  }
+async function resultOf(running: RunningSyncer, first: FailbackStatus): Promise<Result> {
+  const failback = await followFailback(running, first);
   return { outcome: failback.step, failback };
 }
 

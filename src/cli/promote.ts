@@ -1,8 +1,7 @@
 import { existsSync } from 'node:fs';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import type { ErrorCode } from '../base/errors/error-codes.ts';
-import { errorText, SyncerError, systemCode, toSyncerError } from '../base/errors/errors.ts';
+import { errorText, SyncerError, systemCode } from '../base/errors/errors.ts';
 import type { Logger } from '../base/logger.ts';
 import { contextOf } from '../config/context.ts';
 import type { Config } from '../config/options.ts';
@@ -20,14 +19,13 @@ import {
   type PromotionStatus,
 } from '../server/promotion/types.ts';
 import { Server } from '../server/server.ts';
-import type { Status } from '../server/status/status.ts';
 import { interruptSignal, printResult, stderrLogger, stopOnSignal } from './command-io.ts';
 import { addOptions, parseCount } from './command-options.ts';
+import { follow, type Polling } from './follow.ts';
 import { loadKeyConfig } from './load-config.ts';
 import { promotionText, statusToReport } from './promote-report.ts';
 import { PromotionPrinter } from './promotion-printer.ts';
 import { sourceOf } from './sources.ts';
-import { fetchStatus } from './status.ts';
 import { describeActiveInstance, givenOptions, openTarget, verifyTarget } from './target.ts';
 
 /*
@@ -46,6 +44,12 @@ const POLL_MS = 200;
  * meanwhile, and may be past the point of no return.
  */
 const RESPONSE_TIMEOUT_MS = 30_000;
+const POLLING: Polling = {
+  intervalMs: POLL_MS,
+  maxOutageMs: RESPONSE_TIMEOUT_MS,
+  outageText: reason =>
+    `etcd-syncer stopped responding during the promotion (${reason}): run the same command again to finish it`,
+};
 const EXIT_NOT_READY = 3;
 const STATUS_HINT =
   'run `etcd-syncer status` to see its state, or repeat this command to follow it';
@@ -218,8 +222,9 @@ async function followPromotion(
 ): Promise<PromotionStatus> {
   using printer = new PromotionPrinter(process.stderr, logger);
   let hasSeenPromotion = false;
-  for (;;) {
-    const { promotion } = await fetchStatusWithRetry(running, stopped);
+  return await follow(running, { ...POLLING, signal: stopped }, status => {
+    if (status === undefined) return undefined;
+    const { promotion } = status;
     printer.show(promotion);
     if (promotion === undefined && hasSeenPromotion) {
       throw new SyncerError(
@@ -233,28 +238,8 @@ async function followPromotion(
       if (flags.leasesInBackground === true && promotion.step === 'settling leases')
         return promotion;
     }
-    await sleep(POLL_MS);
-  }
-}
-
-/** Fetches the status, retrying for up to RESPONSE_TIMEOUT_MS while etcd-syncer is unreachable. */
-async function fetchStatusWithRetry(running: RunningSyncer, signal: AbortSignal): Promise<Status> {
-  const startedMs = performance.now();
-  for (;;) {
-    signal.throwIfAborted();
-    try {
-      return await fetchStatus(running);
-    } catch (error) {
-      if (toSyncerError(error).code !== 'STATUS_UNREACHABLE') throw error;
-      if (performance.now() - startedMs > RESPONSE_TIMEOUT_MS) {
-        // This error must not satisfy `isNotListening`: the operator may have killed the process to
-        // stop the promotion.
-        const text = `etcd-syncer stopped responding during the promotion (${errorText(error)}): run the same command again to finish it`;
-        throw new SyncerError('STATUS_UNREACHABLE', text);
-      }
-    }
-    await sleep(POLL_MS);
-  }
+    return undefined;
+  });
 }
 
 async function promoteInProcess(

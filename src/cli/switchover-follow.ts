@@ -1,6 +1,4 @@
-import { setTimeout as sleep } from 'node:timers/promises';
-import { errorText, SyncerError, toSyncerError } from '../base/errors/errors.ts';
-import { printable } from '../base/util/printable.ts';
+import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { SWITCHOVER_PATHS } from '../replica/switchover/routes.ts';
 import type { RunningSyncer } from '../server/admin-client.ts';
 import type { Status } from '../server/status/status.ts';
@@ -9,13 +7,17 @@ import {
   describeSwitchoverStep,
   ROLLBACK_SUSPENDED,
 } from '../server/status/switchover-text.ts';
-import { fetchStatus } from './status.ts';
+import { follow, type Output, type Polling, stepPrinter } from './follow.ts';
 import type { SwitchoverEnd } from './switchover-report.ts';
 import { describeActiveInstance } from './target.ts';
 
-const POLL_MS = 100;
-/** How long to wait for etcd-syncer to be restarted, after which it resumes the switchover. */
-const RESTART_TIMEOUT_MS = 120_000;
+const POLLING: Polling = {
+  intervalMs: 100,
+  // Long enough for etcd-syncer to be restarted, after which it resumes the switchover.
+  maxOutageMs: 120_000,
+  outageText: reason =>
+    `${reason}: start etcd-syncer, because both clusters may be unavailable until it has ended the switchover`,
+};
 const STATUS_HINT = 'run `etcd-syncer status` to see its state';
 
 /** Identifies a switchover across a restart of etcd-syncer, which forgets finished attempts. */
@@ -34,25 +36,13 @@ export async function followSwitchover(
   running: Pick<RunningSyncer, 'call'>,
   followed: Followed,
   interrupted: AbortSignal,
-  output: { write(text: string): unknown } = process.stderr,
+  output: Output = process.stderr,
 ): Promise<SwitchoverEnd> {
-  let shown: string | undefined;
-  const show = (line: string): void => {
-    if (line !== shown) output.write(`${printable(line)}\n`);
-    shown = line;
-  };
+  const show = stepPrinter(output);
   let hasAborted = false;
-  let respondedMs = performance.now();
-  for (; ; await sleep(POLL_MS)) {
-    const status = await fetchStatus(running).catch((error: unknown) => {
-      if (toSyncerError(error).code !== 'STATUS_UNREACHABLE') throw error;
-      if (performance.now() - respondedMs < RESTART_TIMEOUT_MS) return undefined;
-      const text = `${errorText(error)}: start etcd-syncer, because both clusters may be unavailable until it has ended the switchover`;
-      throw new SyncerError('STATUS_UNREACHABLE', text, {}, { cause: error });
-    });
+  return await follow(running, POLLING, async status => {
     if (status === undefined) show('etcd-syncer is not responding: waiting for it to restart');
     else {
-      respondedMs = performance.now();
       const end = endOf(status, followed);
       if (end !== undefined) return end;
       const active = activeSwitchover(status.switchover);
@@ -62,7 +52,8 @@ export async function followSwitchover(
       await abort(running);
       hasAborted = true;
     }
-  }
+    return undefined;
+  });
 }
 
 /** Returns undefined while the switchover has no outcome. */
