@@ -74,7 +74,7 @@ function switchesOf(request: Request, authOn: boolean): readonly Switch[] {
       return [...ranges, ...(isUniform ? ACCESS : TXN_AUTH)];
     }
     case 'role-grant-permission':
-      return ['invalidPermissionRefused', 'sortsAsGo119'];
+      return ['invalidPermissionRefused', 'goVersion'];
     case 'user-add':
     case 'user-change-password':
       return ['plaintextPasswords', 'longPasswordRefused'];

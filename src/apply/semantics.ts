@@ -1,5 +1,5 @@
 import { compareVersions, versionNumbers } from '../base/model/versions.ts';
-import type { Reading, Semantics, SourceProfile } from './types.ts';
+import type { GoVersion, Reading, Semantics, SourceProfile } from './types.ts';
 
 /*
  * etcd releases differ in how they apply some entries, and etcd-syncer must get the same results as
@@ -38,19 +38,24 @@ const UNTIL = {
   alarmDropsAuth: { '3.4': never, '3.5': never, '3.6': 0, '3.7': 0 },
   storesNoneAlarm: { '3.4': never, '3.5': 0, '3.6': 0, '3.7': 0 },
   authStatusNeedsAdmin: { '3.4': never, '3.5': never, '3.6': never, '3.7': 0 },
-  sortsAsGo119: { '3.4': 28, '3.5': 10, '3.6': 0, '3.7': 0 },
   plaintextPasswords: { '3.4': never, '3.5': 0, '3.6': 0, '3.7': 0 },
   v2Requests: { '3.4': never, '3.5': never, '3.6': never, '3.7': 0 },
 } as const satisfies Partial<Record<keyof Semantics, Patches>>;
+
+/** The first patch whose official release was built with each Go version. */
+const BUILT_WITH = {
+  '1.19': { '3.4': 25, '3.5': 8, '3.6': 0, '3.7': 0 },
+  '1.20': { '3.4': 28, '3.5': 10, '3.6': 0, '3.7': 0 },
+} as const satisfies Partial<Record<GoVersion, Patches>>;
+/** Debian 12 ships this release, built with Go 1.19. It is assumed instead of the official build. */
+const DEBIAN_12_RELEASE = '3.4.23';
 
 /**
  * Returns how a member of this version applies entries. Versions after 3.7 are treated as the
  * newest known one.
  */
 export function semanticsOf(version: string): Semantics {
-  const { minorVersion, patch } = parseVersion(version);
-  const reached = ({ [minorVersion]: first }: Patches): boolean =>
-    first !== undefined && patch >= first;
+  const reached = (patches: Patches): boolean => hasReached(version, patches);
   return {
     stripTopLevelRanges: !reached(UNTIL.stripTopLevelRanges),
     alarmDropsAuth: !reached(UNTIL.alarmDropsAuth),
@@ -64,11 +69,22 @@ export function semanticsOf(version: string): Semantics {
     updateNodeKeepsLearner: reached(SINCE.updateNodeKeepsLearner),
     maxLearners: DEFAULT_MAX_LEARNERS,
     authStatusNeedsAdmin: !reached(UNTIL.authStatusNeedsAdmin),
-    sortsAsGo119: !reached(UNTIL.sortsAsGo119),
+    goVersion: usualGoVersion(version),
     plaintextPasswords: !reached(UNTIL.plaintextPasswords),
     longPasswordRefused: reached(SINCE.longPasswordRefused),
     v2Requests: !reached(UNTIL.v2Requests),
   };
+}
+
+function hasReached(version: string, patches: Patches): boolean {
+  const { minorVersion, patch } = parseVersion(version);
+  const first = patches[minorVersion];
+  return first !== undefined && patch >= first;
+}
+
+function usualGoVersion(version: string): GoVersion {
+  if (hasReached(version, BUILT_WITH['1.20'])) return '1.20';
+  return hasReached(version, BUILT_WITH['1.19']) || version === DEBIAN_12_RELEASE ? '1.19' : '1.18';
 }
 
 /**
@@ -79,10 +95,11 @@ export function representativeReleases(versions: readonly string[]): string[] {
   const minorVersions = MINOR_VERSIONS.filter(minorVersion =>
     versions.some(version => version.startsWith(`${minorVersion}.`)),
   );
-  const thresholds: readonly Patches[] = [...Object.values(SINCE), ...Object.values(UNTIL)];
+  const thresholds: readonly Patches[] = [SINCE, UNTIL, BUILT_WITH].flatMap(Object.values);
   return minorVersions.flatMap(minorVersion => {
     const patches = new Set([0, ...thresholds.map(first => first[minorVersion] ?? 0)]);
-    return [...patches].map(patch => `${minorVersion}.${patch}`);
+    const releases = [...patches].map(patch => `${minorVersion}.${patch}`);
+    return minorVersion === '3.4' ? [...releases, DEBIAN_12_RELEASE] : releases;
   });
 }
 
@@ -159,15 +176,7 @@ function readingsOf(version: string, voters: number, maxLearners: number): Readi
     ];
     readings = voters === 1 ? pair.reverse() : pair;
   }
-  // Up to 3.5, a distribution may have built the release with an older or newer Go, which the
-  // version does not reveal.
-  if (isBefore36(version)) {
-    const { sortsAsGo119 } = semantics;
-    readings.push({
-      name: `${version} built with another Go`,
-      semantics: { ...semantics, sortsAsGo119: !sortsAsGo119 },
-    });
-  }
+  if (isBefore36(version)) readings.push(...otherBuilds(version, semantics));
   if (!semantics.alarmDropsAuth) return readings;
   // A member that restarts during an alarm wraps the alarm's applier around the others instead of
   // replacing them.
@@ -176,6 +185,18 @@ function readingsOf(version: string, voters: number, maxLearners: number): Readi
     semantics: { ...reading.semantics, alarmDropsAuth: false },
   }));
   return [...readings, ...restarted];
+}
+
+/** A distribution may have built the release with another Go, which the version does not reveal. */
+function otherBuilds(version: string, semantics: Semantics): Reading[] {
+  const builtWith = (goVersion: GoVersion, name = `Go ${goVersion}`): Reading => ({
+    name: `${version} built with ${name}`,
+    semantics: { ...semantics, goVersion },
+  });
+  const usual = semantics.goVersion;
+  const another = builtWith(usual === '1.20' ? '1.19' : '1.20', 'another Go');
+  if (hasReached(version, BUILT_WITH['1.19'])) return [another];
+  return [another, builtWith(usual === '1.18' ? '1.19' : '1.18')];
 }
 
 function learnerLimit(version: string, configured: number): number {

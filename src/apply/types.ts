@@ -1,3 +1,6 @@
+/** The Go versions whose sort.Sort differs. 1.18 includes all older ones, and 1.20 all newer. */
+export type GoVersion = '1.18' | '1.19' | '1.20';
+
 /**
  * The differences in how etcd releases apply an entry, which etcd-syncer must follow when it
  * re-executes the source's log. Each field is called a "switch". semantics.ts has their values for
@@ -36,11 +39,8 @@ export interface Semantics {
   /** Maximum number of learners: one up to 3.5, then --max-learners (default one). */
   readonly maxLearners: number;
   readonly authStatusNeedsAdmin: boolean;
-  /**
-   * Built with Go 1.19, whose sort.Sort uses different constants. This affects the order of
-   * permissions in a role that has more than twelve.
-   */
-  readonly sortsAsGo119: boolean;
+  /** Decides the order of a role's permissions on one key, once the role has more than six. */
+  readonly goVersion: GoVersion;
   /** The log holds plaintext passwords, and each member hashes them with its own salt (3.4). */
   readonly plaintextPasswords: boolean;
   /**

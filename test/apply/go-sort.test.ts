@@ -3,20 +3,25 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { goSearch, goSort } from '../../src/apply/auth/go-sort.ts';
+import type { GoVersion } from '../../src/apply/types.ts';
 
 interface Recorded {
   readonly keys: readonly number[];
-  /** The original index of each element, in the order that Go 1.26's sort.Sort produced. */
+  /** The original index of each element, in the order that Go's sort.Sort produced. */
   readonly order: readonly number[];
 }
 
-const RECORDED: readonly Recorded[] = JSON.parse(
-  readFileSync(join(import.meta.dirname, '../../testdata/apply/go-sort.golden.json'), 'utf8'),
-);
+function readRecorded(name: string): readonly Recorded[] {
+  return JSON.parse(readFileSync(join(import.meta.dirname, '../../testdata/apply', name), 'utf8'));
+}
 
-function sortedIndexes(keys: readonly number[]): number[] {
+/** Recorded with Go 1.26. */
+const RECORDED = readRecorded('go-sort.golden.json');
+const RECORDED_WITH_GO_118 = readRecorded('go-1.18-sort.golden.json');
+
+function sortedIndexes(keys: readonly number[], version: GoVersion = '1.20'): number[] {
   const items = keys.map((key, place) => ({ key, place }));
-  goSort(items, (a, b) => a.key < b.key);
+  goSort(items, (a, b) => a.key < b.key, version);
   return items.map(({ place }) => place);
 }
 
@@ -28,15 +33,22 @@ describe('goSort', () => {
     },
   );
 
-  test('returns a sorted permutation of its input', () => {
-    fc.assert(
-      fc.property(fc.array(fc.integer({ min: 0, max: 40 }), { maxLength: 300 }), keys => {
-        const indexes = sortedIndexes(keys);
-        expect([...indexes].sort((a, b) => a - b)).toEqual(keys.map((_, i) => i));
-        expect(indexes.map(i => keys[i])).toEqual([...keys].sort((a, b) => a - b));
-      }),
-    );
+  test.each(RECORDED_WITH_GO_118)('sorts recorded input %# like Go 1.18', ({ keys, order }) => {
+    expect(sortedIndexes(keys, '1.18')).toEqual(order);
   });
+
+  test.each<GoVersion>(['1.18', '1.19', '1.20'])(
+    'returns a sorted permutation as Go %s',
+    version => {
+      fc.assert(
+        fc.property(fc.array(fc.integer({ min: 0, max: 40 }), { maxLength: 300 }), keys => {
+          const indexes = sortedIndexes(keys, version);
+          expect([...indexes].sort((a, b) => a - b)).toEqual(keys.map((_, i) => i));
+          expect(indexes.map(i => keys[i])).toEqual([...keys].sort((a, b) => a - b));
+        }),
+      );
+    },
+  );
 
   test('is stable for up to twelve elements', () => {
     fc.assert(

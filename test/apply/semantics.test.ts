@@ -32,8 +32,6 @@ const CHANGES: readonly (readonly [keyof Semantics, before: string, from: string
   ['updateNodeKeepsLearner', '3.6.11', '3.6.12', true],
   ['updateNodeKeepsLearner', '3.6.11', '3.7.0', true],
   ['authStatusNeedsAdmin', '3.6.99', '3.7.0', false],
-  ['sortsAsGo119', '3.4.27', '3.4.28', false],
-  ['sortsAsGo119', '3.5.9', '3.5.10', false],
   ['plaintextPasswords', '3.4.99', '3.5.0', false],
   ['longPasswordRefused', '3.4.27', '3.4.28', true],
   ['longPasswordRefused', '3.5.9', '3.5.10', true],
@@ -82,12 +80,18 @@ describe('sourceProfile', () => {
     expect(sourceProfile(['3.7.1'], 3, 2).readings[0]?.semantics.maxLearners).toBe(1);
   });
 
-  test('allows for both sort orders of permissions up to 3.5', () => {
-    const orders = ['3.4.23', '3.5.30', '3.6.14'].map(version =>
-      sourceProfile([version], 3, 2).readings.map(({ semantics }) => semantics.sortsAsGo119),
-    );
-    expect(orders.map(order => order[0])).toEqual([true, false, false]);
-    expect(orders.map(order => new Set(order).size)).toEqual([2, 2, 1]);
+  test.each([
+    ['3.4.23', ['1.19', '1.20', '1.18']],
+    ['3.4.24', ['1.18', '1.20', '1.19']],
+    ['3.4.27', ['1.19', '1.20']],
+    ['3.4.28', ['1.20', '1.19']],
+    ['3.5.7', ['1.18', '1.20', '1.19']],
+    ['3.5.9', ['1.19', '1.20']],
+    ['3.5.10', ['1.20', '1.19']],
+    ['3.6.14', ['1.20']],
+  ])('allows for each Go version that a release may be built with: %s', (version, expected) => {
+    const { readings } = sourceProfile([version], 3, 2);
+    expect([...new Set(readings.map(({ semantics }) => semantics.goVersion))]).toEqual(expected);
   });
 
   test('covers every minor version when no version is known', () => {

@@ -489,3 +489,39 @@ describe('traps', () => {
     else expect(lastOutput(script)).toMatch(expected);
   });
 });
+
+describe('a seventh permission, which Go 1.18 sorts differently', () => {
+  const grants = ['read k l', 'readwrite k m', 'read n', 'read o', 'read p', 'read q', 'read a'];
+  const outputOn = (version: string, ...commands: string[]): string =>
+    lastOutput(
+      [
+        `source ${version}`,
+        'role-add r',
+        ...grants.map(grant => `role-grant-permission r ${grant}`),
+        ...commands,
+      ].join('\n\n'),
+    );
+  const DOWNGRADE = 'role-grant-permission r read k m';
+
+  test.each(['3.4.22', '3.4.24', '3.5.7'])(
+    'lets a later grant remove write access on %s',
+    version => {
+      expect(outputOn(version, DOWNGRADE, 'auth')).toContain(
+        '[read "a", read ["k", "m"), read ["k", "l"), read "n"',
+      );
+    },
+  );
+
+  test.each(['3.4.23', '3.4.25', '3.5.8'])('leaves write access in place on %s', version => {
+    expect(outputOn(version, DOWNGRADE, 'auth')).toContain('readwrite ["k", "m"), read ["k", "m")');
+  });
+
+  test.each([
+    ['ambiguous', '3.4.23'],
+    ['ambiguous', '3.5.7'],
+    ['applied', '3.4.25'],
+    ['applied', '3.5.8'],
+  ])('is reported as %s on %s', (outcome, version) => {
+    expect(outputOn(version)).toMatch(new RegExp(`^${outcome}`));
+  });
+});

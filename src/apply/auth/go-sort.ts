@@ -1,11 +1,13 @@
+import type { GoVersion } from '../types.ts';
+
 /*
  * A port of Go's sort.Sort that leaves equal elements in the same order. etcd sorts a role's
  * permissions by key alone, with this unstable sort, and stores the result. To reproduce the role
  * exactly, equal keys must end up in the same positions.
  *
- * It is an insertion sort for up to twelve elements, and a deterministic pattern-defeating
- * quicksort above that (Go 1.19 and later). Go 1.19 uses different constants to break patterns. The
- * quicksort of earlier Go versions is not modelled.
+ * From Go 1.19 on, it is an insertion sort for up to twelve elements, and a deterministic
+ * pattern-defeating quicksort above that. Go 1.20 changed the constants that break patterns. Up to
+ * Go 1.18, it is an introsort, which is stable only for up to six elements.
  */
 
 const MAX_INSERTION = 12;
@@ -21,21 +23,24 @@ const ALL_DESCENDING = 12;
 /** Shift amounts of the xorshift generator. Go 1.19 used the 32-bit constants. */
 const SHIFTS = [13n, 7n, 17n] as const;
 const SHIFTS_OF_GO_119 = [13n, 17n, 5n] as const;
+/** The introsort's counterpart of SHORTEST_NINTHER. */
+const INTROSORT_NINTHER = 41;
+/** The introsort makes one Shell sort pass with this gap before an insertion sort. */
+const SHELL_GAP = 6;
 
 type Trend = 'increasing' | 'decreasing' | 'unknown';
 
-/**
- * Sorts `items` in place, exactly as Go's sort.Sort would with this `less`. `asGo119` selects the
- * behavior of Go 1.19.
- */
+/** Sorts `items` in place, exactly as this Go version's sort.Sort would with this `less`. */
 export function goSort<Item>(
   items: Item[],
   less: (a: Item, b: Item) => boolean,
-  asGo119 = false,
+  version: GoVersion,
 ): void {
-  if (items.length < 2) return;
-  const shifts = asGo119 ? SHIFTS_OF_GO_119 : SHIFTS;
-  new Sorter(items, less, shifts).sort(0, items.length, bitLength(items.length));
+  const { length } = items;
+  if (length < 2) return;
+  const sorter = new Sorter(items, less, version === '1.19' ? SHIFTS_OF_GO_119 : SHIFTS);
+  if (version === '1.18') sorter.introsort(0, length, 2 * bitLength(length));
+  else sorter.pdqsort(0, length, bitLength(length));
 }
 
 /**
@@ -69,7 +74,7 @@ class Sorter<Item> {
   }
 
   /** Sorts [from, to). Falls back to heapsort after `badPivots` badly unbalanced partitions. */
-  sort(from: number, to: number, badPivots: number): void {
+  pdqsort(from: number, to: number, badPivots: number): void {
     let [a, b, badPivotsLeft] = [from, to, badPivots];
     let balanced = true;
     let partitioned = true;
@@ -101,14 +106,82 @@ class Sorter<Item> {
       const [below, above] = [middle - a, b - middle];
       balanced = Math.min(below, above) >= Math.floor((b - a) / 8);
       if (below < above) {
-        this.sort(a, middle, badPivotsLeft);
+        this.pdqsort(a, middle, badPivotsLeft);
         a = middle + 1;
       } else {
-        this.sort(middle + 1, b, badPivotsLeft);
+        this.pdqsort(middle + 1, b, badPivotsLeft);
         b = middle;
       }
     }
     this.#insertionSort(a, b);
+  }
+
+  /** Sorts [from, to). Falls back to heapsort below `depth` levels of partitions. */
+  introsort(from: number, to: number, depth: number): void {
+    if (to - from <= MAX_INSERTION) {
+      for (let i = from + SHELL_GAP; i < to; i += 1) this.#order(i - SHELL_GAP, i);
+      this.#insertionSort(from, to);
+    } else if (depth === 0) {
+      this.#heapSort(from, to);
+    } else {
+      const [equalFrom, equalTo] = this.#partitionAroundMedian(from, to);
+      this.introsort(from, equalFrom, depth - 1);
+      this.introsort(equalTo, to, depth - 1);
+    }
+  }
+
+  /** Go's doPivot. Returns a range of elements that equal the pivot and are in their final place. */
+  #partitionAroundMedian(from: number, to: number): readonly [number, number] {
+    const [pivot, middle, last, length] = [from, (from + to) >>> 1, to - 1, to - from];
+    if (length >= INTROSORT_NINTHER) {
+      const step = Math.floor(length / 8);
+      this.#orderThree(from + step, from, from + 2 * step);
+      this.#orderThree(middle - step, middle, middle + step);
+      this.#orderThree(last - step, last, last - 2 * step);
+    }
+    this.#orderThree(middle, pivot, last);
+    const isBelow = (i: number): boolean => this.#less(i, pivot);
+    const isNotAbove = (i: number): boolean => !this.#less(pivot, i);
+    const boundary = this.#moveLeft(from + 1, last, isNotAbove);
+    let [low, high] = [boundary, boundary];
+    // A small upper part suggests many copies of the pivot. In doubt, three samples decide.
+    let hasCopies = to - boundary < 5;
+    if (!hasCopies && to - boundary < Math.floor(length / 4)) {
+      if (isNotAbove(last)) {
+        this.#swap(high, last);
+        high += 1;
+      }
+      if (!isBelow(low - 1)) low -= 1;
+      if (!isBelow(middle)) {
+        low -= 1;
+        this.#swap(middle, low);
+      }
+      hasCopies = high - low > 1;
+    }
+    if (hasCopies) low = this.#moveLeft(from + 1, low, isBelow);
+    this.#swap(pivot, low - 1);
+    return [low - 1, high];
+  }
+
+  /** Moves the matching elements of [from, to) before the others, and returns where they end. */
+  #moveLeft(from: number, to: number, matches: (index: number) => boolean): number {
+    let [left, right] = [from, to];
+    while (left < right) {
+      if (matches(left)) left += 1;
+      else if (matches(right - 1)) this.#swap(left, right - 1);
+      else right -= 1;
+    }
+    return left;
+  }
+
+  #orderThree(low: number, median: number, high: number): void {
+    this.#order(low, median);
+    this.#order(median, high);
+    this.#order(low, median);
+  }
+
+  #order(low: number, high: number): void {
+    if (this.#less(high, low)) this.#swap(low, high);
   }
 
   #less(i: number, j: number): boolean {

@@ -206,7 +206,7 @@ function roleGrant(
 function withPermission(
   permissions: readonly Permission[],
   added: Permission,
-  { sortsAsGo119 }: Semantics,
+  { goVersion }: Semantics,
 ): readonly Permission[] {
   const at = goSearch(permissions.length, i => (permissions[i] as Permission).key >= added.key);
   const found = permissions[at];
@@ -214,7 +214,7 @@ function withPermission(
     return permissions.with(at, { ...found, permType: added.permType });
   }
   const grown = [...permissions, added];
-  goSort(grown, (a, b) => a.key < b.key, sortsAsGo119);
+  goSort(grown, (a, b) => a.key < b.key, goVersion);
   return grown;
 }
 

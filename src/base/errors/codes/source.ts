@@ -198,9 +198,9 @@ export const SOURCE_ERRORS = {
   },
   ENTRY_AMBIGUOUS: {
     what: "The source's members may have applied one request differently, so they may now hold different values.",
-    why: "For a few kinds of request, etcd's result depends on the member's patch version, on alarms, or (up to 3.6) on which member the client was connected to. The destination got the result of a member that the client was not connected to.",
+    why: "For a few kinds of request, etcd's result depends on the member's patch version and build, on alarms, or (up to 3.6) on which member the client was connected to. The destination got the result of a member that the client was not connected to.",
     action:
-      'Take the keys from the `entry` field of the log line, and read them on each source member and at the destination: `etcdctl --endpoints=URL get KEY --consistency=s`. If all values agree, no action is needed. If they differ, write the correct value at the source again, which repairs every member and the destination. If your clients all use one member, restart etcd-syncer with its client URL in --reference-member, so that its result wins in future.',
+      'Take the keys from the `entry` field of the log line, and read them on each source member and at the destination: `etcdctl --endpoints=URL get KEY --consistency=s`. If all values agree, no action is needed. If they differ, write the correct value at the source again, which repairs every member and the destination. If your clients all use one member, restart etcd-syncer with its client URL in --reference-member, so that its result wins in future. If the entry grants a permission, compare `etcdctl role get ROLE` on both clusters; if they differ, always revoke a permission of that role before you grant it again.',
     effect: 'reported',
     appliesTo: ['raft'],
   },

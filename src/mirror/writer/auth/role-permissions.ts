@@ -26,7 +26,10 @@ const HOLD_REASONS = {
     'has more than 12 permissions and several on one key, whose order depends on the Go that the source was built with: compare it',
 } as const;
 
-/** Go's sort.Sort is stable up to this many entries, in every version. */
+/**
+ * Go's sort.Sort is stable up to this many entries from Go 1.19 on. For releases that may have been
+ * built with an older Go, src/apply computes that order too, and reports a grant that depends on it.
+ */
 const STABLE_ENTRIES = 12;
 
 /**
