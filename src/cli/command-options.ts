@@ -3,7 +3,7 @@ import {
   Option as CommanderOption,
   InvalidArgumentError,
 } from 'commander';
-import { type GivenFlags, type LoadedConfig, loadSettings } from '../config/load.ts';
+import { type GivenFlags, type LoadedConfig, loadConfig, loadSettings } from '../config/load.ts';
 import { type Command, namesOf, type Option } from '../config/option.ts';
 import { type Config, type OptionName, optionsByHeading } from '../config/options.ts';
 import { configureOptionHelp } from './option-help.ts';
@@ -69,7 +69,7 @@ function describe({ help, default: defaultValue }: Option): string {
 
 /** Loads a command's configuration from the flags that commander has parsed. */
 export function configOf(options: Record<string, unknown>): Config {
-  return settingsOf(options).config;
+  return loadConfig(options as GivenFlags, process.env);
 }
 
 /** Like `configOf`, but also returns where each value came from. */

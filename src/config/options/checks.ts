@@ -1,5 +1,5 @@
 import { APPLIES } from '../../base/model/configuration.ts';
-import type { OptionTable, ValuesOf } from '../option.ts';
+import type { OptionTable } from '../option.ts';
 import { count, duration, percent, timer } from '../values.ts';
 
 /** Options for the comparisons that `run` performs on a schedule. */
@@ -53,5 +53,3 @@ export const CHECKS_OPTIONS = {
     needs: { option: 'checkInterval' },
   },
 } as const satisfies OptionTable;
-
-export interface ChecksConfig extends ValuesOf<typeof CHECKS_OPTIONS> {}
