@@ -28,10 +28,10 @@ export const sourceLoad: Scenario = {
 async function run(options: ScenarioOptions): Promise<void> {
   const variants = [LEARNER, SYNCER, MAKE_MIRROR].map(contender => ({
     ...contender,
-    baselines: contender === LEARNER ? ['nobody'] : ['nobody', LEARNER.name],
+    baselines: contender === LEARNER ? ['no replication'] : ['no replication', LEARNER.name],
     measure: (run: ScenarioOptions) => measure(run, contender),
   }));
-  await rounds(options, [{ name: 'nobody', measure }, ...variants]);
+  await rounds(options, [{ name: 'no replication', measure }, ...variants]);
 }
 
 async function measure(options: ScenarioOptions, contender?: Contender): Promise<Figures> {

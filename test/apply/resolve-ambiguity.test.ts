@@ -58,7 +58,7 @@ describe('resolving an ambiguous entry from a reference member', () => {
     expect(keysToCompare({ outcome: { kind: 'none' }, changes: [] })).toEqual([]);
   });
 
-  test('chooses the reading that writes if the member has exactly its records', () => {
+  test('concludes that the entry wrote if the reference member has exactly the predicted keys', () => {
     const observed = new Map([
       [K, record(6, 'new')],
       [L, undefined],
@@ -66,7 +66,7 @@ describe('resolving an ambiguous entry from a reference member', () => {
     expect(findMatchingReading(ambiguous(), observed, stateBefore())?.reading).toBe('follower');
   });
 
-  test('chooses the reading that writes nothing if the revision does not exist or belongs to a later entry', () => {
+  test('concludes that the entry wrote nothing if the revision does not exist or belongs to a later entry', () => {
     expect(findMatchingReading(ambiguous(), 'future', stateBefore())?.reading).toBe('proposer');
     const later = new Map([
       [K, record(6, 'of a later entry')],

@@ -84,8 +84,8 @@ async function freeze(member: EtcdMember): Promise<() => void> {
 }
 
 const processes: readonly Fault[] = [
-  instanceFault('writer', rig => rig.active, 'SIGKILL'),
-  instanceFault('writer', rig => rig.active, 'SIGSTOP'),
+  instanceFault('active instance', rig => rig.active, 'SIGKILL'),
+  instanceFault('active instance', rig => rig.active, 'SIGSTOP'),
   leaderFault("source's leader: SIGKILL", source, kill),
   leaderFault("source's leader: SIGSTOP", source, freeze),
   leaderFault("destination's leader: SIGKILL", destination, kill),
@@ -94,10 +94,10 @@ const processes: readonly Fault[] = [
 
 /** Faults that need several instances. */
 const haFaults: readonly Fault[] = [
-  { ...instanceFault('standby', rig => rig.passive, 'SIGKILL'), needsPassive: true },
-  { ...instanceFault('standby', rig => rig.passive, 'SIGSTOP'), needsPassive: true },
+  { ...instanceFault('passive instance', rig => rig.passive, 'SIGKILL'), needsPassive: true },
+  { ...instanceFault('passive instance', rig => rig.passive, 'SIGSTOP'), needsPassive: true },
   {
-    name: 'network: the writer is cut off from everybody',
+    name: 'network: the active instance is isolated',
     needsPassive: true,
     begin: async rig => {
       await cutOff(rig.active);
@@ -105,7 +105,7 @@ const haFaults: readonly Fault[] = [
     },
   },
   {
-    name: "host: the writer's is gone, and nobody is told",
+    name: 'host: the active instance vanishes without closing its connections',
     needsPassive: true,
     begin: async rig => {
       const { active } = rig;
@@ -118,7 +118,7 @@ const haFaults: readonly Fault[] = [
     },
   },
   {
-    name: 'partition: writer and standby',
+    name: 'partition: active and passive instance',
     needsPassive: true,
     begin: async rig => {
       rig.active.toPassive({ holds: 'both' });
@@ -126,7 +126,7 @@ const haFaults: readonly Fault[] = [
     },
   },
   {
-    name: 'partition: standby and destination',
+    name: 'partition: passive instance and destination',
     needsPassive: true,
     begin: async rig => {
       await rig.passive.between('destination', { holds: 'both' });
@@ -141,12 +141,12 @@ async function cutOff(instance: LinkedInstance): Promise<void> {
 }
 
 const partitions: readonly Fault[] = [
-  network('partition: writer and source', 'source', { holds: 'both' }),
+  network('partition: active instance and source', 'source', { holds: 'both' }),
   {
-    ...network('partition: writer and destination', 'destination', { holds: 'both' }),
+    ...network('partition: active instance and destination', 'destination', { holds: 'both' }),
     isShort: true,
   },
-  network('partition: writer and both', 'both', { holds: 'both' }),
+  network('partition: active instance and both', 'both', { holds: 'both' }),
   ...(
     [
       ["partition: source's leader and followers", source],
@@ -181,7 +181,7 @@ const degradedLinks: readonly Fault[] = [
 
 const disks: readonly Fault[] = [
   {
-    name: "disk: the writer's is full",
+    name: 'disk: full on the active instance',
     missing: ({ active }) => (active.disk === undefined ? 'a tmpfs cannot be mounted' : undefined),
     begin: async ({ active }) => {
       const { disk, syncer } = active;
@@ -207,7 +207,7 @@ const disks: readonly Fault[] = [
     },
   },
   {
-    name: "disk: each fsync of the writer's takes 200 ms more",
+    name: 'disk: each fsync of the active instance takes 200 ms more',
     missing: () => straceUnavailableReason(),
     begin: async ({ active }) => {
       const calls = 'fsync,fdatasync,msync';
@@ -324,7 +324,7 @@ async function databaseBytes({ source: { cluster } }: FaultRig): Promise<number>
 
 const clocks: readonly Fault[] = [
   {
-    name: "clock: the writer's jumps an hour ahead, then a day back",
+    name: "clock: the active instance's time jumps an hour ahead, then a day back",
     begin: async ({ active: { syncer } }) => {
       const jump = async (): Promise<void> => {
         const before = syncer.output.split(CLOCK_JUMPED).length;
@@ -359,7 +359,7 @@ export const FAULTS: readonly Fault[] = [
   ...disks,
   ...clocks,
   inSnapshot(
-    instanceFault('writer', rig => rig.active, 'SIGKILL'),
+    instanceFault('active instance', rig => rig.active, 'SIGKILL'),
     'loaded',
   ),
 ];
@@ -370,7 +370,7 @@ export const FAULTS: readonly Fault[] = [
  */
 function stepsOf(name: string): readonly SnapshotStep[] {
   if (/destination|both|full/.test(name)) return ['loaded'];
-  return name.startsWith('writer: ') ? ['received', 'loaded'] : ['received'];
+  return name.startsWith('active instance: ') ? ['received', 'loaded'] : ['received'];
 }
 
 /** Every fault that needs no passive instance, injected during a snapshot. */

@@ -14,6 +14,8 @@ export interface Side {
   readonly own: readonly string[];
 }
 
+const LOGIN_FAILED = Symbol('login failed');
+
 /** What clients can see of a cluster, as named items. */
 export type Visible = ReadonlyMap<string, string>;
 
@@ -26,7 +28,7 @@ export async function readVisible({ url, admin, own }: Side): Promise<Visible | 
   const client = new MemberClient(url);
   try {
     const token = await logIn(client, admin.name, admin.passwords);
-    if (token === 'nobody') return undefined;
+    if (token === LOGIN_FAILED) return undefined;
     const seen = new Map<string, string>();
     await readKeys(client, token, seen);
     const users = await readUsers(client, token, own, seen);
@@ -56,12 +58,12 @@ export function differentItems(
     );
 }
 
-/** Returns a token, undefined if auth is off, or `nobody` if no password is correct. */
+/** Returns a token, undefined if auth is off, or LOGIN_FAILED if no password is correct. */
 async function logIn(
   client: MemberClient,
   name: string,
   passwords: readonly string[],
-): Promise<string | undefined> {
+): Promise<string | undefined | typeof LOGIN_FAILED> {
   for (const password of passwords) {
     try {
       return String((await client.call('Auth/Authenticate', { name, password })).token);
@@ -71,7 +73,7 @@ async function logIn(
       if (!reason.includes('authentication failed')) throw error;
     }
   }
-  return 'nobody';
+  return LOGIN_FAILED;
 }
 
 async function readKeys(
@@ -87,7 +89,7 @@ async function readKeys(
     seen.set(`key ${JSON.stringify(name)}`, `${(value as Buffer).toString('hex')} lease ${lease}`);
   }
   const { leases } = await client.call('Lease/LeaseLeases', {}, token);
-  for (const { ID } of leases as Fields[]) seen.set(`lease ${ID}`, 'there');
+  for (const { ID } of leases as Fields[]) seen.set(`lease ${ID}`, 'present');
 }
 
 async function readUsers(
@@ -128,8 +130,8 @@ async function readRights(
   for (const password of CANDIDATE_PASSWORDS) {
     const token = await logIn(client, name, [password]);
     if (token === undefined) continue;
-    const isLoggedIn = token !== 'nobody';
-    seen.set(`password ${name} ${JSON.stringify(password)}`, isLoggedIn ? 'taken' : 'refused');
+    const isLoggedIn = token !== LOGIN_FAILED;
+    seen.set(`password ${name} ${JSON.stringify(password)}`, isLoggedIn ? 'accepted' : 'refused');
     if (!isLoggedIn) continue;
     for (const text of KEYS) {
       const key = Buffer.from(text, 'latin1');

@@ -45,13 +45,13 @@ afterAll(async () => {
 
 /** The ways to create a standby. Each returns the cluster, and may prepare the data directory. */
 const ways: Readonly<Record<string, (dataDir: string) => Promise<EtcdCluster>>> = {
-  'written into an empty one': () => EtcdCluster.start({ programs }),
-  'merged into one that has keys': async () => {
+  'an empty standby': () => EtcdCluster.start({ programs }),
+  'a standby with other keys': async () => {
     const cluster = await EtcdCluster.start({ programs });
     for (let i = 0; i < 5; i += 1) await cluster.etcdctl(['put', 'of others', String(i)]);
     return cluster;
   },
-  'seeded from a file': async dataDir => {
+  'a standby seeded from a file': async dataDir => {
     const cluster = await EtcdCluster.start({ programs });
     const file = `${dataDir}.db`;
     await source.etcdctl(['snapshot', 'save', file]);
@@ -61,7 +61,7 @@ const ways: Readonly<Record<string, (dataDir: string) => Promise<EtcdCluster>>> 
     rmSync(file);
     return cluster;
   },
-  'born with a high revision': async dataDir => {
+  'a standby restored at a high revision': async dataDir => {
     const file = `${dataDir}.db`;
     await source.etcdctl(['snapshot', 'save', file]);
     const from = `--source-endpoints=${source.endpoints.join()}`;
@@ -80,12 +80,12 @@ function endpoints(destination: EtcdCluster): string[] {
 }
 
 const cases = Object.keys(ways).flatMap(way => [
-  { way, isPlanned: true, cutOver: 'planned' },
-  { way, isPlanned: false, cutOver: 'unplanned' },
+  { way, isPlanned: true, promotion: 'planned promotion' },
+  { way, isPlanned: false, promotion: 'failover' },
 ]);
 
 test.each(cases)(
-  '$way, $cutOver: clients that bring revisions of the source are not misled',
+  'after a $promotion, $way rejects compares and watches at revisions of the source',
   async ({ way, isPlanned }) => {
     const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-moved-'));
     onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
@@ -119,7 +119,7 @@ test.each(cases)(
     expect(status.destination_revision).toBeGreaterThan(minRevision);
     const moved = new Etcd3({ hosts: destination.endpoints });
     try {
-      await expectNotMisled(moved, Number(header.revision));
+      await expectOldRevisionsRejected(moved, Number(header.revision));
       const lease = await moved.leaseClient.leaseTimeToLive({ ID, keys: true });
       expect([lease.grantedTTL, lease.keys.map(String)]).toEqual([LEASE_TTL, ['session']]);
     } finally {
@@ -134,7 +134,7 @@ test.each(cases)(
 /**
  * Asserts that compare-and-swaps and watches based on the source's old revisions do not succeed.
  */
-async function expectNotMisled(moved: Etcd3, latest: number): Promise<void> {
+async function expectOldRevisionsRejected(moved: Etcd3, latest: number): Promise<void> {
   const swaps = old.map(revision =>
     moved
       .if('object', 'Mod', '==', revision)

@@ -218,7 +218,7 @@ describe('a standby that is created from a snapshot file', () => {
     expect(await rowOf(chained.standby, 'k')).toEqual(before);
   });
 
-  test('gets back the leases that expired there before `run` started', async () => {
+  test('recovers the leases that expired at the destination before `run` started', async () => {
     using folder = new Folder();
     await using source = await EtcdCluster.start({ programs: release });
     using client = new LeaseHolder(source.endpoints);

@@ -70,7 +70,7 @@ export function recoveriesOf(programs: EtcdBinaries): readonly RecoveryCase[] {
     { how: 'restored with its token', accident: restoredWith(programs, tokenOf) },
     { how: 'restored with a new token', accident: restoredWith(programs, () => 'restored') },
     {
-      how: 'set up anew with its flags',
+      how: 'recreated empty with the same flags',
       accident: async source => {
         const member = await killAll(source);
         rmSync(member.dataDir, { recursive: true });

@@ -20,7 +20,7 @@ async function disagree(member: MemberClient, key: string): Promise<void> {
   expect(rejection).toContain('required revision is a future revision');
 }
 
-test('where members disagree, the destination is what the reference member is', async () => {
+test('the destination follows the reference member when members apply an entry differently', async () => {
   const source = await binariesFor('3.5.30');
   await using pair = await Pair.start({ source, destination: source, sourceSize: 3 });
   const [reference, ...others] = pair.source.endpoints;

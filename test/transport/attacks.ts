@@ -181,7 +181,7 @@ export const ATTACKS: Record<string, Attack> = {
     await attacker.dial('msgapp', headers);
     await attacker.dial('message', headers);
   },
-  'meant for somebody else': async (attacker, target) => {
+  'addressed to another member': async (attacker, target) => {
     await attacker.dial('msgapp', { 'X-Raft-To': '1' });
     await attacker.dial('message', { 'X-Raft-To': '' });
     await post(

@@ -263,7 +263,7 @@ export class GuardedCommits {
    * value of the predecessor's checkpoint as well as the version, because another writer's claim
    * would produce the same version.
    *
-   * Resolves with `there` (committed) or `refused`. A transaction is refused if it overtook an
+   * Resolves with `committed` or `refused`. A transaction is refused if it overtook an
    * earlier one, or an earlier one was refused; all later ones are then refused too. A refusal is
    * definite, so their entries may be regrouped into new batches. A transaction whose response was
    * lost is resent unchanged, since the original request may still arrive.
@@ -273,7 +273,7 @@ export class GuardedCommits {
   commitPipelined(
     next: Checkpoint,
     ops: ReadonlyMap<ByteString, TxnOp>,
-  ): Promise<'there' | 'refused'> {
+  ): Promise<'committed' | 'refused'> {
     const predecessorValue = this.#inFlight.at(-1)?.value;
     const checkpoint = { ...next, ...this.#repeatedFields };
     const value = encodeCheckpoint(checkpoint);
@@ -386,7 +386,7 @@ export class GuardedCommits {
     ops,
     result,
     hasPredecessor,
-  }: PipelinedTxn): Promise<'there' | 'refused'> {
+  }: PipelinedTxn): Promise<'committed' | 'refused'> {
     const outcome = await result;
     this.#options.signal.throwIfAborted();
     if (outcome.kind === 'succeeded') {
@@ -394,7 +394,7 @@ export class GuardedCommits {
       this.#count(ops, outcome.bytes);
       this.#inFlight.shift();
       this.#isRetrying &&= this.#inFlight.length > 0;
-      return 'there';
+      return 'committed';
     }
     this.#isRetrying = true;
     // Nothing may be in flight while the checkpoint is read and the transaction is resent.
@@ -409,7 +409,7 @@ export class GuardedCommits {
     } else await this.#write(checkpoint, ops, true);
     this.#inFlight.shift();
     this.#isRetrying = this.#inFlight.length > 0;
-    return isRefused ? 'refused' : 'there';
+    return isRefused ? 'refused' : 'committed';
   }
 
   /**

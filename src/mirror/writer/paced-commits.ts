@@ -8,7 +8,7 @@ import type { Checkpoint } from './types.ts';
  * Receives a batch's result (`there` means committed) and its duration in milliseconds, before
  * anything else can be sent.
  */
-type OnResult = (result: 'there' | 'refused', tookMs: number) => void;
+type OnResult = (result: 'committed' | 'refused', tookMs: number) => void;
 
 /**
  * Sends batches to the destination without waiting for earlier responses, with the concurrency and
@@ -65,7 +65,8 @@ export class PacedCommits {
     this.#inFlight -= 1;
     const nowMs = performance.now();
     const tookMs = nowMs - sentMs;
-    if (result === 'there') this.#pacing.onCommitted({ tookMs, ops: ops.size, wasAlone }, nowMs);
+    if (result === 'committed')
+      this.#pacing.onCommitted({ tookMs, ops: ops.size, wasAlone }, nowMs);
     else {
       if (!this.#isRefused) this.#pacing.onOvertaken();
       this.#isRefused = this.#inFlight > 0;

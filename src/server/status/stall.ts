@@ -69,10 +69,10 @@ export class StallDetector {
     const last = this.#last;
     this.#last = sample;
     if (confirmed !== last?.confirmed) this.#furthest.clear();
-    const isFurther =
+    const hasAdvanced =
       snapshot !== undefined && snapshot.done > (this.#furthest.get(snapshot.step) ?? -1);
-    if (isFurther) this.#furthest.set(snapshot.step, snapshot.done);
-    return isFurther || confirmed !== last?.confirmed || work !== last.work;
+    if (hasAdvanced) this.#furthest.set(snapshot.step, snapshot.done);
+    return hasAdvanced || confirmed !== last?.confirmed || work !== last.work;
   }
 }
 

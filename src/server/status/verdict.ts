@@ -232,15 +232,15 @@ function sourceFault(status: Status): Fault | undefined {
 }
 
 function logFullFault(status: Status, configuration: Configuration): Fault {
-  const isQueue = configuration === 'zookeeper';
-  const code = isQueue ? 'ZOOKEEPER_LEFT' : 'LOG_FULL';
+  const buffersInMemory = configuration === 'zookeeper';
+  const code = buffersInMemory ? 'ZOOKEEPER_LEFT' : 'LOG_FULL';
   const cause = status.destination.blocked
     ? blockedFault(status).text
     : 'The destination is behind';
   return {
     kind: 'log full',
     side: 'destination',
-    text: `${cause}, and the ${isQueue ? 'in-memory queue' : 'local log'} is full: no new entries are accepted from the source`,
+    text: `${cause}, and the ${buffersInMemory ? 'in-memory queue' : 'local log'} is full: no new entries are accepted from the source`,
     code,
     action: actionOf(code, configuration),
   };

@@ -75,10 +75,10 @@ async function readPage(
     pager.beginAttempt();
     return read();
   });
-  const { rows, isMore, count } = page;
+  const { rows, hasMore, count } = page;
   const [first, last] = [rows[0], rows.at(-1)].map(row => row && keyOf(row));
   const bytes = rows.reduce((sum, { length }) => sum + length, 0);
-  pager.advance({ count, isMore, keys: rows.length, bytes, first, last });
+  pager.advance({ count, hasMore, keys: rows.length, bytes, first, last });
   return { ...page, isKeysOnly };
 }
 

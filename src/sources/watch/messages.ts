@@ -150,7 +150,7 @@ function readHeader(reader: Reader): Header {
 export interface RangePage {
   readonly header: Header;
   readonly rows: readonly Uint8Array[];
-  readonly isMore: boolean;
+  readonly hasMore: boolean;
   readonly count: number;
 }
 
@@ -159,14 +159,14 @@ export function readRangePage(bytes: Uint8Array): RangePage {
   const reader = new Reader(bytes);
   const rows: Uint8Array[] = [];
   let header = NO_HEADER;
-  let [isMore, count] = [false, 0];
+  let [hasMore, count] = [false, 0];
   while (!reader.done) {
     const tag = reader.tag();
     if (tag === 0x12) rows.push(reader.slice());
     else if (tag === 0x0a) header = readHeader(reader.nested());
-    else if (tag === 0x18) isMore = reader.bool();
+    else if (tag === 0x18) hasMore = reader.bool();
     else if (tag === 0x20) count = reader.uint();
     else reader.skip(tag);
   }
-  return { header, rows, isMore, count };
+  return { header, rows, hasMore, count };
 }

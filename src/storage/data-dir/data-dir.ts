@@ -30,7 +30,7 @@ const NAMES = {
   watch: 'watch',
   state: 'state',
   snapshots: 'snapshot',
-  pictures: 'picture',
+  keySnapshots: 'picture',
   heldAuth: 'auth-held',
   former: 'former',
   stateCopy: 'state-copy',
@@ -207,7 +207,7 @@ export class DataDir {
    * yet.
    */
   get keySnapshots(): string {
-    return this.#pathOf('pictures');
+    return this.#pathOf('keySnapshots');
   }
 
   /** User and role changes that were not replicated. */

@@ -198,7 +198,7 @@ describe.each(captures)('$line', capture => {
         expect(headers['x-server-version']).toBe(version);
   });
 
-  test('described', () => {
+  test('describes the captured streams as recorded', () => {
     const described = files
       .filter(isStream)
       .map(

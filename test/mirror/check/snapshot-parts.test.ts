@@ -153,8 +153,8 @@ describe('replication', () => {
       { index: 50, revision: 9 },
       true,
     ],
-  ])('%s', async (_, from, progress, goesOn) => {
-    expect(await pairs.isAdvancing(from, progress)).toBe(goesOn);
+  ])('%s', async (_, from, progress, isAdvancing) => {
+    expect(await pairs.isAdvancing(from, progress)).toBe(isAdvancing);
   });
 });
 

@@ -224,14 +224,14 @@ test('reports both the cancellation and the blockers if cancelled before the sou
 
 test('cannot be cancelled once the promotion record is being written', async () => {
   const promotion = promotionOf({});
-  let isCalledOff: boolean | undefined;
+  let isCancelled: boolean | undefined;
   const promote = async (): Promise<void> => {
-    isCalledOff = promotion.cancel();
+    isCancelled = promotion.cancel();
     throw new Error('stopped');
   };
   const replication = replicationOf({ freeze: async () => undefined, promote });
   await expect(promotion.run(replication, promotion.cancelled)).rejects.toThrow('stopped');
-  expect(isCalledOff).toBe(false);
+  expect(isCancelled).toBe(false);
 });
 
 test('requires --accept-loss if the source dies before sending entries that it reported as committed', async () => {

@@ -104,7 +104,7 @@ describe('guarded commits', () => {
           expect(commits.isRetrying).toBe(false);
           // Once one is refused, so are all later ones.
           const refused = results.indexOf('refused');
-          expect(results.slice(refused < 0 ? size : refused)).not.toContain('there');
+          expect(results.slice(refused < 0 ? size : refused)).not.toContain('committed');
           expect(refused).not.toBe(0);
           confirm(refused < 0 ? indexes : indexes.slice(0, refused));
           // A commit that is not pipelined continues from there, with the refused changes batched
@@ -165,7 +165,7 @@ describe('guarded commits', () => {
     unknown = 2;
     const sent = [2, 3, 4].map(i => commits.commitPipelined(at(i, 'w'), put(String(i))));
     // The last one was sent, but its predecessors had not been applied yet.
-    expect(await Promise.all(sent)).toEqual(['there', 'there', 'refused']);
+    expect(await Promise.all(sent)).toEqual(['committed', 'committed', 'refused']);
     expect(destination.done).toEqual(['1', '2', '3']);
     const fence = Buffer.from([0x1a, 6, ...Buffer.from('leader'), 0x28, 77]);
     for (const request of requests) expect(Buffer.from(request).includes(fence)).toBe(true);

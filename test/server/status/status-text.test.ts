@@ -126,7 +126,7 @@ describe('the human-readable status', () => {
     expect(formatBytes(bytes)).toBe(text);
   });
 
-  test('counts', () => {
+  test('formats counts with thousands separators', () => {
     expect(formatCount(1_234_567)).toBe('1,234,567');
     for (const count of [0, 999, 1_000, -123_456, 1_234.567_89, Number.MAX_SAFE_INTEGER])
       expect(formatCount(count)).toBe(count.toLocaleString('en-US'));

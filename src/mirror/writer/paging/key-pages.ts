@@ -75,7 +75,7 @@ async function* pagesUnder(prefix: ByteString, options: KeyPagesOptions): AsyncG
     if (page.length > 0) yield page;
     pager.advance({
       count: toNumber(count),
-      isMore: more === true,
+      hasMore: more === true,
       keys: kvs?.length ?? 0,
       bytes,
       first,

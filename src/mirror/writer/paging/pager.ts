@@ -19,7 +19,7 @@ interface PageSummary {
   /** Number of keys in the requested range, regardless of the limit. */
   readonly count: number;
   /** True when the limit cut the page short. */
-  readonly isMore: boolean;
+  readonly hasMore: boolean;
   /** The number of keys in the page, and their size. */
   readonly keys: number;
   readonly bytes: number;
@@ -71,11 +71,11 @@ export class Pager {
   }
 
   /** Moves past the page that was received for `next`. */
-  advance({ count, isMore, keys, bytes, first, last }: PageSummary): void {
+  advance({ count, hasMore, keys, bytes, first, last }: PageSummary): void {
     const { maxKeys, pageBytes = PAGE_BYTES } = this.#options;
     const windowEnd = this.#next?.end;
     this.#window.adapt(count, first, last);
-    if (isMore && last !== undefined) this.#next = this.#windowFrom(successor(last));
+    if (hasMore && last !== undefined) this.#next = this.#windowFrom(successor(last));
     else if (windowEnd === undefined || windowEnd === this.#end) this.#next = undefined;
     else this.#next = this.#windowFrom(windowEnd);
     const bytesPerKey = Math.max(1, bytes / Math.max(1, keys));

@@ -40,7 +40,7 @@ export interface FeedPositions {
   readonly voters: number;
   /** The members' previous versions, oldest first. Older etcd-syncer releases omit this field. */
   readonly eras?: readonly VersionEra[];
-  /** True if the active instance has lost contact with the source. */
+  /** True if the active instance has lost contact with the source. Releases exchange this name. */
   readonly isDeaf?: boolean;
   /** Seconds since the active instance was last caught up with the source, in steps of ten. */
   readonly levelSeconds?: number | undefined;

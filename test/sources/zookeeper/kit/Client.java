@@ -127,7 +127,7 @@ public class Client {
       try {
         while (System.in.read() >= 0) continue;
       } catch (IOException ended) {
-        // By whoever has started us.
+        // The parent process has closed the pipe.
       }
       isOver = true;
     });
@@ -173,7 +173,7 @@ public class Client {
         System.out.println(value == null ? "deleted " + path : "wrote " + path + " " + value);
       } catch (KeeperException.NodeExistsException | KeeperException.NoNodeException | KeeperException.BadVersionException
           | KeeperException.NoChildrenForEphemeralsException | KeeperException.NotEmptyException | KeeperException.NoAuthException expected) {
-        // Whoever writes wildly meets what others have made.
+        // Random writes conflict with those of other clients.
       } catch (KeeperException.ConnectionLossException lost) {
         System.out.println("unknown " + path);
       } catch (KeeperException.SessionExpiredException expired) {
