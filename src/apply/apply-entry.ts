@@ -14,8 +14,7 @@ import type { SourceProfile } from './types.ts';
  * pure: the same entry and state always produce the same changes.
  *
  * A few entries have different results on different members, for example on different etcd
- * releases. A "reading" is one way in which a member might apply an entry, and a "switch" is one
- * behavior in which readings differ. readings.ts compares their results.
+ * releases. readings.ts compares the results of different readings.
  */
 
 const UNREPLICATED_V2_WRITE: Applied = { outcome: { kind: 'left-out' }, changes: [] };

@@ -5,12 +5,7 @@ import type { Alternative, Applied, Change, StateReader } from '../base/model/ch
 import type { Request, RequestOp } from '../etcd/wire/types.ts';
 import type { Reading, Semantics } from './types.ts';
 
-/*
- * Detects entries that the source's members may have applied differently. A "reading" is one way in
- * which a member might apply an entry: it depends on the member's etcd release and on circumstances
- * such as whether it proposed the entry. A "switch" is one behavior in which readings differ, a
- * field of `Semantics`. An entry whose changes depend on the reading is "ambiguous".
- */
+/* Detects entries that the source's members may have applied differently. */
 
 type Switch = keyof Semantics;
 

@@ -9,9 +9,9 @@ import type {
 
 /*
  * An entry is ambiguous if the source's members may have applied it differently, for example
- * because they run different releases. Each possible interpretation is called a "reading". These
- * functions find out which one a particular member (--reference-member) followed, by comparing its
- * keys with each reading's result. AmbiguityResolver fetches the keys from the member.
+ * because they run different releases. These functions find out which reading a particular member
+ * (--reference-member) followed, by comparing its keys with each reading's result.
+ * AmbiguityResolver fetches the keys from the member.
  */
 
 /**

@@ -4,9 +4,7 @@ import type { GoVersion, Reading, Semantics, SourceProfile } from './types.ts';
 /*
  * etcd releases differ in how they apply some entries, and etcd-syncer must get the same results as
  * the source's members. This file maps a version to its behavior (`Semantics`), and lists the
- * "readings" for a source: the ways in which one of its members might apply an entry, given its
- * release and circumstances. Each behavior in the tables below is described at `Semantics` in
- * types.ts.
+ * readings for a source. Each behavior in the tables below is described at `Semantics` in types.ts.
  */
 
 const MINOR_VERSIONS = ['3.4', '3.5', '3.6', '3.7'] as const;

@@ -33,11 +33,6 @@ function appliesTo<Rows extends Record<string, object>>(
  * All metrics, grouped by the configurations (combinations of --source and --mode) that export
  * them. Dashboards, alerts and docs/reference/metrics.md are checked against this table.
  *
- * An entry is "resolved" once etcd-syncer has computed the changes that it made at the source, and
- * "confirmed" once the destination has acknowledged them. The "checkpoint" is the key at the
- * destination that records the last entry written; the "guard" is the compare on that key in each
- * transaction. A "held" auth change could not be applied and waits for an operator.
- *
  * Published names never change: "standby" in a metric's name means a passive instance under --ha,
  * whereas in a help text it means the destination cluster.
  */

@@ -7,11 +7,8 @@ import type { Difference } from '../mirror/check/types.ts';
 import { escaped } from './snapshot-report.ts';
 
 /*
- * Formats the result of `check`. In a report, a "pair" is a source revision and the destination
- * revision that must hold the same data. "Foreign" items exist only at the destination and are not
- * counted as differences. An "unsettled" difference may just be a change that is still being
- * replicated. "Stale" means that the source was ahead and the destination made no progress during
- * the check. `kind` is set only for a ZooKeeper source.
+ * Formats the result of `check`. "Stale" means that the source was ahead and the destination made
+ * no progress during the check. `kind` is set only for a ZooKeeper source.
  */
 
 const EXIT_CODES = { equal: 0, different: 1, unknown: 3 };

@@ -19,8 +19,8 @@ export async function completeConfig(config: Config): Promise<Config> {
 }
 
 /**
- * Throws CONFIG_INVALID in replica mode. For commands that use the checkpoint, the key at the
- * destination that records replication progress, which only mirror mode has.
+ * Throws CONFIG_INVALID in replica mode. For commands that use the checkpoint, which only mirror
+ * mode has.
  */
 export function requireMirror(command: string, { mode }: Config): void {
   if (mode === 'mirror') return;

@@ -8,10 +8,9 @@ import { sourceOf } from './sources.ts';
 
 /*
  * The `resync` command, for a source that was restored from a backup or rebuilt. It only rewrites
- * the checkpoint, the key at the destination (the "standby") that records replication progress.
- * That makes `run` compare all keys with the source and fix the differences. In the report,
- * `before` is the old checkpoint, and `next` the new one, which is undefined if a resync is already
- * pending.
+ * the checkpoint. That makes `run` compare all keys with the source and fix the differences. In the
+ * report, `before` is the old checkpoint, and `next` the new one, which is undefined if a resync is
+ * already pending.
  */
 
 const EXAMPLES = `

@@ -4,8 +4,7 @@ import { path } from './values.ts';
 
 /*
  * The types and helpers with which the files in options/ declare their options. Together those
- * files form the "option table". A "configuration" is one of the four valid combinations of
- * --source and --mode.
+ * files form the "option table".
  */
 
 /** An option as it is declared in the option table. */

@@ -2,8 +2,8 @@ import { SyncerError } from '../base/errors/errors.ts';
 
 /*
  * Sizes the transactions that mirror mode sends to the destination. Each carries a batch of source
- * entries and updates the checkpoint, the key that records the last entry written. It also compares
- * that key first (the "guard"), to detect another writer or a repeated request.
+ * entries and updates the checkpoint. It also compares that key first (the "guard"), to detect
+ * another writer or a repeated request.
  */
 
 /**

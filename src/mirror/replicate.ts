@@ -30,10 +30,9 @@ export interface ReplicationOptions {
 
 /**
  * The start-up path of mirror mode, for every kind of source: identify the source, validate the
- * destination's checkpoint (the key that records how far replication has got), open the source, and
- * replicate. If a promotion is waiting and the source cannot be reached, it promotes from the data
- * directory instead. It runs until the process stops or, under --ha, is no longer the active
- * instance.
+ * destination's checkpoint, open the source, and replicate. If a promotion is waiting and the
+ * source cannot be reached, it promotes from the data directory instead. It runs until the process
+ * stops or, under --ha, is no longer the active instance.
  */
 export class Replication {
   readonly #context: RunContext;

@@ -13,8 +13,8 @@ import { systemCode } from '../errors/errors.ts';
 import { formatBytes } from './units.ts';
 
 /**
- * Disk space that large files must leave free for the local log and the state (the local copy of
- * the source's data). The process exits if it cannot write those.
+ * Disk space that large files must leave free for the local log and the state. The process exits if
+ * it cannot write those.
  */
 const RESERVE_BYTES = 256 * 1024 ** 2;
 

@@ -7,8 +7,7 @@ const NOT_FORWARDED =
 
 /**
  * The --mode option, and the options for replica mode, in which etcd-syncer is the raft leader of
- * the destination cluster (the standby). The standby's "real" members are etcd processes; its
- * "virtual" members are impersonated by etcd-syncer.
+ * the destination cluster (the standby).
  */
 export const REPLICA_OPTIONS = {
   mode: {

@@ -32,8 +32,8 @@ import { clusterIdOfSnapshot, verifySnapshotFile } from './verified-snapshot.ts'
 
 /*
  * Seeds a destination from a snapshot file, without replicating. Seeding compares the destination
- * with the snapshot and writes only the differences. It also sets the checkpoint, the key at the
- * destination that records the last source entry written, from which `run` continues.
+ * with the snapshot and writes only the differences. It also sets the checkpoint, from which `run`
+ * continues.
  *
  * Read this file, then new-standby.ts, which builds the database file of a standby that does not
  * exist yet.
@@ -76,9 +76,8 @@ export interface BootstrapReport {
 type Outcome = Pick<BootstrapReport, 'preview' | 'checkpoint' | 'operations' | 'comparisonDue'>;
 
 /**
- * Loads a snapshot file into the local state (the copy of the source's data in the data directory),
- * and seeds the destination from it. Running it again resumes an interrupted run and does not redo
- * finished work.
+ * Loads a snapshot file into the local state, and seeds the destination from it. Running it again
+ * resumes an interrupted run and does not redo finished work.
  */
 export class Bootstrap {
   readonly #options: BootstrapOptions;

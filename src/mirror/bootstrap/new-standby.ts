@@ -60,7 +60,7 @@ export interface NewStandbyReport {
   readonly isAuthOn: boolean;
   /**
    * Describes the source's users, roles and auth settings that were not copied to the standby. They
-   * are "held" for an operator to resolve.
+   * are held.
    */
   readonly held: readonly string[];
 }
@@ -73,9 +73,8 @@ interface Written {
 
 /**
  * Builds the database file from which a new standby cluster is restored, out of a snapshot of the
- * source. The file includes a checkpoint, the key that tells `run` from which source entry to
- * continue. The snapshot stays in the data directory, where `run` loads it as its copy of the
- * source's data.
+ * source. The file includes a checkpoint, from which `run` continues. The snapshot stays in the
+ * data directory, where `run` loads it as its copy of the source's data.
  *
  * An interrupted build can be repeated, because the file gets its final name last.
  */

@@ -19,8 +19,7 @@ interface SyncerLogin {
 export interface StandbyAuth {
   readonly auth: AuthState;
   /**
-   * The source's users, roles and auth settings that are not copied to the standby. They are
-   * "held": listed for an operator to resolve.
+   * The source's users, roles and auth settings that are not copied to the standby. They are held.
    */
   readonly held: readonly HeldAuth[];
 }

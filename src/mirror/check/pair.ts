@@ -57,8 +57,8 @@ export interface Alignment {
 
 /**
  * Finds pairs of revisions, one of the source and one of the destination, at which the two clusters
- * must be equal. They come from the checkpoint: a key at the destination that records the last
- * source index and revision written, in the same transaction as that data.
+ * must be equal. They come from the checkpoint, which is written in the same transaction as the
+ * data.
  *
  * The destination revision of a pair is the one at which the checkpoint was read, not the one at
  * which it was written. The check therefore also sees what other clients have written to the

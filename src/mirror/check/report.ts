@@ -2,11 +2,7 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import type { AlignedPair, Difference, DifferenceKind } from './types.ts';
 import { DIFFERENCE_KINDS } from './types.ts';
 
-/*
- * The results of a check. A "pair" is a source revision and a destination revision at which the two
- * clusters were compared. "Foreign" data exists only at the destination, and may belong to another
- * writer.
- */
+/* The results of a check. */
 
 /** The results of comparing leases, users, roles and logins. */
 export interface NonKeyResults {

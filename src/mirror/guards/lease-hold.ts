@@ -33,8 +33,8 @@ export interface LeaseHoldOptions extends Context {
  * Keeps the replicated leases alive at the destination while replication is stopped, so that their
  * keys do not expire there. It only sends keepalives, and never grants, revokes or writes.
  *
- * It polls the checkpoint, the destination key that records replication's progress, and stops once
- * that key records a promotion or is deleted: the leases then belong to the destination's clients.
+ * It polls the checkpoint, and stops once that key records a promotion or is deleted: the leases
+ * then belong to the destination's clients.
  */
 export class LeaseHold {
   readonly #options: LeaseHoldOptions;

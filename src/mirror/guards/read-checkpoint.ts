@@ -10,9 +10,9 @@ import type { Checkpoint } from '../writer/types.ts';
 const DEADLINE_MS = 2_000;
 
 /**
- * Reads the destination's checkpoint (the key that records replication's progress) before the
- * source is opened, so that no learner is added for a start that will be refused. Returns undefined
- * if there is no checkpoint or the destination does not respond.
+ * Reads the destination's checkpoint before the source is opened, so that no learner is added for a
+ * start that will be refused. Returns undefined if there is no checkpoint or the destination does
+ * not respond.
  *
  * Each `resync` starts a new history of the source, and stores its ID in the checkpoint. An empty
  * data directory takes over that ID here; otherwise it would be rejected as belonging to an older

@@ -46,11 +46,9 @@ export interface SourceFollowerOptions {
  * Keeps a passive instance ready for a takeover under --ha, for a source that every instance can
  * read independently (watch and ZooKeeper).
  *
- * It receives entries straight from the source, and applies them to the local copy of the source's
- * data. That copy is the "state": `resolved` is the last entry applied to it, and `confirmed` the
- * last one stored. The follower stops at the destination's checkpoint, the last entry that the
- * active instance has written, because a takeover continues from there. On takeover, the instance
- * keeps using the same source connection.
+ * It receives entries straight from the source, and applies them to the state. The follower stops
+ * at the destination's checkpoint, the last entry that the active instance has written, because a
+ * takeover continues from there. On takeover, the instance keeps using the same source connection.
  */
 export class SourceFollower implements Follower<BufferedSource> {
   readonly #options: SourceFollowerOptions;

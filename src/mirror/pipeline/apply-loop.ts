@@ -57,10 +57,10 @@ export interface ApplyLoopOptions {
 const RECENT_WRITES = 3;
 
 /**
- * Applies the source's committed entries, in order, to the state (the local copy of the source's
- * data), and hands the resulting destination changes, or "effects", to the writer. An entry's
- * changes stay in the state's in-memory overlay until the destination has confirmed them.
- * `state.resolved` is the last entry applied, and `state.confirmed` the last one stored.
+ * Applies the source's committed entries, in order, to the state, and hands their effects to the
+ * writer. An entry's changes stay in the state's in-memory overlay until the destination has
+ * confirmed them. `state.resolved` is the last entry applied, and `state.confirmed` the last one
+ * stored.
  *
  * The destination's checkpoint names the last entry that it has. At startup, entries up to there
  * are only replayed into the state.

@@ -35,10 +35,7 @@ import { StateCommitter } from './state-committer.ts';
  * The data path of mirror mode, for any kind of source (see source.ts). Read this file, then
  * apply-loop.ts.
  *
- * The "state" is the local copy of the source's data. The "checkpoint" is a destination key that
- * records the last entry written; a process claims it at startup, which locks out earlier writers.
- * An entry is "confirmed" once the destination has it. "Seeding" is writing a snapshot to the
- * destination.
+ * A process claims the checkpoint at startup, which locks out earlier writers.
  */
 
 const DRAIN_TIMEOUT_MS = 10_000;

@@ -7,10 +7,9 @@ import type { SourceEntries } from '../source/stream.ts';
 import type { Checkpoint } from '../writer/types.ts';
 
 /**
- * Applies an entry that the destination already has to the state (the local copy of the source's
- * data) only, and returns its changes. This happens at startup, when the state is behind the
- * destination's checkpoint. Throws SOURCE_HISTORY_DIVERGED if the destination received a different
- * entry at this index.
+ * Updates only the state, for an entry that the destination already has, and returns its changes.
+ * This happens at startup, when the state is behind the destination's checkpoint. Throws
+ * SOURCE_HISTORY_DIVERGED if the destination received a different entry at this index.
  */
 export async function replayEntry(
   entry: SourceEntry,

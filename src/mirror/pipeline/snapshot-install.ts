@@ -33,10 +33,10 @@ interface SnapshotInstallOptions {
 }
 
 /**
- * Installs a snapshot that the source has sent, both at the destination and in the state (the local
- * copy of the source's data). The snapshot is loaded into a new store, or "generation", next to the
- * current one. The difference is then written to the destination, which is called seeding, and the
- * new store replaces the old. Each step can be repeated after a crash.
+ * Installs a snapshot that the source has sent, both at the destination and in the state. The
+ * snapshot is loaded into a new store, or "generation", next to the current one. The difference is
+ * then written to the destination, and the new store replaces the old. Each step can be repeated
+ * after a crash.
  */
 export class SnapshotInstall {
   readonly #options: SnapshotInstallOptions;

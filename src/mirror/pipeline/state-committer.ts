@@ -10,9 +10,8 @@ const MIN_INTERVAL_MS = 50;
 const MAX_DEFERRALS = 9;
 
 /**
- * Rate-limits writes to the state, the local copy of the source's data. Entries are stored there
- * once the destination has confirmed them: immediately the first time, then at most once per
- * MIN_INTERVAL_MS.
+ * Rate-limits writes to the state. Entries are stored there once the destination has confirmed
+ * them: immediately the first time, then at most once per MIN_INTERVAL_MS.
  */
 export class StateCommitter {
   readonly #state: Pick<State, 'confirm'>;

@@ -98,9 +98,9 @@ export async function checkDestinationPermissions(
 }
 
 /**
- * Checks the data that `run` would find at the destination, including the checkpoint: the key that
- * records how far this source has been replicated. Throws DEST_PROMOTED if the destination was
- * promoted, and DEST_CHECKPOINT_FORMAT if the checkpoint is unreadable.
+ * Checks the data that `run` would find at the destination, including the checkpoint. Throws
+ * DEST_PROMOTED if the destination was promoted, and DEST_CHECKPOINT_FORMAT if the checkpoint is
+ * unreadable.
  */
 export async function checkDestinationContents(
   config: FilterConfig & DestinationConfig & ProgramConfig,

@@ -25,7 +25,7 @@ interface OfflineOptions extends OfflineSourceOptions {
 /**
  * Stands in for the running pipeline when a promotion cannot connect to the source. It writes the
  * entries that remain in the data directory to the destination, starting after the destination's
- * checkpoint (the last entry written there).
+ * checkpoint.
  */
 export class OfflinePipeline implements PromotionPipeline {
   readonly destination: Destination;

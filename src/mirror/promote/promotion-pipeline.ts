@@ -5,7 +5,7 @@ import type { ReplicationEnd, RetireResult } from '../source/stream.ts';
 
 /**
  * The replication that a promotion ends: a running pipeline, or the data that a stopped one left on
- * disk. An entry is "confirmed" once the destination has acknowledged its writes.
+ * disk.
  */
 export interface PromotionPipeline {
   readonly storage: Pick<LocalState, 'state'>;

@@ -8,8 +8,7 @@ export type PromotedCheckpoint = Checkpoint & { readonly promoted: Promoted };
 
 /**
  * Reads the promotion record, and updates it by compare-and-swap. The record says that replication
- * has ended and how far the promotion has got. It is the `promoted` field of the checkpoint, the
- * key at the destination that holds the replication position.
+ * has ended and how far the promotion has got. It is the `promoted` field of the checkpoint.
  */
 export class PromotionRecordStore {
   readonly key: ByteString;

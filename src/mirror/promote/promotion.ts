@@ -37,11 +37,10 @@ import { grantWitness } from './witness.ts';
  * Promotion in mirror mode. Read this file, then readiness.ts.
  *
  * A promotion checks that it is safe, stops replication, and writes the promotion record into the
- * checkpoint (the key at the destination that holds the replication position). That is the point of
- * no return. It then raises the destination's revision above the source's, and gives leases their
- * source TTLs back, since replication had raised them to --lease-ttl-floor. Next it "opens" the
- * destination: it records the time, and tells the operator to switch clients. Finally it "settles"
- * the leases, by revoking those that no client has renewed.
+ * checkpoint. That is the point of no return. It then raises the destination's revision above the
+ * source's, and gives leases their source TTLs back, since replication had raised them to
+ * --lease-ttl-floor. Next it "opens" the destination: it records the time, and tells the operator
+ * to switch clients. Finally it "settles" the leases, by revoking those that no client has renewed.
  */
 
 /** How long a dry run waits for entries in flight. */

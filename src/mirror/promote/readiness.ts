@@ -258,9 +258,9 @@ export class PromotionReadiness {
   }
 
   /**
-   * Reads the checkpoint, the key that records how far the destination has been replicated. The
-   * writer's copy cannot be used, since a dry run may not have started the writer. Throws
-   * DEST_CHECKPOINT_LOST or DEST_NOT_EMPTY if the destination is not a copy of this source.
+   * Reads the checkpoint. The writer's copy cannot be used, since a dry run may not have started
+   * the writer. Throws DEST_CHECKPOINT_LOST or DEST_NOT_EMPTY if the destination is not a copy of
+   * this source.
    */
   async readCheckpoint(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
     const { client } = replication.destination;

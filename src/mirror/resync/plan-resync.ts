@@ -5,8 +5,8 @@ import { fullComparisonMark, refusePromoted } from '../writer/validate-checkpoin
 
 /*
  * A resync makes the destination follow a source whose past has changed, as after a restore from a
- * backup. It replaces the checkpoint (the key that records how far replication has got) with one at
- * index 0, whose `seeding` mark makes `run` compare and repair all data.
+ * backup. It replaces the checkpoint with one at index 0, whose `seeding` mark makes `run` compare
+ * and repair all data.
  *
  * A checkpoint's `history` is an epoch: the time of the last resync in Unix milliseconds. Its
  * `successor` is set once a source with a new cluster ID has replaced the one it belongs to.

@@ -45,9 +45,9 @@ export interface ResyncReport extends ResyncPlan {
 
 /**
  * Implements `resync`, for a source whose past has changed, as after a restore from a backup. It
- * only replaces the checkpoint, the key at the destination that records how far replication has
- * got. The new checkpoint makes a running etcd-syncer, or the next one to start, discard its data
- * directory and compare the whole destination with the source's current data.
+ * only replaces the checkpoint. The new checkpoint makes a running etcd-syncer, or the next one to
+ * start, discard its data directory and compare the whole destination with the source's current
+ * data.
  *
  * Throws SAME_CLUSTER, DEST_NOT_EMPTY, or a refusal from `planResync`.
  */

@@ -54,10 +54,7 @@ export interface SourceSession {
   caughtUp?(): void;
 }
 
-/**
- * What mirror mode passes to a source at start-up. `checkpoint` is the destination's record of the
- * last entry written, and has already been validated.
- */
+/** What mirror mode passes to a source at start-up. `checkpoint` has already been validated. */
 export interface SourceStart {
   readonly clusterId: bigint;
   readonly checkpoint: Checkpoint | undefined;

@@ -60,8 +60,7 @@ export interface OfflineSource {
   /** Last index that the source is known to have committed, whether or not it was received. */
   readonly sourceCommitted: number;
   /**
-   * Called with the destination's checkpoint, its record of the last entry written. That proves
-   * that all entries up to it were committed.
+   * Called with the destination's checkpoint. That proves that all entries up to it were committed.
    */
   onCheckpoint(checkpoint: Checkpoint): void;
   /**

@@ -5,11 +5,7 @@ import type { Position, SourceEntry, SourceKind } from '../../base/model/positio
 import type { SourceSections, SourceStatus } from '../../server/status/source-status.ts';
 import type { Checkpoint, HeldItem } from '../writer/types.ts';
 
-/*
- * The interface through which mirror mode reads an open source. An entry is one ordered unit of
- * change: a raft entry, a watch revision or a ZooKeeper transaction. The "state" is the local copy
- * of the source's data, and the "checkpoint" is the destination's record of the last entry written.
- */
+/* The interface through which mirror mode reads an open source. */
 
 /** The committed entries of a source, as the apply loop reads them. */
 export interface SourceEntries<S extends SourceEntry = SourceEntry> {

@@ -23,8 +23,7 @@ interface BatchSenderOptions {
 /**
  * Sends one batch of entries together with the requests that cannot be part of its transaction. The
  * order is: grant leases, change users and roles, write the keys, revoke leases. The keys'
- * transaction also updates the checkpoint, the destination key that records the last entry written.
- * No other write may be in flight.
+ * transaction also updates the checkpoint. No other write may be in flight.
  */
 export class BatchSender {
   readonly #destination: DestinationParts;

@@ -4,8 +4,8 @@ import { checkpointRollbackError, validateHistory } from './validate-checkpoint.
 
 /*
  * Finds out what became of transactions whose responses were lost. Each transaction puts the
- * checkpoint key (replication's progress record at the destination), with the name of the writing
- * process. The increase in that key's version is therefore the number of transactions committed.
+ * checkpoint key, with the name of the writing process. The increase in that key's version is
+ * therefore the number of transactions committed.
  */
 
 /** The checkpoint key as read from the destination. If it does not exist, the version is 0. */

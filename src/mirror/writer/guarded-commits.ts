@@ -109,11 +109,10 @@ interface PipelinedTxn {
 }
 
 /**
- * Commits transactions at the destination exactly once. Each one also puts the checkpoint, the key
- * that records replication's progress, and has a "guard": compares that succeed only if that key is
- * as the previous transaction left it. A lost response, a delayed request or a second writer
- * therefore cannot apply anything twice. A process starts its chain by "claiming" the checkpoint,
- * that is, rewriting it under its own name.
+ * Commits transactions at the destination exactly once. Each one also puts the checkpoint, and has
+ * a "guard": compares that succeed only if that key is as the previous transaction left it. A lost
+ * response, a delayed request or a second writer therefore cannot apply anything twice. A process
+ * starts its chain by "claiming" the checkpoint, that is, rewriting it under its own name.
  */
 export class GuardedCommits {
   readonly stats: CommitStats = {

@@ -44,7 +44,7 @@ async function asRangeDelete(
   { client, checkpointKey }: OversizeOptions,
 ): Promise<Operations | undefined> {
   if (range === undefined) return undefined;
-  // A range delete must not remove the checkpoint, the key that records replication's progress.
+  // A range delete must not remove the checkpoint.
   if (checkpointKey >= range.start && (range.end === undefined || checkpointKey < range.end)) {
     return undefined;
   }

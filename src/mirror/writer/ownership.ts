@@ -5,8 +5,7 @@ import type { Checkpoint } from './types.ts';
 
 /*
  * Decides what replication may delete at the destination. Data is "foreign" if it does not belong
- * to this pair (this etcd-syncer with its source and destination), but to a client or another
- * etcd-syncer. A "state" is a local copy of the source's data, current or earlier.
+ * to this pair, but to a client or another etcd-syncer.
  */
 
 /** The kinds of destination data that belong to this pair even if no local state contains them. */

@@ -16,10 +16,7 @@ export interface DestinationParts {
   readonly limits: TxnLimits;
   readonly clusterId: bigint;
   readonly checkpointKey: ByteString;
-  /**
-   * A random name that identifies this process in the checkpoint, the destination key that records
-   * replication's progress.
-   */
+  /** A random name that identifies this process in the checkpoint. */
   readonly writerName: string;
   readonly logger: Logger;
 }

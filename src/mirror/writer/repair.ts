@@ -61,9 +61,9 @@ export interface RepairOptions {
 }
 
 /**
- * Repairs the named keys, leases, users and roles at the destination from the state, the local copy
- * of the source's data. Replication's position does not change. Only differences are written, so a
- * stale request has no effect. No other write may be in flight.
+ * Repairs the named keys, leases, users and roles at the destination from the state. Replication's
+ * position does not change. Only differences are written, so a stale request has no effect. No
+ * other write may be in flight.
  */
 export class Repair {
   readonly #destination: DestinationParts;

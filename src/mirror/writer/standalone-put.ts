@@ -41,8 +41,7 @@ type Put = Extract<KeyOp, { readonly kind: 'put' }>;
 
 /**
  * Writes a value that fits into a plain put, but not into a normal transaction. Those also update
- * the checkpoint key (replication's progress record) and compare its version, which makes a delayed
- * duplicate fail.
+ * the checkpoint key and compare its version, which makes a delayed duplicate fail.
  *
  * A plain put has no such compare, so it is bound to a temporary lease, the "fence", and moved to
  * its real lease afterwards. Once the fence is revoked, etcd refuses any delayed copy of the put.

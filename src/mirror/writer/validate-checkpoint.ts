@@ -5,10 +5,9 @@ import type { SourceIdentity } from './refuse-source.ts';
 import type { Checkpoint, SeedingMark } from './types.ts';
 
 /*
- * Decides whether replication may continue from the checkpoint, the destination key that records
- * the last entry written. It is compared with the state, the copy of the source's data in the data
- * directory. The two must come from the same source and history, and the destination must not have
- * lost what it once confirmed.
+ * Decides whether replication may continue from the checkpoint. It is compared with the state. The
+ * two must come from the same source and history, and the destination must not have lost what it
+ * once confirmed.
  */
 
 /**

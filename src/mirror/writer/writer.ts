@@ -22,11 +22,8 @@ import type { Checkpoint, EntryEffects, Promoted } from './types.ts';
 import type { LocalPosition } from './validate-checkpoint.ts';
 
 /*
- * Writes "effects", the destination changes of each source entry, exactly once. Every transaction
- * also updates the checkpoint, a destination key that records the last entry written, and is
- * guarded by a compare on that key. An entry is "confirmed" once the destination has it. The
- * "state" is the local copy of the source's data, and "seeding" is writing a snapshot to the
- * destination.
+ * Writes the effects of each source entry exactly once. Every transaction also updates the
+ * checkpoint, and is guarded by a compare on that key.
  *
  * Read this file, then batch-sender.ts and guarded-commits.ts. planner/ holds the pure logic.
  */

@@ -72,8 +72,8 @@ const MIN_PROBLEM_MS = 5_000;
 const HEARTBEAT_MS = 3_600_000;
 
 /**
- * Logs when a problem starts and ends, according to the status's verdict (its one-line assessment
- * of health), and once an hour that the process is still running. Call `record` with every sample.
+ * Logs when a problem starts and ends, according to the status's verdict, and once an hour that the
+ * process is still running. Call `record` with every sample.
  */
 export class VerdictLog {
   readonly #logger: Logger;

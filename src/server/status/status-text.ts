@@ -10,8 +10,8 @@ import { describeSnapshot } from './verdict.ts';
 
 /*
  * Formats /status as text, for the `status` command and for logs. status.ts explains the fields.
- * The "verdict" is the one-line assessment of health, and `available` omits fields that hold only a
- * placeholder. Under --ha, `writer` is the active instance and `standby` a passive one.
+ * `available` omits fields that hold only a placeholder. Under --ha, `writer` is the active
+ * instance and `standby` a passive one.
  */
 
 /**

@@ -114,8 +114,7 @@ export type Figure =
  *
  * `positions` has the source index of the last entry at each stage: `received` from the source,
  * `committed` by its quorum, `durable` in the local log, `resolved` into key changes, `confirmed`
- * by the destination, and saved in the `checkpoint`, the destination key from which replication
- * resumes.
+ * by the destination, and saved in the `checkpoint`.
  *
  * `destination.guard_failures` counts transactions that found an unexpected checkpoint. `auth_held`
  * lists changes to users and roles that were not applied and need an operator.

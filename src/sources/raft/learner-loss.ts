@@ -19,8 +19,8 @@ interface LearnerLossOptions {
  * other signal. Polls only while the source is silent, and requires two results in a row, because a
  * member that has just started may list an outdated membership.
  *
- * Resolves with a SEAT_REMOVED ("seat" means the learner) or SOURCE_CLUSTER_MISMATCH error, or with
- * undefined if the signal is aborted first.
+ * Resolves with a SEAT_REMOVED or SOURCE_CLUSTER_MISMATCH error, or with undefined if the signal is
+ * aborted first.
  */
 export async function waitForLearnerLoss(
   options: LearnerLossOptions,

@@ -21,9 +21,9 @@ interface LearnerWatchOptions {
 }
 
 /**
- * Reacts to membership changes that affect the learner (the "seat" in error codes). A learner that
- * is promoted to voter counts towards the source's quorum, which must never depend on etcd-syncer,
- * so it removes itself immediately (invariant 7 of docs/internals/architecture.md).
+ * Reacts to membership changes that affect the learner. A learner that is promoted to voter counts
+ * towards the source's quorum, which must never depend on etcd-syncer, so it removes itself
+ * immediately (invariant 7 of docs/internals/architecture.md).
  */
 export class LearnerWatch {
   readonly #options: LearnerWatchOptions;

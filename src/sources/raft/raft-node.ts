@@ -141,9 +141,8 @@ export class RaftNode {
   }
 
   /**
-   * Call once the destination's checkpoint (its record of the last entry written) is available.
-   * `FirstAppends` may be holding back appends until it can compare that entry with the leader's
-   * log.
+   * Call once the destination's checkpoint is available. `FirstAppends` may be holding back appends
+   * until it can compare that entry with the leader's log.
    */
   checkpointClaimed(): void {
     this.#firstAppends.checkpointClaimed();

@@ -49,8 +49,8 @@ export interface OpenLearner
 /**
  * Follows an etcd cluster as a raft learner, and presents it to the mirror pipeline as a
  * `SourceStream`, which documents the methods. `SourceLink` receives entries into the local log,
- * and `RaftEntries` re-executes them against the state, the local copy of the source's data. With
- * --ha, passive instances follow the log through `feed`.
+ * and `RaftEntries` re-executes them against the state. With --ha, passive instances follow the log
+ * through `feed`.
  */
 export class RaftSource implements SourceStream {
   readonly entries: SourceEntries;

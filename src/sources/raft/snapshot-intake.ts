@@ -39,9 +39,8 @@ export interface SnapshotIntakeOptions {
 
 /**
  * Accepts snapshots from the leader. The whole file is verified before raft sees it, and is durable
- * before it is acknowledged. It then stays on disk as a "pending" snapshot until the destination is
- * ready, when it is loaded into the state, the local copy of the source's data. The entries after
- * it are received in the meantime.
+ * before it is acknowledged. It then stays on disk as a pending snapshot until the destination is
+ * ready, when it is loaded into the state. The entries after it are received in the meantime.
  */
 export class SnapshotIntake {
   readonly #options: SnapshotIntakeOptions;

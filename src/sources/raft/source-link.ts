@@ -72,8 +72,6 @@ export interface SourceLinkOptions {
  * The learner's connection to the source, in both mirror and replica mode. It wires together the
  * raft state machine, the local log and the peer transport, and tracks the source's members and
  * their versions. Committed entries end up in the log, where everything downstream reads them.
- * `storage.state` is the local copy of the source's data, and "seat" in an error code means the
- * learner.
  *
  * "Promoted" in this file means that the learner was made a voter by mistake, and is unrelated to
  * promoting the destination. `options.membership` is the learner's own identity, whereas

@@ -30,9 +30,8 @@ interface SourceVersionsOptions {
  * Tracks the etcd versions of the source's members. etcd-syncer re-executes raft entries, and some
  * have different results in different versions.
  *
- * A "reading" is one way in which a member may apply an entry. A "profile" lists the possible
- * readings, the default first. An "era" is a range of the log during which the members ran one set
- * of versions.
+ * A "profile" lists the possible readings, the default first. An "era" is a range of the log during
+ * which the members ran one set of versions.
  */
 export class SourceVersions {
   readonly #context: Context;

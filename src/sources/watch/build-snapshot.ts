@@ -14,8 +14,7 @@ import type { WatchResources } from './resources.ts';
 /*
  * Builds a snapshot of a watched source from paged range reads, for the initial copy or after
  * events were lost. The "log" is the local log of watch events, which keeps growing meanwhile. The
- * result is a "pending" snapshot: a file that the pipeline later loads and writes to the
- * destination.
+ * result is a pending snapshot.
  */
 
 const PARTIAL_FILE = 'picture.partial';

@@ -9,7 +9,7 @@ import { EVENT_TAG } from './messages.ts';
 
 /*
  * Encodes one revision of a watched source for the local log, and turns it into changes to the
- * state, the local copy of the source's data.
+ * state.
  */
 
 /*

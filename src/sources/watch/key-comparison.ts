@@ -28,9 +28,8 @@ interface ComparisonOptions {
 }
 
 /**
- * Scans all keys of a watched source and fetches those that are missing or outdated in the state
- * (the local copy of its data), while the watches deliver new events. The result is a snapshot for
- * the pipeline to load.
+ * Scans all keys of a watched source and fetches those that are missing or outdated in the state,
+ * while the watches deliver new events. The result is a snapshot for the pipeline to load.
  *
  * Used after a "gap", a range of revisions whose events were lost, for example to a compaction.
  * Also makes the "first copy", the initial read of all keys, when the source's database is not

@@ -50,9 +50,9 @@ export interface LeaseAuthPollerOptions {
 
 /**
  * Polls the source for what a watch does not show: leases that have no keys or have lost them,
- * users and roles. It compares them with the state, the local copy of the source's data, whose
- * `resolved.index` is the last revision applied to it. The pipeline collects the differences with
- * `take`, as changes that belong to no revision.
+ * users and roles. It compares them with the state, whose `resolved.index` is the last revision
+ * applied to it. The pipeline collects the differences with `take`, as changes that belong to no
+ * revision.
  */
 export class LeaseAuthPoller {
   readonly #options: LeaseAuthPollerOptions;

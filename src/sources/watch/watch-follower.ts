@@ -22,9 +22,9 @@ const GAP_TEXTS = {
 
 /**
  * Keeps the local log of the source's events complete. WatchFeed receives the events and appends
- * them to the log. The pipeline (mirror/pipeline) reads the log, applies it to the "state", the
- * local copy of the source's data, and writes the changes to the destination. With this source,
- * every log, state and checkpoint `index` is an etcd revision.
+ * them to the log. The pipeline (mirror/pipeline) reads the log, applies it to the state, and
+ * writes the changes to the destination. With this source, every log, state and checkpoint `index`
+ * is an etcd revision.
  *
  * Two cases need a "full read" of all keys, by DatabaseCopy or KeyComparison: the "first copy" into
  * an empty data directory, and a "gap", when events were lost and the watches must restart. A full

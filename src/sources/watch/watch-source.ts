@@ -41,8 +41,8 @@ const FINAL_POLL_TIMEOUT_MS = 5_000;
  * etcd-syncer cannot join as a learner. `SourceStream` documents the methods.
  *
  * Events are appended to the local log as they arrive, and the pipeline reads them from there.
- * WatchFollower fills the log, evaluateRevision turns a revision into changes to the state (the
- * local copy of the source's data), and LeaseAuthPoller covers what produces no events.
+ * WatchFollower fills the log, evaluateRevision turns a revision into changes to the state, and
+ * LeaseAuthPoller covers what produces no events.
  */
 export class WatchSource implements SourceStream {
   readonly identity: StreamIdentity;

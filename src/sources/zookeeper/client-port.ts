@@ -39,9 +39,8 @@ export class ClientPort implements Port {
   }
 
   async subscribe(listener: EnsembleListener): Promise<Subscription> {
-    // Wait for the destination's checkpoint, its record of the last zxid written. An earlier
-    // process ended its batches at different zxids, so replication can only continue from a
-    // snapshot that is at least as new.
+    // Wait for the destination's checkpoint. An earlier process ended its batches at different
+    // zxids, so replication can only continue from a snapshot that is at least as new.
     await listener.waitForCheckpoint();
     const { signal } = listener;
     const client = await ZooKeeperClient.open({

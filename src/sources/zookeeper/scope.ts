@@ -49,10 +49,9 @@ const FORMAT: FileFormat<ScopeRecord> = {
 };
 
 /**
- * Remembers which nodes (the scope) were read into the state, the local copy of the ensemble's
- * data. The scope changes with the prefixes, and between observer and client. The absence of a node
- * that was never read proves nothing: neither that this is a different ensemble, nor that its key
- * must be deleted.
+ * Remembers which nodes (the scope) were read into the state. The scope changes with the prefixes,
+ * and between observer and client. The absence of a node that was never read proves nothing:
+ * neither that this is a different ensemble, nor that its key must be deleted.
  */
 export class StateScope {
   readonly #file: AtomicFile<ScopeRecord>;

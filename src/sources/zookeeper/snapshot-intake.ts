@@ -30,10 +30,7 @@ export interface EnsembleSnapshotIntakeOptions {
   /** Records which subtrees the local copy covers, which changes with the prefixes. */
   readonly scope: Pick<StateScope, 'hasChanged' | 'common' | 'recordSnapshot'>;
   readonly snapshots: PendingSnapshots;
-  /**
-   * Resolves with the destination's checkpoint, its record of the last zxid written, once that has
-   * been read.
-   */
+  /** Resolves with the destination's checkpoint, once that has been read. */
   readonly checkpoint: () => Promise<Checkpoint>;
   /** See findDestinationDivergence. */
   readonly findDestinationDivergence: (

@@ -11,8 +11,8 @@ import type { DataTree, TreeNode } from './tree.ts';
 const KEYS_PER_TURN = 1_000;
 
 /**
- * The parts of the local state that are needed here. The state is the local copy of the replicated
- * nodes, as etcd keys: `modRevision` holds the mzxid, and `lease` the owning session.
+ * The parts of the local state that are needed here. The state holds the replicated nodes as etcd
+ * keys: `modRevision` holds the mzxid, and `lease` the owning session.
  */
 export type KnownState = Pick<StateReader, 'getKeyHead' | 'scanKeys'> & {
   /** The last transaction in the state. */

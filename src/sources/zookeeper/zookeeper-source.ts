@@ -57,8 +57,8 @@ interface ZooKeeperSourceOptions {
  * transactions, changesOf maps them to etcd changes, and DataTree verifies them against the
  * leader's digest. `SourceStream` documents the methods.
  *
- * Only the state, the local copy of the replicated data, is kept on disk; there is no log. After a
- * restart the whole tree is transferred again, and only the differences are written.
+ * Only the state is kept on disk; there is no log. After a restart the whole tree is transferred
+ * again, and only the differences are written.
  */
 export class ZooKeeperSource implements SourceStream {
   readonly identity: StreamIdentity;

@@ -15,10 +15,6 @@ import { TimestampFile } from './timestamp-file.ts';
 /*
  * The layout of the data directory. Read this file first, then storage.ts. A directory written by
  * any released version can be opened in full, so file names never change; the getters explain them.
- *
- * The "log" holds the entries received from the source, and the "state" is a local copy of the
- * source's data. A "history" is the source's sequence of changes: restoring the source from a
- * backup, followed by `resync`, starts a new one.
  */
 
 /**

@@ -14,7 +14,7 @@ export async function recordLeft({ leftLearners }: DataDir, memberId: bigint): P
   }
 }
 
-/** Throws SEAT_LEFT ("seat" means the learner) if `leave` removed this learner permanently. */
+/** Throws SEAT_LEFT if `leave` removed this learner permanently. */
 export async function refuseIfLeft({ leftLearners }: DataDir, memberId: bigint): Promise<void> {
   if (!(await leftLearners.has(memberId))) return;
   const path = leftLearners.pathOf(memberId);

@@ -16,7 +16,7 @@ interface LogSpaceOptions {
 
 /**
  * Trims the local raft log, and reports when it is full. An entry can go once the destination has
- * it and the state, the local copy of the source's data, has it on disk (`state.durable`).
+ * it and the state has it on disk (`state.durable`).
  */
 export class LogSpace {
   readonly #options: LogSpaceOptions;

@@ -7,8 +7,8 @@ import type { AtomicFile, FileFormat } from './atomic-file.ts';
 const KEPT_FOR_PASSIVE_INSTANCES = 1_000;
 
 /**
- * Members of the source may apply the same entry differently, for example during an upgrade. Each
- * possible interpretation is a "reading", and choosing one "settles" the entry.
+ * Members of the source may apply the same entry differently, for example during an upgrade.
+ * Choosing one reading "settles" the entry.
  *
  * This class stores those choices in a small file in the data directory. A replay after a crash, or
  * on a passive instance, must produce the result that the destination got, whatever the members

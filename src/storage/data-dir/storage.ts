@@ -9,11 +9,7 @@ import type { DataDir } from './data-dir.ts';
 import { FormerState } from './former-state.ts';
 import { SettledReadings } from './settled-readings.ts';
 
-/*
- * Opens and closes what a source keeps in the data directory. The "state" is a local copy of the
- * source's data, and its `confirmed` position is the last entry that the destination has too. A
- * "pending" snapshot has been received but not yet loaded into the state.
- */
+/* Opens and closes what a source keeps in the data directory. */
 
 const SEGMENT_BYTES = 64 * 1024 * 1024;
 /** Disk space is freed in whole segments, so a small log gets small segments. */

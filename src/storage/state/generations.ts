@@ -8,10 +8,10 @@ const FIRST = '0';
 const NAME = /^\d{1,16}$/;
 
 /**
- * Manages the directories of the state, the local copy of the source's data. Loading a snapshot
- * starts a new "generation": a directory named after the snapshot's index, or 0 for a state that
- * started from the first entry. It is built beside the old one, and takes over atomically when the
- * file CURRENT, which names the active generation, is replaced.
+ * Manages the directories of the state. Loading a snapshot starts a new "generation": a directory
+ * named after the snapshot's index, or 0 for a state that started from the first entry. It is built
+ * beside the old one, and takes over atomically when the file CURRENT, which names the active
+ * generation, is replaced.
  */
 export class Generations {
   readonly #dir: string;

@@ -7,8 +7,8 @@ import { decodeKeyHead, decodeKeyRecord, decodeLeaseRecord } from './record-code
 import type { Meta, Store } from './store.ts';
 
 /**
- * The three large tables of the state (the local copy of the source's data), with decoded values.
- * `attachment` has one empty row per lease ID and attached key, like the map in etcd's lessor.
+ * The three large tables of the state, with decoded values. `attachment` has one empty row per
+ * lease ID and attached key, like the map in etcd's lessor.
  */
 export interface Tables {
   readonly key: BaseTable<KeyRecord, KeyHead>;

@@ -23,8 +23,8 @@ import { type Meta, Store } from './store.ts';
 /*
  * The "state": the local copy of the source's data, for any kind of source. An entry is "resolved"
  * once its changes are applied in memory, and "confirmed" once the destination has it too and the
- * changes are in the store. The stored copy thus shows what the destination holds. The checkpoint
- * is the destination's own record of its last entry. Read this file, then store.ts.
+ * changes are in the store. The stored copy thus shows what the destination holds. Read this file,
+ * then store.ts.
  */
 
 interface OverlayTables extends Tables {

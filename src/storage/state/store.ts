@@ -42,10 +42,7 @@ const MAP_BYTES = 16 * 1024 ** 3;
 /** The state's metadata: everything that is small enough to keep in memory. */
 export interface Meta {
   readonly position: Position;
-  /**
-   * The index of the last checkpoint (the destination's record of its last entry) that is known to
-   * be written there; 0 if there is none.
-   */
+  /** The index of the last checkpoint that is known to be written there; 0 if there is none. */
   readonly checkpointIndex: number;
   readonly revision: number;
   readonly compactRevision: number;
@@ -65,11 +62,11 @@ const NEW_META: Meta = {
 };
 
 /**
- * The on-disk part of the state, the local copy of the source's data: an lmdb environment with one
- * table each for keys, leases and lease attachments. A transaction is visible when `commit`
- * resolves, and on disk when `flushed` resolves. A process crash preserves the last committed
- * transaction, and a power failure the last flushed one (lmdb's overlapping sync). Either way the
- * data and its position match, because they are written together.
+ * The on-disk part of the state: an lmdb environment with one table each for keys, leases and lease
+ * attachments. A transaction is visible when `commit` resolves, and on disk when `flushed`
+ * resolves. A process crash preserves the last committed transaction, and a power failure the last
+ * flushed one (lmdb's overlapping sync). Either way the data and its position match, because they
+ * are written together.
  */
 export class Store {
   readonly key: OrderedTable;

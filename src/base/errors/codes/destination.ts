@@ -2,11 +2,7 @@ import { APPLIES } from '../../model/configuration.ts';
 import { BACK_UP_DESTINATION, COMPARE_DATA } from './common-advice.ts';
 import type { ErrorSection } from './description.ts';
 
-/**
- * Errors from the destination, which the texts also call "the standby", and from writing to it. The
- * "checkpoint" is the key there that records the last source entry written. A source gets a
- * different "history" when it is restored from a backup or rebuilt.
- */
+/** Errors from the destination, and from writing to it. */
 export const DESTINATION_ERRORS = {
   CHECK_DIFFERENT: {
     what: "A comparison found that the destination's data differs from the source's.",

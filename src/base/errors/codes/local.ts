@@ -15,7 +15,7 @@ const REBUILD_REPLICA =
  * Published codes never change, so some names mislead. The four STANDBY_* codes here concern a
  * passive instance, one that waits to replace the active one: it is too far behind (BEHIND), cannot
  * load data (COLD), cannot be served now for any of several reasons (EARLY), or received invalid
- * data (STREAM). In the texts, "the standby" is always the destination cluster.
+ * data (STREAM).
  *
  * STATE_* codes concern the data directory's copy of the source's data.
  */

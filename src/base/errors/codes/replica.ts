@@ -2,10 +2,8 @@ import { COMPARE_DATA, EMPTY_STANDBY } from './common-advice.ts';
 import type { ErrorSection } from './description.ts';
 
 /**
- * Errors of the standby cluster in replica mode, where etcd-syncer is its raft leader. The
- * standby's "real" members are etcd processes; its "virtual" members are impersonated by etcd-
- * syncer, which thereby holds the majority. Published codes never change, so rely on `what` where a
- * name is obscure.
+ * Errors of the standby cluster in replica mode, where etcd-syncer is its raft leader. Published
+ * codes never change, so rely on `what` where a name is obscure.
  */
 export const REPLICA_ERRORS = {
   STANDBY_UNREACHABLE: {

@@ -4,8 +4,7 @@ import type { ErrorSection } from './description.ts';
 
 /**
  * Errors in the input of a command or admin request: its options, arguments and files. "PAIR" means
- * two matching revisions in CHECK_NO_PAIR, and a source with its destination in PAIR_REVERSED. A
- * "held" auth change is one that could not be applied at the destination and waits for an operator.
+ * two matching revisions in CHECK_NO_PAIR, and a source with its destination in PAIR_REVERSED.
  */
 export const REQUEST_ERRORS = {
   CONFIG_INVALID: {

@@ -6,9 +6,8 @@ const CORRECT_LOGIN =
   'Correct --source-user and its password (--source-password-file), and restart etcd-syncer.';
 
 /**
- * Errors of the source, its members, and the data that they send. In the texts, "the standby" and
- * "the destination" are the same cluster, and SEAT_* codes (learner.ts) concern etcd-syncer's
- * learner in the source. Published codes never change, so rely on `what` where a name is obscure.
+ * Errors of the source, its members, and the data that they send. Published codes never change, so
+ * rely on `what` where a name is obscure.
  */
 export const SOURCE_ERRORS = {
   PREFIX_UNMATCHED: {

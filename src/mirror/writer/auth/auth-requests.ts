@@ -20,9 +20,7 @@ type AuthOutcome = 'done' | 'done-before' | 'refused';
 
 /**
  * Sends requests to the destination's Auth service. A refused change does not stop replication. It
- * is "held": recorded for the operator under its subject (the user or role that it concerns). The
- * record is "settled", or dropped, when a later request succeeds or the operator runs `auth
- * settle`.
+ * is held until a later request succeeds or the operator runs `auth settle`.
  */
 export class AuthRequests {
   readonly #client: Pick<EtcdClient, 'auth'>;

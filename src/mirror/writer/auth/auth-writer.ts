@@ -19,10 +19,8 @@ import { RolePermissions } from './role-permissions.ts';
 /*
  * Replicates users and roles. The source's passwords never reach this code in clear text.
  *
- * A change that cannot be replicated is "held": recorded for the operator under its subject (the
- * user or role that it concerns), while replication continues. To "settle" a subject is to drop
- * those records; see held-auth.ts. "Kept" users are destination users that replication leaves
- * unchanged.
+ * A change that cannot be replicated is held, and replication continues. "Kept" users are
+ * destination users that replication leaves unchanged.
  */
 
 const RANDOM_PASSWORD_BYTES = 32;

@@ -37,8 +37,7 @@ const STABLE_ENTRIES = 12;
  * the effect of a grant depends on the order of the list, and repeating the grant may duplicate it.
  * For such roles, the destination's list is read and compared before and after each grant.
  *
- * A difference that remains is "held", that is, recorded for the operator. The record is "settled",
- * or dropped, once the lists match.
+ * A difference that remains is held until the lists match.
  */
 export class RolePermissions {
   readonly #client: Pick<EtcdClient, 'rolePermissions'>;

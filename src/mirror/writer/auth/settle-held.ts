@@ -8,9 +8,8 @@ import { AUTH_SUBJECT, roleSubject, subjectOf } from './auth-subject.ts';
 import type { AuthWriter } from './auth-writer.ts';
 
 /*
- * Retries "held" auth changes: those that could not be replicated and were recorded for the
- * operator, by subject (a user, a role, or the enabling of auth). A subject is "settled", and its
- * records dropped, once its changes are applied. This runs at startup and during a promotion.
+ * Retries held auth changes, and settles each subject whose changes are then applied. This runs at
+ * startup and during a promotion.
  */
 
 interface SettleHeldOptions {

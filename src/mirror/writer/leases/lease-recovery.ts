@@ -30,8 +30,8 @@ interface LeaseRecoveryOptions {
 /**
  * Restores leases that the destination has lost, for example by expiry during an outage, along with
  * the keys that were deleted with them. The leases are granted under their old IDs. The keys come
- * from the state (the local copy of the source's data) as of the last entry that the destination
- * has, so replication's position does not change.
+ * from the state as of the last entry that the destination has, so replication's position does not
+ * change.
  */
 export class LeaseRecovery {
   readonly #destination: DestinationParts;

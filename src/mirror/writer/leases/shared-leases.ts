@@ -25,9 +25,9 @@ interface SharedLeasesOptions {
 }
 
 /**
- * Decides whether this pair (this etcd-syncer with its source and destination) may renew or revoke
- * each lease at a shared destination. Other pairs that replicate other prefixes, or clients of a
- * prefix that was already promoted, may use the same lease IDs. Their keys are "foreign".
+ * Decides whether this pair may renew or revoke each lease at a shared destination. Other pairs
+ * that replicate other prefixes, or clients of a prefix that was already promoted, may use the same
+ * lease IDs.
  *
  * A lease is in use from the moment a replicated key is bound to it until it ends at the source.
  * Such a lease is renewed without further requests. Any other lease is looked up before each

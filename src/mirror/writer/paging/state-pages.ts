@@ -7,9 +7,9 @@ const PAGE_KEYS = 2_000;
 const PAGE_BYTES = 1024 * 1024;
 
 /**
- * Yields the keys that the destination should hold, from `state`, a local copy of the source's
- * data. They are filtered and renamed, and come in ascending order and in pages of bounded size. A
- * key whose lease no longer exists is reported without a lease.
+ * Yields the keys that the destination should hold, from `state`. They are filtered and renamed,
+ * and come in ascending order and in pages of bounded size. A key whose lease no longer exists is
+ * reported without a lease.
  *
  * @param after a destination key after which to start; '' starts at the beginning
  * @param prefixes source prefixes, sorted

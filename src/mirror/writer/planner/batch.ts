@@ -5,9 +5,8 @@ import type { AuthEffect, EntryEffects } from '../types.ts';
 import { deleteOf, fitsRequest, type KeyOp, mergeOps, opBytes } from './key-op.ts';
 
 /*
- * Groups queued source entries into destination transactions, without any I/O. An entry's "effects"
- * are the changes that it requires at the destination. Writes to the same key within a batch are
- * merged, because etcd refuses a transaction that puts a key twice.
+ * Groups queued source entries into destination transactions, without any I/O. Writes to the same
+ * key within a batch are merged, because etcd refuses a transaction that puts a key twice.
  */
 
 /** A batch may exceed its target size if it has merged at least this many writes per operation. */

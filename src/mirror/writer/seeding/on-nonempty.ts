@@ -10,10 +10,10 @@ import type { Checkpoint, SeedingMark } from '../types.ts';
 import { fullComparisonMark } from '../validate-checkpoint.ts';
 
 /*
- * Applies --on-nonempty at startup, just before the writer claims the checkpoint (the destination
- * key that records replication's progress). Keys that etcd-syncer did not write are "foreign":
- * `refuse` stops at them, `merge` keeps them and `prune` deletes them. A seeding mark in the
- * checkpoint requests a comparison of all keys with the source's before replication continues.
+ * Applies --on-nonempty at startup, just before the writer claims the checkpoint. Keys that
+ * etcd-syncer did not write are "foreign": `refuse` stops at them, `merge` keeps them and `prune`
+ * deletes them. A seeding mark in the checkpoint requests a comparison of all keys with the
+ * source's before replication continues.
  */
 
 /** The policy for keys that the destination already holds before the first write. */

@@ -8,9 +8,9 @@ import { tryDecodeCheckpoint } from '../checkpoint.ts';
 const MAX_STEPS = 256;
 
 /**
- * Returns the destination revisions of the latest transactions that the state (the local copy of
- * the source's data) does not reflect: those of entries after `stateIndex`, and of an unfinished
- * seeding. Keys with such a mod_revision were replicated, although no state may contain them.
+ * Returns the destination revisions of the latest transactions that the state does not reflect:
+ * those of entries after `stateIndex`, and of an unfinished seeding. Keys with such a mod_revision
+ * were replicated, although no state may contain them.
  *
  * Every transaction puts the checkpoint, so this walks back through that key's history. The result
  * is incomplete if the history is very long or has been compacted.

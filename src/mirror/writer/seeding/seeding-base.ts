@@ -6,9 +6,9 @@ import type { SeedingMark } from '../types.ts';
 
 /*
  * Seeding brings the destination to a snapshot by writing the difference. That needs a "base" which
- * says what the destination holds now: preferably the state (the local copy of the source's data),
- * otherwise all keys read from the destination. The seeding mark, stored at the destination,
- * records the base and the last key `reached`, so that an interrupted seeding can resume.
+ * says what the destination holds now: preferably the state, otherwise all keys read from the
+ * destination. The seeding mark, stored at the destination, records the base and the last key
+ * `reached`, so that an interrupted seeding can resume.
  */
 
 /** The value of `reached` before the first key. */

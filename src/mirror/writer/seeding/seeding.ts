@@ -90,13 +90,10 @@ export interface SeedingReport {
 
 /**
  * Brings the destination to a snapshot by writing the difference. A key that the snapshot has is
- * never deleted, even temporarily. The checkpoint (the destination key that records replication's
- * position) keeps its old position until everything is written. Meanwhile it holds a "mark" with
- * the last key reached, so that a restart can resume.
+ * never deleted, even temporarily. The checkpoint keeps its old position until everything is
+ * written. Meanwhile it holds a "mark" with the last key reached, so that a restart can resume.
  *
- * A "state" is a local copy of the source's data at some position. Destination data is "foreign" if
- * it does not belong to this pair (this etcd-syncer with its source and destination); see
- * ownership.ts.
+ * ownership.ts decides which data is foreign.
  */
 export class Seeding {
   readonly #destination: DestinationParts;

@@ -33,9 +33,8 @@ interface AmbiguityResolverOptions {
 }
 
 /**
- * Chooses one result for an ambiguous entry. A "reading" is one way in which a member may have
- * applied an entry, depending for example on its etcd version; an entry is ambiguous if its
- * readings give different results. To "settle" it is to choose a reading and store the choice.
+ * Chooses one result for an ambiguous entry. To "settle" it is to choose a reading and store the
+ * choice.
  *
  * The resolver reads the affected keys from the member named by --reference-member, and picks the
  * reading that matches them. If that fails, the entry is reported and keeps its default reading.

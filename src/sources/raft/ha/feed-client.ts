@@ -8,8 +8,8 @@ import { LOG_PATH, STATE_PATH } from './log-feed.ts';
 
 /*
  * The passive instance's side of the HTTP feed that log-feed.ts serves under --ha. It fetches the
- * active instance's log, or a copy of its state (the local database of the source's data). The
- * error code STANDBY_COLD means that a passive instance could not load either, and will retry.
+ * active instance's log, or a copy of its state. The error code STANDBY_COLD means that a passive
+ * instance could not load either, and will retry.
  */
 
 /**

@@ -31,7 +31,7 @@ const FrameType = { Entries: 1, Positions: 2, Part: 3, End: 4 } as const;
 export interface FeedPositions {
   readonly commit: number;
   readonly confirmed: number;
-  /** The source index in the last checkpoint (progress record) known to be at the destination. */
+  /** The source index in the last checkpoint known to be at the destination. */
   readonly checkpoint: number;
   /** The raft term. */
   readonly term: number;

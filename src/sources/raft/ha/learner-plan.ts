@@ -5,10 +5,10 @@ import type { LearnerRecord } from '../../../mirror/ha/learner-record.ts';
 import { hasUrl } from '../source-members.ts';
 
 /*
- * Under --ha, the instances that replicate one source to one destination (a "pair") take turns at
- * running a single learner. The learner record, a key at the destination, says which instance used
- * it last and lists all instances' peer URLs. Its `fruitless` field counts the consecutive new
- * learners that never caught up. This file makes the decision; shared-learner.ts carries it out.
+ * Under --ha, the instances of a pair take turns at running a single learner. The learner record, a
+ * key at the destination, says which instance used it last and lists all instances' peer URLs. Its
+ * `fruitless` field counts the consecutive new learners that never caught up. This file makes the
+ * decision; shared-learner.ts carries it out.
  */
 
 /** What a newly active instance needs to know to choose its learner. */

@@ -20,10 +20,9 @@ import {
 } from './feed-frames.ts';
 
 /*
- * The active instance's side of the HTTP feed under --ha; feed-client.ts is the other side. The
- * "state" is the local database of the source's data, and an entry is "confirmed" once it has been
- * written to the destination. In the error codes, STANDBY means a passive instance: STANDBY_EARLY
- * tells it to retry later, for whatever reason, and STANDBY_BEHIND to fetch a copy of the state.
+ * The active instance's side of the HTTP feed under --ha; feed-client.ts is the other side. In the
+ * error codes, STANDBY means a passive instance: STANDBY_EARLY tells it to retry later, for
+ * whatever reason, and STANDBY_BEHIND to fetch a copy of the state.
  */
 
 export const LOG_PATH = '/ha/log';

@@ -38,9 +38,9 @@ const COPY_RETRY_MS = 5_000;
 const OPERATOR_RETRY_MS = 60_000;
 
 /**
- * Mirrors the active instance's log, and applies entries to the local state (the local copy of the
- * source's data) as far as the destination has confirmed them. If the entries it needs were
- * trimmed, it downloads a copy of the state. It never writes to the source or the destination.
+ * Mirrors the active instance's log, and applies entries to the local state as far as the
+ * destination has confirmed them. If the entries it needs were trimmed, it downloads a copy of the
+ * state. It never writes to the source or the destination.
  */
 export class PassiveFollower implements Follower<Storage> {
   readonly #context: RunContext;

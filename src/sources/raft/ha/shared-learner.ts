@@ -26,10 +26,9 @@ import { type LearnerFacts, planLearner } from './learner-plan.ts';
 
 /*
  * Under --ha, the instances take turns at running one learner in the source. They coordinate
- * through the learner record, a key at the destination that only the active instance may write. It
- * says which instance used the learner last, lists all instances' peer URLs, and counts in
- * `fruitless` the consecutive new learners that never caught up. "Seat" in an error code means the
- * learner.
+ * through the learner record, which only the active instance may write. It says which instance used
+ * the learner last, lists all instances' peer URLs, and counts in `fruitless` the consecutive new
+ * learners that never caught up.
  */
 
 export interface SharedLearnerOptions extends Omit<FindLearnerOptions, 'join' | 'source'> {

@@ -58,10 +58,9 @@ export async function checkReadyToJoin(context: Context, options: ReadinessOptio
 }
 
 /**
- * Checks the destination without changing it. If it has no checkpoint (the key that records
- * replication progress), it has never received data from this source, so permissions and limits are
- * checked too. `neededSeeding` is called only to throw if the destination already has keys that
- * --on-nonempty does not allow.
+ * Checks the destination without changing it. If it has no checkpoint, it has never received data
+ * from this source, so permissions and limits are checked too. `neededSeeding` is called only to
+ * throw if the destination already has keys that --on-nonempty does not allow.
  */
 async function checkDestination(
   { config }: Context,

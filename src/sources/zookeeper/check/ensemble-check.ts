@@ -36,10 +36,8 @@ import { isTtl } from '../transaction.ts';
 import { openEnsembleAccess } from './ensemble-access.ts';
 
 /*
- * Implements `etcd-syncer check` for a ZooKeeper source. The "checkpoint" is the key at the
- * destination that records the last zxid written, and `AlignedPairs` waits for it to reach a given
- * zxid. A "foreign" key was written to the destination by another client, and is not a difference.
- * An "unsettled" difference may only be a change that has not been replicated yet.
+ * Implements `etcd-syncer check` for a ZooKeeper source. `AlignedPairs` waits for the checkpoint to
+ * reach a given zxid.
  */
 
 /** Maximum number of times a differing key is rechecked while it keeps changing. */
