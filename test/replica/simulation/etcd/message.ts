@@ -1,5 +1,5 @@
-import { EMPTY_BYTES } from '../../../src/base/model/bytes.ts';
-import type { Message } from '../../../src/etcd/wire/types.ts';
+import { EMPTY_BYTES } from '../../../../src/base/model/bytes.ts';
+import type { Message } from '../../../../src/etcd/wire/types.ts';
 import type { AppliedState } from './applied-state.ts';
 
 /** A MsgSnap carries `state`, and has the snapshot's position in `index` and `logTerm`. */
@@ -11,7 +11,7 @@ export type MessageFields = Partial<ModelMessage> & Pick<Message, 'type' | 'to'>
 export function modelMessage(from: bigint, term: number, fields: MessageFields): ModelMessage {
   return {
     to: fields.to,
-    from,
+    from: fields.from ?? from,
     term: fields.term ?? term,
     logTerm: fields.logTerm ?? 0,
     index: fields.index ?? 0,

@@ -1,5 +1,10 @@
-import { EMPTY_BYTES } from '../../../src/base/model/bytes.ts';
-import { type Entry, EntryType, type Message, MessageType } from '../../../src/etcd/wire/types.ts';
+import { EMPTY_BYTES } from '../../../../src/base/model/bytes.ts';
+import {
+  type Entry,
+  EntryType,
+  type Message,
+  MessageType,
+} from '../../../../src/etcd/wire/types.ts';
 import type { ModelMember } from './member.ts';
 
 const EMPTY_ENTRY = { type: EntryType.Normal, data: EMPTY_BYTES };
@@ -11,6 +16,15 @@ interface Progress {
   isProbing: boolean;
   isPaused: boolean;
   isActive: boolean;
+  isInSnapshot: boolean;
+}
+
+/** readIndexStatus in read_only.go. */
+interface PendingRead {
+  readonly request: Message;
+  readonly context: Uint8Array;
+  readonly index: number;
+  readonly acks: Set<bigint>;
 }
 
 /** One term of a real member as leader: stepLeader in raft.go. */
@@ -18,6 +32,9 @@ export class MemberLeader {
   readonly #member: ModelMember;
   readonly #progress = new Map<bigint, Progress>();
   #pendingConfIndex: number;
+  readonly #reads: PendingRead[] = [];
+  /** Reads that wait for the first commit of this term. */
+  readonly #earlyReads: Message[] = [];
 
   /** raft.becomeLeader. The caller must then call `start`. */
   constructor(member: ModelMember) {
@@ -44,11 +61,26 @@ export class MemberLeader {
     this.#broadcastAppend();
   }
 
+  /** MsgReadIndex. */
+  read(request: Message): void {
+    const { id, log, term } = this.#member;
+    if (log.termAt(log.commit) !== term) {
+      this.#earlyReads.push(request);
+      return;
+    }
+    const context = request.entries[0]?.data ?? EMPTY_BYTES;
+    if (this.#findRead(context) === -1)
+      this.#reads.push({ request, context, index: log.commit, acks: new Set() });
+    this.#acknowledgeRead(id, context);
+    if (this.#reads.length > 0) this.heartbeat();
+  }
+
   /** raft.bcastHeartbeat. */
   heartbeat(): void {
+    const context = this.#reads.at(-1)?.context ?? EMPTY_BYTES;
     for (const [to, { match }] of this.#progress) {
       const commit = Math.min(match, this.#member.log.commit);
-      this.#member.send({ type: MessageType.Heartbeat, to, commit });
+      this.#member.send({ type: MessageType.Heartbeat, to, commit, context });
     }
   }
 
@@ -68,8 +100,8 @@ export class MemberLeader {
   }
 
   /** MsgAppResp and MsgHeartbeatResp. */
-  handleResponse({ type, from, index, reject, rejectHint, logTerm }: Message): void {
-    const { log, membership } = this.#member;
+  handleResponse({ type, from, index, reject, rejectHint, logTerm, context }: Message): void {
+    const { log } = this.#member;
     const progress = this.#progress.get(from);
     if (progress === undefined) return;
     progress.isActive = true;
@@ -79,10 +111,8 @@ export class MemberLeader {
     if (type === MessageType.HeartbeatResp) {
       progress.isPaused = false;
       if (progress.match < log.lastIndex || progress.isProbing) this.#sendAppend(from, progress);
+      this.#acknowledgeRead(from, context);
     } else if (reject) {
-      // Unlike etcd, forget what the learner had. This stands for its rejoining the cluster after
-      // a restart from an older data directory.
-      if (membership.learners.includes(from)) progress.match = Math.min(progress.match, rejectHint);
       // Progress.MaybeDecrTo
       if (progress.isProbing ? index !== progress.next - 1 : index <= progress.match) return;
       const hint = logTerm > 0 ? log.findConflictByTerm(rejectHint, logTerm) : rejectHint;
@@ -95,9 +125,29 @@ export class MemberLeader {
       progress.match = index;
       progress.next = progress.isProbing ? index + 1 : Math.max(progress.next, index + 1);
       progress.isProbing = false;
+      progress.isInSnapshot = false;
       progress.isPaused = false;
       if (this.#maybeCommit()) this.#broadcastAppend();
       else if (progress.next <= log.lastIndex) this.#sendAppend(from, progress);
+    }
+  }
+
+  #findRead(context: Uint8Array): number {
+    return this.#reads.findIndex(read => Buffer.compare(read.context, context) === 0);
+  }
+
+  /** readOnly.recvAck and readOnly.advance. */
+  #acknowledgeRead(from: bigint, context: Uint8Array): void {
+    const member = this.#member;
+    const { voters } = member.membership;
+    const position = this.#findRead(context);
+    if (position === -1) return;
+    const acks = this.#reads[position]?.acks.add(from);
+    if (voters.filter(id => acks?.has(id)).length <= voters.length / 2) return;
+    for (const { request, index } of this.#reads.splice(0, position + 1)) {
+      const { from: to, entries } = request;
+      if (to === member.id) member.requests.confirmRead({ index, entries });
+      else member.send({ type: MessageType.ReadIndexResp, to, index, entries });
     }
   }
 
@@ -107,7 +157,8 @@ export class MemberLeader {
     for (const id of this.#progress.keys()) if (!ids.includes(id)) this.#progress.delete(id);
     const initial = { match: 0, next: log.lastIndex + 1, isProbing: true, isPaused: false };
     for (const id of ids)
-      if (!this.#progress.has(id)) this.#progress.set(id, { ...initial, isActive });
+      if (!this.#progress.has(id))
+        this.#progress.set(id, { ...initial, isActive, isInSnapshot: false });
   }
 
   /** raft.maybeCommit. */
@@ -119,6 +170,7 @@ export class MemberLeader {
     const index = matches[Math.floor(matches.length / 2)] ?? 0;
     if (index <= log.commit || log.termAt(index) !== term) return false;
     this.#member.commitAsLeader(index);
+    for (const request of this.#earlyReads.splice(0)) this.read(request);
     return true;
   }
 
@@ -126,15 +178,22 @@ export class MemberLeader {
     for (const [id, progress] of this.#progress) this.#sendAppend(id, progress);
   }
 
+  /** If the snapshot does not arrive, the next probe is rejected. */
+  async #sendSnapshot(to: bigint, progress: Progress): Promise<void> {
+    const next = this.#member.applied + 1;
+    Object.assign(progress, { next, isProbing: true, isPaused: true, isInSnapshot: true });
+    await this.#member.sendSnapshot(to);
+    progress.isInSnapshot = false;
+  }
+
   /** raft.maybeSendAppend. */
   #sendAppend(to: bigint, progress: Progress): void {
-    if (progress.isPaused) return;
+    if (progress.isPaused || progress.isInSnapshot) return;
     const { log } = this.#member;
     const index = progress.next - 1;
     const logTerm = log.termAt(index);
     if (logTerm === undefined) {
-      Object.assign(progress, { isProbing: true, isPaused: true });
-      if (progress.isActive) this.#member.sendSnapshot(to);
+      if (progress.isActive) void this.#sendSnapshot(to, progress);
       return;
     }
     const entries = log.slice(index);

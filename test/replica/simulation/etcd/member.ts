@@ -1,23 +1,28 @@
-import type { Position } from '../../../src/base/model/position.ts';
-import { type Entry, EntryType, type Message, MessageType } from '../../../src/etcd/wire/types.ts';
-import { CAMPAIGN_TRANSFER } from '../../../src/raft/vote.ts';
+import type { Member } from '../../../../src/base/model/changes.ts';
+import type { Position } from '../../../../src/base/model/position.ts';
 import {
-  type AppliedState,
-  applyConfChange,
-  decodeWrite,
-  lists,
-  type Membership,
-} from './applied-state.ts';
+  type Entry,
+  EntryType,
+  type Message,
+  MessageType,
+} from '../../../../src/etcd/wire/types.ts';
+import { CAMPAIGN_TRANSFER } from '../../../../src/raft/vote.ts';
+import { Host } from '../machine/host.ts';
+import type { Cluster, World } from '../world.ts';
+import { type AppliedState, applyEntry, type Membership } from './applied-state.ts';
+import { handleClientRequest } from './client-api.ts';
 import { MemberLeader } from './member-leader.ts';
 import { type MessageFields, type ModelMessage, modelMessage } from './message.ts';
-import { Host } from './network.ts';
-import type { Port } from './port.ts';
+import { handlePeerRequest } from './peer-api.ts';
 import { RaftLog } from './raft-log.ts';
-import type { Cluster, World } from './world.ts';
+import { MemberRequests } from './requests.ts';
+import { serve } from './serve.ts';
+import { MemberTransport } from './transport.ts';
 
+export const PEER_PORT = 2380;
+const CLIENT_PORT = 2379;
 const TICK_MS = 100;
 const ELECTION_TICKS = 10;
-export const ELECTION_TIMEOUT_MS = ELECTION_TICKS * TICK_MS;
 const NONE = 0n;
 const { App, AppResp, Heartbeat, HeartbeatResp, PreVote, PreVoteResp, Prop, Snap, Vote, VoteResp } =
   MessageType;
@@ -29,13 +34,12 @@ const { App, AppResp, Heartbeat, HeartbeatResp, PreVote, PreVoteResp, Prop, Snap
 export class ModelMember extends Host {
   readonly id: bigint;
   readonly cluster: Cluster;
-  /** The process that this member is connected to, for each ID that etcd-syncer plays. */
-  readonly routes = new Map<bigint, Port>();
+  transport = new MemberTransport(this);
+  requests = new MemberRequests(this);
   log: RaftLog;
   term: number;
   applied: number;
-  membership: Membership;
-  writes: number;
+  state: AppliedState;
   leading: MemberLeader | undefined;
   readonly #world: World;
   #snapshot: AppliedState;
@@ -51,38 +55,72 @@ export class ModelMember extends Host {
   /** node.run accepts no proposals while there is no leader. */
   #blocked: Entry[] = [];
 
-  constructor(world: World, cluster: Cluster, id: bigint, base: Position, state: AppliedState) {
-    super(`${cluster.name}${id}`, world.dice);
+  constructor(
+    world: World,
+    cluster: Cluster,
+    { id, name }: Member,
+    base: Position,
+    state: AppliedState,
+  ) {
+    super(world.network, name);
     this.#world = world;
     this.cluster = cluster;
     this.id = id;
     this.log = new RaftLog(base);
-    this.term = base.term;
+    this.term = Math.max(1, base.term);
     this.applied = base.index;
     this.#syncedCommit = base.index;
     this.#snapshot = state;
-    this.membership = state.membership;
-    this.writes = state.writes;
+    this.state = state;
+  }
+
+  get membership(): Membership {
+    return this.state.membership;
+  }
+
+  get peerUrl(): string {
+    return `http://${this.address}:${PEER_PORT}`;
+  }
+
+  get clientUrl(): string {
+    return `http://${this.address}:${CLIENT_PORT}`;
+  }
+
+  get leader(): bigint {
+    return this.#lead;
+  }
+
+  get hasLeader(): boolean {
+    return this.#lead !== NONE;
+  }
+
+  get appliedPosition(): Position {
+    return { index: this.applied, term: this.log.termAt(this.applied) ?? 0 };
   }
 
   /** Replays the log up to the commit index that was last synced. */
-  start(): void {
-    this.isUp = true;
+  override start(): void {
+    super.start();
     this.log.commit = this.#syncedCommit;
     this.#loadSnapshot();
     this.#becomeFollower(this.term, NONE);
     this.#apply();
-    const tick = (): void => this.#tick();
-    this.#world.network.every(TICK_MS, this, () => true, tick);
+    this.transport.start();
+    this.every(TICK_MS, () => this.#tick());
+    this.after(0, () => {
+      serve(PEER_PORT, exchange => handlePeerRequest(this, exchange));
+      serve(CLIENT_PORT, exchange => handleClientRequest(this, exchange));
+      void this.requests.publish();
+    });
   }
 
-  crash(): void {
-    this.isUp = false;
-    this.incarnation += 1;
+  override crash(): void {
+    super.crash();
     this.leading = undefined;
     this.#isApplying = false;
     this.#blocked = [];
-    this.routes.clear();
+    this.transport = new MemberTransport(this);
+    this.requests = new MemberRequests(this);
   }
 
   /** MustSync in rawnode.go: the commit index is synced only with entries, a term or a vote. */
@@ -98,19 +136,15 @@ export class ModelMember extends Host {
   }
 
   send(fields: MessageFields): void {
-    // The transport has no peer for any other ID.
-    if (!lists(this.membership, fields.to)) return;
-    const host = this.cluster.members.find(({ id }) => id === fields.to);
-    const target = host ?? this.routes.get(fields.to);
-    if (target === undefined) return;
-    this.#world.send(this, target, modelMessage(this.id, this.term, fields));
+    this.transport.send(modelMessage(this.id, this.term, fields));
   }
 
-  sendSnapshot(to: bigint): void {
-    const { membership, writes, applied: index } = this;
-    const logTerm = this.log.termAt(index) ?? 0;
-    this.#world.invariants.snapshotNeeded(this.name);
-    this.send({ type: Snap, to, index, logTerm, state: { membership, writes } });
+  sendSnapshot(to: bigint): Promise<void> {
+    const { index, term: logTerm } = this.appliedPosition;
+    const message = modelMessage(this.id, this.term, { type: Snap, to, index, logTerm });
+    this.#world.note('sends snapshot', this, `at ${index}`);
+    this.#world.invariants.snapshotNeeded(this);
+    return this.transport.sendSnapshot(message, this.state);
   }
 
   commitAsLeader(index: number): void {
@@ -122,7 +156,12 @@ export class ModelMember extends Host {
   /** EtcdServer.Process and raft.Step. */
   receive(received: ModelMessage): void {
     const { type, from, term } = received;
-    if (this.membership.removed.includes(from)) return;
+    if (this.membership.removed.has(from)) return;
+    if (type === MessageType.ReadIndex) {
+      if (this.leading !== undefined) this.leading.read(received);
+      else if (this.hasLeader) this.send({ ...received, to: this.#lead });
+      return;
+    }
     if (type === Prop) {
       this.propose(received.entries);
       return;
@@ -143,6 +182,7 @@ export class ModelMember extends Host {
     else if (this.leading !== undefined) {
       if (type === AppResp || type === HeartbeatResp) this.leading.handleResponse(received);
     } else if (isFromLeader) this.#follow(received);
+    else if (type === MessageType.ReadIndexResp) this.requests.confirmRead(received);
     else if (type === this.#awaited) this.#poll(from, !received.reject);
     else if (type === MessageType.TimeoutNow && this.#awaited === undefined) this.hup(true);
   }
@@ -163,6 +203,7 @@ export class ModelMember extends Host {
       else if (!this.leading.checkQuorum()) this.#becomeFollower(this.term, NONE);
     }
     this.leading?.heartbeat();
+    this.transport.redial();
   }
 
   /** raft.becomeFollower and raft.reset. */
@@ -207,7 +248,8 @@ export class ModelMember extends Host {
     else {
       this.#becomeFollower(this.term, this.id);
       this.leading = new MemberLeader(this);
-      this.#world.elected(this);
+      this.#world.note('member elected', this, `in term ${this.term}`);
+      this.#world.invariants.elected(this);
       this.leading.start();
       this.#unblock();
     }
@@ -257,6 +299,8 @@ export class ModelMember extends Host {
       this.log.commitTo(index);
       return;
     }
+    this.#world.note('installs snapshot', this, `at ${index}`);
+    this.#world.invariants.snapshotNeeded(this);
     this.log = new RaftLog({ index, term });
     this.#snapshot = state;
     this.#loadSnapshot();
@@ -265,12 +309,13 @@ export class ModelMember extends Host {
 
   #loadSnapshot(): void {
     this.applied = this.log.base.index;
-    this.membership = this.#snapshot.membership;
-    this.writes = this.#snapshot.writes;
+    this.state = this.#snapshot;
+    this.transport.updatePeers();
   }
 
   #unblock(): void {
     if (this.#blocked.length > 0) this.propose(this.#blocked.splice(0));
+    this.requests.changed.notify();
   }
 
   #scheduleApply(): void {
@@ -278,21 +323,22 @@ export class ModelMember extends Host {
     this.#isApplying = true;
     const { network, dice } = this.#world;
     const delayMs = dice.roll(dice.chance(network.faultRate) ? 1_500 : 6);
-    network.after(delayMs, this, () => this.#apply());
+    this.after(delayMs, () => this.#apply());
   }
 
   #apply(): void {
     this.#isApplying = false;
     for (const entry of this.log.slice(this.applied, this.log.commit)) {
+      const before = this.state;
+      const outcome = applyEntry(before, entry);
       this.applied = entry.index;
-      this.#world.invariants.appliedEntry(this, entry);
-      const write = decodeWrite(entry.data);
-      if (write !== undefined) this.#world.invariants.appliedWrite(this, this.writes++, write);
+      this.state = outcome.state;
+      this.#world.invariants.applied(this, entry, before);
+      this.requests.applied(outcome.requestId, outcome);
       if (entry.type !== EntryType.ConfChange) continue;
-      this.membership = applyConfChange(this.membership, entry.data);
+      this.transport.updatePeers();
       this.leading?.switchToConfig();
-      // An excluded case: see "Limits" in README.md.
-      if (this.membership.voters.length === 1) this.sync();
     }
+    this.requests.changed.notify();
   }
 }

@@ -1,17 +1,16 @@
-import type { Position } from '../../../src/base/model/position.ts';
-import { type Entry, type Message, MessageType } from '../../../src/etcd/wire/types.ts';
+import type { Position } from '../../../../src/base/model/position.ts';
+import { type Entry, type Message, MessageType } from '../../../../src/etcd/wire/types.ts';
 import type { MessageFields } from './message.ts';
 
 /** raftLog in etcd-io/raft's log.go. Entries are on disk as soon as they are appended. */
 export class RaftLog {
   readonly base: Position;
   commit: number;
-  readonly #entries: Entry[];
+  readonly #entries: Entry[] = [];
 
-  constructor(base: Position, entries: Entry[] = []) {
+  constructor(base: Position) {
     this.base = base;
     this.commit = base.index;
-    this.#entries = entries;
   }
 
   get lastIndex(): number {
@@ -20,11 +19,6 @@ export class RaftLog {
 
   get last(): Position {
     return { index: this.lastIndex, term: this.#entries.at(-1)?.term ?? this.base.term };
-  }
-
-  /** The copy has the entries, but not the commit index. */
-  copy(): RaftLog {
-    return new RaftLog(this.base, [...this.#entries]);
   }
 
   termAt(index: number): number | undefined {

@@ -1,0 +1,36 @@
+import { currentHost } from '../machine/scheduler.ts';
+import { AbortController, AbortSignal } from './abort.ts';
+import { Timeout } from './timers.ts';
+
+const EPOCH_MS = Date.UTC(2030, 0);
+/** The value of performance.now() once a program has been loaded. */
+const LOAD_MS = 200;
+
+class SimulatedDate extends Date {
+  constructor(time: number | string = SimulatedDate.now()) {
+    super(time);
+  }
+
+  static override now(): number {
+    return EPOCH_MS + currentHost().now;
+  }
+}
+
+/** Replaces the clocks, timers and random numbers of this thread, for good. */
+export function installGlobals(): void {
+  const clear = (timeout: Timeout | undefined): void => timeout?.clear();
+  const globals = {
+    setTimeout: (callback: () => void, delayMs: number) => new Timeout(callback, delayMs, false),
+    setInterval: (callback: () => void, delayMs: number) => new Timeout(callback, delayMs, true),
+    setImmediate: (callback: () => void) => currentHost().after(0, callback),
+    clearTimeout: clear,
+    clearInterval: clear,
+    performance: { now: () => LOAD_MS + currentHost().now - currentHost().startedMs },
+    Date: SimulatedDate,
+    AbortController,
+    AbortSignal,
+  };
+  for (const [name, value] of Object.entries(globals))
+    Object.defineProperty(globalThis, name, { value });
+  Math.random = () => currentHost().network.dice.roll(2 ** 30) / 2 ** 30;
+}

@@ -1,0 +1,259 @@
+import { EventEmitter } from 'node:events';
+import { currentHost } from '../machine/scheduler.ts';
+import { type Head, type Packet, Socket, systemError } from '../machine/socket.ts';
+import { abortError } from './abort.ts';
+
+/* The parts of node:http that replica mode and the modelled members use. */
+
+type Headers = Readonly<Record<string, string | number>>;
+
+export class IncomingMessage extends EventEmitter {
+  readonly socket: Socket;
+  readonly method: string;
+  readonly url: string;
+  readonly statusCode: number;
+  readonly headers: Readonly<Record<string, string>>;
+  complete = false;
+  readableEnded = false;
+  readonly #unread: Buffer[] = [];
+  #isResumed = false;
+  #error: Error | undefined;
+  #wake: (() => void) | undefined;
+
+  constructor(socket: Socket, head: Head) {
+    super();
+    this.socket = socket;
+    this.method = head.method;
+    this.url = head.url;
+    this.statusCode = head.status;
+    this.headers = head.headers;
+  }
+
+  receive({ chunk, isLast }: Packet): void {
+    const isFlowing = this.#isResumed || this.listenerCount('data') > 0;
+    this.complete = isLast;
+    if (chunk !== undefined && isFlowing) this.emit('data', chunk);
+    else if (chunk !== undefined) this.#unread.push(chunk);
+    if (isLast && isFlowing) this.#end();
+    if (isLast || !isFlowing) this.#wake?.();
+  }
+
+  closed(error: Error | undefined): void {
+    this.#error = error ?? (this.complete ? undefined : systemError('ECONNRESET', 'aborted'));
+    this.#wake?.();
+    this.emit('close');
+  }
+
+  /** There is no flow control. */
+  pause(): void {}
+
+  resume(): void {
+    this.#isResumed = true;
+  }
+
+  destroy(error?: Error): void {
+    this.socket.destroy(error);
+  }
+
+  async readAll(): Promise<Buffer> {
+    while (!this.complete) await this.#more();
+    return Buffer.concat(this.#unread);
+  }
+
+  [Symbol.asyncIterator](): AsyncIterator<Buffer, undefined> {
+    return { next: () => this.#next() };
+  }
+
+  async #next(): Promise<IteratorResult<Buffer, undefined>> {
+    while (this.#unread.length === 0 && !this.complete) await this.#more();
+    const value = this.#unread.shift();
+    if (value !== undefined) return { done: false, value };
+    this.#end();
+    return { done: true, value };
+  }
+
+  #more(): Promise<void> {
+    if (this.#error !== undefined) throw this.#error;
+    return new Promise(resolve => {
+      this.#wake = resolve;
+    });
+  }
+
+  #end(): void {
+    this.readableEnded = true;
+    this.emit('end');
+  }
+}
+
+class OutgoingMessage extends EventEmitter {
+  readonly socket: Socket;
+  readonly writableLength = 0;
+  writableFinished = false;
+  headersSent = false;
+  protected readonly head = { method: '', url: '', status: 200, headers: {} as Head['headers'] };
+
+  constructor(socket: Socket) {
+    super();
+    this.socket = socket;
+  }
+
+  get destroyed(): boolean {
+    return this.socket.destroyed;
+  }
+
+  setHeader(name: string, value: unknown): void {
+    this.head.headers[name.toLowerCase()] = String(value);
+  }
+
+  flushHeaders(): void {
+    this.write(undefined);
+  }
+
+  write(data: string | Uint8Array | undefined): void {
+    const head = this.headersSent ? undefined : this.head;
+    this.headersSent = true;
+    // Copied, because receivers wipe their buffers.
+    const chunk = data === undefined ? undefined : Buffer.from(data);
+    this.socket.send({ head, chunk, isLast: this.writableFinished });
+  }
+
+  end(data?: string | Uint8Array): void {
+    this.writableFinished = true;
+    this.write(data);
+  }
+
+  destroy(error?: Error): void {
+    this.socket.destroy(error);
+  }
+}
+
+export class ServerResponse extends OutgoingMessage {
+  readonly req: IncomingMessage;
+
+  constructor(request: IncomingMessage) {
+    super(request.socket);
+    this.req = request;
+  }
+
+  writeHead(status: number, headers?: Headers): this {
+    this.head.status = status;
+    for (const name in headers) this.setHeader(name, headers[name]);
+    return this;
+  }
+
+  override end(data?: string | Uint8Array): void {
+    super.end(data);
+    this.socket.close();
+  }
+}
+
+/** Connections are not reused, so an agent only cancels its requests. */
+export class Agent {
+  readonly sockets = new Set<Socket>();
+
+  destroy(): void {
+    for (const socket of this.sockets) socket.destroy();
+  }
+}
+
+interface RequestOptions {
+  readonly method: string;
+  readonly headers: Headers;
+  readonly agent?: Agent | false;
+  readonly signal?: AbortSignal;
+}
+
+export class ClientRequest extends OutgoingMessage {
+  #response: IncomingMessage | undefined;
+
+  constructor(socket: Socket, path: string, { method, headers, agent, signal }: RequestOptions) {
+    super(socket);
+    this.head.method = method;
+    this.head.url = path;
+    for (const name in headers) this.setHeader(name, headers[name]);
+    const abort = (): void => this.destroy(abortError());
+    const pool = agent ? agent.sockets.add(socket) : undefined;
+    socket.on('agentRemove', () => pool?.delete(socket));
+    socket.onPacket = packet => this.#receive(packet);
+    socket.onClosed = error => {
+      pool?.delete(socket);
+      signal?.removeEventListener('abort', abort);
+      if (this.#response === undefined) this.emit('error', error);
+      else this.#response.closed(error);
+    };
+    if (signal?.aborted) abort();
+    else signal?.addEventListener('abort', abort);
+  }
+
+  setTimeout(idleMs: number, onTimeout: () => void): void {
+    this.socket.setTimeout(idleMs, onTimeout);
+  }
+
+  #receive(packet: Packet): void {
+    if (packet.head !== undefined) {
+      this.#response = new IncomingMessage(this.socket, packet.head);
+      this.emit('response', this.#response);
+    }
+    this.#response?.receive(packet);
+    if (packet.isLast) this.socket.close();
+  }
+}
+
+export function parseUrl(url: string): { address: string; port: number; path: string } {
+  const [, address = url, port, path = ''] = /^http:\/\/([^:]+):(\d+)(.*)$/.exec(url) ?? [];
+  return { address, port: Number(port), path };
+}
+
+export function request(url: string | URL, options: RequestOptions): ClientRequest {
+  const host = currentHost();
+  const { address, port, path } = parseUrl(String(url));
+  const socket = new Socket(host, host.network.resolve(address, port), port);
+  return new ClientRequest(socket, path, options);
+}
+
+class Server extends EventEmitter {
+  readonly #host = currentHost();
+  #port: number | undefined;
+
+  get listening(): boolean {
+    return this.#port !== undefined;
+  }
+
+  listen(port: number, _address?: string, onListening?: () => void): void {
+    this.#host.after(0, () => {
+      if (this.#host.listeners.has(port)) {
+        this.emit('error', systemError('EADDRINUSE', `port ${port}`));
+        return;
+      }
+      this.#port = port;
+      this.#host.listeners.set(port, socket => this.#accept(socket));
+      onListening?.();
+    });
+  }
+
+  close(onClosed: () => void): void {
+    if (this.#port !== undefined) this.#host.listeners.delete(this.#port);
+    this.#port = undefined;
+    this.#host.after(0, onClosed);
+  }
+
+  #accept(socket: Socket): void {
+    let response: ServerResponse | undefined;
+    socket.onPacket = packet => {
+      if (packet.head !== undefined) {
+        response = new ServerResponse(new IncomingMessage(socket, packet.head));
+        this.emit('request', response.req, response);
+      }
+      response?.req.receive(packet);
+    };
+    socket.onClosed = error => {
+      response?.req.closed(error);
+      response?.emit('close');
+    };
+    this.emit('connection', socket);
+  }
+}
+
+export function createServer(): Server {
+  return new Server();
+}

@@ -1,0 +1,133 @@
+import { basename } from 'node:path';
+import { inspect } from 'node:util';
+import { toSyncerError } from '../../../src/base/errors/errors.ts';
+import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
+import { ReplicaMode } from '../../../src/replica/replica-mode.ts';
+import { Server } from '../../../src/server/server.ts';
+import type { Status } from '../../../src/server/status/status.ts';
+import { createLogger } from './edge/unused.ts';
+import type { Disk } from './machine/disk.ts';
+import { Host } from './machine/host.ts';
+import { runOn } from './machine/scheduler.ts';
+import type { World } from './world.ts';
+
+export const DATA_DIR = '/data';
+const HTTP_PORT = 9100;
+
+/** The fields of switchover.json that the simulation reads. */
+interface StoredRecord {
+  readonly count: number;
+  readonly pending?: { readonly progress: { readonly step: string } };
+  readonly failback?: { readonly step: string };
+}
+
+export function recordOn(disk: Disk): StoredRecord {
+  return JSON.parse(disk.text(`${DATA_DIR}/switchover.json`) ?? '{"count":0}');
+}
+
+/** A host that runs etcd-syncer: the real `Server` and `ReplicaMode`. */
+export class Instance extends Host {
+  readonly #world: World;
+  readonly #flags: GivenFlags;
+  #server: Server | undefined;
+  #isStopping = false;
+  /** The name of the write in flight to each path. */
+  readonly #writes = new Map<string, string>();
+
+  constructor(world: World, flags: GivenFlags, name: string, address = name) {
+    super(world.network, name, address);
+    this.#world = world;
+    this.#flags = flags;
+  }
+
+  get url(): string {
+    return `http://${this.address}:${HTTP_PORT}`;
+  }
+
+  get learnerUrl(): string {
+    return `http://${this.address}:2390`;
+  }
+
+  /** undefined while /status would not respond. */
+  get status(): Status | undefined {
+    return this.isFrozen ? undefined : runOn(this, () => this.#server?.status());
+  }
+
+  get isReady(): boolean {
+    return !(this.isFrozen || this.#isStopping) && runOn(this, () => !!this.#server?.mode.isReady);
+  }
+
+  /** Returns another host with the same address and configuration. */
+  clone(): Instance {
+    return new Instance(this.#world, this.#flags, `${this.name}-clone`, this.address);
+  }
+
+  override start(): void {
+    super.start();
+    this.#world.note('start', this);
+    this.after(0, () => void this.#run());
+  }
+
+  /** Like SIGTERM. */
+  stop(): void {
+    this.#isStopping = true;
+    this.after(0, () => this.#server?.stop());
+  }
+
+  override crash(): void {
+    super.crash();
+    this.#server = undefined;
+    this.#isStopping = false;
+    this.#world.note('down', this);
+  }
+
+  override onWrite(moment: 'before' | 'after', path: string, contents: Buffer | undefined): void {
+    if (moment === 'before') this.#writes.set(path, this.#nameOfWrite(basename(path), contents));
+    this.#world.note(`${moment} ${this.#writes.get(path)}`, this);
+  }
+
+  async #run(): Promise<void> {
+    const flags = {
+      mode: 'replica',
+      join: true,
+      afterPromote: true,
+      forwardWrites: true,
+      dataDir: DATA_DIR,
+      instanceName: this.address,
+      listenPeerUrls: this.learnerUrl,
+      httpListen: `${this.address}:${HTTP_PORT}`,
+      httpTokenFile: '/token',
+      ...this.#flags,
+    };
+    const logger = createLogger({ log: (fields, text) => this.#log(fields, text) });
+    const context = { config: loadConfig(flags, {}), environment: {}, logger };
+    this.#server = new Server(context, modeContext => new ReplicaMode(modeContext));
+    const error = await this.#server.run().then(() => undefined, toSyncerError);
+    this.after(0, () => {
+      this.#world.note(`exit with ${error?.code ?? 0}`, this, error?.message);
+      this.#world.invariants.exited(this, error, this.#isStopping);
+      this.crash();
+    });
+  }
+
+  #log(fields: unknown, text = ''): void {
+    if (!this.#world.isTraced) return;
+    this.#world.log(this, `| ${text} ${inspect(fields, { breakLength: Infinity, compact: true })}`);
+  }
+
+  /** Names a write by the step that it records, or else by its file. */
+  #nameOfWrite(file: string, contents: Buffer | undefined): string {
+    if (contents === undefined) return 'a deletion';
+    if (file.endsWith('.log')) return 'a log sync';
+    if (/\d|\.db$/.test(file)) return 'a snapshot';
+    if (file === 'standby.json' && contents.includes('"ended"')) return 'an ended standby.json';
+    if (file !== 'switchover.json') return file;
+    const { count, pending, failback }: StoredRecord = JSON.parse(contents.toString());
+    const previous = recordOn(this.disk);
+    if (failback !== undefined) return `failback ${failback.step}`;
+    if (previous.failback !== undefined)
+      return previous.failback.step === 'seeding' ? 'failback completed' : 'failback rolled-back';
+    if (pending !== undefined) return `switchover ${pending.progress.step}`;
+    return count > previous.count ? 'switchover completed' : 'switchover rolled-back';
+  }
+}

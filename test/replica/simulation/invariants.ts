@@ -1,0 +1,162 @@
+import type { SyncerError } from '../../../src/base/errors/errors.ts';
+import type { Entry } from '../../../src/etcd/wire/types.ts';
+import { type AppliedState, type Write, writesOf } from './etcd/applied-state.ts';
+import type { ModelMember } from './etcd/member.ts';
+import { DATA_DIR, type Instance } from './instance.ts';
+import type { Host } from './machine/host.ts';
+import type { Cluster, World } from './world.ts';
+
+interface ClusterHistory {
+  readonly entries: Map<number, Entry>;
+  /** The terms in which a real member has led. */
+  readonly realTerms: Set<number>;
+  readonly writes: Set<string>;
+}
+
+/** The time from a request for a promotion to the failback, in which both clusters may be writable. */
+interface Failover {
+  readonly oldSource: Cluster;
+  /** The instances whose processes have been asked for it, and are still running. */
+  readonly requestedAt: Set<Host>;
+  /** The writes that were submitted after the last of those processes had died. */
+  readonly laterWrites: Set<string>;
+  /** True once a failback has passed its point of no return. */
+  isFenced: boolean;
+}
+
+/** The safety properties. Each method throws if one is violated. `RaftLog` checks etcd's panics. */
+export class Invariants {
+  /** The cluster that most recently got its first leader after being the standby. */
+  primary: Cluster;
+  /** False while the leader's record is known to describe the members' log. */
+  allowsSnapshots = true;
+  /** True while a process may be running on an outdated copy of its data directory. */
+  allowsRefusals = false;
+  readonly #world: World;
+  readonly #histories: readonly [ClusterHistory, ClusterHistory];
+  readonly #writes = new Map<string, Write>();
+  /** The writes after which another has been applied. */
+  readonly #succeeded = new Set<string | undefined>();
+  #failover: Failover | undefined;
+
+  constructor(world: World) {
+    const history = (): ClusterHistory => ({
+      entries: new Map(),
+      realTerms: new Set(),
+      writes: new Set(),
+    });
+    this.#world = world;
+    this.#histories = [history(), history()];
+    [this.primary] = world.clusters;
+    world.listeners.add((event, host) => {
+      if (event === 'down') this.#failover?.requestedAt.delete(host);
+      if (event === 'after failback seeding') this.#fenceOldSource();
+    });
+  }
+
+  promotionRequested(instance: Instance, oldSource: Cluster): void {
+    const requestedAt = new Set([instance, ...(this.#failover?.requestedAt ?? [])]);
+    this.#failover = { oldSource, requestedAt, laterWrites: new Set(), isFenced: false };
+    this.allowsSnapshots = true;
+  }
+
+  /** Call this when one cluster follows the other again. No write may be missing without a trace. */
+  converged(): void {
+    this.#failover = undefined;
+    const kept = new Set(
+      this.#world.members.flatMap(({ state }) => writesOf(state)).map(({ key }) => key),
+    );
+    const saved = this.#world.instances.flatMap(({ disk }) =>
+      disk
+        .below(DATA_DIR)
+        .flatMap(path => (path.endsWith('/changes.jsonl') ? disk.text(path) : [])),
+    );
+    for (const key of this.#writes.keys())
+      if (!(kept.has(key) || saved.some(text => text?.includes(`"${key}"`))))
+        throw new Error(`${key} was lost, and no failback has saved it`);
+    this.#world.counts.set('writes kept', kept.size);
+    this.#world.counts.set('writes saved', this.#writes.size - kept.size);
+  }
+
+  /** A leader renews leases without asking its followers, so one that is cut off counts too. */
+  elected({ name, cluster, term }: ModelMember): void {
+    const { realTerms } = this.#historyOf(cluster);
+    if (realTerms.has(term)) throw new Error(`${name} is the second leader in term ${term}`);
+    realTerms.add(term);
+    const failover = this.#failover;
+    if (cluster !== failover?.oldSource) this.primary = cluster;
+    else if (failover.isFenced) throw new Error(`${name} was elected in a fenced cluster`);
+    const rival = this.#world.otherThan(cluster).members.find(({ leading }) => leading);
+    if (rival !== undefined && failover === undefined)
+      throw new Error(`both clusters have a real leader: ${name} and ${rival.name}`);
+  }
+
+  /** A real leader may commit only while the other cluster's log ends with etcd-syncer's entries. */
+  committedBy({ name, cluster }: ModelMember): void {
+    const other = this.#world.otherThan(cluster);
+    const { realTerms } = this.#historyOf(other);
+    const led = other.members.filter(({ log }) => !realTerms.has(log.last.term));
+    if (led.length <= other.members.length / 2 && this.#failover === undefined)
+      throw new Error(`two writable clusters: ${name} commits, and the other is not fenced`);
+  }
+
+  submitted(key: string): void {
+    if (this.#failover?.requestedAt.size === 0) this.#failover.laterWrites.add(key);
+  }
+
+  applied(member: ModelMember, entry: Entry, before: AppliedState): void {
+    const { name, cluster, state } = member;
+    const { entries } = this.#historyOf(cluster);
+    const known = entries.get(entry.index);
+    if (known === undefined) entries.set(entry.index, entry);
+    else if (known.term !== entry.term || Buffer.compare(known.data, entry.data) !== 0)
+      throw new Error(`a committed entry was replaced: ${name} applied another at ${entry.index}`);
+    if (state.lastWrite && state.lastWrite !== before.lastWrite)
+      this.#appliedWrite(member, state.lastWrite);
+  }
+
+  isWritten(key: string): boolean {
+    return this.#writes.has(key);
+  }
+
+  snapshotNeeded({ name }: Host): void {
+    if (!this.allowsSnapshots) throw new Error(`a snapshot was needed at ${name}`);
+  }
+
+  exited({ name }: Instance, error: SyncerError | undefined, isRequested: boolean): void {
+    if (error === undefined ? isRequested : this.allowsRefusals && error.code !== 'INTERNAL')
+      return;
+    throw new Error(`${name} exited with ${error?.code}: ${error?.message}`, { cause: error });
+  }
+
+  /** A member acknowledges a write when it applies it, so any applied write may be acknowledged. */
+  #appliedWrite({ name, cluster }: ModelMember, write: Write): void {
+    const { key, revision, previous } = write;
+    const known = this.#writes.get(key);
+    if (known === undefined) {
+      if (this.#succeeded.has(previous?.key) && this.#failover === undefined)
+        throw new Error(`a write was lost: ${name} applied ${key} in its place`);
+      this.#writes.set(key, write);
+      this.#succeeded.add(previous?.key);
+    } else if (known.revision !== revision || known.previous?.key !== previous?.key)
+      throw new Error(`${name} applied ${key} twice, or at another place in the history`);
+    this.#historyOf(cluster).writes.add(key);
+    // Replication has continued after the request died with its process, so the request is void.
+    const failover = this.#failover;
+    const isReplicated = this.#histories.every(({ writes }) => writes.has(key));
+    if (isReplicated && failover?.laterWrites.has(key) && failover.oldSource === this.primary)
+      this.#failover = undefined;
+  }
+
+  #fenceOldSource(): void {
+    const failover = this.#failover;
+    if (failover === undefined) throw new Error('a failback without a promotion');
+    if (failover.oldSource.members.some(({ leading }) => leading))
+      throw new Error('a failback overwrites a cluster that has a leader');
+    failover.isFenced = true;
+  }
+
+  #historyOf(cluster: Cluster): ClusterHistory {
+    return this.#histories[cluster === this.#world.clusters[0] ? 0 : 1];
+  }
+}

@@ -1,0 +1,142 @@
+import { toSyncerError } from '../../../src/base/errors/errors.ts';
+import { call } from '../../../src/base/http/client.ts';
+import { ADMIN_TOKEN } from './edge/unused.ts';
+import { writesOf } from './etcd/applied-state.ts';
+import { type Instance, recordOn } from './instance.ts';
+import type { Cluster, World } from './world.ts';
+
+const REQUEST_TIMEOUT_MS = 20_000;
+const RETRY_MS = 500;
+/** Longer than the longest backoff in etcd-syncer. */
+const RECOVERY_MS = 75_000;
+
+/** Does what an operator would, through the instances' HTTP ports. */
+export class Operator {
+  readonly #world: World;
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  /** The active instance or, if there is none, any. */
+  get active(): Instance {
+    const { instances, dice } = this.#world;
+    const active = instances.filter(
+      ({ status }) => status && (status.ha?.role ?? 'writer') === 'writer',
+    );
+    return dice.pick(active.length > 0 ? active : instances);
+  }
+
+  /** True while a data directory records an unfinished switchover or failback. */
+  get isBusy(): boolean {
+    const records = this.#world.instances.map(({ disk }) => recordOn(disk));
+    return records.some(({ pending, failback }) => pending ?? failback);
+  }
+
+  /** Each request returns true if it was accepted. */
+  switchOver(instance = this.active): Promise<boolean> {
+    return this.#post(instance, 'switchover', { from: this.#sourceOf(instance).id.toString(16) });
+  }
+
+  abort(instance: Instance): Promise<boolean> {
+    const operation = recordOn(instance.disk).failback === undefined ? 'switchover' : 'failback';
+    return this.#post(instance, `${operation}/abort`, {});
+  }
+
+  failOver(instance = this.active): Promise<boolean> {
+    this.#world.invariants.promotionRequested(instance, this.#sourceOf(instance));
+    return this.#post(instance, 'promote', { accept_loss: true });
+  }
+
+  /** With a common revision of 0 if the promotion has not stored one, as the refusal advises. */
+  async failBack(instance: Instance): Promise<boolean> {
+    const body = { overwrite: this.#sourceOf(instance).id.toString(16) };
+    const refusal = await this.#request(instance, 'failback', body);
+    if (!refusal?.includes('pass --common-revision')) return refusal === undefined;
+    return await this.#post(instance, 'failback', { ...body, common_revision: 0 });
+  }
+
+  /** Waits until one cluster follows the other, and fails back if the standby has been promoted. */
+  async converge(): Promise<void> {
+    const problem = await this.tryToConverge(RECOVERY_MS);
+    if (problem !== undefined) throw new Error(`no convergence: ${problem}`);
+  }
+
+  /** Like `converge`, but returns what is still wrong after the timeout. */
+  async tryToConverge(timeoutMs: number): Promise<string | undefined> {
+    const world = this.#world;
+    const isHealthy = (): boolean => this.#findProblem() === undefined;
+    for (const deadlineMs = world.now + timeoutMs; world.now < deadlineMs; ) {
+      await this.#failBackIfPromoted();
+      if (!((await world.until(isHealthy, RETRY_MS)) && (await this.#probe()) && isHealthy()))
+        continue;
+      world.invariants.converged();
+      world.note('converged');
+      return undefined;
+    }
+    return this.#findProblem() ?? 'writes do not reach every member';
+  }
+
+  async #failBackIfPromoted(): Promise<void> {
+    const { instances, dice } = this.#world;
+    if (instances.some(({ disk }) => recordOn(disk).failback)) return;
+    const promoted = instances.filter(({ status }) => status?.phase === 'promoted');
+    if (promoted.length > 0) await this.failBack(dice.pick(promoted));
+  }
+
+  /** Returns true if a write at each cluster reaches every member. */
+  async #probe(): Promise<boolean> {
+    const world = this.#world;
+    const keys = world.clusters.map(({ members }) => world.write(world.dice.pick(members)));
+    const hasArrived = (key: string): boolean =>
+      world.members.every(({ state }) => writesOf(state).some(write => write.key === key));
+    return await world.until(() => keys.every(hasArrived), RETRY_MS);
+  }
+
+  #findProblem(): string | undefined {
+    const { instances, members, invariants } = this.#world;
+    for (const { name, isUp, cluster, membership } of members) {
+      const isSource = cluster === invariants.primary;
+      const { length: real } = cluster.members;
+      const { voters, learners } = membership;
+      if (!isUp) return `${name} is down`;
+      if (
+        voters.length !== (isSource ? real : 2 * real + 1) ||
+        learners.length !== Number(isSource)
+      )
+        return `${name} lists ${voters.length} voters and ${learners.length} learners`;
+    }
+    if (this.isBusy) return 'a switchover or failback is unfinished';
+    for (const instance of instances) {
+      if (!instance.isReady) return `${instance.name} is not ready`;
+      const { verdict, promotion } = instance.status ?? {};
+      if (verdict?.state === 'bad') return `${instance.name} reports: ${verdict.text}`;
+      if (promotion && promotion.step !== 'refused') return `${instance.name} has a promotion`;
+    }
+    return undefined;
+  }
+
+  /** The cluster that an instance takes for the source. */
+  #sourceOf({ disk }: Instance): Cluster {
+    return this.#world.clusters[recordOn(disk).count % 2 === 0 ? 0 : 1];
+  }
+
+  async #post(instance: Instance, route: string, body: object): Promise<boolean> {
+    return (await this.#request(instance, route, body)) === undefined;
+  }
+
+  /** Returns the reason if the request was refused, or got no response. */
+  async #request(instance: Instance, route: string, body: object): Promise<string | undefined> {
+    const options = {
+      path: `/v1/${route}`,
+      body,
+      token: ADMIN_TOKEN,
+      timeoutMs: REQUEST_TIMEOUT_MS,
+    };
+    const response = call(instance.url, { method: 'POST', ...options });
+    const error = await response.then(() => undefined, toSyncerError);
+    if (error?.code === 'INTERNAL') throw error;
+    this.#world.note(`${route} ${error ? 'refused' : 'accepted'}`, instance, error?.message);
+    return error?.message;
+  }
+}

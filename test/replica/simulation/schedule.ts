@@ -1,0 +1,122 @@
+import { CRASH_POINTS } from './crash-points.ts';
+import { type FaultLevel, Faults } from './faults.ts';
+import { Instance } from './instance.ts';
+import { Operator } from './operator.ts';
+import type { World } from './world.ts';
+
+const SIZES = [1, 1, 1, 2, 3, 3, 3, 3, 5];
+/** How long an operation may take before the faults are stopped. */
+const OPERATION_MS = 15_000;
+
+interface Stage {
+  readonly world: World;
+  readonly operator: Operator;
+  readonly faults: Faults;
+}
+
+/** Each operation only begins. `Operator.converge` waits for its end, and runs any failback. */
+const OPERATIONS = {
+  switchover: switchOver,
+  'aborted switchover': async (stage: Stage): Promise<void> => {
+    abortAfter(stage, `switchover ${stage.world.dice.pick(['adopting', 'fencing'])}`);
+    await switchOver(stage);
+  },
+  failover: failOver,
+  'aborted failback': async (stage: Stage): Promise<void> => {
+    abortAfter(stage, `failback ${stage.world.dice.pick(['adopting', 'fencing', 'saving'])}`);
+    await failOver(stage);
+  },
+  'failover during a switchover': async (stage: Stage): Promise<void> => {
+    await switchOver(stage);
+    await stage.world.sleep(stage.world.dice.roll(300));
+    await failOver(stage, true);
+  },
+  takeover: async ({ world, operator, faults }: Stage): Promise<void> => {
+    faults.disable(operator.active, 1_500 + world.dice.roll(3_000));
+  },
+};
+
+const WEIGHTS: readonly (readonly [number, keyof typeof OPERATIONS])[] = [
+  [12, 'switchover'],
+  [2, 'aborted switchover'],
+  [2, 'failover'],
+  [1, 'failover during a switchover'],
+  [3, 'takeover'],
+];
+
+/** Runs up to three operations under faults, and requires convergence once the faults stop. */
+export async function randomSchedule(world: World): Promise<void> {
+  const { dice, seed, invariants } = world;
+  const operator = new Operator(world);
+  // Every second seed has a fixed crash point, so that a small sample covers them all.
+  const point = seed % 2 === 0 ? CRASH_POINTS[(seed / 2) % CRASH_POINTS.length] : undefined;
+  const level = dice.weighted<FaultLevel>([
+    [2, 'none'],
+    [3, 'processes'],
+    [6, 'network'],
+  ]);
+  const instances = dice.pick([1, 2] as const);
+  world.populate({ sourceSize: dice.pick(SIZES), standbySize: dice.pick(SIZES), instances });
+  await operator.converge();
+  startClients(world);
+  // An instance that takes over may have an outdated record.
+  invariants.allowsSnapshots = instances > 1;
+  const faults = new Faults(world, operator, level);
+  world.note(`faults: ${level}`);
+  const operations = Array.from({ length: dice.pick([1, 1, 1, 2, 2, 3]) }, () =>
+    dice.weighted(WEIGHTS),
+  );
+  if (point !== undefined) {
+    operations[0] = point.operation;
+    faults.crashAt(point.event);
+  }
+  for (const operation of operations) {
+    world.note(`operation: ${operation}`);
+    await OPERATIONS[operation]({ world, operator, faults });
+    if ((await operator.tryToConverge(OPERATION_MS)) !== undefined) break;
+  }
+  faults.stop();
+  await operator.converge();
+}
+
+/** Bursts leave entries in flight when a fence arrives. Some clusters are idle. */
+function startClients(world: World): void {
+  const { dice, console, members } = world;
+  if (dice.chance(0.15)) return;
+  const write = (): void => void world.write(dice.pick(members));
+  console.every(400, write);
+  world.listeners.add(event => {
+    if (/^before \w+ fencing|^before an ended/.test(event))
+      for (let i = dice.roll(5); i > 0; i -= 1) console.after(dice.roll(30), write);
+  });
+}
+
+async function switchOver({ world, operator }: Stage): Promise<void> {
+  for (let attempt = 0; attempt < 3 && !(await operator.switchOver()); attempt += 1)
+    await world.sleep(300);
+  await world.until(() => operator.isBusy, 100);
+}
+
+/** The source is down, cut off, or still running. */
+async function failOver(stage: Stage, isSourceLost = stage.world.dice.chance(0.5)): Promise<void> {
+  const { world, operator, faults } = stage;
+  const { dice, network, invariants, instances } = world;
+  const { members } = invariants.primary;
+  const outageMs = 5_000 + dice.roll(3_000);
+  if (isSourceLost && dice.chance(0.5))
+    for (const member of members) faults.disable(member, outageMs);
+  else if (isSourceLost) {
+    world.note('source cut off', world.console, `for ${outageMs} ms`);
+    network.partition(members, instances, outageMs);
+  }
+  for (let attempt = 0; attempt < 6 && !(await operator.failOver()); attempt += 1)
+    await world.sleep(500);
+}
+
+function abortAfter({ world, operator }: Stage, write: string): void {
+  world.listeners.add(function abort(event, host) {
+    if (event !== `before ${write}` || !(host instanceof Instance)) return;
+    world.listeners.delete(abort);
+    world.console.after(5 + world.dice.roll(20), () => void operator.abort(host));
+  });
+}

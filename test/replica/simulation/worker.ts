@@ -1,0 +1,45 @@
+import { inspect } from 'node:util';
+import { parentPort } from 'node:worker_threads';
+import { installGlobals } from './edge/globals.ts';
+import { currentHost } from './machine/scheduler.ts';
+import { SCENARIOS, type ScenarioName } from './scenarios.ts';
+import { randomSchedule } from './schedule.ts';
+import { World } from './world.ts';
+
+/* The entry point of the thread that launch.ts starts. */
+
+export interface Job {
+  readonly seed: number;
+  /** A script to run instead of a random schedule. The seed still decides its timing. */
+  readonly scenario?: ScenarioName | undefined;
+  readonly isTraced?: boolean;
+}
+
+export interface Result {
+  /** The violated invariant; undefined if there was none. */
+  readonly failure: string | undefined;
+  /** How often each event has occurred. */
+  readonly counts: ReadonlyMap<string, number>;
+  readonly trace: readonly string[];
+}
+
+async function run({ seed, scenario, isTraced = false }: Job): Promise<Result> {
+  // Most errors are refused connections and missing files, whose stacks are expensive.
+  Error.stackTraceLimit = isTraced ? 12 : 0;
+  const world = new World(seed, isTraced);
+  const { counts, trace } = world;
+  try {
+    await world.run(scenario === undefined ? randomSchedule : SCENARIOS[scenario]);
+    return { failure: undefined, counts, trace };
+  } catch (error) {
+    if (isTraced) trace.push(...world.describe(), inspect(error));
+    return { failure: error instanceof Error ? error.message : String(error), counts, trace };
+  }
+}
+
+installGlobals();
+process.on('unhandledRejection', cause => {
+  const { network, name } = currentHost();
+  network.scheduler.stop(new Error(`unhandled rejection at ${name}: ${cause}`, { cause }));
+});
+parentPort?.on('message', async (job: Job) => parentPort?.postMessage(await run(job)));
