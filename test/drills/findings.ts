@@ -35,6 +35,23 @@ export interface DrillOptions {
   /** Number of damaged files of each kind. */
   readonly flips: number;
   readonly seed: number;
+  /** The releases that the replica mode and lifecycle drills use in turn, each on both sides. */
+  readonly releases: readonly EtcdBinaries[];
+  /** Number of requests in each run of replica-kills. */
+  readonly requests: number;
+  /** How long the lifecycle drill starts new seeds; 0 = it runs `rounds` seeds. */
+  readonly minutes: number;
+  /** Number of episodes in a life. */
+  readonly episodes: number;
+  /** Conditions that override the seed's, and steps that replace its steps; '' = none. */
+  readonly life: string;
+  /** Seconds after which the lifecycle drill takes a pair to be stuck. */
+  readonly timeout: number;
+}
+
+/** The release whose turn it is in a round. */
+export function releaseFor({ releases, source }: DrillOptions, round: number): EtcdBinaries {
+  return releases[round % releases.length] ?? source;
 }
 
 /** One row of a drill's result: a measurement, or a check that passed or failed. */

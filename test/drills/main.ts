@@ -11,12 +11,15 @@ import { kubernetes } from './kubernetes.ts';
 import { leader } from './leader.ts';
 import { learner } from './learner.ts';
 import { leases } from './leases.ts';
+import { lifecycle } from './lifecycle/drill.ts';
 import { lockedOut } from './locked-out.ts';
 import { outage } from './outage.ts';
 import { packages, packagesArm64 } from './packages/drill.ts';
 import { passwords } from './passwords.ts';
 import { patroni } from './patroni.ts';
 import { promote } from './promote.ts';
+import { replicaKills, replicaPromotions } from './replica.ts';
+import { replicaTakeover } from './replica-takeover.ts';
 import { robustness } from './robustness/robustness.ts';
 import { switchover } from './robustness/switchover.ts';
 import { snapshotDamage } from './snapshot-damage.ts';
@@ -44,6 +47,10 @@ const DRILLS: readonly Drill[] = [
   passwords,
   patroni,
   kubernetes,
+  replicaKills,
+  replicaPromotions,
+  replicaTakeover,
+  lifecycle,
   robustness,
   controlPlane,
   switchover,
@@ -75,6 +82,12 @@ const OPTIONS = {
   switchovers: { type: 'string', default: '20' },
   flips: { type: 'string', default: '1000' },
   seed: { type: 'string', default: '1' },
+  releases: { type: 'string', default: '' },
+  requests: { type: 'string', default: '20000' },
+  minutes: { type: 'string', default: '' },
+  episodes: { type: 'string', default: '8' },
+  life: { type: 'string', default: '' },
+  timeout: { type: 'string', default: '120' },
   json: { type: 'string', default: '' },
   help: { type: 'boolean', default: false },
 } as const;
@@ -86,6 +99,7 @@ ${DRILLS.map(({ name, about }) => `  ${name.padEnd(24)}  ${about}`).join('\n')}
   --only <drills>        comma-separated drills to run (default: all)
   --source <version>     etcd version of the source (3.5.30)
   --destination <version>
+  --releases <versions>  etcd versions that lifecycle and replica-* use in turn (--source)
   --kills <n>            SIGKILLs of etcd-syncer, the active instance or the source (50)
   --freezes <n>          SIGSTOPs of the active instance (20)
   --shutdowns <n>        SIGTERMs of the active instance (10)
@@ -97,13 +111,20 @@ ${DRILLS.map(({ name, about }) => `  ${name.padEnd(24)}  ${about}`).join('\n')}
   --seats <n>            times that the learner is removed, and is made a voter (3)
   --leases <n>           leases in the leases and locked-out drills (100000)
   --floor <seconds>      --lease-ttl-floor in the leases drill (600)
-  --rounds <n>           rounds of snapshot-file, and of the drills that interrupt a switchover (1)
+  --rounds <n>           rounds of snapshot-file, switchover-*, replica-kills and replica-promotions,
+                         or seeds of lifecycle (1)
   --switchovers <n>      switchovers in the switchover drill (20)
   --flips <n>            bit flips, and truncations, in the snapshot-damage drill (1000)
   --keys <n>             keys in the snapshot, check and locked-out drills (200000)
-  --seed <n>
+  --requests <n>         requests in each round of replica-kills (20000)
+  --minutes <n>          start new lifecycle seeds for this long, instead of --rounds
+  --episodes <n>         episodes for each lifecycle seed (8)
+  --life <text>          lifecycle conditions to fix, such as mode=mirror, and any steps to replay
+  --timeout <seconds>    time after which lifecycle takes a pair to be stuck (120)
+  --seed <n>             the first seed (1)
   --json <file>          also write the results as JSON
 
+Set TEST_PROGRAM to the dist/cli/main.js of another build to test that one.
 Exits with 0 if every check passes, and 1 if a check fails or a drill could not run.`;
 
 interface Result {
@@ -142,6 +163,14 @@ async function main(): Promise<number> {
     switchovers: count(values.switchovers, 'switchovers'),
     flips: count(values.flips, 'flips'),
     seed: count(values.seed, 'seed'),
+    releases: await Promise.all(
+      (values.releases || values.source).split(',').map(version => binariesFor(version)),
+    ),
+    requests: count(values.requests, 'requests'),
+    minutes: values.minutes === '' ? 0 : count(values.minutes, 'minutes'),
+    episodes: count(values.episodes, 'episodes'),
+    life: values.life,
+    timeout: count(values.timeout, 'timeout'),
   };
   const results: Result[] = [];
   for (const drill of DRILLS) {
@@ -149,7 +178,8 @@ async function main(): Promise<number> {
     console.error(`${drill.name}: ${drill.about} ...`);
     results.push(await runDrill(drill, options));
   }
-  console.log(`etcd ${options.source.version} to etcd ${options.destination.version}\n`);
+  if (values.releases === '')
+    console.log(`etcd ${options.source.version} to etcd ${options.destination.version}\n`);
   console.log(table(results));
   if (values.json !== '') writeFileSync(values.json, asJson(options, results));
   const failed = results.filter(({ findings }) => !findings.passed);
@@ -202,7 +232,10 @@ function verdict(holds: boolean | undefined): string {
   return holds ? 'holds' : 'FAILS';
 }
 
-function asJson({ source, destination, ...options }: DrillOptions, results: readonly Result[]) {
+function asJson(
+  { source, destination, releases, ...options }: DrillOptions,
+  results: readonly Result[],
+) {
   const drills = results.map(({ drill, seconds, findings, lacking }) => ({
     drill,
     seconds: Math.round(seconds),
@@ -210,7 +243,11 @@ function asJson({ source, destination, ...options }: DrillOptions, results: read
     lacking,
     findings: findings.rows,
   }));
-  const etcd = { source: source.version, destination: destination.version };
+  const etcd = {
+    source: source.version,
+    destination: destination.version,
+    releases: releases.map(({ version }) => version),
+  };
   return `${JSON.stringify({ ...etcd, node: process.version, options, drills }, null, 2)}\n`;
 }
 

@@ -140,6 +140,11 @@ export class EtcdMember {
     await exited;
   }
 
+  /** Call before the member is removed from its cluster, which makes it exit. */
+  expectExit(): void {
+    this.#stopMonitoring();
+  }
+
   /** Freezes or resumes the process. */
   signal(signal: 'SIGSTOP' | 'SIGCONT'): void {
     this.#child?.kill(signal);

@@ -50,10 +50,10 @@ export interface LinkOptions {
 }
 
 /**
- * Limits faults to connections whose X-Server-From is one of these member IDs; undefined = all
- * connections.
+ * Limits faults to connections whose X-Server-From is one of these member IDs, or whose first
+ * requests satisfy this predicate; undefined = all connections.
  */
-export type AffectedMembers = readonly string[] | undefined;
+export type AffectedMembers = readonly string[] | ((head: string) => boolean) | undefined;
 
 /** A TCP proxy on loopback that injects network faults in front of one server port. */
 export class FaultLink {
@@ -131,6 +131,11 @@ export class FaultLink {
     for (const connection of this.#connections) if (connection.isHalfOpen) connection.reset();
   }
 
+  /** Closes the connections that `holds` is blocking, so that their data never arrives. */
+  dropHeld(): void {
+    for (const connection of this.#connections) if (connection.isHeld) connection.destroy();
+  }
+
   /** Resets all existing connections. */
   reset(): void {
     for (const connection of this.#connections) connection.reset();
@@ -157,7 +162,7 @@ export class FaultLink {
     const recorded = records ? { sent: [], answered: [], isClosedByServer: false } : undefined;
     if (recorded !== undefined) this.recorded.push(recorded);
     const connection = new Connection(client, server, {
-      faultsOf: from => this.#faultsOf(from),
+      faultsOf: (from, head) => this.#faultsOf(from, head),
       change: () => this.#change,
       random,
       recorded,
@@ -170,13 +175,16 @@ export class FaultLink {
   }
 
   /** @param from the ID of the member that dialed; '' if unknown */
-  #faultsOf(from: string): LinkFaults {
-    return this.#members === undefined || this.#members.includes(from) ? this.#faults : {};
+  #faultsOf(from: string, head: string): LinkFaults {
+    const members = this.#members;
+    if (members === undefined) return this.#faults;
+    const isAffected = typeof members === 'function' ? members(head) : members.includes(from);
+    return isAffected ? this.#faults : {};
   }
 }
 
 interface ConnectionOptions {
-  readonly faultsOf: (from: string) => LinkFaults;
+  readonly faultsOf: (from: string, head: string) => LinkFaults;
   /** Resolves when the faults change. */
   readonly change: () => Promise<void>;
   readonly random: () => number;
@@ -227,6 +235,10 @@ class Connection {
     this.#isMute = true;
   }
 
+  get isHeld(): boolean {
+    return this.#faults.holds !== undefined;
+  }
+
   get isHalfOpen(): boolean {
     return this.#isHalfOpen;
   }
@@ -248,7 +260,7 @@ class Connection {
   }
 
   get #faults(): LinkFaults {
-    return this.#options.faultsOf(this.#from);
+    return this.#options.faultsOf(this.#from, this.#head);
   }
 
   #onSocketClosed(): void {

@@ -1,6 +1,5 @@
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { removeOnExit } from './at-end.ts';
 
@@ -29,9 +28,9 @@ export async function freePort(): Promise<number> {
 
 /**
  * Holds one file per allocated port, with the owner's PID, because seconds can pass before a server
- * listens on the port.
+ * listens on the port. It ignores TMPDIR, which differs between test runs on the same host.
  */
-const CLAIMS = join(tmpdir(), 'etcd-syncer-ports');
+const CLAIMS = `/tmp/etcd-syncer-ports-${process.getuid?.()}`;
 
 function claim(port: number): boolean {
   const file = join(CLAIMS, String(port));

@@ -59,9 +59,14 @@ export class MemberClient {
   }
 
   /** Use `refusalOf` to get the server's message from an error. */
-  async call(method: string, request: Fields, token?: string): Promise<Fields> {
+  async call(
+    method: string,
+    request: Fields,
+    token?: string,
+    timeoutMs = DEADLINE_MS,
+  ): Promise<Fields> {
     const { path, encode, decode } = codecOf(method);
-    return decode(await this.#calls.call(path, encode(request), token, DEADLINE_MS));
+    return decode(await this.#calls.call(path, encode(request), token, timeoutMs));
   }
 
   /**

@@ -1,11 +1,9 @@
-import { once } from 'node:events';
-import { request } from 'node:http';
 import { join } from 'node:path';
-import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { semanticsOf } from '../../src/apply/semantics.ts';
 import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import type { EtcdMember } from '../kit/cluster.ts';
+import { hashOf } from '../kit/peer-port.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
 import { until } from '../kit/until.ts';
 import type { Fields } from '../oracle/client.ts';
@@ -62,17 +60,6 @@ async function contentsOf({ dataDir }: EtcdMember) {
   const { revision, compactRevision, auth, alarms } = meta;
   const contents = plainJson({ revision, compactRevision, auth, alarms, rows, leases });
   return { contents, rows: rows.length };
-}
-
-/** Fetches the hash of all keys and their history from the peer port, which needs no login. */
-async function hashOf({ peerUrl }: EtcdMember): Promise<string> {
-  const body = '{"revision":0}';
-  const hashRequest = request(`${peerUrl}/members/hashkv`, {
-    headers: { 'Content-Length': body.length },
-  });
-  const [response] = await once(hashRequest.end(body), 'response');
-  const { hash, compact_revision, header } = JSON.parse(await text(response));
-  return `${hash} at revision ${header.revision}, compacted at ${compact_revision}`;
 }
 
 /** Polls both members, because leases keep expiring and compactions take time. */

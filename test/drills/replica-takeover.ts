@@ -1,32 +1,25 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { parseArgs } from 'node:util';
 import { Etcd3 } from 'etcd3';
-import { quantile } from '../../bench/measure.ts';
-import { binariesFor } from '../kit/binaries.ts';
+import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import { until } from '../kit/until.ts';
-import { HaInstances } from './ha-instances.ts';
+import { HaInstances } from '../replica/ha-instances.ts';
+import { type Drill, type Findings, spread } from './findings.ts';
 
-/*
- * Kills the active instance again and again while clients use the standby: see "Campaigns" in
- * docs/internals/replica-mode.md. Prints one line for each kill and a summary, and exits with code
- * 1 if an outage exceeded the limit, the lease expired, a write was lost or a snapshot was sent.
- */
-
+const SIZE = 3;
 const LEASE_SECONDS = 15;
 const REQUEST_MS = 500;
+const OUTAGE_LIMIT_MS = 5_000;
 
-const { values } = parseArgs({
-  options: {
-    line: { type: 'string', default: '3.6' },
-    members: { type: 'string', default: '3' },
-    kills: { type: 'string', default: '30' },
-    'limit-ms': { type: 'string', default: '5000' },
+export const replicaTakeover: Drill = {
+  name: 'replica-takeover',
+  about: 'replica mode: the active instance is killed repeatedly while clients use the standby',
+  async run({ releases, kills }, findings) {
+    for (const programs of releases) {
+      findings.figure('etcd', programs.version);
+      await killRepeatedly(programs, kills, findings);
+    }
   },
-});
-
-function print(record: object): void {
-  process.stdout.write(`${JSON.stringify(record)}\n`);
-}
+};
 
 function deadline(): { deadline: number } {
   return { deadline: Date.now() + REQUEST_MS };
@@ -53,10 +46,12 @@ async function writeSteadily(client: Etcd3, signal: AbortSignal): Promise<string
   return acknowledged;
 }
 
-async function campaign(): Promise<boolean> {
-  const size = Number(values.members);
-  const programs = await binariesFor(values.line);
-  await using ha = await HaInstances.create({ programs, size, sourceSize: size });
+async function killRepeatedly(
+  programs: EtcdBinaries,
+  kills: number,
+  findings: Findings,
+): Promise<void> {
+  await using ha = await HaInstances.create({ programs, size: SIZE, sourceSize: SIZE });
   const { pair } = ha;
   await ha.settle();
   await pair.untilEqual();
@@ -76,35 +71,31 @@ async function campaign(): Promise<boolean> {
   const writing = writeSteadily(client, stop.signal);
   const outages: number[] = [];
   try {
-    for (let kill = 1; kill <= Number(values.kills); kill += 1) {
+    for (let kill = 1; kill <= kills; kill += 1) {
       const { active } = await ha.settle();
       const killedMs = performance.now();
       await active.kill();
       const key = Buffer.from('probe');
-      const [read_ms, write_ms] = await Promise.all([
+      const [readMs, writeMs] = await Promise.all([
         outageOf(() => client.kv.range({ key }, deadline()), killedMs),
         outageOf(() => client.kv.put({ key }, deadline()), killedMs),
       ]);
-      outages.push(Math.max(read_ms, write_ms));
-      print({ kill, read_ms, write_ms });
+      outages.push(Math.max(readMs, writeMs));
     }
     await ha.settle();
     stop.abort();
     const acknowledged = await writing;
     const stored = new Set(await client.getAll().keys());
     await pair.untilEqual();
-    const summary = {
-      median_ms: quantile(outages, 0.5),
-      max_ms: Math.max(...outages),
-      writes: acknowledged.length,
-      lost_writes: acknowledged.filter(key => !stored.has(key)).length,
-      is_lease_alive: stored.has('leased'),
-      snapshots: ha.snapshotsSent - seeded,
-      hashes: 'equal',
-    };
-    print(summary);
-    const isInTime = summary.max_ms <= Number(values['limit-ms']);
-    return isInTime && summary.is_lease_alive && summary.lost_writes + summary.snapshots === 0;
+    const snapshots = ha.snapshotsSent - seeded;
+    findings.check('outage in ms', Math.max(...outages) <= OUTAGE_LIMIT_MS, spread(outages));
+    findings.figure('acknowledged writes', acknowledged.length);
+    findings.none(
+      'lost writes',
+      acknowledged.filter(key => !stored.has(key)),
+    );
+    findings.check('the lease is alive', stored.has('leased'), `TTL ${LEASE_SECONDS} s`);
+    findings.check('snapshots sent', snapshots === 0, snapshots);
   } finally {
     stop.abort();
     clearInterval(renewal);
@@ -114,5 +105,3 @@ async function campaign(): Promise<boolean> {
     client.close();
   }
 }
-
-if (!(await campaign())) process.exitCode = 1;

@@ -1,0 +1,223 @@
+import { ok } from 'node:assert/strict';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Status } from '../../../src/server/status/status.ts';
+import { hashOf, membersListedBy } from '../../kit/peer-port.ts';
+import type { Member } from './member.ts';
+import type { Site } from './site.ts';
+import type { World } from './world.ts';
+
+/*
+ * The properties of a pair. The checks repair nothing, and take their facts from the members. None
+ * limits how long something takes, apart from the timeout after which a pair counts as stuck.
+ */
+
+const FENCE_WATCH_MS = 8_000;
+
+/** While the faults last. */
+export async function checkUnderFaults(world: World): Promise<void> {
+  await checkPrimaryServes(world);
+  await checkVerdict(world);
+  if (mustReplicate(world)) await checkReplicates(world);
+}
+
+/** Once every process runs and the network is intact. Leaves the clients stopped. */
+export async function checkRecovered(world: World): Promise<void> {
+  await world.eventually('a good verdict after the faults', () => assertSettled(world));
+  await world.clients.stop();
+  // The first comparison precedes any write, because a write can get an idle pair unstuck.
+  await world.eventually('the pair to converge', () => assertConverged(world));
+  await checkAcceptsWrites(world);
+  await world.eventually('the pair to converge after a write', () => assertConverged(world));
+  await checkLedger(world);
+  if (world.isFenced) await checkFence(world.standby);
+}
+
+/** Outside an operation, the primary depends on nothing but a majority of its own members. */
+async function checkPrimaryServes(world: World): Promise<void> {
+  if (world.isMidOperation || !world.primary.hasQuorum) return;
+  await world.eventually('the primary to have a leader', () => world.primary.any.revision());
+}
+
+/** A verdict takes time to notice a fault, but must not stay green unless the standby is usable. */
+async function checkVerdict(world: World): Promise<void> {
+  await world.eventually('a green verdict to be true', async () => {
+    const [active] = await world.observe();
+    if (active?.status.phase !== 'replicating' || !isGreen(active.status)) return;
+    // Mirror mode is a client of the standby, and learns of a fault there from its next write.
+    if (!world.isReplica) await world.primary.any.put('/nudge', '');
+    await assertStandbyFollows(
+      world,
+      world.isReplica ? world.standby.members : [world.standby.any],
+    );
+  });
+}
+
+/** Replication must survive the loss of a minority at each site, and of one of two instances. */
+function mustReplicate({
+  sites,
+  network,
+  instances,
+  episode,
+  isPromoted,
+  isMidOperation,
+}: World): boolean {
+  const running = instances.filter(({ isRunning }) => isRunning).length;
+  const canTakeOver = running > 0 && episode.instanceLosses === 1 && !isMidOperation;
+  const hasQuorums = sites.every(site => site.hasQuorum) && !episode.hasLostDisk;
+  return (
+    !isPromoted && network.isIntact && hasQuorums && (running === instances.length || canTakeOver)
+  );
+}
+
+async function checkReplicates(world: World): Promise<void> {
+  await world.eventually('replication despite the faults', async () => {
+    const [active] = await world.observe();
+    ok(active?.status.phase === 'replicating', describe(active?.status));
+    await assertStandbyFollows(world, world.standby.running);
+  });
+}
+
+/** Asserts that the members have the ledger's keys that the primary had a moment ago. */
+async function assertStandbyFollows(world: World, members: readonly Member[]): Promise<void> {
+  const expected = (await world.primary.any.keys()).map(({ key }) => String(key));
+  if (!world.isReplica) await sleep(500);
+  for (const member of members) {
+    const stored = new Set((await member.keys()).map(({ key }) => String(key)));
+    const missing = expected.filter(key => key.startsWith('/ledger/') && !stored.has(key));
+    ok(missing.length === 0, `${member.name} lacks ${missing.length} keys`);
+  }
+}
+
+/** Some warnings remain after the pair has recovered. The verdict lists any other problem first. */
+function isGreen({ verdict, replica, switchover, auth_held }: Status): boolean {
+  const notices = [
+    switchover?.attempt?.error?.message ?? 'the switchover was rolled back',
+    `${auth_held.length} user and role changes have not been applied`,
+  ];
+  const isOnlyGap = verdict?.code === 'STANDBY_INDEX_GAP' && replica?.problems?.length === 1;
+  return (
+    verdict?.state === 'good' ||
+    isOnlyGap ||
+    notices.some(text => verdict?.text === `Replicating, but ${text}`)
+  );
+}
+
+function describe(status: Status | undefined): string {
+  if (status === undefined) return 'no instance responds';
+  const { phase, verdict, last_errors } = status;
+  return `${phase}, "${verdict?.text}" ${verdict?.detail} (last error: ${last_errors.at(-1)?.code ?? 'none'})`;
+}
+
+/** Asserts that no operation is in progress, and that every instance reports a healthy pair. */
+async function assertSettled(world: World): Promise<void> {
+  const views = await world.observe();
+  ok(views.length === world.instances.length, 'an instance does not respond');
+  ok(
+    !world.episode.operation?.command.isRunning,
+    `the command has not ended: ${describe(views[0]?.status)}`,
+  );
+  for (const [i, { instance, status }] of views.entries()) {
+    const isSettled = world.isPromoted
+      ? isIdle(status)
+      : status.phase === (i === 0 ? 'replicating' : 'standby') && isGreen(status);
+    ok(isSettled, `${instance.name} is ${describe(status)}`);
+  }
+}
+
+function isIdle({ phase, ha, switchover }: Status): boolean {
+  const { step = 'completed' } = switchover?.failback ?? {};
+  return (
+    (phase === 'promoted' || ha?.promoted === true) && ['completed', 'rolled-back'].includes(step)
+  );
+}
+
+async function assertConverged(world: World): Promise<void> {
+  await assertSettled(world);
+  const { primary, standby, isPromoted, isReplica } = world;
+  await assertMemberLists(primary, isPromoted ? [] : ['learner']);
+  if (!isPromoted) await assertMemberLists(standby, world.virtualUrls(standby));
+  const contentsOf = async (member: Member): Promise<string> => {
+    if (isReplica) return await hashOf(member.server);
+    return (await member.keys()).map(({ key, value, lease }) => `${key}=${value} ${lease}`).join();
+  };
+  const expected = await contentsOf(primary.any);
+  for (const member of [...primary.members, ...(isPromoted ? [] : standby.members)]) {
+    const actual = await contentsOf(member);
+    const detail = isReplica ? `: ${actual}, instead of ${expected}` : '';
+    ok(
+      actual === expected,
+      `the verdict is green, but ${member.name} has other data than ${primary.any.name}${detail}`,
+    );
+  }
+}
+
+/** @param others 'learner', or the peer URL of each virtual member */
+async function assertMemberLists(site: Site, others: readonly string[]): Promise<void> {
+  const real = site.members.map(
+    ({ name, server, advertisedClientUrl }) =>
+      `${name} ${server.advertisedPeerUrl} ${advertisedClientUrl}`,
+  );
+  const expected = [...real, ...others].sort().join(', ');
+  for (const { server } of site.members) {
+    const listed = (await membersListedBy(server)).map(
+      ({ name, peerURLs, clientURLs, isLearner }) => {
+        if (isLearner) return 'learner';
+        return site.peerUrls.includes(peerURLs.join())
+          ? `${name} ${peerURLs} ${clientURLs}`
+          : peerURLs.join();
+      },
+    );
+    const actual = listed.sort().join(', ');
+    ok(
+      actual === expected,
+      `the verdict is green, but ${server.name} lists [${actual}] instead of [${expected}]`,
+    );
+  }
+}
+
+async function checkAcceptsWrites(world: World): Promise<void> {
+  const { primary, standby, isReplica, isPromoted, isReversed, conditions } = world;
+  const forwards = isReplica && !isPromoted && (conditions.forwarding || isReversed);
+  for (const member of [...primary.members, ...(forwards ? standby.members : [])])
+    await world.eventually(`${member.name} to accept a write`, () => world.clients.write(member));
+}
+
+/**
+ * A write that a standby accepted by itself is missing at the primary, so this also shows that the
+ * standby has stayed fenced.
+ */
+async function checkLedger(world: World): Promise<void> {
+  const { ledger } = world.clients;
+  const keys = await world.eventually("the primary's keys", () => world.primary.any.keys());
+  const problems = ledger.audit(keys);
+  ok(
+    problems.length === 0,
+    `${problems.length} writes are wrong: ${problems.slice(0, 3).join('; ')}`,
+  );
+  if (world.isPromoted) return;
+  ledger.markReplicated(keys);
+  const saved = world.instances.map(({ syncer }) => savedChanges(syncer.dataDir)).join();
+  const unsaved = [...ledger.lost].filter(key => !saved.includes(`"key":"${key}"`));
+  ok(!world.isReplica || unsaved.length === 0, `the failback did not save ${unsaved.slice(0, 3)}`);
+  ledger.lost.clear();
+}
+
+function savedChanges(dataDir: string): string[] {
+  return readdirSync(dataDir)
+    .filter(name => name.startsWith('failback-'))
+    .map(name => join(dataDir, name, 'changes.jsonl'))
+    .filter(path => existsSync(path))
+    .map(path => readFileSync(path, 'utf8'));
+}
+
+async function checkFence(old: Site): Promise<void> {
+  for (const deadline = Date.now() + FENCE_WATCH_MS; Date.now() < deadline; await sleep(200)) {
+    const writes = await Promise.allSettled(old.members.map(member => member.put('/fenced', '')));
+    ok(
+      writes.every(({ status }) => status === 'rejected'),
+      'the fenced old primary accepts writes again',
+    );
+  }
+}

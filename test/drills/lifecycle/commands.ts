@@ -1,0 +1,85 @@
+import { ok } from 'node:assert/strict';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Program } from '../../kit/program.ts';
+import type { World } from './world.ts';
+
+/** A fault can hold up a command until it is repaired, so the operator stops watching. */
+const WATCH_MS = 15_000;
+const POLL_MS = 15;
+const REPEAT_MS = 1_000;
+
+export interface Attempt {
+  readonly outcome: 'done' | 'at the phase' | 'refused' | 'waiting';
+  readonly command: Program;
+  /** Continues to watch a command that is waiting. */
+  watch(): Promise<Attempt>;
+}
+
+/** Runs a command at the active instance, until it exits or the service reaches the phase. */
+export async function attempt(
+  world: World,
+  args: readonly string[],
+  phase?: string,
+): Promise<Attempt> {
+  const { instance } = await world.eventually('an instance to respond', async () => {
+    const [active] = await world.observe();
+    ok(active, 'none does');
+    return active;
+  });
+  const [name = ''] = args;
+  const logStart = instance.syncer.output.length;
+  const command = instance.command(args);
+  const operation = { name, command, isDone: false };
+  world.episode.operation = operation;
+  const isAtPhase = async (): Promise<boolean> => {
+    if (phase === undefined) return false;
+    // The log shows even the shortest phase, but has none of a promotion in replica mode.
+    if (instance.syncer.output.includes(`"step":"${phase}`, logStart)) return true;
+    return (
+      name === 'promote' && (await instance.status())?.promotion?.step.startsWith(phase) === true
+    );
+  };
+  const watch = async (): Promise<Attempt> => {
+    const deadline = Date.now() + WATCH_MS;
+    for (; command.isRunning; await sleep(POLL_MS)) {
+      if (await isAtPhase()) return { outcome: 'at the phase', command, watch };
+      if (Date.now() > deadline) return { outcome: 'waiting', command, watch };
+    }
+    operation.isDone = (await command.exited()) === 0;
+    if (!operation.isDone) world.log(`  ${name}: ${reasonOf(command)}`);
+    return { outcome: operation.isDone ? 'done' : 'refused', command, watch };
+  };
+  return await watch();
+}
+
+interface Insistence {
+  readonly phase?: string | undefined;
+  /** True once the command is no longer needed. */
+  readonly isMoot?: () => Promise<boolean>;
+  readonly mayRefuse?: boolean;
+}
+
+/**
+ * Repeats a command until it succeeds or reaches the phase. Even a healthy pair may refuse once, or
+ * roll back, on a busy machine.
+ */
+export async function insist(
+  world: World,
+  args: readonly string[],
+  { phase, isMoot, mayRefuse }: Insistence = {},
+): Promise<Attempt | undefined> {
+  let last: Attempt | undefined;
+  return await world.eventually(`${args[0]} to succeed`, async () => {
+    if (last?.outcome === 'refused') await sleep(REPEAT_MS);
+    if (await isMoot?.()) return undefined;
+    last = await (last?.outcome === 'waiting' ? last.watch() : attempt(world, args, phase));
+    const { outcome, command } = last;
+    ok(outcome === 'refused' ? mayRefuse : outcome !== 'waiting', reasonOf(command));
+    return last;
+  });
+}
+
+function reasonOf({ stdout, stderr }: Program): string {
+  const reported = /"(?:error|blockers|hindrances)":\s*[[{]\s*([^\]}\s][^\]}]*)/.exec(stdout)?.[1];
+  return (reported ?? stderr.trim().slice(-400)).replaceAll(/\s+/g, ' ');
+}

@@ -1,0 +1,50 @@
+import useMemory from '../../kit/in-memory.ts';
+import { type Drill, type DrillOptions, type Findings, releaseFor } from '../findings.ts';
+import { generateLife } from './generate.ts';
+import { parseLife, printLife } from './life.ts';
+import { runLife } from './run.ts';
+
+export const lifecycle: Drill = {
+  name: 'lifecycle',
+  about: 'one pair goes through random operations and faults, in replica or mirror mode',
+  async run(options, findings) {
+    const { minutes, rounds, seed } = options;
+    const endMs = Date.now() + minutes * 60_000;
+    const leaveMemory = useMemory();
+    try {
+      for (let round = 0; minutes > 0 ? Date.now() < endMs : round < rounds; round += 1)
+        await runSeed(seed + round, options, findings);
+    } finally {
+      leaveMemory?.();
+    }
+  },
+};
+
+async function runSeed(seed: number, options: DrillOptions, findings: Findings): Promise<void> {
+  const given = parseLife(options.life);
+  const generated = generateLife(seed, options.episodes, given.conditions);
+  const life = given.steps.length > 0 ? { ...generated, steps: given.steps } : generated;
+  const programs = releaseFor(options, seed);
+  const name = `seed ${seed}, etcd ${programs.version}`;
+  await findings.part(name, async () => {
+    log(printLife({ ...life, steps: [] }));
+    const { steps, writes, failure } = await runLife(life, {
+      programs,
+      timeoutMs: 1_000 * options.timeout,
+      log,
+    });
+    findings.check(
+      name,
+      failure === undefined,
+      failure?.reason ?? `${life.conditions.mode} mode, ${steps.length} steps, ${writes} writes`,
+    );
+    if (failure === undefined) return;
+    findings.figure('replay', failure.replay);
+    findings.figure('logs', failure.logs);
+  });
+}
+
+/** The time is that of the processes' logs. */
+function log(line: string): void {
+  console.error(`    ${new Date().toISOString().slice(11, 23)} ${line}`);
+}

@@ -1,0 +1,56 @@
+import { insist } from './commands.ts';
+import { untilListening } from './procedures.ts';
+import type { World } from './world.ts';
+
+const PROMOTE = ['promote', '--accept-loss'];
+const PAST_RETURN: readonly (string | undefined)[] = ['claiming', 'promoting'];
+
+/**
+ * failover.md, "The source is dead". Starts or resumes the failover away from the abandoned site.
+ * It must succeed, unless a disk was lost too or a switchover has passed its point of no return.
+ */
+export async function failOver(world: World, phase?: string): Promise<void> {
+  const { episode, standby, network } = world;
+  if (episode.abandoned !== world.primary) return;
+  network.restore(standby.name);
+  if (!standby.hasQuorum) standby.start();
+  for (const instance of world.instances) instance.start();
+  await untilListening(world, standby);
+  const isMoot = async (): Promise<boolean> => {
+    const views = await world.observe();
+    const isSwitching = views.some(({ status }) =>
+      PAST_RETURN.includes(status.switchover?.attempt?.step),
+    );
+    return isSwitching || episode.abandoned !== world.primary;
+  };
+  const result = await insist(world, PROMOTE, {
+    phase,
+    isMoot,
+    mayRefuse: episode.hasLostDisk === true,
+  });
+  if (result?.outcome === 'at the phase') return;
+  episode.abandoned = undefined;
+  if (result?.outcome !== 'done') return;
+  const { revision } = JSON.parse(result.command.stdout);
+  world.clients.ledger.failOver(revision);
+  await switchClients(world);
+}
+
+/** Moves the clients to a standby that has been promoted. */
+export async function switchClients(world: World): Promise<void> {
+  if (!world.isReplica) world.clients.ledger.renumber();
+  world.primary = world.standby;
+  world.isPromoted = true;
+  await noteFence(world);
+}
+
+/** An old primary is fenced if all its members list a majority of virtual members. */
+export async function noteFence(world: World): Promise<void> {
+  const { standby: old } = world;
+  if (!old.isComplete) return;
+  await untilListening(world, old);
+  const lists = await Promise.all(old.members.map(member => old.others(member)));
+  world.isFenced ||= lists.every(
+    others => others.filter(({ isLearner }) => !isLearner).length > old.members.length,
+  );
+}

@@ -1,0 +1,106 @@
+import { readdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Status } from '../../../src/server/status/status.ts';
+import { monitorForCrash } from '../../kit/crashes.ts';
+import { freePort } from '../../kit/ports.ts';
+import { Program } from '../../kit/program.ts';
+import { Syncer } from '../../kit/syncer.ts';
+import { ROOT } from './member.ts';
+import type { Network, SiteName } from './network.ts';
+
+interface VirtualUrls {
+  readonly listen: string[];
+  readonly advertise: string[];
+}
+
+/** One etcd-syncer host: the service, its options, and the commands that an operator runs there. */
+export class Instance implements AsyncDisposable {
+  readonly name: string;
+  readonly syncer: Syncer;
+  readonly learnerUrl: string;
+  readonly virtual: Readonly<Record<SiteName, VirtualUrls>> = {
+    a: { listen: [], advertise: [] },
+    b: { listen: [], advertise: [] },
+  };
+  /** The options of the next start. */
+  options: readonly string[] = [];
+  readonly #commands: Program[] = [];
+  #stopMonitoring: () => void = () => undefined;
+
+  private constructor(name: string, syncer: Syncer, learnerUrl: string) {
+    this.name = name;
+    this.syncer = syncer;
+    this.learnerUrl = learnerUrl;
+  }
+
+  static async create(
+    name: string,
+    network: Network,
+    logins: readonly string[],
+  ): Promise<Instance> {
+    const env = Object.fromEntries(
+      logins.flatMap(side => [
+        [`ETCD_SYNCER_${side}_USER`, ROOT.name],
+        [`ETCD_SYNCER_${side}_PASSWORD`, ROOT.password],
+      ]),
+    );
+    const syncer = await Syncer.create([], { env });
+    return new Instance(name, syncer, await network.exposeInstance(syncer.peerUrl));
+  }
+
+  get isRunning(): boolean {
+    return this.syncer.isRunning;
+  }
+
+  async addVirtualMember(site: SiteName, network: Network): Promise<void> {
+    const url = `http://127.0.0.1:${await freePort()}`;
+    this.virtual[site].listen.push(url);
+    this.virtual[site].advertise.push(await network.exposeInstance(url, site));
+  }
+
+  /** From now on, every wait fails if the process exits by itself. */
+  start(): void {
+    if (this.isRunning) return;
+    this.syncer.start([`--initial-advertise-peer-urls=${this.learnerUrl}`, ...this.options]);
+    this.#stopMonitoring();
+    this.#stopMonitoring = monitorForCrash(() =>
+      this.isRunning
+        ? undefined
+        : `${this.name} has exited: ${this.syncer.output.trim().split('\n').slice(-3).join('\n')}`,
+    );
+  }
+
+  /** The operator's commands end too. */
+  async kill(signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
+    this.#stopMonitoring();
+    await Promise.all([
+      this.syncer.kill(signal),
+      ...this.#commands.splice(0).map(command => command.kill()),
+    ]);
+  }
+
+  async loseDisk(): Promise<void> {
+    await this.kill();
+    const { dataDir } = this.syncer;
+    for (const name of readdirSync(dataDir)) rmSync(join(dataDir, name), { recursive: true });
+  }
+
+  /** Returns undefined while the process is stopped or does not listen yet. */
+  async status(): Promise<Status | undefined> {
+    return this.isRunning ? await this.syncer.status().catch(() => undefined) : undefined;
+  }
+
+  command(args: readonly string[]): Program {
+    const { dataDir, httpAddress } = this.syncer;
+    const command = new Program([...args, '--json', `--data-dir=${dataDir}`], {
+      ETCD_SYNCER_HTTP_LISTEN: httpAddress,
+    });
+    this.#commands.push(command);
+    return command;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.kill();
+    await this.syncer[Symbol.asyncDispose]();
+  }
+}

@@ -1,0 +1,66 @@
+/*
+ * A life is what happens to one pair: its conditions, and a list of steps. It prints as one line:
+ *
+ *   mode=replica a=3 b=1 ... switchover@fencing cut:primary:both failover:cut recover
+ */
+
+/** The values of each condition. A repeated value is drawn more often. */
+export const CONDITIONS = {
+  mode: ['replica', 'replica', 'replica', 'mirror'],
+  /** The number of members at each site. The primary starts at a, and etcd-syncer runs at b. */
+  a: [1, 3],
+  b: [1, 3],
+  instances: [1, 2],
+  busy: [false, true],
+  auth: [false, false, true],
+  healthChecks: [false, false, true],
+  forwarding: [false, true],
+} as const;
+
+export type Conditions = {
+  readonly [Name in keyof typeof CONDITIONS]: (typeof CONDITIONS)[Name][number];
+};
+
+export interface Step {
+  /** The name of an action. */
+  readonly name: string;
+  readonly args: readonly string[];
+  /** If set, the next step begins as soon as the operation has reached this phase. */
+  readonly phase?: string;
+}
+
+export interface Life {
+  readonly conditions: Conditions;
+  readonly steps: readonly Step[];
+}
+
+export function printStep({ name, args, phase }: Step): string {
+  return [name, ...args].join(':') + (phase === undefined ? '' : `@${phase}`);
+}
+
+export function printLife({ conditions, steps }: Life): string {
+  const settings = Object.entries(conditions).map(([name, value]) => `${name}=${value}`);
+  return [...settings, ...steps.map(printStep)].join(' ');
+}
+
+/** Parses the output of `printLife`, or any part of it. */
+export function parseLife(text: string): { conditions: Partial<Conditions>; steps: Step[] } {
+  const words = text.match(/\S+/g) ?? [];
+  return {
+    conditions: Object.fromEntries(words.filter(word => word.includes('=')).map(parseCondition)),
+    steps: words.filter(word => !word.includes('=')).map(parseStep),
+  };
+}
+
+function parseCondition(word: string): [string, unknown] {
+  for (const [name, values] of Object.entries(CONDITIONS)) {
+    for (const value of values) if (word === `${name}=${value}`) return [name, value];
+  }
+  throw new Error(`unknown condition ${word}`);
+}
+
+function parseStep(word: string): Step {
+  const [call = '', phase] = word.split('@');
+  const [name = '', ...args] = call.split(':');
+  return { name, args, ...(phase !== undefined && { phase }) };
+}

@@ -1,0 +1,79 @@
+import { describe, expect, test } from 'vitest';
+import { FAULTS } from './faults.ts';
+import { generateLife } from './generate.ts';
+import { Ledger } from './ledger.ts';
+import { parseLife, printLife } from './life.ts';
+import type { StoredKey } from './member.ts';
+import { OPERATIONS } from './operations.ts';
+import { actionOf } from './run.ts';
+
+describe('a life', () => {
+  const lives = Array.from({ length: 200 }, (_, seed) => generateLife(seed, 8));
+
+  test('depends only on its seed, and can be replayed from its text', () => {
+    for (const [seed, life] of lives.entries())
+      expect(parseLife(printLife(life))).toEqual(generateLife(seed, 8));
+  });
+
+  test('has only actions that apply to its conditions', () => {
+    for (const { conditions, steps } of lives)
+      expect(steps.filter(step => actionOf(step).appliesTo?.(conditions) === false)).toEqual([]);
+  });
+
+  test('can reach every action in every phase', () => {
+    const reached = new Set(
+      lives.flatMap(({ steps }) => steps.map(({ name, phase }) => `${name}@${phase}`)),
+    );
+    const all = [...OPERATIONS, ...FAULTS].flatMap(({ name, phases = [] }) =>
+      [undefined, ...phases].map(phase => `${name}@${phase}`),
+    );
+    expect(all.filter(each => !reached.has(each))).toEqual([]);
+  });
+
+  test.each(['a=2', 'cut:primary', 'cut:primary:up', 'switchover@saving'])(
+    'cannot have %s',
+    text => {
+      expect(() => parseLife(text).steps.map(actionOf)).toThrow(text);
+    },
+  );
+});
+
+describe('the ledger', () => {
+  function stored(key: string, revision: number, version = 1): StoredKey {
+    return {
+      key: Buffer.from(key),
+      value: Buffer.alloc(0),
+      lease: '0',
+      version: String(version),
+      mod_revision: String(revision),
+    };
+  }
+
+  test('finds a write that was applied twice, or at another revision', async () => {
+    const ledger = new Ledger();
+    const key = await ledger.record(async () => 5);
+    expect(ledger.audit([stored(key, 5)])).toEqual([]);
+    expect(ledger.audit([stored(key, 6, 2)])).toEqual([`${key} was applied 2 times`]);
+    expect(ledger.audit([stored(key, 6)]).join()).toContain('has revision 6');
+  });
+
+  test('lets a failover lose only earlier writes beyond its revision that the standby never had', async () => {
+    const ledger = new Ledger();
+    const promised = await ledger.record(async () => 5);
+    const replicated = await ledger.record(async () => 6);
+    const unreplicated = await ledger.record(async () => 7);
+    ledger.markReplicated([stored(replicated, 6)]);
+    ledger.failOver(5);
+    const later = await ledger.record(async () => 8);
+    expect(ledger.audit([]).map(text => text.split(',')[0])).toEqual([promised, replicated, later]);
+    expect(ledger.lost).toContain(unreplicated);
+  });
+
+  test('requires a write to stay once it has survived a failover', async () => {
+    const ledger = new Ledger();
+    const key = await ledger.record(async () => 7);
+    ledger.failOver(5);
+    expect(ledger.audit([stored(key, 7)])).toEqual([]);
+    expect(ledger.audit([]).join()).toContain('is lost');
+  });
+});

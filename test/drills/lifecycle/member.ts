@@ -1,0 +1,102 @@
+import type { EtcdMember } from '../../kit/cluster.ts';
+import { type Fields, MemberClient, refusalOf } from '../../oracle/client.ts';
+
+export const ROOT = { name: 'root', password: 'a-password-of-the-tests' } as const;
+const CALL_MS = 3_000;
+const NEEDS_LOGIN = /user name is empty|invalid auth token|revision of auth store is old/;
+
+export interface StoredKey {
+  readonly key: Buffer;
+  readonly value: Buffer;
+  readonly lease: string;
+  readonly version: string;
+  readonly mod_revision: string;
+}
+
+/** An etcd server, with a client at its own site, which no cut affects. */
+export class Member implements AsyncDisposable {
+  readonly server: EtcdMember;
+  readonly advertisedClientUrl: string;
+  readonly #client: MemberClient;
+  #initialFlags: readonly string[] = [];
+  #token: string | undefined;
+
+  constructor(server: EtcdMember, advertisedClientUrl: string) {
+    this.server = server;
+    this.advertisedClientUrl = advertisedClientUrl;
+    this.#client = new MemberClient(server.clientUrl);
+  }
+
+  get name(): string {
+    return this.server.name;
+  }
+
+  /** Starts the server with an empty data directory. Later starts keep these flags. */
+  bootstrap(initialCluster: string, state: 'new' | 'existing'): void {
+    this.#initialFlags = [
+      `--initial-cluster=${initialCluster}`,
+      `--initial-cluster-state=${state}`,
+    ];
+    this.start();
+  }
+
+  start(): void {
+    if (this.server.isRunning) return;
+    this.server.start([
+      `--advertise-client-urls=${this.advertisedClientUrl}`,
+      ...this.#initialFlags,
+    ]);
+  }
+
+  async kill(): Promise<void> {
+    await this.server.stop('SIGKILL');
+  }
+
+  /** Repeats a request only if etcd has rejected it for want of a login. */
+  async call<Response = Fields>(method: string, request: Fields = {}): Promise<Response> {
+    try {
+      return await this.#send(method, request);
+    } catch (error) {
+      if (!NEEDS_LOGIN.test(refusalOf(error))) throw error;
+      this.#token = (await this.#send<{ token: string }>('Auth/Authenticate', ROOT)).token;
+      return await this.#send(method, request);
+    }
+  }
+
+  /** Reads linearizably, so it fails without a leader. */
+  async revision(): Promise<number> {
+    return revisionIn(await this.call('KV/Range', { key: Buffer.from('health') }));
+  }
+
+  /** Returns the write's revision. */
+  async put(key: string, value: string, lease = '0'): Promise<number> {
+    return revisionIn(
+      await this.call('KV/Put', { key: Buffer.from(key), value: Buffer.from(value), lease }),
+    );
+  }
+
+  /** Reads all keys that the drill's clients wrote, which begin with a slash. */
+  async keys(): Promise<StoredKey[]> {
+    const range = { key: Buffer.from('/'), range_end: Buffer.from('0') };
+    return (await this.call<{ kvs: StoredKey[] }>('KV/Range', range)).kvs;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.kill();
+    this.#client.close();
+  }
+
+  async #send<Response>(method: string, request: Fields): Promise<Response> {
+    try {
+      return (await this.#client.call(method, request, this.#token, CALL_MS)) as Response;
+    } catch (cause) {
+      // A token from before a lost disk makes requests hang. A denied write says nothing about it.
+      if (!refusalOf(cause).includes('permission denied')) this.#token = undefined;
+      throw new Error(`${method} at ${this.name}: ${refusalOf(cause)}`, { cause });
+    }
+  }
+}
+
+function revisionIn({ header }: Fields): number {
+  return Number((header as Fields).revision);
+}

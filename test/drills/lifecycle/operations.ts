@@ -1,0 +1,140 @@
+import { type Action, isReplica, POSITIONS, ROLES } from './action.ts';
+import { attempt, insist } from './commands.ts';
+import { failOver, switchClients } from './failover.ts';
+import type { Step } from './life.ts';
+import { replaceMember, reverseMirror } from './procedures.ts';
+import type { World } from './world.ts';
+
+/** What an operator does on purpose. */
+export const OPERATIONS: readonly Action[] = [
+  {
+    name: 'switchover',
+    weight: 10,
+    phases: ['adopting', 'fencing', 'fencing', 'claiming', 'promoting'],
+    responses: ['abort', 'failover'],
+    from: 'replicating',
+    appliesTo: isReplica,
+    isPossible: world => !world.isPromoted && hasInstance(world),
+    run: changeRoles,
+  },
+  {
+    name: 'abort',
+    weight: 0,
+    isPossible: world => world.isMidOperation && hasInstance(world),
+    async run(world) {
+      await attempt(world, [world.episode.operation?.name ?? '', '--abort']);
+    },
+  },
+  {
+    name: 'failover',
+    weight: 4,
+    args: [['dead', 'cut']],
+    phases: ['draining', 'ending'],
+    from: 'replicating',
+    to: 'promoted',
+    isPossible: world => !world.isPromoted,
+    async run(world, { args: [disaster], phase }) {
+      const { primary, episode } = world;
+      episode.hasFaults = true;
+      episode.abandoned = primary;
+      if (disaster === 'dead') await primary.kill();
+      else world.network.cut(primary.name);
+      await failOver(world, phase);
+    },
+  },
+  {
+    name: 'promote',
+    weight: 1,
+    from: 'replicating',
+    to: 'promoted',
+    isPossible: world => !world.isPromoted && world.isHealthy,
+    async run(world) {
+      await world.clients.stop();
+      await insist(world, ['promote']);
+      await switchClients(world);
+      world.clients.start();
+    },
+  },
+  {
+    name: 'failback',
+    weight: 30,
+    phases: ['adopting', 'fencing', 'saving', 'seeding'],
+    responses: ['abort'],
+    from: 'promoted',
+    to: 'replicating',
+    appliesTo: isReplica,
+    isPossible: world => world.isPromoted && hasInstance(world),
+    run: changeRoles,
+  },
+  {
+    name: 'reverse',
+    weight: 30,
+    from: 'promoted',
+    to: 'replicating',
+    appliesTo: conditions => !isReplica(conditions),
+    isPossible: world => world.isPromoted && world.standby.isComplete,
+    run: reverseMirror,
+  },
+  {
+    name: 'takeover',
+    weight: 4,
+    args: [['SIGTERM', 'SIGKILL']],
+    from: 'replicating',
+    appliesTo: ({ instances }) => instances > 1,
+    async run(world, { args: [signal] }) {
+      const [active] = await world.observe();
+      world.episode.hasFaults = true;
+      world.episode.instanceLosses += 1;
+      await active?.instance.kill(signal as NodeJS.Signals);
+    },
+  },
+  {
+    name: 'replace',
+    weight: 4,
+    args: [ROLES, POSITIONS],
+    isPossible: (world, { args: [role] }) =>
+      world.isHealthy &&
+      (role === 'primary' ||
+        (!world.isPromoted && (!world.isReplica || world.standby.members.length > 1))),
+    async run(world, { args: [role, position] }) {
+      const site = world.site(role);
+      await replaceMember(world, site, site.at(Number(position)));
+    },
+  },
+  {
+    name: 'defrag',
+    weight: 1,
+    args: [ROLES],
+    from: 'replicating',
+    isPossible: world => world.isHealthy && !world.isPromoted,
+    async run(world, { args: [role] }) {
+      for (const member of world.site(role).members) {
+        await world.eventually(`${member.name} to defragment`, async () => {
+          await member.revision();
+          await member.call('Maintenance/Defragment');
+        });
+      }
+    },
+  },
+  {
+    name: 'compact',
+    weight: 2,
+    isPossible: world => world.primary.hasQuorum && !world.isMidOperation,
+    async run(world) {
+      const member = world.primary.any;
+      await world.eventually('the primary to compact', async () => {
+        await member.call('KV/Compact', { revision: await member.put('/compacted', '') });
+      });
+    },
+  },
+];
+
+function hasInstance({ instances }: World): boolean {
+  return instances.some(({ isRunning }) => isRunning);
+}
+
+/** A healthy pair must carry out a switchover or failback. Any other may refuse it. */
+async function changeRoles(world: World, { name, phase }: Step): Promise<void> {
+  const args = [name, '--yes'];
+  await (world.isHealthy ? insist(world, args, { phase }) : attempt(world, args, phase));
+}

@@ -1,0 +1,25 @@
+import type { Action } from './action.ts';
+import { checkRecovered, checkUnderFaults } from './checks.ts';
+import { failOver } from './failover.ts';
+
+/** Ends an episode: checks the damaged pair, ends all faults, and checks that it has recovered. */
+export const RECOVER: Action = {
+  name: 'recover',
+  weight: 0,
+  async run(world) {
+    await failOver(world);
+    await checkUnderFaults(world);
+    world.log('  the faults end');
+    for (const site of world.sites) {
+      world.network.restore(site.name);
+      site.start();
+    }
+    for (const instance of world.instances) instance.start();
+    await checkRecovered(world);
+    world.log(
+      `  the primary is ${world.primary.name}${world.isPromoted ? ', without a standby' : ''}`,
+    );
+    world.episode = { instanceLosses: 0 };
+    world.clients.start();
+  },
+};

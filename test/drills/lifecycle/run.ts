@@ -1,0 +1,70 @@
+import { mkdtempSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { throwIfCrashed } from '../../kit/crashes.ts';
+import type { Action } from './action.ts';
+import { checkRecovered } from './checks.ts';
+import { FAULTS, WAIT } from './faults.ts';
+import { type Life, printLife, printStep, type Step } from './life.ts';
+import { OPERATIONS } from './operations.ts';
+import { install } from './procedures.ts';
+import { RECOVER } from './recover.ts';
+import { World, type WorldOptions } from './world.ts';
+
+const ACTIONS: readonly Action[] = [...OPERATIONS, ...FAULTS, WAIT, RECOVER];
+/** Read at import, before the drill moves its temporary files to a folder that it removes. */
+const LOGS = join(tmpdir(), 'etcd-syncer-failed-life-');
+
+export interface LifeResult {
+  /** The steps that were not skipped, up to any that failed. */
+  readonly steps: readonly Step[];
+  readonly writes: number;
+  readonly failure?: { readonly reason: string; readonly replay: string; readonly logs: string };
+}
+
+/** Sets up a new pair, and takes it through the steps until a check fails. */
+export async function runLife(
+  { conditions, steps }: Life,
+  options: WorldOptions,
+): Promise<LifeResult> {
+  const planned = steps.map(step => ({ step, action: actionOf(step) }));
+  await using world = new World(conditions, options);
+  const { ledger } = world.clients;
+  const taken: Step[] = [];
+  try {
+    await install(world);
+    await checkRecovered(world);
+    world.clients.start();
+    for (const { step, action } of planned) {
+      throwIfCrashed();
+      if (action.isPossible?.(world, step) === false) continue;
+      world.log(printStep(step));
+      taken.push(step);
+      if (FAULTS.includes(action)) world.episode.hasFaults = true;
+      await action.run(world, step);
+      // A phase can end within milliseconds, so nothing may delay the step that interrupts it.
+      if (step.phase === undefined || !world.isMidOperation) await world.observe();
+    }
+    return { steps: taken, writes: ledger.acknowledged };
+  } catch (error) {
+    const reason = error instanceof Error ? error.message : String(error);
+    const life = printLife({ conditions, steps: taken });
+    const replay = `npm run drills -- --only lifecycle --releases ${options.programs.version} --life '${life}'`;
+    const logs = mkdtempSync(LOGS);
+    await world.saveLogs(logs);
+    return { steps: taken, writes: ledger.acknowledged, failure: { reason, replay, logs } };
+  }
+}
+
+/** Throws unless a row of the tables allows the step. */
+export function actionOf(step: Step): Action {
+  const action = ACTIONS.find(
+    ({ name, args = [], phases = [] }) =>
+      name === step.name &&
+      args.length === step.args.length &&
+      step.args.every((arg, i) => args[i]?.includes(arg)) &&
+      (step.phase === undefined || phases.includes(step.phase)),
+  );
+  if (action === undefined) throw new Error(`unknown step ${printStep(step)}`);
+  return action;
+}

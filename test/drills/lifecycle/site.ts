@@ -1,0 +1,107 @@
+import type { EtcdBinaries } from '../../kit/binaries-types.ts';
+import { EtcdMember } from '../../kit/cluster.ts';
+import { type ListedMember, membersListedBy } from '../../kit/peer-port.ts';
+import { freePort } from '../../kit/ports.ts';
+import { Member } from './member.ts';
+import type { Network, SiteName } from './network.ts';
+
+/** A member keeps between one and two times this many entries for slow followers. */
+export const RETAINED_ENTRIES = 300;
+
+/** One etcd cluster, whose role and members change during its life. */
+export class Site implements AsyncDisposable {
+  readonly name: SiteName;
+  members: readonly Member[] = [];
+  readonly #programs: EtcdBinaries;
+  readonly #dir: string;
+  readonly #network: Network;
+  readonly #created: Member[] = [];
+
+  constructor(name: SiteName, programs: EtcdBinaries, dir: string, network: Network) {
+    this.name = name;
+    this.#programs = programs;
+    this.#dir = dir;
+    this.#network = network;
+  }
+
+  get running(): Member[] {
+    return this.members.filter(({ server }) => server.isRunning);
+  }
+
+  get hasQuorum(): boolean {
+    return 2 * this.running.length > this.members.length;
+  }
+
+  get isComplete(): boolean {
+    return this.running.length === this.members.length;
+  }
+
+  /** A running member, if there is one. */
+  get any(): Member {
+    return this.running[0] ?? this.at(0);
+  }
+
+  get peerUrls(): string[] {
+    return this.members.map(({ server }) => server.advertisedPeerUrl);
+  }
+
+  get clientUrls(): string[] {
+    return this.members.map(member => member.advertisedClientUrl);
+  }
+
+  at(position: number): Member {
+    return this.members[position % this.members.length] as Member;
+  }
+
+  /** Adds a host to the site. It is neither started nor announced to the cluster. */
+  async createMember(): Promise<Member> {
+    const { etcd, line } = this.#programs;
+    const [client, peer] = [await freePort(), await freePort()];
+    const expose = (port: number): Promise<string> =>
+      this.#network.exposeMember(this.name, `http://127.0.0.1:${port}`);
+    const flags = [
+      '--bcrypt-cost=4',
+      `--snapshot-count=${RETAINED_ENTRIES}`,
+      `--${line === '3.5' ? 'experimental-' : ''}snapshot-catchup-entries=${RETAINED_ENTRIES}`,
+    ];
+    const name = `${this.name}${this.#created.length}`;
+    const server = new EtcdMember(
+      name,
+      etcd,
+      this.#dir,
+      client,
+      peer,
+      flags,
+      {},
+      await expose(peer),
+    );
+    const member = new Member(server, await expose(client));
+    this.#created.push(member);
+    this.members = [...this.members, member];
+    return member;
+  }
+
+  /** @param otherUrls the peer URLs of the learner or the virtual members */
+  initialCluster(otherUrls: readonly string[]): string {
+    const real = this.members.map(({ name, server }) => `${name}=${server.advertisedPeerUrl}`);
+    return [...real, ...otherUrls.map((url, i) => `syncer${i}=${url}`)].join();
+  }
+
+  /** What a member lists besides the site's servers: the learner and the virtual members. */
+  async others(member: Member = this.any): Promise<ListedMember[]> {
+    const listed = await membersListedBy(member.server);
+    return listed.filter(({ peerURLs }) => !peerURLs.some(url => this.peerUrls.includes(url)));
+  }
+
+  start(): void {
+    for (const member of this.members) member.start();
+  }
+
+  async kill(): Promise<void> {
+    await Promise.all(this.members.map(member => member.kill()));
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.#created.map(member => member[Symbol.asyncDispose]()));
+  }
+}

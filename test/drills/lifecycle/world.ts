@@ -1,0 +1,191 @@
+import { cpSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Status } from '../../../src/server/status/status.ts';
+import type { EtcdBinaries } from '../../kit/binaries-types.ts';
+import type { Program } from '../../kit/program.ts';
+import { HTTP_TOKEN } from '../../kit/replica-pair.ts';
+import { until } from '../../kit/until.ts';
+import { Clients } from './clients.ts';
+import type { Instance } from './instance.ts';
+import type { Conditions } from './life.ts';
+import { Network } from './network.ts';
+import { Site } from './site.ts';
+
+export const LOG_MAX_BYTES = 2 * 1024 ** 2;
+const RETRY_MS = 200;
+
+export interface WorldOptions {
+  readonly programs: EtcdBinaries;
+  /** A pair that has not reached an expected state within this time is taken to be stuck. */
+  readonly timeoutMs: number;
+  readonly log: (line: string) => void;
+}
+
+/** What has happened since the last `recover`. It decides what the pair can be held to. */
+interface Episode {
+  hasFaults?: true;
+  /** The last switchover, promotion or failback. Unless it is done, the roles are uncertain. */
+  operation?: { readonly name: string; readonly command: Program; isDone: boolean };
+  /** The operator has given up this site, and has not yet seen the failover end. */
+  abandoned?: Site | undefined;
+  hasLostDisk?: true;
+  /** After the first loss of an instance, another one may not have been following. */
+  instanceLosses: number;
+}
+
+/** Two sites, etcd-syncer, the network and the clients, and what the operator knows of them. */
+export class World implements AsyncDisposable {
+  readonly conditions: Conditions;
+  readonly log: (line: string) => void;
+  readonly network = new Network();
+  readonly sites: readonly [Site, Site];
+  readonly instances: Instance[] = [];
+  readonly clients: Clients;
+  primary: Site;
+  /** True from a promotion until a failback. Meanwhile, `standby` is the old primary. */
+  isPromoted = false;
+  /** Whether an interrupted switchover had fenced that old primary. */
+  isFenced = false;
+  episode: Episode = { instanceLosses: 0 };
+  readonly #dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-life-'));
+  readonly #timeoutMs: number;
+  #configuredSource: Site;
+  #switchovers = 0;
+
+  constructor(conditions: Conditions, { programs, timeoutMs, log }: WorldOptions) {
+    this.conditions = conditions;
+    this.log = log;
+    this.#timeoutMs = timeoutMs;
+    this.sites = [
+      new Site('a', programs, this.#dir, this.network),
+      new Site('b', programs, this.#dir, this.network),
+    ];
+    this.primary = this.sites[0];
+    this.#configuredSource = this.primary;
+    // A standby in replica mode must forward a write or reject it, so clients keep trying there.
+    this.clients = new Clients(
+      conditions,
+      this.sites,
+      site => site === this.primary || (this.isReplica && !this.isPromoted),
+    );
+    writeFileSync(join(this.#dir, 'token'), HTTP_TOKEN, { mode: 0o600 });
+  }
+
+  get isReplica(): boolean {
+    return this.conditions.mode === 'replica';
+  }
+
+  get standby(): Site {
+    return this.#otherThan(this.primary);
+  }
+
+  get isMidOperation(): boolean {
+    return this.episode.operation?.isDone === false;
+  }
+
+  get isHealthy(): boolean {
+    return !this.episode.hasFaults && !this.isMidOperation;
+  }
+
+  get isReversed(): boolean {
+    return this.primary !== this.#configuredSource;
+  }
+
+  site(role: string | undefined): Site {
+    return role === 'primary' ? this.primary : this.standby;
+  }
+
+  virtualUrls({ name }: Site): string[] {
+    return this.instances.flatMap(({ virtual }) => virtual[name].advertise);
+  }
+
+  /** For instances with empty data directories: their options will name the primary as the source. */
+  resetDirection(): void {
+    this.#configuredSource = this.primary;
+    this.#switchovers = 0;
+  }
+
+  /** Writes the current addresses into an instance's options. */
+  configure(instance: Instance): void {
+    const { mode, instances, forwarding } = this.conditions;
+    const source = this.#configuredSource;
+    const standby = this.#otherThan(source);
+    const replica = [
+      `--standby-peers=${standby.peerUrls}`,
+      `--standby-listen-peer-urls=${instance.virtual[standby.name].listen}`,
+      `--standby-advertise-peer-urls=${instance.virtual[standby.name].advertise}`,
+      `--switchover-listen-peer-urls=${instance.virtual[source.name].listen}`,
+      `--switchover-advertise-peer-urls=${instance.virtual[source.name].advertise}`,
+      ...(forwarding ? ['--forward-writes'] : []),
+    ];
+    const mirror = [`--dest-endpoints=${standby.clientUrls}`, '--on-nonempty=prune'];
+    instance.options = [
+      `--mode=${mode}`,
+      '--join',
+      '--after-promote',
+      `--source-endpoints=${source.clientUrls}`,
+      `--log-max-size=${LOG_MAX_BYTES}`,
+      `--http-token-file=${join(this.#dir, 'token')}`,
+      ...(instances > 1 ? ['--ha', `--instance-name=${instance.name}`] : []),
+      ...(this.isReplica ? replica : mirror),
+    ];
+  }
+
+  /** Reads the status of each instance that responds, the active one first, and updates the roles. */
+  async observe(): Promise<{ instance: Instance; status: Status }[]> {
+    const views: { instance: Instance; status: Status }[] = [];
+    for (const instance of this.instances) {
+      const status = await instance.status();
+      if (status === undefined) continue;
+      if (status.ha?.role === 'writer') views.unshift({ instance, status });
+      else views.push({ instance, status });
+      const { count = 0, reversed = false } = status.switchover ?? {};
+      if (count <= this.#switchovers) continue;
+      this.#switchovers = count;
+      this.primary = reversed ? this.#otherThan(this.#configuredSource) : this.#configuredSource;
+      this.isPromoted = false;
+      this.isFenced = false;
+    }
+    return views;
+  }
+
+  /** Repeats `attempt` until it does not throw. Fails at once if a process has crashed. */
+  async eventually<T>(what: string, attempt: () => Promise<T>): Promise<T> {
+    let result: T | undefined;
+    const succeeds = async (): Promise<boolean> => {
+      try {
+        result = await attempt();
+        return true;
+      } catch (error) {
+        await sleep(RETRY_MS);
+        throw error;
+      }
+    };
+    await until(succeeds, what, this.#timeoutMs);
+    return result as T;
+  }
+
+  /** Copies the log of every process, and the status of every instance, into a folder. */
+  async saveLogs(folder: string): Promise<void> {
+    for (const name of readdirSync(this.#dir).filter(each => each.endsWith('.log')))
+      cpSync(join(this.#dir, name), join(folder, name));
+    for (const instance of this.instances) {
+      const status = JSON.stringify((await instance.status()) ?? null, undefined, 2);
+      writeFileSync(join(folder, `${instance.name}.log`), instance.syncer.output, { mode: 0o600 });
+      writeFileSync(join(folder, `${instance.name}.json`), status, { mode: 0o600 });
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.clients.stop();
+    for (const part of [...this.instances, ...this.sites, this.network])
+      await part[Symbol.asyncDispose]();
+    rmSync(this.#dir, { recursive: true, force: true });
+  }
+
+  #otherThan(site: Site): Site {
+    return this.sites[site === this.sites[0] ? 1 : 0];
+  }
+}
