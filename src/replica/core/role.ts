@@ -1,0 +1,517 @@
+import type { ErrorCode } from '../../base/errors/error-codes.ts';
+import { SyncerError } from '../../base/errors/errors.ts';
+import type { SwitchoverProgress } from './switchover.ts';
+
+/*
+ * Decides what a process in replica mode does. control/controller.ts carries out the decisions, and
+ * ../README.md has the diagram. There are four:
+ *
+ * - `nextRole`: the role that follows when one ends.
+ * - `decidePassive` and `findReasonToYield`: when a role ends under --ha.
+ * - `findRefusal`: whether an operator's request may start.
+ * - `commandsFor`: which directions and operations to start and stop.
+ *
+ * The state is never stored. It is derived from the records and from what is running, so the two
+ * cannot disagree.
+ */
+
+/** The roles in which a session leads the standby. */
+export type LeadingRole =
+  /** Replicating from the source. */
+  | 'active'
+  /** Leading from the local log alone, so that a failover is possible while the source is down. */
+  | 'offline'
+  /** Leading the cluster that a switchover has fenced, until the other one becomes its source. */
+  | 'claiming'
+  /** Finishing a promotion that has ended replication. */
+  | 'promoting';
+
+/** The process's role in one direction of replication. */
+export type Role =
+  /** Reading the records, and finding both clusters. */
+  | 'starting'
+  /** Without --ha: joining the source as a learner. */
+  | 'joining'
+  /** Under --ha: following the active instance, and campaigning if it fails. */
+  | 'passive'
+  | LeadingRole
+  /** Idle, because the standby has its own leader. Exiting would make a supervisor restart it. */
+  | 'promoted'
+  /** Exiting with an error. */
+  | 'halted';
+
+/** An operation outranks the roles of the directions, which it starts and stops. */
+export type ProcessRole = Role | 'switching' | 'failing-back';
+
+/** Only a switchover has a `next` direction, which starts before the `current` one has ended. */
+export type Slot = 'current' | 'next';
+
+/** Why a direction was started. */
+export type Purpose =
+  | 'replicate'
+  /** Claim the fenced source, and then replicate to it. */
+  | 'claim'
+  /** Only claim it. The planned learner may be another instance's, so a takeover has to follow. */
+  | 'claim-only'
+  /** Promote the standby for a switchover that has lost its session. */
+  | 'promote-only'
+  /** Report the promotion while a failback works on the old source. */
+  | 'idle';
+
+/** The latest request for a promotion. */
+export type PromotionStage =
+  | 'none'
+  /** It needs a session. */
+  | 'waiting'
+  | 'dry-run'
+  | 'running'
+  /** It is past its point of no return. */
+  | 'recorded'
+  | 'done'
+  /** It has ended without any effect: it was refused or cancelled, or was a dry run. */
+  | 'dismissed';
+
+/** An unfinished switchover, whichever instance began it. */
+export interface SwitchoverState {
+  readonly step: SwitchoverProgress['step'];
+  /** True if this process is carrying it out. */
+  readonly isRunning: boolean;
+  /** True if the stored record is past the point of no return. */
+  readonly hasCut: boolean;
+  /**
+   * A rollback makes the source writable, so it is suspended from the moment a failover is
+   * requested. It continues if that is refused. Otherwise it stays in the record until a failback.
+   */
+  readonly rollback: 'unreviewed' | 'allowed' | 'suspended';
+}
+
+export interface State {
+  readonly ha: boolean;
+  readonly afterPromote: boolean;
+  /** False until the records are as new as those of the other instances. */
+  readonly hasStarted: boolean;
+  readonly directions: Readonly<Record<Slot, Purpose | undefined>>;
+  /** The role in the oldest direction that is running, or else in the last one that was. */
+  readonly role: Role;
+  /** That direction's session. `ended` means that a promotion has ended its replication. */
+  readonly session: 'none' | 'connecting' | 'connected' | 'ended';
+  /** The active instance, if this one is passive. */
+  readonly otherActive: NamedInstance | undefined;
+  readonly promotion: PromotionStage;
+  /** The operation that has been admitted, and is checking its plan. */
+  readonly planning: 'switchover' | 'failback' | undefined;
+  readonly switchover: SwitchoverState | undefined;
+  /** An unfinished failback, before or after it has reversed the direction. */
+  readonly failback: 'reversible' | 'reversed' | undefined;
+}
+
+interface NamedInstance {
+  readonly name: string;
+  readonly url: string;
+}
+
+export function roleOf(state: State): ProcessRole {
+  const { role, session, promotion, planning, failback } = state;
+  if (failback !== undefined || planning === 'failback') return 'failing-back';
+  if (isSwitching(state) || planning === 'switchover') return 'switching';
+  if (role === 'promoted' || promotion === 'done') return 'promoted';
+  // A promotion runs in the session of whichever role admitted it.
+  if (promotion === 'running' || promotion === 'recorded' || session === 'ended')
+    return 'promoting';
+  return role;
+}
+
+/** A rollback does not count. It may wait for a dead source, and must not prevent a failover. */
+export function isSwitching({ switchover }: State): boolean {
+  if (switchover === undefined) return false;
+  return switchover.step !== 'rolling-back' && switchover.rollback !== 'suspended';
+}
+
+export function isOffline(role: LeadingRole): boolean {
+  return role === 'offline' || role === 'promoting';
+}
+
+/** How a role has ended. */
+export type Outcome =
+  | { readonly kind: 'found'; readonly purpose: Purpose; readonly canFinishPromotion: boolean }
+  | { readonly kind: 'joined' | 'source-unreachable' | 'source-reachable' }
+  | { readonly kind: 'elected' | 'elected-for-failover' | 'promotion-interrupted' | 'deposed' }
+  | { readonly kind: 'claimed' | 'members-changed' }
+  /** The data directory has an end marker. */
+  | { readonly kind: 'marked'; readonly isPromoted: boolean; readonly error: unknown }
+  /** The standby has removed the virtual members. `isPromoted` is true if that left a marker. */
+  | {
+      readonly kind: 'removed';
+      readonly isPromoted: boolean;
+      readonly isStopping: boolean;
+      readonly error: unknown;
+    }
+  | { readonly kind: 'failed'; readonly error: unknown };
+
+export function firstRole(purpose: Purpose): Role {
+  return purpose === 'idle' ? 'promoted' : 'starting';
+}
+
+export function nextRole(state: State, role: Role, outcome: Outcome): Role {
+  switch (outcome.kind) {
+    case 'found':
+      if (outcome.purpose === 'promote-only') return 'promoting';
+      if (outcome.purpose !== 'replicate') return 'claiming';
+      if (state.ha) return 'passive';
+      // The rest of a promotion does not need the source, which may be dead.
+      return outcome.canFinishPromotion ? 'promoting' : 'joining';
+    case 'joined':
+    case 'elected':
+    case 'claimed':
+      return 'active';
+    case 'source-unreachable':
+    case 'elected-for-failover':
+      return 'offline';
+    case 'source-reachable':
+      return 'joining';
+    case 'promotion-interrupted':
+      return 'promoting';
+    case 'deposed':
+      return 'passive';
+    case 'members-changed':
+      return role;
+    case 'marked':
+      return outcome.isPromoted && staysAfterPromotion(state, role) ? 'promoted' : 'halted';
+    case 'removed':
+      // Another instance's switchover may have promoted the standby. Its record will stop this
+      // direction, or has just done so.
+      if (state.ha && (state.switchover !== undefined || outcome.isStopping)) return 'promoted';
+      return outcome.isPromoted && staysAfterPromotion(state, role) ? 'promoted' : 'halted';
+    case 'failed':
+      return 'halted';
+  }
+}
+
+function staysAfterPromotion({ ha, afterPromote, switchover }: State, role: Role): boolean {
+  // The source of an unfinished switchover needs this process for a failback.
+  return afterPromote || switchover !== undefined || (ha && role !== 'starting');
+}
+
+/** False if the direction ends with its switchover, so that no other instance has to follow it. */
+export function isShared(purpose: Purpose): boolean {
+  return purpose === 'replicate' || purpose === 'claim';
+}
+
+/** A promotion is resumed without a takeover election, so the active instance gets more time. */
+const RESUME_DELAY_MS = 1_000;
+/** How long the session's own election may take, once it has superseded the takeover's. */
+const ELECTION_MS = 3_000;
+
+/** What a passive instance observes. */
+export interface PassiveView {
+  readonly active: 'none' | 'impaired' | 'working';
+  /** Its copy of the leader's record. `ended` means that it has an unfinished promotion. */
+  readonly record: 'none' | 'replicating' | 'ended';
+  /** True if the standby's member list shows a promotion. */
+  readonly isPromotionListed: boolean;
+  readonly source: 'unknown' | 'reachable' | 'unreachable';
+  /** For how long it has been this instance's turn to take over; negative until then. */
+  readonly turnMs: number;
+  /** True for a while after a takeover that never caught up. */
+  readonly isBackingOff: boolean;
+  readonly isElected: boolean;
+}
+
+export type PassiveDecision =
+  /** No takeover is needed. */
+  | 'follow'
+  | 'wait'
+  | 'campaign'
+  /** Only the instance that has the promotion's record can finish it. */
+  | 'report-promotion'
+  | 'elected'
+  | 'elected-for-failover'
+  | 'promotion-interrupted';
+
+/**
+ * An instance campaigns only if it can reach the source or has been asked for a failover, so that
+ * instances do not take turns while the source is down.
+ */
+export function decidePassive(state: State, view: PassiveView): PassiveDecision {
+  const { active, record, source, turnMs } = view;
+  // A switchover leads both clusters itself, whichever instance runs it.
+  if (active === 'working' || isSwitching(state)) return 'follow';
+  if (record === 'ended') {
+    if (active !== 'none') return 'follow';
+    return turnMs >= RESUME_DELAY_MS ? 'promotion-interrupted' : 'wait';
+  }
+  if (view.isPromotionListed) return 'report-promotion';
+  const isRequested = state.promotion === 'waiting';
+  const isFailover = isRequested && source === 'unreachable' && record !== 'none';
+  if (source !== 'reachable' && !isFailover) return 'wait';
+  if (turnMs < 0 || (view.isBackingOff && !isRequested)) return 'wait';
+  if (!view.isElected) return 'campaign';
+  return isFailover ? 'elected-for-failover' : 'elected';
+}
+
+/** What an instance observes while it has a leading role. */
+export interface ActiveView {
+  /** The role in which it became active. */
+  readonly role: LeadingRole;
+  readonly session: 'none' | 'open' | 'ended';
+  /** The session's own election, which follows the takeover's. */
+  readonly leadership: 'pending' | 'held' | 'lost';
+  /** The time since a majority last followed the takeover's heartbeats. */
+  readonly sinceElectedMs: number;
+  /** The name of another active instance that has a higher term. */
+  readonly successor: string | undefined;
+  readonly isSourceLost: boolean;
+}
+
+/** Returns why the instance has to become passive; undefined if it keeps its role. */
+export function findReasonToYield(state: State, view: ActiveView): string | undefined {
+  const { promotion } = state;
+  const { role, session, leadership, successor } = view;
+  if (role === 'claiming' && isSwitching(state)) return undefined;
+  // A promotion that has ended replication is finished by whichever instance has its record.
+  if (role === 'promoting' || session === 'ended' || isRecorded(promotion)) return undefined;
+  if (leadership === 'lost') return 'the standby has another leader';
+  // An instance that withholds its heartbeats gets no responses, and so sees no higher term.
+  if (successor !== undefined) return `${successor} has taken over`;
+  if (role === 'offline' && promotion === 'dismissed') return 'no failover is in progress';
+  if (leadership === 'held') return undefined;
+  if (view.sinceElectedMs > ELECTION_MS) return "the standby's members no longer follow it";
+  const isRequested = session === 'open' && promotion !== 'none' && promotion !== 'dismissed';
+  const needsSource = role !== 'offline' && !isRequested;
+  return needsSource && view.isSourceLost ? 'it cannot follow the source' : undefined;
+}
+
+/** True if an error only makes the instance passive. A successor removes its learner, for one. */
+export function isDeposedBy({ promotion }: State, code: ErrorCode): boolean {
+  // Only a restart resumes a promotion that this process has recorded.
+  if (isRecorded(promotion)) return false;
+  return code === 'SEAT_REMOVED' || code === 'STANDBY_LED' || code === 'STANDBY_UNREACHABLE';
+}
+
+/**
+ * The members have rejected a session that has ended replication. Returns true if its promotion must
+ * be dropped: another instance may have continued to replicate since, and the standby would become
+ * writable next to a live source.
+ *
+ * @param isMarked true if the promotion's mark is committed (../cluster/promotion-mark.ts)
+ */
+export function isPromotionOvertaken(view: ActiveView, isMarked: boolean): boolean {
+  const { role, leadership, sinceElectedMs } = view;
+  const isTakeover = role === 'active' || role === 'offline';
+  // A failover that was just requested at an instance whose log or record is outdated.
+  const isJustElected = isTakeover && leadership === 'pending' && sinceElectedMs <= ELECTION_MS;
+  return !(isMarked || isJustElected);
+}
+
+function isRecorded(promotion: PromotionStage): boolean {
+  return promotion === 'recorded' || promotion === 'done';
+}
+
+export type OperatorRequest =
+  | 'promote'
+  | 'switchover'
+  | 'abort-switchover'
+  | 'force-switchover'
+  | 'failback'
+  | 'abort-failback';
+
+const RUNS_ELSEWHERE =
+  'another instance began the switchover: repeat the command there or, if that instance has failed, on the one that takes over';
+
+/** Returns undefined if the request is admitted. Its own plan then checks the clusters. */
+export function findRefusal(state: State, request: OperatorRequest): SyncerError | undefined {
+  switch (request) {
+    case 'promote':
+      return refusePromotion(state);
+    case 'switchover':
+      return refuseSwitchover(state);
+    case 'abort-switchover':
+      return refuseSwitchoverAbort(state);
+    case 'force-switchover':
+      return refuseForce(state);
+    case 'failback':
+      return refuseFailback(state);
+    case 'abort-failback':
+      return refuseFailbackAbort(state);
+  }
+}
+
+function refusePromotion(state: State): SyncerError | undefined {
+  const role = roleOf(state);
+  if (role === 'failing-back') return failbackInProgress();
+  if (role === 'switching')
+    return new SyncerError('SWITCHOVER_UNDER_WAY', 'cannot promote during a switchover');
+  if (role === 'promoted') return alreadyPromoted();
+  // If no instance is active, this one takes over.
+  return state.otherActive && notActive(state.otherActive);
+}
+
+function refuseSwitchover(state: State): SyncerError | undefined {
+  const { switchover, planning, otherActive, session } = state;
+  const role = roleOf(state);
+  if (role === 'failing-back') return failbackInProgress();
+  if (switchover?.rollback === 'suspended')
+    return switchoverRefused('the standby has been promoted: run `etcd-syncer failback` first');
+  if (planning !== undefined || switchover?.isRunning)
+    return new SyncerError('SWITCHOVER_UNDER_WAY', 'a switchover is already in progress');
+  if (switchover !== undefined) return switchoverRefused(RUNS_ELSEWHERE);
+  if (otherActive !== undefined) return switchoverRefused(notActive(otherActive).message);
+  if (role === 'promoting' || role === 'promoted')
+    return switchoverRefused('the standby has been promoted, or is being promoted');
+  if (session === 'connected') return undefined;
+  return switchoverRefused(
+    'etcd-syncer is not connected to both clusters: see `etcd-syncer status`',
+  );
+}
+
+function refuseSwitchoverAbort({ switchover }: State): SyncerError | undefined {
+  if (switchover === undefined) return switchoverRefused('no switchover is in progress');
+  if (!switchover.isRunning) return switchoverRefused(RUNS_ELSEWHERE);
+  if (switchover.step !== 'claiming' && switchover.step !== 'promoting') return undefined;
+  return switchoverRefused(
+    'the switchover has passed its point of no return: let it finish, then switch back',
+  );
+}
+
+function refuseForce({ switchover }: State): SyncerError | undefined {
+  if (switchover?.isRunning === false) return switchoverRefused(RUNS_ELSEWHERE);
+  if (switchover?.step === 'claiming') return undefined;
+  return switchoverRefused('no switchover is waiting for a fenced source');
+}
+
+function refuseFailback(state: State): SyncerError | undefined {
+  const { switchover, planning, promotion } = state;
+  if (roleOf(state) === 'failing-back') return failbackInProgress();
+  if (planning !== undefined || (switchover !== undefined && switchover.rollback !== 'suspended')) {
+    const text = 'a switchover has to end first: `etcd-syncer status` shows what it is waiting for';
+    return new SyncerError('SWITCHOVER_UNDER_WAY', text);
+  }
+  if (promotion !== 'running' && promotion !== 'recorded') return undefined;
+  return failbackRefused('the promotion has not finished: wait for `etcd-syncer promote` to exit');
+}
+
+function refuseFailbackAbort({ hasStarted, failback }: State): SyncerError | undefined {
+  if (!hasStarted) return failbackRefused('etcd-syncer is still starting: try again');
+  if (failback === undefined) return failbackRefused('no failback is in progress');
+  if (failback === 'reversible') return undefined;
+  return failbackRefused(
+    'the old source has been saved, and is being overwritten: let the failback finish',
+  );
+}
+
+export function switchoverRefused(reason: string): SyncerError {
+  return new SyncerError('SWITCHOVER_REFUSED', reason);
+}
+
+export function failbackRefused(reason: string): SyncerError {
+  return new SyncerError('FAILBACK_REFUSED', reason);
+}
+
+export function notActive({ name, url }: NamedInstance): SyncerError {
+  const text = `this instance is passive; the active instance is ${name} at ${url}`;
+  return new SyncerError('PROMOTE_STANDBY', text);
+}
+
+export function alreadyPromoted(): SyncerError {
+  const text = 'the standby has already been promoted and has its own leader';
+  return new SyncerError('STANDBY_REMOVED', text);
+}
+
+function failbackInProgress(): SyncerError {
+  return new SyncerError('FAILBACK_UNDER_WAY', 'a failback is in progress');
+}
+
+/** Something that may change which directions and operations have to run. */
+export type ProcessEvent =
+  | { readonly kind: 'started' | 'stopping' | 'rollback-reviewed' }
+  /** No instance is running the unfinished switchover. */
+  | { readonly kind: 'switchover-abandoned' }
+  /** Another instance's record was stored. `wasRunning` is true if that halted a switchover. */
+  | {
+      readonly kind: 'record-replaced';
+      readonly isNewDirection: boolean;
+      readonly wasRunning: boolean;
+    }
+  // From the steps of a switchover:
+  | { readonly kind: 'source-fenced'; readonly purpose: 'claim' | 'claim-only' }
+  | { readonly kind: 'session-needed' | 'standby-promoted' | 'switched' }
+  | { readonly kind: 'releasing-source' | 'switchover-closed' }
+  // From the steps of a failback:
+  | { readonly kind: 'failback-began' | 'failback-reversed' };
+
+export type Command =
+  | { readonly kind: 'start'; readonly slot: Slot; readonly purpose: Purpose }
+  | { readonly kind: 'stop'; readonly slots: readonly Slot[] }
+  | { readonly kind: 'make-next-current' | 'delete-other-directions' }
+  | { readonly kind: 'cancel-promotion' | 'forget-promotion' }
+  | { readonly kind: 'resume-switchover' | 'halt-switchover' | 'resume-failback' };
+
+const START: Command = { kind: 'start', slot: 'current', purpose: 'replicate' };
+const STOP_CURRENT: Command = { kind: 'stop', slots: ['current'] };
+const STOP_NEXT: Command = { kind: 'stop', slots: ['next'] };
+const STOP_ALL: Command = { kind: 'stop', slots: ['current', 'next'] };
+const DELETE_OTHERS: Command = { kind: 'delete-other-directions' };
+const CANCEL_PROMOTION: Command = { kind: 'cancel-promotion' };
+const FORGET_PROMOTION: Command = { kind: 'forget-promotion' };
+
+/** Each command must have finished before the next one begins. */
+export function commandsFor(state: State, event: ProcessEvent): readonly Command[] {
+  if (!state.hasStarted) return [];
+  const { current, next } = state.directions;
+  switch (event.kind) {
+    case 'started':
+      return start(state);
+    case 'stopping':
+      return [STOP_ALL];
+    case 'rollback-reviewed':
+      if (state.switchover?.rollback === 'suspended') return [{ kind: 'halt-switchover' }];
+      return state.ha ? [] : resumeSwitchover(state);
+    case 'switchover-abandoned':
+      return resumeSwitchover(state);
+    case 'record-replaced':
+      if (event.isNewDirection)
+        return [CANCEL_PROMOTION, STOP_ALL, FORGET_PROMOTION, ...replicate(state)];
+      if (event.wasRunning || current === undefined) return [STOP_ALL, ...replicate(state)];
+      return state.switchover?.hasCut ? [] : [DELETE_OTHERS];
+    case 'source-fenced':
+      return [{ kind: 'start', slot: 'next', purpose: event.purpose }];
+    case 'session-needed':
+      return [STOP_CURRENT, { kind: 'start', slot: 'current', purpose: 'promote-only' }];
+    case 'standby-promoted':
+      return next === 'claim-only' ? [STOP_CURRENT, STOP_NEXT] : [STOP_CURRENT];
+    case 'switched':
+      return next === undefined ? [START] : [{ kind: 'make-next-current' }];
+    case 'releasing-source':
+      // The current direction gave up its learner for a claim that was then refused.
+      if (next !== undefined) return [STOP_NEXT, STOP_CURRENT, START];
+      return current === undefined ? [START] : [];
+    case 'switchover-closed':
+      return [STOP_NEXT];
+    case 'failback-began':
+      // The promoted session may still act as the old source's learner.
+      return [STOP_ALL, FORGET_PROMOTION, { kind: 'start', slot: 'current', purpose: 'idle' }];
+    case 'failback-reversed':
+      return [STOP_ALL, DELETE_OTHERS, START];
+  }
+}
+
+function start(state: State): readonly Command[] {
+  const { ha, switchover, failback } = state;
+  // A promotion that is waiting for a session would otherwise get that of the new direction.
+  if (failback !== undefined) return [CANCEL_PROMOTION, { kind: 'resume-failback' }];
+  // Under --ha, another instance may be running the switchover.
+  const resumes = !ha && switchover !== undefined && switchover.rollback !== 'suspended';
+  const commands = resumes ? resumeSwitchover(state) : replicate(state);
+  return switchover?.hasCut ? [CANCEL_PROMOTION, ...commands] : commands;
+}
+
+/** Replicates in the recorded direction, unless a switchover is about to end it. */
+function replicate({ switchover }: State): readonly Command[] {
+  return switchover?.hasCut ? [] : [START, DELETE_OTHERS];
+}
+
+function resumeSwitchover({ switchover }: State): readonly Command[] {
+  if (switchover === undefined || switchover.isRunning) return [];
+  if (switchover.hasCut) return [STOP_ALL, { kind: 'resume-switchover' }];
+  return switchover.rollback === 'allowed' ? [{ kind: 'resume-switchover' }] : [];
+}
