@@ -24,6 +24,26 @@ const FOLDERS = [
   'replica',
   'cli',
 ];
+/** Likewise inside src/replica. The files in its root come last. */
+const REPLICA_FOLDERS = [
+  'core',
+  'cluster',
+  'records',
+  'peer',
+  'membership',
+  'adoption',
+  'seeding',
+  'requests',
+  'readiness',
+  'session',
+  'ha',
+  'promote',
+  'operation',
+  'switchover',
+  'failback',
+  'control',
+  '.',
+];
 /** These serve the learner. The server and mirror mode know sources only through mirror/source. */
 const LEARNER_ONLY = ['apply', 'raft', 'transport'];
 const PURE = /^(base\/model|etcd\/wire|raft|apply|mirror\/writer\/planner|replica\/core)\//;
@@ -62,6 +82,23 @@ test('every file is in a listed folder', () => {
 test('imports point down', () => {
   const level = (file: string): number => FOLDERS.indexOf(folderOf(file));
   expect(imports((from, to) => level(to) > level(from))).toEqual([]);
+});
+
+test('imports point down inside replica mode', () => {
+  const isReplica = (file: string): boolean => folderOf(file) === 'replica';
+  const level = (file: string): number =>
+    REPLICA_FOLDERS.indexOf(dirname(relative('replica', file)));
+  expect(files.filter(file => isReplica(file) && level(file) < 0)).toEqual([]);
+  expect(imports((from, to) => isReplica(from) && level(to) > level(from))).toEqual([]);
+});
+
+test('only the controller starts directions and sessions, changes roles and admits requests', () => {
+  const control =
+    /new Direction\(|ReplicaSession\.open\(|direction\.role = |(?<!function )(nextRole|findRefusal|commandsFor)\(/;
+  const replica = files.filter(file => folderOf(file) === 'replica');
+  expect(replica.filter(file => control.test(textOf(file)))).toEqual([
+    'replica/control/controller.ts',
+  ]);
 });
 
 test('no source imports another', () => {

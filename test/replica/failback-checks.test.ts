@@ -24,7 +24,7 @@ function newContext() {
 function standbyOf(context: ReturnType<typeof newContext>, commit: number, isLeading = false) {
   const nothing = async () => undefined;
   const parts = {
-    isOffline: true,
+    disconnect: nothing,
     log: { lastIndex: 50 },
     link: { node: { commit }, leaderCommit: { rate: 0, msSinceCaughtUp: 0 }, members: [] },
     clientPorts: {},
@@ -43,7 +43,7 @@ function standbyOf(context: ReturnType<typeof newContext>, commit: number, isLea
     ended: signal,
   };
   const removal = new AbortController();
-  return new PromotableStandby(context, { ...parts, removed: removal.signal } as never);
+  return new PromotableStandby(context, { ...parts, removed: removal.signal } as never, false);
 }
 
 test.each([

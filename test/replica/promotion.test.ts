@@ -4,6 +4,7 @@ import { expect, test, vi } from 'vitest';
 import type { ByteString } from '../../src/base/model/bytes.ts';
 import type { ClientStreams } from '../../src/mirror/source/database-sizes.ts';
 import type { Problem } from '../../src/replica/core/readiness.ts';
+import { alreadyPromoted } from '../../src/replica/core/role.ts';
 import { Promoter } from '../../src/replica/promote/promoter.ts';
 import { type Promotable, ReplicaPromotion } from '../../src/replica/promote/promotion.ts';
 import type { DirectWrite } from '../../src/replica/session/direct-writes.ts';
@@ -248,12 +249,11 @@ test('a promotion that is requested before a session is open waits for it', asyn
   expect(queue.current?.status).toMatchObject({ step: 'done', complete: false });
 });
 
-test('queued and later requests are refused at once if the standby is already promoted', () => {
+test('a waiting promotion reports why it was refused', () => {
   const { queue, promoter } = promoterOf(undefined);
   queue.begin({ ...FINISH_REQUEST });
-  promoter.onAlreadyPromoted();
+  promoter.refuseWaiting(alreadyPromoted);
   expect(queue.current?.status?.error?.code).toBe('STANDBY_REMOVED');
-  expect(() => queue.begin({ ...FINISH_REQUEST })).toThrow('already been promoted');
 });
 
 test('a waiting promotion that was cancelled does not start with the session', async () => {

@@ -1,3 +1,4 @@
+import type { SyncerError } from '../../base/errors/errors.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { RunContext } from '../../config/context.ts';
 import { verifyFormerLearner } from '../../sources/raft/former-learner.ts';
@@ -26,6 +27,7 @@ interface HistoryCheck {
   /** The learner through which the standby received its entries, if any. */
   readonly formerId: bigint | undefined;
   readonly signal: AbortSignal;
+  readonly onRetry: (error: SyncerError) => void;
 }
 
 /**
@@ -33,14 +35,14 @@ interface HistoryCheck {
  * Retries while the source is unreachable. Throws SOURCE_HISTORY_DIVERGED.
  */
 export async function verifySourceHistory(
-  { config: { sourcePeers }, logger, errors }: RunContext,
-  { source: { http }, learner: membership, formerId, signal }: HistoryCheck,
+  { config: { sourcePeers }, logger }: RunContext,
+  { source: { http }, learner: membership, formerId, signal, onRetry }: HistoryCheck,
 ): Promise<void> {
   if (formerId === undefined) return;
   await retry(() => verifyFormerLearner({ http, sourcePeers, membership, formerId, signal }), {
     logger,
     signal,
     what: 'check whether the source knows the previous learner',
-    onRetry: error => void errors.record(error),
+    onRetry,
   });
 }

@@ -12,8 +12,10 @@ import { formatId, type PeerHttp } from '../../transport/peer-http.ts';
 import type { PeerServer } from '../../transport/server.ts';
 import { isVirtual, requireDistinctIdSuffixes } from '../cluster/standby-cluster.ts';
 import { termLimitAfter } from '../core/claim.ts';
+import { failbackRefused } from '../core/role.ts';
 import { openPeerClient } from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
+import { isMarkedPromoted } from '../records/end-markers.ts';
 import { readRecordedClusters, readRecordSummary } from '../records/leader-record.ts';
 import { readPromotionFacts } from '../records/promotion-facts.ts';
 import type { PlannedCluster, SwitchoverPlan } from '../records/switchover-record.ts';
@@ -71,13 +73,15 @@ export async function planFailback(
 ): Promise<CheckedFailback> {
   const { config, logger } = context;
   const { dataDir } = config;
-  if ((await dataDir.standbyPromoted.read()) === undefined)
-    throw refused(
+  if (!(await isMarkedPromoted(dataDir)))
+    throw failbackRefused(
       'the standby has not been promoted: to swap two healthy clusters, use `etcd-syncer switchover`',
     );
   const recorded = await readRecordedClusters(dataDir.standby);
   if (recorded === undefined)
-    throw refused(`${dataDir.standby} is missing or corrupt, so the clusters cannot be identified`);
+    throw failbackRefused(
+      `${dataDir.standby} is missing or corrupt, so the clusters cannot be identified`,
+    );
   const facts = await readPromotionFacts(dataDir);
   using sourcePeers = await openPeerClient(peerFilesOf(config), logger);
   using standbyPeers = await openPeerClient(standbyFilesOf(config), logger);
@@ -161,10 +165,6 @@ export async function planFailback(
   };
 }
 
-export function refused(reason: string): SyncerError {
-  return new SyncerError('FAILBACK_REFUSED', reason);
-}
-
 interface Survey extends ClusterView {
   readonly real: readonly Member[];
   readonly problems: readonly string[];
@@ -183,10 +183,10 @@ async function survey(
       error.code === 'SOURCE_UNAUTHORISED'
         ? 'accept the configured login, so repeat any change of that password there'
         : 'be running and have a leader';
-    throw refused(`the ${side} must ${need}: ${error.message}`);
+    throw failbackRefused(`the ${side} must ${need}: ${error.message}`);
   });
   if (view?.clusterId !== clusterId)
-    throw refused(
+    throw failbackRefused(
       `the ${side} was cluster ${formatId(clusterId)}, but its URLs now lead to cluster ${formatId(view?.clusterId ?? 0n)}`,
     );
   const isReal = (member: Member): boolean =>

@@ -8,6 +8,7 @@ import type { Route } from '../../server/http/routes.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import { readSharedFiles, type SharedFiles } from '../records/shared-files.ts';
+import type { CommitGate, SessionProgress } from '../session/commit-gate.ts';
 import {
   encodeUpdate,
   FEED_PATH,
@@ -15,7 +16,6 @@ import {
   POLL_MS,
   type Poll,
   type Update,
-  type UpdateHeader,
 } from './feed-format.ts';
 
 const READ_BYTES = 4 * 1024 * 1024;
@@ -48,7 +48,7 @@ interface Follower {
  * file before it takes effect, unless it needs more than ACK_TIMEOUT_MS. It then has everything
  * that the standby's members have, and can take over even if the source is dead.
  */
-export class Feed {
+export class Feed implements CommitGate {
   readonly #options: FeedOptions;
   /** Tells this feed's file versions from those of an earlier one. */
   readonly #id = randomUUID();
@@ -61,10 +61,7 @@ export class Feed {
   readonly #reads = new SerialQueue();
   #includesRecord = false;
   #isClosed = false;
-  /** Called when `acknowledged` may have advanced. */
-  onAcknowledged: () => void = () => undefined;
-  confirmed: () => number = () => 0;
-  caughtUp: () => UpdateHeader['caughtUp'] = () => undefined;
+  #session: SessionProgress | undefined;
 
   constructor(options: FeedOptions) {
     this.#options = options;
@@ -82,26 +79,21 @@ export class Feed {
     return lowest;
   }
 
-  /** Makes the entries up to `index` available. They must be committed and on disk. */
+  attach(session: SessionProgress): void {
+    this.#session = session;
+  }
+
   offer(index: number): void {
     if (index <= this.#commit) return;
     this.#commit = index;
     this.#changed.notify();
   }
 
-  /**
-   * Makes `shareFiles` send the leader's record too. Call this once the session leads or has ended
-   * replication. Until then, the passive instances' records may be better than this one's.
-   */
   includeRecord(): void {
     this.#includesRecord = true;
   }
 
-  /**
-   * Call this after writing or deleting a shared file (shared-files.ts), and before acting on it.
-   * Resolves once the passive instances have stored the files and all offered entries, or have been
-   * left behind. Throws DATA_DIR.
-   */
+  /** Resolves once the passive instances have stored everything, or have been left behind. */
   async shareFiles(): Promise<void> {
     const version = await this.#reads.run(async () => {
       this.#files = await readSharedFiles(this.#options.dataDir, this.#includesRecord);
@@ -160,13 +152,13 @@ export class Feed {
       follower.isSynchronous = true;
       logger.info({ index: commit }, 'a passive instance has caught up');
     }
-    const caughtUp = this.caughtUp();
+    const caughtUp = this.#session?.caughtUp();
     return {
       format: 1,
       base,
       isReset,
       commit,
-      confirmed: this.confirmed(),
+      confirmed: this.#session?.confirmed() ?? 0,
       entries,
       files: isComplete && version !== follower.version ? files : {},
       version: isComplete ? `${this.#id}/${version}` : request.version,
@@ -196,7 +188,7 @@ export class Feed {
 
   #acknowledge(): void {
     this.#changed.notify();
-    this.onAcknowledged();
+    this.#session?.onAcknowledged();
   }
 }
 

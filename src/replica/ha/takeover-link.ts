@@ -1,18 +1,14 @@
 import { SyncerError } from '../../base/errors/errors.ts';
+import type { RunContext } from '../../config/context.ts';
 import { type Message, MessageType } from '../../etcd/wire/types.ts';
 import type { StandbyCluster } from '../cluster/standby-cluster.ts';
 import { HeldRequests } from '../core/held-requests.ts';
 import { Takeover } from '../core/takeover.ts';
-import {
-  type StandbyHandlers,
-  StandbyLink,
-  type StandbyLinkOptions,
-} from '../peer/standby-link.ts';
+import { StandbyConnection, type StandbyConnectionOptions } from '../peer/standby-connection.ts';
 
 const TICK_MS = 25;
 
-type Options = Omit<StandbyLinkOptions, keyof StandbyHandlers> &
-  Pick<StandbyHandlers['events'], 'onStranger'>;
+type Options = Omit<StandbyConnectionOptions, 'intercept'>;
 
 /**
  * An instance's connection to the standby under --ha. It is open while the instance is passive,
@@ -20,29 +16,17 @@ type Options = Omit<StandbyLinkOptions, keyof StandbyHandlers> &
  * not reconnect.
  */
 export class TakeoverLink {
-  readonly link: StandbyLink;
+  readonly connection: StandbyConnection;
   readonly #options: Options;
   #takeover: Takeover | undefined;
   #timer: NodeJS.Timeout | undefined;
-  #session: StandbyHandlers | undefined;
   /** Client requests that the members sent before the session led; undefined once it does. */
   #held: HeldRequests<Message> | undefined = new HeldRequests();
 
-  constructor(options: Options) {
+  constructor(context: RunContext, options: Options) {
     this.#options = options;
-    this.link = new StandbyLink({
-      ...options,
-      forwardLeaseRequest: async (path, body) =>
-        await this.#session?.forwardLeaseRequest(path, body),
-      events: {
-        onMessage: message => this.#receive(message),
-        onConnected: member => this.#session?.events.onConnected(member),
-        onDisconnected: member => this.#session?.events.onDisconnected(member),
-        onRemoved: () => this.#session?.events.onRemoved(),
-        onNotDialed: () => this.#session?.events.onNotDialed(),
-        onStranger: options.onStranger,
-      },
-    });
+    const intercept = (message: Message): void => this.#receive(message);
+    this.connection = new StandbyConnection(context, { ...options, intercept });
   }
 
   /** The standby's membership, with this instance's virtual member first. */
@@ -58,7 +42,7 @@ export class TakeoverLink {
   /** Why the members could not elect this instance; undefined if a majority is connected. */
   get failure(): SyncerError | undefined {
     const { real } = this.cluster;
-    const connected = real.filter(({ id }) => this.link.links.get(id)?.isConnected);
+    const connected = real.filter(({ id }) => this.connection.link.links.get(id)?.isConnected);
     if (connected.length > real.length / 2) return undefined;
     const text = `${connected.length} of ${real.length} standby members are connected to it`;
     return new SyncerError('STANDBY_UNREACHABLE', text);
@@ -77,7 +61,10 @@ export class TakeoverLink {
     const members = real.map(({ id }) => id);
     const takeover = new Takeover({ id: virtual[0].id, members, random: Math.random });
     this.#takeover = takeover;
-    this.#timer = setInterval(() => this.#send(takeover.tick(performance.now())), TICK_MS);
+    this.#timer = setInterval(
+      () => this.connection.send(takeover.tick(performance.now())),
+      TICK_MS,
+    );
   }
 
   /** Stops the campaign, or the heartbeats of a won one. */
@@ -86,25 +73,18 @@ export class TakeoverLink {
     this.#takeover = undefined;
   }
 
-  /** Passes all further events to a session, and tells it which members are connected. */
-  attach(session: StandbyHandlers): void {
-    this.#session = session;
-    for (const [id, { isConnected }] of this.link.links)
-      if (isConnected) session.events.onConnected(id);
-  }
-
   /** Call this when the session leads. Passes it the requests that have been waiting for that. */
   release(): void {
     this.withdraw();
     this.#held?.dropExpired(performance.now());
     const held = this.#held?.take() ?? [];
     this.#held = undefined;
-    for (const message of held) this.#session?.events.onMessage(message);
+    for (const message of held) this.connection.deliver(message);
   }
 
   async stop(): Promise<void> {
     this.withdraw();
-    await this.link.stop();
+    await this.connection.link.stop();
   }
 
   #receive(message: Message): void {
@@ -114,11 +94,7 @@ export class TakeoverLink {
       this.#held.add(message, performance.now());
       return;
     }
-    this.#send(this.#takeover?.step(message, performance.now()) ?? []);
-    this.#session?.events.onMessage(message);
-  }
-
-  #send(messages: readonly Message[]): void {
-    for (const message of messages) this.link.links.get(message.to)?.send(message);
+    this.connection.send(this.#takeover?.step(message, performance.now()) ?? []);
+    this.connection.deliver(message);
   }
 }

@@ -1,3 +1,4 @@
+import type { SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { type TlsFiles, TlsSource } from '../../base/tls/tls.ts';
 import { PeerHttp } from '../../transport/peer-http.ts';
@@ -8,8 +9,13 @@ export interface PeerClient extends Disposable {
   readonly tls: TlsSource;
 }
 
-export async function openPeerClient(files: TlsFiles, logger: Logger): Promise<PeerClient> {
-  const tls = await TlsSource.open(files, logger);
+/** @param onError called if the files cannot be reloaded */
+export async function openPeerClient(
+  files: TlsFiles,
+  logger: Logger,
+  onError?: (error: SyncerError) => void,
+): Promise<PeerClient> {
+  const tls = await TlsSource.open(files, logger, onError);
   const http = new PeerHttp(tls);
   const close = (): void => {
     http.close();

@@ -30,14 +30,9 @@ export interface StandbyLinkEvents {
   onStranger(error: SyncerError): void;
 }
 
-export interface StandbyHandlers {
-  readonly forwardLeaseRequest: VirtualMemberRoutesOptions['forwardLeaseRequest'];
-  readonly events: StandbyLinkEvents;
-}
-
 export interface StandbyLinkOptions
-  extends StandbyHandlers,
-    Pick<VirtualMemberRoutesOptions, 'describeInstance'> {
+  extends Pick<VirtualMemberRoutesOptions, 'describeInstance' | 'forwardLeaseRequest'> {
+  readonly events: StandbyLinkEvents;
   readonly cluster: StandbyCluster;
   readonly listenUrls: readonly string[];
   /** True if the leading virtual member's address belongs to another instance. */

@@ -3,8 +3,9 @@ import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import type { RecordedError } from '../../base/errors/error-log.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { ModeContext } from '../../server/mode.ts';
-import { FINISH_REQUEST } from '../../server/promotion/queue.ts';
+import { FINISH_REQUEST, type PromotionQueue } from '../../server/promotion/queue.ts';
 import type { PromotionRequest } from '../../server/promotion/types.ts';
+import type { PromotionStage } from '../core/role.ts';
 import { type Promotable, ReplicaPromotion } from './promotion.ts';
 import { WaitingPromotion } from './waiting-promotion.ts';
 
@@ -28,16 +29,9 @@ type PromoterContext = Pick<ModeContext, 'promotions' | 'logger' | 'signal'> & {
  */
 export class Promoter {
   readonly #context: PromoterContext;
-  #wasPromoted = false;
 
   constructor(context: PromoterContext) {
     this.#context = context;
-  }
-
-  /** True while a request is waiting for a session. */
-  get isWaiting(): boolean {
-    const { current } = this.#context.promotions;
-    return current instanceof WaitingPromotion && !current.isFinished;
   }
 
   /** Refuses the request that is waiting for a session, if there is one. */
@@ -60,7 +54,6 @@ export class Promoter {
    */
   start(request: PromotionRequest, standby: Promotable | undefined): void {
     rejectMirrorOptions(request);
-    if (this.#wasPromoted) throw alreadyPromoted();
     // Only a dry run can still be in progress. It changes nothing, so it can be cancelled.
     this.#context.promotions.current?.cancel();
     if (standby === undefined) this.#enqueue(request);
@@ -78,15 +71,6 @@ export class Promoter {
     else if (current?.isFinished === false) this.#run(current.request, standby);
   }
 
-  /**
-   * Rejects all promotions, because an earlier process has completed one and no session will be
-   * opened.
-   */
-  onAlreadyPromoted(): void {
-    this.#wasPromoted = true;
-    this.refuseWaiting(alreadyPromoted);
-  }
-
   #run(request: PromotionRequest, standby: Promotable): void {
     const { promotions, logger, signal } = this.#context;
     const previous = promotions.idle();
@@ -99,7 +83,7 @@ export class Promoter {
   }
 
   /**
-   * Makes the request the current promotion without marking it as running. `ReplicaMode` waits for
+   * Makes the request the current promotion without marking it as running. The controller waits for
    * running promotions before it opens a session, so the two would wait for each other.
    */
   #enqueue(request: PromotionRequest): void {
@@ -110,11 +94,16 @@ export class Promoter {
   }
 }
 
-function alreadyPromoted(): SyncerError {
-  return new SyncerError(
-    'STANDBY_REMOVED',
-    'the standby has already been promoted and has its own leader',
-  );
+export function promotionStage({ current }: PromotionQueue): PromotionStage {
+  if (current === undefined) return 'none';
+  if (current.isRecorded) return current.isFinished ? 'done' : 'recorded';
+  if (current.isFinished) return 'dismissed';
+  if (current instanceof WaitingPromotion) return 'waiting';
+  return current.request.dryRun ? 'dry-run' : 'running';
+}
+
+export function isFailoverRequested({ current }: PromotionQueue): boolean {
+  return current?.isFinished === false && current.request.acceptLoss && !current.request.dryRun;
 }
 
 function notConnected(last: RecordedError | undefined): SyncerError {

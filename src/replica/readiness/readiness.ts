@@ -52,8 +52,7 @@ export interface ReadinessParts {
   readonly hashes: Pick<HashChecker, 'findDifference'>;
   /** Problems with the clients' keepalives and tokens: the acute ones at `nowMs`, or else all. */
   readonly requestProblems: (nowMs?: number) => readonly Problem[];
-  /** undefined without --ha. */
-  readonly feed: { shareFiles(): Promise<void> } | undefined;
+  readonly gate: { shareFiles(): Promise<void> };
   /** Aborted when the session ends. */
   readonly signal: AbortSignal;
 }
@@ -304,7 +303,7 @@ export class Readiness {
     const file = config.dataDir.standbyDiffers;
     this.#difference = difference;
     await (difference === undefined ? file.remove() : file.write(difference))
-      .then(() => this.#parts.feed?.shareFiles())
+      .then(() => this.#parts.gate.shareFiles())
       .catch((error: unknown) => errors.report(toSyncerError(error)));
   }
 

@@ -32,22 +32,28 @@ export async function markStandbyPromoted({ standbyPromoted }: DataDir): Promise
   await standbyPromoted.write(`promoted at ${new Date().toISOString()}`);
 }
 
-/**
- * Prevents a start if a marker file exists: throws STANDBY_DIVERGED after a divergence, and
- * STANDBY_REMOVED after a promotion. That code refers to etcd-syncer's removal from the standby,
- * which is part of a promotion.
- */
-export async function requireNoEndMarker({
+export async function isMarkedPromoted({ standbyPromoted }: DataDir): Promise<boolean> {
+  return (await standbyPromoted.read()) !== undefined;
+}
+
+export interface EndMarkers {
+  readonly isPromoted: boolean;
+  /** STANDBY_DIVERGED, or STANDBY_REMOVED because a promotion removes the virtual members. */
+  readonly error: SyncerError;
+}
+
+/** Returns undefined if there is no marker. */
+export async function readEndMarkers({
   standbyDiverged,
   standbyPromoted,
-}: DataDir): Promise<void> {
-  const failback =
-    '. To make the old source the standby, start etcd-syncer with --after-promote and run `etcd-syncer failback`';
-  for (const [file, code, advice] of [
-    [standbyDiverged, 'STANDBY_DIVERGED', ''],
-    [standbyPromoted, 'STANDBY_REMOVED', failback],
-  ] as const) {
-    const marker = await file.read();
-    if (marker !== undefined) throw new SyncerError(code, `${file.path}: ${marker}${advice}`);
+}: DataDir): Promise<EndMarkers | undefined> {
+  const [diverged, promoted] = [await standbyDiverged.read(), await standbyPromoted.read()];
+  const isPromoted = promoted !== undefined;
+  if (diverged !== undefined) {
+    const text = `${standbyDiverged.path}: ${diverged}`;
+    return { isPromoted, error: new SyncerError('STANDBY_DIVERGED', text) };
   }
+  if (!isPromoted) return undefined;
+  const text = `${standbyPromoted.path}: ${promoted}. To make the old source the standby, start etcd-syncer with --after-promote and run \`etcd-syncer failback\``;
+  return { isPromoted, error: new SyncerError('STANDBY_REMOVED', text) };
 }

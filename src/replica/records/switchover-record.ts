@@ -46,7 +46,7 @@ export interface SwitchoverRecord {
   readonly failback?: PendingFailback | undefined;
 }
 
-/** An unfinished failback (../failback/coordinator.ts). From `seeding` on, `count` includes it. */
+/** An unfinished failback (../failback/steps.ts). From `seeding` on, `count` includes it. */
 export interface PendingFailback {
   /** With the clusters in their roles before the promotion. */
   readonly plan: SwitchoverPlan;

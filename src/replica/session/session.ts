@@ -1,16 +1,18 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import type { TlsSource } from '../../base/tls/tls.ts';
 import { untilAborted } from '../../base/util/pause.ts';
+import { required } from '../../base/util/required.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { RunContext } from '../../config/context.ts';
-import { standbyAdvertiseUrls } from '../../config/own-urls.ts';
 import { CatchUp } from '../../server/status/catch-up.ts';
 import { LagClock } from '../../server/status/lag.ts';
 import type { LearnerMembership } from '../../sources/raft/learner-member.ts';
 import { isRequestOf, requestId } from '../../sources/raft/request-id.ts';
+import type { SourceAccess } from '../../sources/raft/source-access.ts';
 import { SourceLink } from '../../sources/raft/source-link.ts';
+import type { Storage } from '../../storage/data-dir/storage.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import { PeerHttp, peerHeaders } from '../../transport/peer-http.ts';
-import { isOwn } from '../cluster/own-members.ts';
 import {
   isVirtual,
   requireDistinctIdSuffixes,
@@ -20,8 +22,9 @@ import {
 import { clusterVersionRequest } from '../cluster/versions.ts';
 import type { LeaderRecord } from '../core/types.ts';
 import { FAST_POLL_MS, StandbyMembers } from '../membership/standby-members.ts';
-import { notDialed, type StandbyHandlers, StandbyLink } from '../peer/standby-link.ts';
-import { PromotableStandby } from '../promote/promotable-standby.ts';
+import type { ClientPortsOptions } from '../peer/client-ports.ts';
+import type { StandbyConnection } from '../peer/standby-connection.ts';
+import { notDialed, type StandbyLink } from '../peer/standby-link.ts';
 import { HashChecker } from '../readiness/hash-checker.ts';
 import { Readiness } from '../readiness/readiness.ts';
 import { markStandbyDiverged } from '../records/end-markers.ts';
@@ -30,11 +33,11 @@ import { Forwarder } from '../requests/forwarder.ts';
 import { Seeder } from '../seeding/seeder.ts';
 import { SnapshotSender } from '../seeding/snapshot-sender.ts';
 import { WatchReset } from '../seeding/watch-reset.ts';
+import type { CommitGate } from './commit-gate.ts';
 import { DirectWrites } from './direct-writes.ts';
 import { IndexLeveler } from './index-leveler.ts';
 import { ReplicaMonitor } from './monitor.ts';
-import type { ActiveInstance, Handover, ReplicaSessionOptions } from './session-options.ts';
-import { StandbyNode } from './standby-node.ts';
+import { StandbyNode, type StandbyNodeOptions } from './standby-node.ts';
 import { VersionChecker } from './version-checker.ts';
 
 /** Interval between version checks. Members of either cluster may be upgraded at any time. */
@@ -46,41 +49,63 @@ const WRITE_SCAN_MS = 1_000;
  */
 const LOST_ELECTION_TIMEOUTS = 5;
 
+export interface ReplicaSessionOptions {
+  readonly source: SourceAccess;
+  /** The TLS identity for the standby, which usually has a different CA than the source. */
+  readonly standbyTls: TlsSource;
+  readonly storage: Storage;
+  readonly learner: LearnerMembership;
+  readonly cluster: StandbyCluster;
+  /** It may be started already. The session stops it. */
+  readonly connection: StandbyConnection;
+  readonly gate: CommitGate;
+  /** True to run without a connection to the source, from the local log alone. */
+  readonly isOffline: boolean;
+  /** Runs before the session connects to the source. It must call `leadWithoutSource`. */
+  readonly beforeSource: ((session: ReplicaSession) => Promise<void>) | undefined;
+  /** Additional rules for the leader's elections. */
+  readonly election: Pick<StandbyNodeOptions, 'claim' | 'holdsTakeover' | 'confirmYield'>;
+  /** Called after each write of the leader's record, before it takes effect. */
+  readonly onRecord?: (() => Promise<void>) | undefined;
+  /** Aborted to stop the session. */
+  readonly signal: AbortSignal;
+}
+
 /**
  * Replicates the source to one fixed membership of the standby. It wires together three parts:
  * `link`, the learner that receives the source's log; `standby`, the transport of the virtual
- * members, which etcd-syncer impersonates in the standby's cluster; and `node`, the raft leader
- * that passes entries from one to the other.
+ * members; and `node`, the raft leader that passes entries from one to the other.
  */
 export class ReplicaSession {
+  readonly options: ReplicaSessionOptions;
   readonly link: SourceLink;
   readonly standby: StandbyLink;
   readonly node: StandbyNode;
   readonly hashes: HashChecker;
   readonly sender: SnapshotSender;
+  readonly watchReset: WatchReset;
   readonly directWrites: DirectWrites;
-  readonly promotable: PromotableStandby;
   readonly monitor: ReplicaMonitor;
   readonly members: StandbyMembers;
   readonly readiness: Readiness;
   readonly forwarder: Forwarder;
   readonly leveler: IndexLeveler;
   readonly #context: RunContext;
-  readonly #options: ReplicaSessionOptions;
   readonly #lag = new LagClock();
   readonly #catchUp: CatchUp;
   readonly #end = new AbortController();
-  /** Aborted when a switchover stops the learner, while the session continues. */
+  /** Aborted when the session is stopped, or ends by itself. */
+  readonly #signal: AbortSignal;
   readonly #sourceLeft = new AbortController();
-  /** The session's handlers for the events of `standby`. */
-  readonly #handlers: StandbyHandlers;
-  /** Aborted when the standby has removed the last virtual member. */
+  readonly #disconnection = new AbortController();
   readonly #removed = new AbortController();
   /** The HTTP client for the standby's peer ports. */
   readonly #http: PeerHttp;
   readonly #versions: VersionChecker;
-  /** When the claim ended, before which the source cannot be lost; Infinity during the claim. */
-  #claimEndedMs: number;
+  /** True until `leadWithoutSource` has ended. */
+  #isAwaitingSource: boolean;
+  /** When it ended. The source's silence counts from then. */
+  #sourceDueMs = Number.NEGATIVE_INFINITY;
   #nextCluster: StandbyCluster | undefined;
   /** The error that ended the session; undefined after a normal stop. */
   #failure: SyncerError | undefined;
@@ -91,41 +116,18 @@ export class ReplicaSession {
     record: LeaderRecord | undefined,
   ) {
     const { config, logger, errors } = context;
-    const { source, storage, learner, cluster, ha, signal } = options;
-    const { client } = source;
-    if (client === undefined)
-      throw new SyncerError('INTERNAL', 'no client is configured for the source');
+    const { source, storage, learner, cluster, gate, isOffline, beforeSource } = options;
+    const { log, snapshots } = storage;
+    const client = required(source.client, "the source's client");
+    const signal = AbortSignal.any([options.signal, this.#end.signal]);
+    this.options = options;
     this.#context = context;
-    this.#options = options;
-    this.#claimEndedMs = options.handover ? Number.POSITIVE_INFINITY : Number.NEGATIVE_INFINITY;
-    const until = AbortSignal.any([signal, this.#end.signal]);
-    const fail = (error: SyncerError): void => this.#fail(error);
+    this.#signal = signal;
+    this.#isAwaitingSource = beforeSource !== undefined;
+    if (isOffline) this.#disconnection.abort();
+
     this.#catchUp = new CatchUp(logger, () => undefined);
-    this.link = new SourceLink(context, {
-      membership: learner,
-      source,
-      storage,
-      signal: AbortSignal.any([until, this.#sourceLeft.signal]),
-      isIgnored: isVirtual,
-      snapshotOut: undefined,
-      isCaughtUp: () => true,
-      onCommitted: commit => {
-        this.#lag.committed(commit, performance.now());
-        this.#advanceCommit();
-      },
-      onDurable: () => this.#advanceCommit(),
-      onLeaderCommit: () => {
-        const { index, isMissing } = this.link.leaderCommit;
-        this.#lag.committed(index, performance.now());
-        this.#catchUp.sourceCommitted(index, isMissing);
-        this.directWrites.startAfter(index);
-      },
-      checkpoint: undefined,
-      onSnapshot: () => undefined,
-      onV2Keys: () => undefined,
-      onLogFull: () => this.monitor.appendDropped(),
-      onFailed: fail,
-    });
+    this.link = this.#createSourceLink();
     this.forwarder = new Forwarder({
       link: this.link,
       http: source.http,
@@ -133,186 +135,53 @@ export class ReplicaSession {
       hasSource: () => !(this.hasEndedReplication || this.#sourceLeft.signal.aborted),
       report: error => errors.report(error),
     });
-    this.directWrites = new DirectWrites(storage.log, this.#forwarders);
-    const http = new PeerHttp(options.standbyTls);
-    this.#http = http;
-    this.#handlers = {
-      forwardLeaseRequest: (path, requestBody) => this.forwarder.leaseRequest(path, requestBody),
-      events: {
-        onMessage: message => this.node.received(message),
-        onConnected: member => this.node.connected(member),
-        onDisconnected: member => this.node.disconnected(member),
-        onRemoved: () => this.#onRemoved(),
-        onNotDialed: () => errors.report(notDialed(cluster)),
-        onStranger: error => void errors.record(error),
-      },
-    };
-    this.standby =
-      options.handover?.fencer.link ??
-      ha?.takeover?.link ??
-      new StandbyLink({
-        cluster,
-        describeInstance: ha?.describeInstance,
-        isLeaderElsewhere: config.ha && !isOwn(cluster.virtual[0], standbyAdvertiseUrls(config)),
-        listenUrls: config.standbyListenPeerUrls,
-        http,
-        tls: options.standbyTls,
-        allowed: {
-          commonNames: config.peerCertAllowedCn,
-          hostnames: config.peerCertAllowedHostname,
-        },
-        logger,
-        ...this.#handlers,
-      });
-    this.hashes = new HashChecker({
-      source: {
-        clusterId: learner.clusterId,
-        http: source.http,
-        members: () => this.link.dialedMembers,
-        leader: () => this.link.learner.leader,
-      },
-      standby: { clusterId: cluster.clusterId, http, members: () => cluster.real },
-      isFollowing: member => this.node.leader.isFollowing(member),
-      intervalSeconds: config.checkInterval,
-      logger,
-      report: error => errors.report(error),
-      onDiverged: error => {
-        if (!this.hasEndedReplication) void markStandbyDiverged(config.dataDir, error).then(fail);
-      },
-      signal: until,
-    });
-    this.members = new StandbyMembers(context, {
-      http,
-      cluster,
-      source: learner.clusterId,
-      isFollowing: member => this.node.leader.isFollowing(member),
-      isConnected: member => this.standby.links.get(member)?.isConnected === true,
-      inject: data => (this.hasEndedReplication ? undefined : this.node.add(data)),
-    });
-    const [{ id, peerUrls }, ...others] = cluster.virtual;
-    this.#versions = new VersionChecker({
-      source: () => this.link.versions,
-      standby: this.standby.versions,
-      members: cluster.real,
-      raiseClusterVersion: version => this.node.add(clusterVersionRequest(version, requestId(id))),
-      report: error => errors.report(error),
-      onFailed: fail,
-    });
-    const identity = { clusterId: cluster.clusterId, memberId: id, peerUrls };
-    const scope = {
-      source: learner.clusterId,
-      standby: cluster.clusterId,
-      learner: learner.memberId,
-      leader: id,
-    };
-    const { dir } = storage.snapshots;
-    const headers = (): Record<string, string> => peerHeaders(identity, this.#version);
-    const senderOptions = { dir, http, from: id, headers, signal: until };
-    const sender = new SnapshotSender(senderOptions, 'for-standby');
+    this.directWrites = new DirectWrites(log, this.forwarders);
+
+    this.#http = new PeerHttp(options.standbyTls);
+    this.standby = options.connection.link;
+    this.hashes = this.#createHashChecker();
+    this.members = this.#createMembers();
+    this.#versions = this.#createVersionChecker();
+
     const clusterVersion = (): string => this.#versions.clusterVersion;
-    this.sender = sender;
+    this.sender = this.#createSender('for-standby');
     const seeder = new Seeder({
       client,
       sizes: source.sizes,
-      snapshots: storage.snapshots,
-      sender,
+      snapshots,
+      sender: this.sender,
       members: () => this.members.forSnapshot(),
       clusterVersion,
       logger,
-      signal: until,
+      signal,
     });
-    const file = config.dataDir.standbySnapshot;
-    const clientPorts = { members: cluster.real, http, peerTls: options.standbyTls };
-    const watchReset = new WatchReset(context, {
-      clientPorts,
-      file,
-      dir,
-      sender: new SnapshotSender(senderOptions, 'watch-reset'),
+    this.watchReset = new WatchReset(context, {
+      clientPorts: this.clientPorts,
+      file: config.dataDir.standbySnapshot,
+      dir: snapshots.dir,
+      sender: this.#createSender('watch-reset'),
       clusterVersion,
     });
-    this.node = new StandbyNode({
-      id,
-      others: others.map(other => other.id),
-      members: cluster.real,
-      record,
-      claim: options.handover?.claim,
-      holdsTakeover: () => ha?.takeover?.isHeld === true,
-      confirmYield: ha && (() => this.promotable.hasMarked || ha.confirmYield()),
-      write: async next => {
-        this.leveler.recorded(next);
-        const members = this.link.members.map(member => member.id);
-        await writeRecord(config.dataDir.standby, { ...scope, members }, next);
-        const hasJustEnded = next.ended !== undefined && record?.ended === undefined;
-        if (this.node.leader.isLeading || hasJustEnded) ha?.feed.includeRecord();
-        // A failover may end replication beyond the source's last known commit index.
-        ha?.feed.offer(next.ended ?? 0);
-        await Promise.all([ha?.feed.shareFiles(), options.handover?.onRecord()]);
-      },
-      forward: config.forwardWrites ? data => this.forwarder.write(data) : undefined,
-      requestId: () => requestId(id),
-      onCompaction: (index, revision) => this.hashes.compacted(index, revision),
-      log: storage.log,
-      maxLogBytes: config.logMaxSize,
-      source: this.link,
-      transports: this.standby.links,
-      seeder,
-      watchReset,
-      guardsOf: () => ({
-        checksNested: this.#versions.standbyChecksNested,
-        isAwaited: request => this.#forwarders.some(member => isRequestOf(request, member)),
-      }),
-      isSourceLost: () => this.isSourceLost,
-      highestRevision: () => this.hashes.highestRevision(),
-      versionOf: member => this.standby.versions.versionOf(member),
-      savedRevision: config.dataDir.standbySaved,
-      logger,
-      note: error => void errors.record(error),
-      report: error => errors.report(error),
-      onFailed: fail,
-      signal: until,
-    });
+
+    this.node = this.#createNode(record, seeder);
+    const { node, link, forwarder, sender, hashes } = this;
     this.leveler = new IndexLeveler(context, {
-      node: this.node,
-      forwarder: this.forwarder,
-      log: storage.log,
+      node,
+      forwarder,
+      log,
       learner: learner.memberId,
-      signal: until,
+      signal,
     });
     this.readiness = new Readiness(context, {
-      requestProblems: nowMs => [...this.forwarder.problems, ...this.leveler.problems(nowMs)],
+      requestProblems: nowMs => [...forwarder.problems, ...this.leveler.problems(nowMs)],
       source: { clusterId: learner.clusterId, client, http: source.http, peerTls: source.peerTls },
-      standby: { clusterId: cluster.clusterId, ...clientPorts },
-      node: this.node,
-      hashes: this.hashes,
-      feed: ha?.feed,
-      signal: until,
+      standby: { clusterId: cluster.clusterId, ...this.clientPorts },
+      node,
+      hashes,
+      gate,
+      signal,
     });
-    this.monitor = new ReplicaMonitor(context, {
-      log: storage.log,
-      link: this.link,
-      node: this.node,
-      seeder,
-      sender,
-      signal: until,
-    });
-    this.promotable = new PromotableStandby(context, {
-      source,
-      learner,
-      cluster,
-      log: storage.log,
-      isOffline: options.isOffline,
-      link: this.link,
-      node: this.node,
-      hashes: this.hashes,
-      readiness: this.readiness,
-      directWrites: this.directWrites,
-      watchReset,
-      clientPorts,
-      forwarders: this.#forwarders,
-      ended: this.#end.signal,
-      removed: this.#removed.signal,
-      feed: ha?.feed,
-    });
+    this.monitor = new ReplicaMonitor(context, { log, link, node, seeder, sender, signal });
   }
 
   /**
@@ -343,15 +212,15 @@ export class ReplicaSession {
   }
 
   get learner(): LearnerMembership {
-    return this.#options.learner;
+    return this.options.learner;
   }
 
   get cluster(): StandbyCluster {
-    return this.#options.cluster;
+    return this.options.cluster;
   }
 
   get log(): SegmentedLog {
-    return this.#options.storage.log;
+    return this.options.storage.log;
   }
 
   /**
@@ -364,8 +233,9 @@ export class ReplicaSession {
   }
 
   get isSourceLost(): boolean {
+    if (this.#isAwaitingSource) return false;
     const timeoutMs = this.#context.config.sourceElectionTimeout * 1_000;
-    const waitingMs = Math.min(this.link.waitingMs, performance.now() - this.#claimEndedMs);
+    const waitingMs = Math.min(this.link.waitingMs, performance.now() - this.#sourceDueMs);
     return waitingMs > LOST_ELECTION_TIMEOUTS * timeoutMs;
   }
 
@@ -378,8 +248,27 @@ export class ReplicaSession {
   }
 
   /** The members whose client writes are forwarded to the source. */
-  get #forwarders(): readonly bigint[] {
+  get forwarders(): readonly bigint[] {
     return this.forwardsWrites ? this.cluster.real.map(({ id }) => id) : [];
+  }
+
+  get clientPorts(): ClientPortsOptions {
+    return { members: this.cluster.real, http: this.#http, peerTls: this.options.standbyTls };
+  }
+
+  /** Aborted when the session ends, with its error if it has failed. */
+  get ended(): AbortSignal {
+    return this.#end.signal;
+  }
+
+  /** Aborted when the standby has removed the last virtual member after the end of replication. */
+  get removed(): AbortSignal {
+    return this.#removed.signal;
+  }
+
+  /** True if the learner has given up on the source, and so cannot propose anything there. */
+  get isDisconnected(): boolean {
+    return this.#disconnection.signal.aborted;
   }
 
   get lagSeconds(): number {
@@ -392,7 +281,7 @@ export class ReplicaSession {
    */
   async run(onConnected: () => void): Promise<void> {
     const { logger } = this.#context;
-    const { signal, isOffline, handover, ha } = this.#options;
+    const { signal, isOffline, beforeSource } = this.options;
     let hashChecks: Promise<void> | undefined;
     const versionTimer = setInterval(() => this.#versions.check(), VERSION_CHECK_MS);
     const membershipTimer = setInterval(() => void this.#pollMembership(), FAST_POLL_MS);
@@ -400,8 +289,8 @@ export class ReplicaSession {
     try {
       const what = "read the standby's etcd version";
       await retry(() => this.standby.start(), { logger, signal, what });
-      if (ha !== undefined) this.#attach(ha);
-      if (handover !== undefined) await this.#claim(handover);
+      this.#attach();
+      await beforeSource?.(this);
       if (!isOffline) await this.#connectToSource();
       this.#versions.check();
       this.#advanceCommit();
@@ -410,7 +299,7 @@ export class ReplicaSession {
       void this.readiness.run();
       void this.leveler.run();
       onConnected();
-      await this.#untilStopped;
+      await untilAborted(this.#signal);
     } finally {
       clearInterval(versionTimer);
       clearInterval(membershipTimer);
@@ -425,12 +314,31 @@ export class ReplicaSession {
     if (this.#failure !== undefined) throw this.#failure;
   }
 
-  /** Treats a fenced source's log as committed up to `index`: all its members have those entries. */
-  async commitFenced(index: number): Promise<void> {
-    const feed = this.#options.ha?.feed;
-    feed?.offer(index);
-    await feed?.shareFiles();
+  /** Leads the standby before it has a source. Rejects if the session ends before `until`. */
+  async leadWithoutSource(until: AbortSignal): Promise<void> {
+    this.#advanceCommit();
+    this.node.start();
+    await untilAborted(AbortSignal.any([until, this.#signal]));
+    if (this.#failure !== undefined) throw this.#failure;
+    this.options.signal.throwIfAborted();
+    this.#isAwaitingSource = false;
+    this.#sourceDueMs = performance.now();
+  }
+
+  /** Treats the source's log as committed up to `index`, although the source has not said so. */
+  async assumeCommitted(index: number): Promise<void> {
+    const { gate } = this.options;
+    gate.offer(index);
+    await gate.shareFiles();
     this.node.committed(index);
+  }
+
+  /** Stops receiving from the source, or waiting for it, so that the local log stays as it is. */
+  async disconnect(): Promise<void> {
+    this.#disconnection.abort();
+    if (this.options.isOffline) return;
+    await this.link.transport.stop();
+    await this.link.node.stop();
   }
 
   /** Stops the learner for good, and frees its port. */
@@ -439,64 +347,70 @@ export class ReplicaSession {
     await this.link.stop();
   }
 
-  /** Waits for the source, unless a failover gives up on it meanwhile. */
   async #connectToSource(): Promise<void> {
-    const { disconnected } = this.promotable;
+    const disconnected = this.#disconnection.signal;
     try {
-      await this.link.start(AbortSignal.any([this.#options.signal, disconnected]));
+      await this.link.start(AbortSignal.any([this.options.signal, disconnected]));
       this.monitor.start();
     } catch (error) {
       if (error !== disconnected.reason) throw error;
     }
   }
 
-  #attach({ takeover, feed }: ActiveInstance): void {
-    takeover?.attach(this.#handlers);
-    feed.onAcknowledged = () => this.#advanceCommit();
-    feed.confirmed = () => this.node.leader.confirmed;
-    feed.caughtUp = () => {
-      const { msSinceCaughtUp: agoMs, rate } = this.link.leaderCommit;
-      return agoMs === undefined ? undefined : { agoMs, rate };
+  #attach(): void {
+    const { connection, gate, cluster } = this.options;
+    connection.attach({
+      forwardLeaseRequest: (path, body) => this.forwarder.leaseRequest(path, body),
+      onMessage: message => this.node.received(message),
+      onConnected: member => this.node.connected(member),
+      onDisconnected: member => this.node.disconnected(member),
+      onRemoved: () => this.#onRemoved(),
+      onNotDialed: () => this.#context.errors.report(notDialed(cluster)),
+    });
+    gate.attach({
+      onAcknowledged: () => this.#advanceCommit(),
+      confirmed: () => this.node.leader.confirmed,
+      caughtUp: () => {
+        const { msSinceCaughtUp: agoMs, rate } = this.link.leaderCommit;
+        return agoMs === undefined ? undefined : { agoMs, rate };
+      },
+    });
+  }
+
+  /** @param loaded the record that the session started with */
+  async #writeRecord(next: LeaderRecord, loaded: LeaderRecord | undefined): Promise<void> {
+    const { learner, cluster, gate, onRecord } = this.options;
+    this.leveler.recorded(next);
+    const scope = {
+      source: learner.clusterId,
+      standby: cluster.clusterId,
+      learner: learner.memberId,
+      leader: cluster.virtual[0].id,
+      members: this.link.members.map(({ id }) => id),
     };
-  }
-
-  /** Leads the fenced cluster without a source, until the new source is being promoted. */
-  async #claim({ fencer, sourceReady }: Handover): Promise<void> {
-    fencer.attach(this.#handlers, this.#options.ha?.describeInstance);
-    this.#advanceCommit();
-    this.node.start();
-    await Promise.race([sourceReady ?? this.#untilStopped, this.#untilStopped]);
-    if (this.#failure !== undefined) throw this.#failure;
-    this.#options.signal.throwIfAborted();
-    this.#claimEndedMs = performance.now();
-    this.node.leader.endClaim();
-    this.link.learner.expectProbe();
-    fencer.releaseProposals();
-  }
-
-  get #version(): string {
-    return this.standby.versions.serverVersion ?? '3.5.0';
-  }
-
-  get #untilStopped(): Promise<void> {
-    return untilAborted(AbortSignal.any([this.#options.signal, this.#end.signal]));
+    await writeRecord(this.#context.config.dataDir.standby, scope, next);
+    const hasJustEnded = next.ended !== undefined && loaded?.ended === undefined;
+    if (this.node.leader.isLeading || hasJustEnded) gate.includeRecord();
+    // Replication may end beyond the source's last known commit index.
+    gate.offer(next.ended ?? 0);
+    await Promise.all([gate.shareFiles(), onRecord?.()]);
   }
 
   /**
    * Passes the leader only entries that are both committed and on the local disk. If the members
    * had entries that a crash then removed from the local log, they would not vote for etcd-syncer.
    * It could then not lead a failover, which has to skip the revisions of lost writes. For the
-   * same reason, the entries must be on the passive instances' disks too.
+   * same reason, the entries must have passed the gate.
    */
   #advanceCommit(): void {
     const index = Math.min(this.link.node.commit, this.log.durableIndex);
-    const feed = this.#options.ha?.feed;
-    feed?.offer(index);
-    this.leveler.committed(Math.min(index, feed?.acknowledged ?? index));
+    const { gate } = this.options;
+    gate.offer(index);
+    this.leveler.committed(Math.min(index, gate.acknowledged));
   }
 
   async #pollMembership(): Promise<void> {
-    if (this.hasEndedReplication || this.#claimEndedMs === Number.POSITIVE_INFINITY) return;
+    if (this.hasEndedReplication || this.#isAwaitingSource) return;
     const changed = await this.members.poll(this.node.isChangingMembers);
     if (changed === undefined || this.hasEndedReplication || this.#end.signal.aborted) return;
     this.#nextCluster = changed;
@@ -514,19 +428,144 @@ export class ReplicaSession {
 
   #onRemoved(): void {
     if (this.hasEndedReplication) this.#removed.abort();
-    // Another process has rolled the switchover back.
-    else if (this.#claimEndedMs === Number.POSITIVE_INFINITY) this.node.refuseClaim();
+    // Another process has given the cluster back to its own members.
+    else if (this.#isAwaitingSource) this.node.refuseClaim();
     else
       this.#fail(
         new SyncerError('STANDBY_REMOVED', "the standby has removed etcd-syncer's virtual members"),
       );
   }
 
-  #fail(error: SyncerError): void {
+  readonly #fail = (error: SyncerError): void => {
     // The standby has been promoted. Failures are expected now, above all the removal of the
     // learner.
     if (this.#removed.signal.aborted) return;
     this.#failure ??= error;
     this.#end.abort(error);
+  };
+
+  #createSourceLink(): SourceLink {
+    const { learner, source, storage } = this.options;
+    return new SourceLink(this.#context, {
+      membership: learner,
+      source,
+      storage,
+      signal: AbortSignal.any([this.#signal, this.#sourceLeft.signal]),
+      isIgnored: isVirtual,
+      snapshotOut: undefined,
+      isCaughtUp: () => true,
+      onCommitted: commit => {
+        this.#lag.committed(commit, performance.now());
+        this.#advanceCommit();
+      },
+      onDurable: () => this.#advanceCommit(),
+      onLeaderCommit: () => {
+        const { index, isMissing } = this.link.leaderCommit;
+        this.#lag.committed(index, performance.now());
+        this.#catchUp.sourceCommitted(index, isMissing);
+        this.directWrites.startAfter(index);
+      },
+      checkpoint: undefined,
+      onSnapshot: () => undefined,
+      onV2Keys: () => undefined,
+      onLogFull: () => this.monitor.appendDropped(),
+      onFailed: this.#fail,
+    });
+  }
+
+  #createHashChecker(): HashChecker {
+    const { config, logger, errors } = this.#context;
+    const { learner, source, cluster } = this.options;
+    return new HashChecker({
+      source: {
+        clusterId: learner.clusterId,
+        http: source.http,
+        members: () => this.link.dialedMembers,
+        leader: () => this.link.learner.leader,
+      },
+      standby: { clusterId: cluster.clusterId, http: this.#http, members: () => cluster.real },
+      isFollowing: member => this.node.leader.isFollowing(member),
+      intervalSeconds: config.checkInterval,
+      logger,
+      report: error => errors.report(error),
+      onDiverged: error => {
+        if (!this.hasEndedReplication)
+          void markStandbyDiverged(config.dataDir, error).then(this.#fail);
+      },
+      signal: this.#signal,
+    });
+  }
+
+  #createMembers(): StandbyMembers {
+    return new StandbyMembers(this.#context, {
+      http: this.#http,
+      cluster: this.cluster,
+      source: this.learner.clusterId,
+      isFollowing: member => this.node.leader.isFollowing(member),
+      isConnected: member => this.standby.links.get(member)?.isConnected === true,
+      inject: data => (this.hasEndedReplication ? undefined : this.node.add(data)),
+    });
+  }
+
+  #createVersionChecker(): VersionChecker {
+    const { real, virtual } = this.cluster;
+    return new VersionChecker({
+      source: () => this.link.versions,
+      standby: this.standby.versions,
+      members: real,
+      raiseClusterVersion: version =>
+        this.node.add(clusterVersionRequest(version, requestId(virtual[0].id))),
+      report: error => this.#context.errors.report(error),
+      onFailed: this.#fail,
+    });
+  }
+
+  #createSender(name: 'for-standby' | 'watch-reset'): SnapshotSender {
+    const { cluster, storage } = this.options;
+    const [{ id, peerUrls }] = cluster.virtual;
+    const identity = { clusterId: cluster.clusterId, memberId: id, peerUrls };
+    const headers = (): Record<string, string> =>
+      peerHeaders(identity, this.standby.versions.serverVersion ?? '3.5.0');
+    const { dir } = storage.snapshots;
+    return new SnapshotSender(
+      { dir, http: this.#http, from: id, headers, signal: this.#signal },
+      name,
+    );
+  }
+
+  #createNode(record: LeaderRecord | undefined, seeder: Seeder): StandbyNode {
+    const { config, logger, errors } = this.#context;
+    const { cluster, storage, election } = this.options;
+    const [{ id }, ...others] = cluster.virtual;
+    return new StandbyNode({
+      id,
+      others: others.map(other => other.id),
+      members: cluster.real,
+      record,
+      ...election,
+      write: next => this.#writeRecord(next, record),
+      forward: config.forwardWrites ? data => this.forwarder.write(data) : undefined,
+      requestId: () => requestId(id),
+      onCompaction: (index, revision) => this.hashes.compacted(index, revision),
+      log: storage.log,
+      maxLogBytes: config.logMaxSize,
+      source: this.link,
+      transports: this.standby.links,
+      seeder,
+      watchReset: this.watchReset,
+      guardsOf: () => ({
+        checksNested: this.#versions.standbyChecksNested,
+        isAwaited: request => this.forwarders.some(member => isRequestOf(request, member)),
+      }),
+      isSourceLost: () => this.isSourceLost,
+      highestRevision: () => this.hashes.highestRevision(),
+      versionOf: member => this.standby.versions.versionOf(member),
+      savedRevision: config.dataDir.standbySaved,
+      logger,
+      note: error => void errors.record(error),
+      report: error => errors.report(error),
+      onFailed: this.#fail,
+      signal: this.#signal,
+    });
   }
 }

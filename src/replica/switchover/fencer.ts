@@ -2,6 +2,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { Position } from '../../base/model/position.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import { Condition } from '../../base/util/condition.ts';
+import { pause } from '../../base/util/pause.ts';
 import type { RunContext } from '../../config/context.ts';
 import { type Message, MessageType } from '../../etcd/wire/types.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
@@ -9,7 +10,7 @@ import type { InstanceInfo } from '../cluster/instance-info.ts';
 import type { StandbyCluster } from '../cluster/standby-cluster.ts';
 import { Fence } from '../core/fence.ts';
 import { HeldRequests } from '../core/held-requests.ts';
-import { type StandbyHandlers, StandbyLink } from '../peer/standby-link.ts';
+import { StandbyConnection } from '../peer/standby-connection.ts';
 
 const TICK_MS = 5;
 
@@ -33,56 +34,41 @@ export interface LearnerView {
  * Until that session can forward them to the new source, they are held here.
  */
 export class Fencer {
-  readonly link: StandbyLink;
+  readonly connection: StandbyConnection;
   readonly #cluster: StandbyCluster;
   readonly #changed = new Condition();
   #fence: { readonly machine: Fence; readonly last: () => Position } | undefined;
   #timer: NodeJS.Timeout | undefined;
-  #session: StandbyHandlers | undefined;
   #describeInstance: (() => InstanceInfo) | undefined;
   readonly #held = new HeldRequests<Message>();
   /** Receives the members' proposals; undefined while they are held. */
   #onProposal: ((proposal: Message) => void) | undefined;
 
   /** @param context its configuration is that of the current direction */
-  constructor({ config, logger, errors }: RunContext, { cluster, http, tls }: FencerOptions) {
+  constructor(context: RunContext, { cluster, http, tls }: FencerOptions) {
     this.#cluster = cluster;
-    this.link = new StandbyLink({
+    this.connection = new StandbyConnection(context, {
       cluster,
-      listenUrls: config.switchoverListenPeerUrls,
+      listenUrls: context.config.switchoverListenPeerUrls,
       http,
       tls,
-      allowed: { commonNames: config.peerCertAllowedCn, hostnames: config.peerCertAllowedHostname },
-      logger,
       describeInstance: () => this.#describeInstance?.(),
-      forwardLeaseRequest: async (path, body) =>
-        await this.#session?.forwardLeaseRequest(path, body),
-      events: {
-        onMessage: message => this.#receive(message),
-        onConnected: member => {
-          this.#session?.events.onConnected(member);
-          this.#changed.notify();
-        },
-        onDisconnected: member => this.#session?.events.onDisconnected(member),
-        onRemoved: () => this.#session?.events.onRemoved(),
-        onNotDialed: () => this.#session?.events.onNotDialed(),
-        onStranger: error => void errors.record(error),
-      },
+      intercept: message => this.#receive(message),
     });
   }
 
   /** Listens, and waits until every member has connected. Throws SWITCHOVER_FAILED. */
   async connect(timeoutMs: number, signal: AbortSignal): Promise<void> {
-    await this.link.start();
+    await this.connection.link.start();
     const missing = (): readonly bigint[] =>
-      [...this.link.links].filter(([, link]) => !link.isEstablished).map(([id]) => id);
+      [...this.connection.link.links].filter(([, link]) => !link.isEstablished).map(([id]) => id);
     // Poll, because the link does not announce the streams that it dials.
     for (const startedMs = performance.now(); missing().length > 0; ) {
       if (performance.now() - startedMs >= timeoutMs) {
         const urls = this.#cluster.virtual[0].peerUrls.join();
         throw failure(`${this.#namesOf(missing())} could not connect to ${urls}`);
       }
-      await this.#changed.next(signal, TICK_MS);
+      await pause(TICK_MS, signal);
     }
   }
 
@@ -103,7 +89,7 @@ export class Fencer {
       term,
     });
     this.#fence = { machine, last };
-    const tick = (): void => this.#send(machine.tick(performance.now(), last()));
+    const tick = (): void => this.connection.send(machine.tick(performance.now(), last()));
     this.#timer = setInterval(tick, TICK_MS);
     tick();
     const isDecided = (): boolean =>
@@ -120,36 +106,32 @@ export class Fencer {
 
   /** Makes the deposed leader campaign. The neutral members must be responding again. */
   lift(): void {
-    if (this.#fence !== undefined) this.#send([this.#fence.machine.lift()]);
+    if (this.#fence !== undefined) this.connection.send([this.#fence.machine.lift()]);
     this.#stopFence();
   }
 
-  /** Passes the link's events to a session from now on, except for proposals. */
-  attach(session: StandbyHandlers, describeInstance?: () => InstanceInfo): void {
+  /** Ends the fence, and leaves the streams to a session. Proposals are still held. */
+  handOver(describeInstance?: () => InstanceInfo): void {
     this.#stopFence();
     this.#describeInstance = describeInstance;
-    this.#session = session;
-    for (const [id, link] of this.link.links) if (link.isConnected) session.events.onConnected(id);
   }
 
   /** Passes on the held proposals and all later ones, by default to the attached session. */
-  releaseProposals(
-    handle = (proposal: Message) => this.#session?.events.onMessage(proposal),
-  ): void {
+  releaseProposals(handle = (proposal: Message) => this.connection.deliver(proposal)): void {
     this.#onProposal = handle;
     for (const proposal of this.#held.take()) handle(proposal);
   }
 
   async stop(): Promise<void> {
     this.#stopFence();
-    await this.link.stop();
+    await this.connection.link.stop();
   }
 
   #receive(message: Message): void {
     if (message.type === MessageType.Prop) (this.#onProposal ?? this.#hold)(message);
-    else if (this.#fence === undefined) this.#session?.events.onMessage(message);
+    else if (this.#fence === undefined) this.connection.deliver(message);
     else {
-      this.#send(this.#fence.machine.step(message, this.#fence.last()));
+      this.connection.send(this.#fence.machine.step(message, this.#fence.last()));
       this.#changed.notify();
     }
   }
@@ -159,10 +141,6 @@ export class Fencer {
   #stopFence(): void {
     clearInterval(this.#timer);
     this.#fence = undefined;
-  }
-
-  #send(messages: readonly Message[]): void {
-    for (const message of messages) this.link.links.get(message.to)?.send(message);
   }
 
   #namesOf(ids: readonly bigint[]): string {

@@ -8,6 +8,7 @@ import { peerFilesOf, standbyFilesOf } from '../../config/load.ts';
 import { PROMOTING_SUFFIX } from '../cluster/standby-cluster.ts';
 import { openPeerClient } from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
+import { isMarkedPromoted } from '../records/end-markers.ts';
 import { readRecordSummary } from '../records/leader-record.ts';
 import type { PlannedCluster, SwitchoverPlan } from '../records/switchover-record.ts';
 
@@ -26,7 +27,7 @@ export async function isStandbyPromoted(
   { standby }: SwitchoverPlan,
 ): Promise<boolean> {
   const { dataDir } = config;
-  if ((await dataDir.standbyPromoted.read()) !== undefined) return true;
+  if (await isMarkedPromoted(dataDir)) return true;
   if ((await readRecordSummary(dataDir.standby))?.hasEndedReplication === true) return true;
   return await isIndependent(standby, standbyFilesOf(config), logger);
 }

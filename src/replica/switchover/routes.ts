@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { RequestError, readJson, replyJson } from '../../base/http/reply.ts';
 import { HEX_ID } from '../../base/util/stored-json.ts';
 import type { Route } from '../../server/http/routes.ts';
-import type { SwitchoverCoordinator } from './coordinator.ts';
+import type { SwitchoverCheck, SwitchoverStatus } from '../../server/status/switchover-status.ts';
 
 export const SWITCHOVER_PATHS = {
   check: '/v1/switchover/check',
@@ -14,8 +14,26 @@ export const SWITCHOVER_PATHS = {
 /** `from` is the current source's cluster ID, as `check` reports it. */
 const BEGIN_BODY = z.strictObject({ from: HEX_ID });
 
+/** The methods throw SWITCHOVER_REFUSED or SWITCHOVER_UNDER_WAY. */
+export interface SwitchoverApi {
+  readonly status: SwitchoverStatus;
+  /** Plans a switchover without changing anything. */
+  check(): Promise<SwitchoverCheck>;
+  /**
+   * Starts a switchover, and returns without waiting for it.
+   *
+   * @param from the cluster that the caller takes for the source, so that a repeated request does
+   *   not switch back
+   */
+  begin(from: bigint): Promise<void>;
+  /** Starts the rollback. */
+  abort(): Promise<void>;
+  /** Completes a switchover whose source died after it was fenced. */
+  force(): void;
+}
+
 /** `check` responds with a `SwitchoverCheck`, and the others with /status's `switchover` field. */
-export function switchoverRoutes(coordinator: SwitchoverCoordinator): readonly Route[] {
+export function switchoverRoutes(api: SwitchoverApi): readonly Route[] {
   const route = (path: string, handle: Route['handle']): Route => ({
     method: 'POST',
     path,
@@ -26,21 +44,21 @@ export function switchoverRoutes(coordinator: SwitchoverCoordinator): readonly R
     route(SWITCHOVER_PATHS.check, async (request, response) => {
       // An unread body counts as stalled, which would close the connection during a long check.
       request.resume();
-      replyJson(response, await coordinator.check());
+      replyJson(response, await api.check());
     }),
     route(SWITCHOVER_PATHS.begin, async (request, response) => {
       const parsed = BEGIN_BODY.safeParse(await readJson(request));
       if (!parsed.success) throw new RequestError(400, z.prettifyError(parsed.error));
-      await coordinator.begin(parsed.data.from);
-      replyJson(response, coordinator.status, 202);
+      await api.begin(parsed.data.from);
+      replyJson(response, api.status, 202);
     }),
-    route(SWITCHOVER_PATHS.abort, (_, response) => {
-      coordinator.abort();
-      replyJson(response, coordinator.status, 202);
+    route(SWITCHOVER_PATHS.abort, async (_, response) => {
+      await api.abort();
+      replyJson(response, api.status, 202);
     }),
     route(SWITCHOVER_PATHS.force, (_, response) => {
-      coordinator.force();
-      replyJson(response, coordinator.status, 202);
+      api.force();
+      replyJson(response, api.status, 202);
     }),
   ];
 }

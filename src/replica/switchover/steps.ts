@@ -1,34 +1,35 @@
 import { mkdir } from 'node:fs/promises';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Position } from '../../base/model/position.ts';
-import type { TlsSource } from '../../base/tls/tls.ts';
-import { pause, untilAborted, withTimeout } from '../../base/util/pause.ts';
+import { pause, withTimeout } from '../../base/util/pause.ts';
+import { required } from '../../base/util/required.ts';
 import type { RunContext } from '../../config/context.ts';
-import type { Config } from '../../config/options.ts';
 import { switchoverAdvertiseUrls } from '../../config/own-urls.ts';
 import { encodeAddition } from '../../etcd/wire/conf-change.ts';
 import type { LearnerMembership } from '../../sources/raft/learner-member.ts';
 import { requestId } from '../../sources/raft/request-id.ts';
 import type { SourceAccess } from '../../sources/raft/source-access.ts';
 import { identityOf } from '../../storage/data-dir/identity.ts';
-import type { PeerHttp } from '../../transport/peer-http.ts';
+import { formatId } from '../../transport/peer-http.ts';
 import { Adopter } from '../adoption/adopter.ts';
 import { isOwn, ledBy } from '../cluster/own-members.ts';
 import type { StandbyCluster } from '../cluster/standby-cluster.ts';
-import type { Replication } from '../control/replication.ts';
-import type { Supervisor } from '../control/supervisor.ts';
 import { isForeignChange } from '../core/adoption.ts';
 import { claimOf, claimRecord } from '../core/claim.ts';
 import { describeProblems } from '../core/readiness.ts';
-import type {
-  Cut,
-  SwitchoverOutcome,
-  SwitchoverProgress,
-  SwitchoverSteps,
-} from '../core/switchover.ts';
+import type { Operation, OperationOutcome } from '../core/step-runner.ts';
+import type { Cut, SwitchoverProgress } from '../core/switchover.ts';
+import type { ReportedOperation } from '../operation/attempt.ts';
+import type { Handover, OpenSession, OperationHost } from '../operation/host.ts';
+import type { PeerClient } from '../peer/peer-client.ts';
 import { markStandbyPromoted } from '../records/end-markers.ts';
 import { readRecordSummary, writeRecord } from '../records/leader-record.ts';
-import type { PlannedCluster, SwitchoverPlan } from '../records/switchover-record.ts';
+import {
+  idOf,
+  type PlannedCluster,
+  type SwitchoverPlan,
+  type SwitchoverRecord,
+} from '../records/switchover-record.ts';
 import type { ReplicaSession } from '../session/session.ts';
 import { Fencer } from './fencer.ts';
 import { requireSourceFenced } from './later-decisions.ts';
@@ -50,83 +51,97 @@ const ELECTION_POLL_MS = 5;
 const PROBE_MS = 30;
 const READ_BYTES = 1024 * 1024;
 
-export interface StepsOptions {
+export type SwitchoverStep = Exclude<SwitchoverProgress['step'], 'rolling-back'>;
+
+interface SwitchoverOptions {
   readonly plan: SwitchoverPlan;
-  /** The configuration of the direction after the switchover. */
-  readonly nextConfig: Config;
-  /** The replication in the current direction; undefined if it has not been started. */
-  readonly outgoing: Replication | undefined;
-  readonly supervisor: Supervisor;
-  /** True if an earlier process or another instance began the switchover. */
-  readonly isResumed: boolean;
-  /** For the source's peer ports. */
-  readonly http: PeerHttp;
-  readonly tls: TlsSource;
-  readonly record: (progress: SwitchoverProgress) => Promise<void>;
-  readonly finish: (outcome: SwitchoverOutcome) => Promise<void>;
-  /** See `Handover.onRecord`. */
-  readonly onLeaderRecord: () => Promise<void>;
+  /** How far an earlier process or another instance got; undefined for a new switchover. */
+  readonly interrupted: SwitchoverProgress | undefined;
+  /** For the source's peer ports. The steps close it. */
+  readonly peers: PeerClient;
   /** Aborted when this process must stop working on the switchover, whatever its state. */
   readonly signal: AbortSignal;
 }
 
 /**
- * Carries out a switchover on real clusters. `SwitchoverSteps` documents each method. The "outgoing"
- * replication runs from the old source to the old standby, and the "incoming" one the other way.
+ * Swaps the roles of source and standby, or leaves them as they were. Both terms refer to the roles
+ * before the switchover. The standby is promoted only after the source has committed the fence, so
+ * the two never accept writes at the same time.
+ *
+ * The record only says which way to go after a crash. If two processes disagree, the source's own
+ * raft decides: it either commits the claim or elects one of its members, and each excludes the
+ * other.
  */
-export class ClusterSteps implements SwitchoverSteps {
-  /** What the current step is waiting for, for an operator. */
+export class SwitchoverSteps implements ReportedOperation<SwitchoverStep> {
+  readonly name = 'switchover';
+  readonly failureCode = 'SWITCHOVER_FAILED';
+  readonly reversibleSteps: Operation<SwitchoverStep>['reversibleSteps'] = [
+    { name: 'adopting', run: signal => this.#adopt(signal) },
+    { name: 'fencing', run: async signal => await this.#drain(await this.#fence(signal), signal) },
+  ];
+  readonly finalSteps: Operation<SwitchoverStep>['finalSteps'] = [
+    { name: 'claiming', run: () => this.#claim(this.#cut) },
+    { name: 'promoting', run: () => this.#promote(this.#cut) },
+  ];
+  readonly afterCrash = 'roll-back';
+
+  readonly plan: SwitchoverPlan;
+  readonly startedAt = new Date();
   waitingFor: () => string | undefined = () => undefined;
+  readonly #host: OperationHost;
+  readonly #options: SwitchoverOptions;
+  /** The contexts of the directions before and after the switchover. */
   readonly #context: RunContext;
-  readonly #options: StepsOptions;
+  readonly #next: RunContext;
   readonly #adopter: Adopter;
   readonly #fencer: Fencer;
-  /** The old source, led by one of this instance's virtual members. */
+  /** The source, led by one of this instance's virtual members. */
   readonly #claimed: StandbyCluster;
-  /**
-   * True if the incoming replication only claims the source. The planned learner may be another
-   * instance's, so the new direction then starts with a takeover, which replaces it.
-   */
-  readonly #onlyClaims: boolean;
-  /** Aborted once the incoming replication may connect to its source. */
+  readonly #nextPurpose: 'claim' | 'claim-only';
+  /** Aborted once the next direction may connect to its source. */
   readonly #sourceReady = new AbortController();
-  #outgoing: Replication | undefined;
-  #incoming: Replication | undefined;
   /** The last source entry that has been checked for other membership changes. */
   #checkedIndex = 0;
-  #cut: Cut | undefined;
+  #foundCut: Cut | undefined;
   #hasLeftSource = false;
   #isForced = false;
+  #isFinished = false;
+  /** undefined again once the next direction owns it. */
   #nextSource: SourceAccess | undefined;
 
-  /** @param context its configuration is that of the current direction */
-  constructor(context: RunContext, options: StepsOptions) {
-    const { plan, http, tls } = options;
-    const { source: cluster, termLimit } = plan;
-    this.#context = context;
+  constructor(host: OperationHost, options: SwitchoverOptions) {
+    const { plan, interrupted, peers } = options;
+    this.plan = plan;
+    this.#host = host;
     this.#options = options;
-    this.#outgoing = options.outgoing;
-    this.#adopter = new Adopter({ cluster, termLimit, http, logger: context.logger });
-    this.#onlyClaims = context.config.ha && options.isResumed;
-    const own = cluster.virtual.find(member =>
-      isOwn(member, switchoverAdvertiseUrls(context.config)),
-    );
-    this.#claimed = ledBy(cluster, own ?? cluster.virtual[0]);
-    this.#fencer = new Fencer(context, { cluster: this.#claimed, http, tls });
+    this.#context = host.store.current;
+    this.#next = host.store.after(plan);
+    const { config } = this.#context;
+    this.#adopter = this.#newAdopter();
+    this.#nextPurpose = config.ha && interrupted !== undefined ? 'claim-only' : 'claim';
+    if (interrupted !== undefined && 'cut' in interrupted) this.#foundCut = interrupted.cut;
+    const own = plan.source.virtual.find(member => isOwn(member, switchoverAdvertiseUrls(config)));
+    this.#claimed = ledBy(plan.source, own ?? plan.source.virtual[0]);
+    this.#fencer = new Fencer(this.#context, { ...peers, cluster: this.#claimed });
   }
 
-  /** Makes `claim` succeed without the source. The operator vouches that it is down. */
+  /** Makes the claim succeed without the source. The operator vouches that it is down. */
   force(): void {
     this.#isForced = true;
   }
 
-  async record(progress: SwitchoverProgress): Promise<void> {
+  async record(step: SwitchoverProgress['step']): Promise<void> {
+    const { store, sync } = this.#host;
+    const progress =
+      step === 'claiming' || step === 'promoting' ? { step, cut: this.#cut } : { step };
     this.waitingFor = () => undefined;
-    await this.#options.record(progress);
+    this.#context.logger.info({ step }, 'switchover');
+    await store.write({ ...store.record, pending: { plan: this.plan, progress } });
+    await sync?.share();
   }
 
-  async adopt(until: AbortSignal): Promise<void> {
-    const signal = AbortSignal.any([until, this.#options.signal]);
+  /** Adds virtual members to the source until they are its majority (../core/adoption.ts). */
+  async #adopt(signal: AbortSignal): Promise<void> {
     this.#checkedIndex = this.#session.link.node.commit;
     this.waitingFor = () => `the source to add the virtual members: ${this.#adopter.summary}`;
     await this.#adopter.adopt(withTimeout(signal, ADOPT_TIMEOUT_MS)).catch(error => {
@@ -134,8 +149,7 @@ export class ClusterSteps implements SwitchoverSteps {
     });
     this.waitingFor = () => "the source's members to connect to the virtual members";
     await this.#fencer.connect(ADOPT_TIMEOUT_MS, signal);
-    const next = { ...this.#context, config: this.#options.nextConfig };
-    this.#nextSource = await openNextSource(next, this.#options.plan.standby, signal);
+    this.#nextSource = await openNextSource(this.#next, this.plan.standby, signal);
     // Clients will wait for whatever the standby still lacks at the fence.
     const { link, log } = this.#session;
     const index = await link.readIndex(ADOPT_TIMEOUT_MS, signal);
@@ -148,7 +162,8 @@ export class ClusterSteps implements SwitchoverSteps {
     await this.#requireReady(signal);
   }
 
-  async fence(signal: AbortSignal): Promise<Position> {
+  /** Stops the source, and returns the end of its log (../core/fence.ts). */
+  async #fence(signal: AbortSignal): Promise<Position> {
     const { node, link, log } = this.#session;
     node.holdWrites();
     const deadlineMs = performance.now() + FENCE_TIMEOUT_MS;
@@ -173,25 +188,33 @@ export class ClusterSteps implements SwitchoverSteps {
     }
   }
 
-  async drain({ index }: Position, signal: AbortSignal): Promise<Position> {
+  /** Brings the standby up to the source's last entry, which determines the cut. */
+  async #drain(end: Position, signal: AbortSignal): Promise<void> {
+    const { index } = end;
     const { node, log } = this.#session;
     await Promise.all([log.sync(), this.#requireNoForeignChange(index)]);
-    await this.#session.commitFenced(index);
+    // All members of the fenced source have these entries.
+    await this.#session.assumeCommitted(index);
     await this.#catchUp(index, DRAIN_TIMEOUT_MS, signal);
     const position = node.leader.positionOf(index);
     if (position === undefined) throw this.#timeout();
-    return position;
+    this.#foundCut = { source: end, standby: position };
   }
 
-  async claim(cut: Cut): Promise<boolean> {
+  /**
+   * Becomes the source's leader, and commits an entry there that makes the fence permanent. That is
+   * refused if the source's log has continued beyond the cut.
+   */
+  async #claim(cut: Cut): Promise<'refused' | undefined> {
     const { signal } = this.#options;
     this.waitingFor = () => "a majority of the source's members to commit the fence";
     this.#adopter.stop();
     // The claim removes the learner from the source, and the next learner needs its port.
     this.#hasLeftSource = true;
-    await Promise.all([this.#outgoing?.session?.leaveSource(), this.#prepareDirectory(cut)]);
-    this.#incoming = this.#startIncoming(cut);
-    const session = await this.#incoming.opened(signal);
+    const leaving = this.#host.sessionIn('current')?.session.leaveSource();
+    await Promise.all([leaving, this.#prepareDirectory(cut)]);
+    await this.#handOver(cut);
+    const { session } = await this.#host.waitForSession('next', signal);
     // The node takes no steps until it has reached a member, so `force` is polled.
     const waitUntil = async (isDone: () => boolean, timeoutMs: number): Promise<void> => {
       const deadlineMs = performance.now() + timeoutMs;
@@ -207,35 +230,33 @@ export class ClusterSteps implements SwitchoverSteps {
     const isFollowedByAll = (): boolean =>
       leader.members.every(({ state }) => state === 'following');
     await waitUntil(isFollowedByAll, 2_000 * this.#context.config.sourceElectionTimeout);
-    return !session.node.isClaimRefused;
+    return session.node.isClaimRefused ? 'refused' : undefined;
   }
 
-  async promote(cut: Cut): Promise<void> {
+  /** Promotes the standby, and follows it from the cut. */
+  async #promote(cut: Cut): Promise<undefined> {
     const { plan, signal } = this.#options;
     const { config, logger } = this.#context;
     this.waitingFor = () => "a majority of the standby's members to elect a leader";
-    if (this.#options.isResumed) await requireSourceFenced(this.#context, plan);
-    this.#cut = cut;
-    this.#sourceReady.abort();
-    const live = this.#outgoing?.session;
+    if (this.#options.interrupted) await requireSourceFenced(this.#context, plan);
+    if (this.#nextPurpose === 'claim') this.#sourceReady.abort();
+    const live = this.#host.sessionIn('current');
     try {
-      await this.#transferLeadership(live ?? (await this.#startOffline()), cut);
+      await this.#transferLeadership(live ?? (await this.#offlineSession()), cut);
     } catch (error) {
       // Under --ha, a live session ends if another instance is promoting the standby too.
       if (!config.ha || live === undefined || signal.aborted) throw error;
       logger.warn({ reason: errorText(error) }, 'resuming the promotion in a new session');
-      await this.#transferLeadership(await this.#startOffline(), cut);
+      await this.#transferLeadership(await this.#offlineSession(), cut);
     }
     await ensurePlannedLearner(this.#context, plan.standby, signal);
     await markStandbyPromoted(config.dataDir);
   }
 
-  async release(): Promise<void> {
-    const { plan, supervisor, signal } = this.#options;
-    if (this.#incoming !== undefined) await supervisor.stop(this.#incoming);
-    if (this.#hasLeftSource && this.#outgoing !== undefined) await supervisor.stop(this.#outgoing);
-    if (this.#hasLeftSource || this.#outgoing === undefined)
-      this.#outgoing = supervisor.start(this.#context.config);
+  /** Lifts the fence, and removes the virtual members from the source. */
+  async rollBack(): Promise<void> {
+    const { plan, signal } = this.#options;
+    await this.#host.dispatch({ kind: 'releasing-source' });
     // The claim has stopped the first adopter.
     const adopter = this.#hasLeftSource ? this.#newAdopter() : this.#adopter;
     this.waitingFor = () => `the source to remove the virtual members: ${adopter.summary}`;
@@ -245,7 +266,7 @@ export class ClusterSteps implements SwitchoverSteps {
       const member = plan.source.real.find(({ id }) => id === from);
       if (member !== undefined) void adopter.propose(member, entries);
     });
-    this.#outgoing.session?.node.releaseWrites();
+    this.#host.sessionIn('current')?.session.node.releaseWrites();
     try {
       await adopter.release(signal);
     } finally {
@@ -253,34 +274,65 @@ export class ClusterSteps implements SwitchoverSteps {
     }
   }
 
-  async finish(outcome: SwitchoverOutcome): Promise<void> {
-    const { supervisor, nextConfig, finish } = this.#options;
-    if (outcome === 'rolled-back') await this.close();
-    else if (this.#outgoing !== undefined) await supervisor.stop(this.#outgoing);
-    if (this.#onlyClaims && this.#incoming !== undefined) await supervisor.stop(this.#incoming);
-    await finish(outcome);
-    if (outcome === 'completed' && (this.#onlyClaims || this.#incoming === undefined))
-      supervisor.start(nextConfig, { logStart: this.#cut?.standby });
+  async finish(outcome: OperationOutcome): Promise<void> {
+    const host = this.#host;
+    if (outcome === 'rolled-back') {
+      await this.close();
+      const { count, last } = host.store.record;
+      await this.#recordOutcome({ count, last, rolledBack: idOf(this.plan) });
+      return;
+    }
+    await host.dispatch({ kind: 'standby-promoted' });
+    await this.#recordOutcome(host.store.reversedBy(this.plan));
+    // The next direction's session still uses the fence's streams.
+    void host.stopped('next').then(() => this.#options.peers[Symbol.dispose]());
+    await host.dispatch({ kind: 'switched' }, { logStart: this.#cut.standby });
   }
 
-  /** Releases everything after a switchover that has not completed. */
   async close(): Promise<void> {
     this.#adopter.stop();
-    if (this.#incoming !== undefined) await this.#options.supervisor.stop(this.#incoming);
-    else this.#nextSource?.close();
-    // The incoming replication may have stopped before a session took over the fencer's link.
+    await this.#host.dispatch({ kind: 'switchover-closed' });
+    this.#nextSource?.close();
+    // The next direction may have stopped before a session took over the fence's streams.
     await this.#fencer.stop();
+    this.#options.peers[Symbol.dispose]();
   }
 
-  /** The outgoing session, in the steps before the claim. */
+  logCompletion(): void {
+    this.#context.logger.info(
+      { source: formatId(this.plan.standby.clusterId) },
+      'switchover complete',
+    );
+  }
+
+  logInterruption(): void {
+    this.#context.logger.error(
+      'the switchover is unfinished, and both clusters may be unavailable until etcd-syncer runs again',
+    );
+  }
+
+  async #recordOutcome(record: SwitchoverRecord): Promise<void> {
+    const { store, sync } = this.#host;
+    await store.write(record);
+    await sync?.share();
+    await store.deleteOtherDirections();
+    this.#isFinished = true;
+  }
+
+  get #cut(): Cut {
+    return required(this.#foundCut, "the switchover's cut");
+  }
+
+  /** The current direction's session, in the steps before the claim. */
   get #session(): ReplicaSession {
-    const session = this.#outgoing?.session;
+    const session = this.#host.sessionIn('current')?.session;
     if (session === undefined)
       throw new SyncerError('SWITCHOVER_FAILED', 'replication has stopped');
     return session;
   }
 
-  async #transferLeadership({ node, log, promotable }: ReplicaSession, cut: Cut): Promise<void> {
+  async #transferLeadership({ session, promotable }: OpenSession, cut: Cut): Promise<void> {
+    const { node, log } = session;
     const { plan, signal } = this.#options;
     if (log.lastIndex < cut.source.index) {
       const text =
@@ -297,18 +349,17 @@ export class ClusterSteps implements SwitchoverSteps {
     });
   }
 
-  /** Runs the old direction without its source, after a crash or the loss of the active role. */
-  async #startOffline(): Promise<ReplicaSession> {
-    const { plan, supervisor, signal } = this.#options;
-    if (this.#outgoing !== undefined) await supervisor.stop(this.#outgoing);
-    const arrangement = { learner: membershipOf(plan.source), cluster: plan.standby };
-    this.#outgoing = supervisor.start(this.#context.config, { arrangement });
-    return await this.#outgoing.opened(signal);
+  /** Asks for a session without the source, after a crash or the loss of the active role. */
+  async #offlineSession(): Promise<OpenSession> {
+    const { plan, signal } = this.#options;
+    const planned = { learner: membershipOf(plan.source), cluster: plan.standby };
+    await this.#host.dispatch({ kind: 'session-needed' }, { planned });
+    return await this.#host.waitForSession('current', signal);
   }
 
   #newAdopter(): Adopter {
-    const { plan, http } = this.#options;
-    const { source: cluster, termLimit } = plan;
+    const { source: cluster, termLimit } = this.plan;
+    const { http } = this.#options.peers;
     return new Adopter({ cluster, termLimit, http, logger: this.#context.logger });
   }
 
@@ -327,7 +378,7 @@ export class ClusterSteps implements SwitchoverSteps {
   }
 
   async #requireNoForeignChange(last: number): Promise<void> {
-    const virtual = this.#options.plan.source.virtual.map(({ id }) => id);
+    const virtual = this.plan.source.virtual.map(({ id }) => id);
     while (this.#checkedIndex < last) {
       const entries = await this.#session.log.read(this.#checkedIndex + 1, last, READ_BYTES);
       if (entries.some(entry => isForeignChange(entry, virtual)))
@@ -340,13 +391,14 @@ export class ClusterSteps implements SwitchoverSteps {
     return new SyncerError('SWITCHOVER_FAILED', `timed out waiting for ${this.waitingFor()}`);
   }
 
-  /** Gives the incoming replication a leader's record, so that no member needs a snapshot. */
+  /** Gives the next direction a leader's record, so that no member needs a snapshot. */
   async #prepareDirectory(cut: Cut): Promise<void> {
-    const { source, standby, termLimit } = this.#options.plan;
-    const { dataDir } = this.#options.nextConfig;
+    const { source, standby, termLimit } = this.plan;
+    const { dataDir } = this.#next.config;
     if ((await readRecordSummary(dataDir.standby)) !== undefined) return;
     await mkdir(dataDir.path, { recursive: true, mode: 0o700 });
-    if (!this.#onlyClaims) await dataDir.identity.write(identityOf(membershipOf(standby)));
+    if (this.#nextPurpose === 'claim')
+      await dataDir.identity.write(identityOf(membershipOf(standby)));
     const scope = {
       source: standby.clusterId,
       standby: source.clusterId,
@@ -356,19 +408,26 @@ export class ClusterSteps implements SwitchoverSteps {
     await writeRecord(dataDir.standby, scope, claimRecord(cut, termLimit));
   }
 
-  #startIncoming(cut: Cut): Replication {
-    const { plan, supervisor, nextConfig, onLeaderRecord } = this.#options;
+  async #handOver(cut: Cut): Promise<void> {
     const cluster = this.#claimed;
     const { virtual } = cluster;
-    const handover = {
-      claim: claimOf(cut, virtual, plan.source.learner.id, () => requestId(virtual[0].id)),
-      fencer: this.#fencer,
-      sourceReady: this.#onlyClaims ? undefined : untilAborted(this.#sourceReady.signal),
-      onRecord: onLeaderRecord,
+    const handover: Handover = {
+      claim: claimOf(cut, virtual, this.plan.source.learner.id, () => requestId(virtual[0].id)),
+      connection: this.#fencer.connection,
+      lead: async (session, describeInstance) => {
+        this.#fencer.handOver(describeInstance);
+        await session.leadWithoutSource(this.#sourceReady.signal);
+        session.node.leader.endClaim();
+        session.link.learner.expectProbe();
+        this.#fencer.releaseProposals();
+      },
+      onRecord: async () => (this.#isFinished ? undefined : await this.#host.sync?.share()),
     };
     const source = this.#nextSource;
-    const arrangement = { learner: membershipOf(plan.standby), cluster, handover, source };
-    return supervisor.start(nextConfig, { arrangement, logStart: cut.standby });
+    this.#nextSource = undefined;
+    const planned = { learner: membershipOf(this.plan.standby), cluster };
+    const start = { config: this.#next.config, planned, handover, source, logStart: cut.standby };
+    await this.#host.dispatch({ kind: 'source-fenced', purpose: this.#nextPurpose }, start);
   }
 }
 

@@ -20,20 +20,20 @@ const RECHECK_MS = 5_000;
  *
  * @param notify informs the other instances once the finding is stored locally. Must not reject.
  */
-export async function followUnlessDiverged(
+export async function followUnlessDiverged<T>(
   dataDir: DataDir,
-  follow: () => Promise<void>,
-  notify: (reason: string) => Promise<void>,
-): Promise<void> {
+  follow: () => Promise<T>,
+  notify?: (reason: string) => Promise<void>,
+): Promise<T> {
   const stored = await readDivergence(dataDir);
   if (stored !== undefined) throw stored;
   try {
-    await follow();
+    return await follow();
   } catch (error) {
     const { code, message } = toSyncerError(error);
     if (code === 'SOURCE_HISTORY_DIVERGED') {
       await recordDivergence(dataDir.sourceDiverged, message);
-      await notify(message);
+      await notify?.(message);
     }
     throw error;
   }

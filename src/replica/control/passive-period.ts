@@ -1,6 +1,7 @@
 import { isSourceAccessDenied } from '../../base/errors/error-codes.ts';
-import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { type SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { pause, repeat } from '../../base/util/pause.ts';
+import { required } from '../../base/util/required.ts';
 import { LOGIN_RETRY_MS } from '../../config/source-client.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { ModeContext } from '../../server/mode.ts';
@@ -17,28 +18,24 @@ import {
   hasSameMembers,
   type StandbyCluster,
 } from '../cluster/standby-cluster.ts';
-import type { Promoter } from '../promote/promoter.ts';
-import { requireNoEndMarker } from '../records/end-markers.ts';
+import {
+  decidePassive,
+  isSwitching,
+  notActive,
+  type Outcome,
+  type PassiveView,
+  type State,
+} from '../core/role.ts';
+import type { FeedFollower } from '../ha/follower.ts';
+import type { TakeoverLink } from '../ha/takeover-link.ts';
+import { type Promoter, promotionStage } from '../promote/promoter.ts';
+import { readEndMarkers } from '../records/end-markers.ts';
 import { type RecordSummary, readRecordSummary } from '../records/leader-record.ts';
-import type { FeedFollower } from './follower.ts';
-import type { TakeoverLink } from './takeover-link.ts';
 
 const TICK_MS = 25;
 const FOLLOW_RETRY_MS = 100;
 const PROBE_RETRY_MS = 500;
 const MEMBERSHIP_POLL_MS = 5_000;
-/** A promotion is resumed without a takeover election, so give the active instance more time. */
-const RESUME_DELAY_MS = 1_000;
-
-/** Why a passive period has ended. */
-export type PassiveOutcome =
-  /** The members elected this instance. `offline` means for a failover, without the source. */
-  | 'elected'
-  | 'offline'
-  /** No instance is active, and the record has an unfinished promotion. */
-  | 'resume-promotion'
-  | 'promoted'
-  | 'membership-changed';
 
 interface PassivePeriodOptions {
   readonly sourceId: bigint;
@@ -51,8 +48,7 @@ interface PassivePeriodOptions {
   readonly takeover: TakeoverLink | undefined;
   readonly follower: FeedFollower;
   readonly promoter: Promoter;
-  /** A switchover leads both clusters itself, whichever instance runs it. */
-  readonly isSwitchingOver: () => boolean;
+  readonly state: () => State;
   readonly summary: RecordSummary | undefined;
   readonly onRecord: (summary: RecordSummary | undefined) => void;
   readonly own: () => InstanceInfo;
@@ -61,11 +57,7 @@ interface PassivePeriodOptions {
   readonly backoffMs: number;
 }
 
-/**
- * One period as a passive instance. It follows the active instance, and campaigns while there is
- * none or that one is impaired. It campaigns only if it can reach the source itself, or has been
- * asked for a failover, so instances do not take turns while the source is down.
- */
+/** One period as a passive instance: follows the active one, and acts on `decidePassive`. */
 export class PassivePeriod {
   readonly #context: ModeContext;
   readonly #options: PassivePeriodOptions;
@@ -74,11 +66,11 @@ export class PassivePeriod {
   readonly #sourceCheck: SourceCheck;
   readonly #startedMs = performance.now();
   #summary: RecordSummary | undefined;
-  #outcome: PassiveOutcome | undefined;
+  #outcome: Outcome | undefined;
   /** Since when a takeover has been needed; undefined while the active instance is working. */
   #neededSinceMs: number | undefined;
-  /** undefined until the source has been probed for this takeover. */
-  #hasSource: boolean | undefined;
+  /** The source is probed again for each takeover. */
+  #source: PassiveView['source'] = 'unknown';
   #probeFailure: SyncerError | undefined;
   #probeDueMs = 0;
   #lastError = '';
@@ -93,9 +85,9 @@ export class PassivePeriod {
 
   /** Why this instance could not take over now. */
   get blocker(): TakeoverBlocker | undefined {
-    const { takeover, isSwitchingOver } = this.#options;
+    const { takeover, state } = this.#options;
     // A promotion or switchover disconnects the clusters on purpose.
-    if (this.#signal.aborted || this.#summary?.hasEndedReplication || isSwitchingOver())
+    if (this.#signal.aborted || this.#summary?.hasEndedReplication || isSwitching(state()))
       return undefined;
     return (
       blockerAt('destination', takeover?.failure) ??
@@ -103,8 +95,7 @@ export class PassivePeriod {
     );
   }
 
-  /** Returns undefined if the process is stopping. Throws if an end marker arrives. */
-  async run(): Promise<PassiveOutcome | undefined> {
+  async run(): Promise<Outcome> {
     const loop = (work: () => Promise<void>, delayMs: number): Promise<void> =>
       repeat(work, delayMs, this.#signal).finally(() => this.#end.abort());
     const { sourceClient } = this.#options;
@@ -116,40 +107,41 @@ export class PassivePeriod {
       loop(() => this.#follow(), FOLLOW_RETRY_MS),
       loop(async () => this.#decide(performance.now()), TICK_MS),
     ]);
-    return this.#context.signal.aborted ? undefined : this.#outcome;
+    this.#context.signal.throwIfAborted();
+    return required(this.#outcome, "the passive period's outcome");
   }
 
   #decide(nowMs: number): void {
-    const { takeover, promoter, own, others, backoffMs, cluster } = this.#options;
+    const { takeover, promoter, others, state } = this.#options;
     const active = activeAmong(others());
     if (active !== undefined) promoter.refuseWaiting(() => notActive(active));
-    const hasEndedReplication = this.#summary?.hasEndedReplication === true;
-    const isLed =
-      active !== undefined && (hasEndedReplication || active.active?.isImpaired === false);
-    if (isLed || this.#options.isSwitchingOver()) {
+    this.#neededSinceMs ??= nowMs;
+    const decision = decidePassive(state(), this.#view(active, nowMs - this.#neededSinceMs));
+    if (decision === 'follow') {
       this.#neededSinceMs = undefined;
-      this.#hasSource = undefined;
+      this.#source = 'unknown';
       this.#probeFailure = undefined;
       this.#probeDueMs = 0;
-      takeover?.withdraw();
-      return;
     }
-    this.#neededSinceMs ??= nowMs;
-    const waitedMs = nowMs - this.#neededSinceMs - campaignDelayMs(own(), others());
-    if (hasEndedReplication) {
-      if (waitedMs >= RESUME_DELAY_MS) this.#finish('resume-promotion');
-      return;
-    }
-    if (takeover === undefined || isBeingPromoted(cluster)) {
-      this.#note(promotedElsewhere());
-      return;
-    }
-    const isFailover = promoter.isWaiting && this.#summary?.learner !== undefined;
-    const isRested = promoter.isWaiting || nowMs - this.#startedMs >= backoffMs;
-    const isAble = this.#hasSource === true || (this.#hasSource === false && isFailover);
-    if (!(isAble && isRested && waitedMs >= 0)) takeover.withdraw();
-    else if (takeover.isHeld) this.#finish(this.#hasSource ? 'elected' : 'offline');
-    else takeover.campaign();
+    if (decision === 'follow' || decision === 'wait') takeover?.withdraw();
+    else if (decision === 'campaign') takeover?.campaign();
+    else if (decision === 'report-promotion') this.#note(promotedElsewhere());
+    else this.#finish({ kind: decision });
+  }
+
+  #view(active: InstanceInfo | undefined, neededMs: number): PassiveView {
+    const { takeover, own, others, backoffMs, cluster } = this.#options;
+    const health = active?.active?.isImpaired ? 'impaired' : 'working';
+    const record = this.#summary?.learner === undefined ? 'none' : 'replicating';
+    return {
+      active: active === undefined ? 'none' : health,
+      record: this.#summary?.hasEndedReplication ? 'ended' : record,
+      isPromotionListed: takeover === undefined || isBeingPromoted(cluster),
+      source: this.#source,
+      turnMs: neededMs - campaignDelayMs(own(), others()),
+      isBackingOff: performance.now() - this.#startedMs < backoffMs,
+      isElected: takeover?.isHeld === true,
+    };
   }
 
   async #follow(): Promise<void> {
@@ -171,7 +163,7 @@ export class PassivePeriod {
     } catch (thrown) {
       if (thrown === signal.reason) return;
       const error = toSyncerError(thrown);
-      if (isFatal(error.code) || error.code === 'STANDBY_DIVERGED') throw error;
+      if (isFatal(error.code)) throw error;
       // A new active instance serves its feed only once it has a learner.
       if (!signal.aborted && error.code !== 'STANDBY_EARLY') this.#note(error);
     } finally {
@@ -181,8 +173,8 @@ export class PassivePeriod {
 
   async #readFiles(): Promise<void> {
     const { dataDir } = this.#context.config;
-    if ((await dataDir.standbyPromoted.read()) !== undefined) return this.#finish('promoted');
-    await requireNoEndMarker(dataDir);
+    const markers = await readEndMarkers(dataDir);
+    if (markers !== undefined) return this.#finish({ kind: 'marked', ...markers });
     const divergence = await readDivergence(dataDir);
     if (divergence !== undefined) throw divergence;
     this.#summary = await readRecordSummary(dataDir.standby);
@@ -193,11 +185,12 @@ export class PassivePeriod {
   async #probeSource(): Promise<void> {
     const sinceMs = this.#neededSinceMs;
     const nowMs = performance.now();
-    const isDue = nowMs >= this.#probeDueMs || this.#options.promoter.isWaiting;
+    const isDue =
+      nowMs >= this.#probeDueMs || promotionStage(this.#context.promotions) === 'waiting';
     if (sinceMs === undefined || !isDue) return;
     const failure = await requireSourceLeader(this.#context).then(() => undefined, toSyncerError);
     if (sinceMs !== this.#neededSinceMs || this.#signal.aborted) return;
-    this.#hasSource = failure === undefined;
+    this.#source = failure === undefined ? 'reachable' : 'unreachable';
     this.#probeFailure = failure;
     // A probe that reaches the source logs in, and the standby may stay down for days.
     if (failure === undefined || isSourceAccessDenied(failure.code))
@@ -209,23 +202,23 @@ export class PassivePeriod {
 
   /** Never rejects. */
   async #checkMembership(): Promise<void> {
-    const { http, sourceId, cluster, isSwitchingOver } = this.#options;
-    if (isSwitchingOver()) return;
+    const { http, sourceId, cluster, state } = this.#options;
+    if (isSwitching(state())) return;
     try {
       const found = await discoverStandby(http, this.#context.config.standbyPeers, sourceId, true);
       const isSame =
         hasSameMembers([...found.real, ...found.virtual], [...cluster.real, ...cluster.virtual]) &&
         isBeingPromoted(found) === isBeingPromoted(cluster);
-      if (!isSame) this.#finish('membership-changed');
+      if (!isSame) this.#finish({ kind: 'members-changed' });
     } catch (thrown) {
       const error = toSyncerError(thrown);
-      if (error.code === 'STANDBY_REMOVED') this.#finish('membership-changed');
+      if (error.code === 'STANDBY_REMOVED') this.#finish({ kind: 'members-changed' });
       else if (!this.#signal.aborted) this.#note(error);
     }
   }
 
-  #finish(outcome: PassiveOutcome): void {
-    if (outcome === 'promoted') this.#outcome = outcome;
+  #finish(outcome: Outcome): void {
+    if (outcome.kind === 'marked') this.#outcome = outcome;
     this.#outcome ??= outcome;
     this.#end.abort();
   }
@@ -235,9 +228,4 @@ export class PassivePeriod {
     if (error.message !== this.#lastError) this.#context.errors.report(error);
     this.#lastError = error.message;
   }
-}
-
-export function notActive({ name, url }: InstanceInfo): SyncerError {
-  const text = `this instance is passive; the active instance is ${name} at ${url}`;
-  return new SyncerError('PROMOTE_STANDBY', text);
 }

@@ -1,0 +1,329 @@
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { Condition } from '../../base/util/condition.ts';
+import { untilAborted } from '../../base/util/pause.ts';
+import { required } from '../../base/util/required.ts';
+import type { ModeContext } from '../../server/mode.ts';
+import type { PromotionRequest } from '../../server/promotion/types.ts';
+import { followUnlessDiverged } from '../../storage/data-dir/divergence.ts';
+import { runThenClose } from '../../storage/data-dir/storage.ts';
+import {
+  alreadyPromoted,
+  type Command,
+  commandsFor,
+  findRefusal,
+  type LeadingRole,
+  nextRole,
+  type OperatorRequest,
+  type Outcome,
+  type ProcessEvent,
+  type Purpose,
+  type Role,
+  type Slot,
+  type State,
+} from '../core/role.ts';
+import type { Feed } from '../ha/feed.ts';
+import type { DirectionStart, OpenSession, OperationHost } from '../operation/host.ts';
+import { PromotableStandby } from '../promote/promotable-standby.ts';
+import { Promoter, promotionStage } from '../promote/promoter.ts';
+import type { DirectionStore } from '../records/direction-store.ts';
+import { isMarkedPromoted } from '../records/end-markers.ts';
+import { InstanceList } from '../records/instance-list.ts';
+import { ReplicaSession } from '../session/session.ts';
+import type { SwitchoverSync } from '../switchover/sync.ts';
+import { Direction } from './direction.ts';
+import type { SessionStart } from './instance.ts';
+import { Operations } from './operations.ts';
+import { RecordWatcher } from './record-watcher.ts';
+
+/**
+ * Promotions are admitted after this long even if the session has not connected. Connecting waits up
+ * to 5 s for an unresponsive member in each cluster.
+ */
+const CONNECT_TIMEOUT_MS = 15_000;
+
+interface Running {
+  readonly direction: Direction;
+  readonly abort: AbortController;
+  /** Never rejects. */
+  readonly done: Promise<void>;
+}
+
+/**
+ * Carries out the decisions of ../core/role.ts. It alone starts and stops directions and their
+ * sessions, and admits the operator's requests.
+ */
+export class Controller implements OperationHost {
+  readonly records: RecordWatcher;
+  readonly operations: Operations;
+  readonly #context: ModeContext;
+  readonly #instances: InstanceList;
+  readonly #running = new Map<Slot, Running>();
+  readonly #sessionOpened = new Condition();
+  /** Aborted with the first error that ends the process. */
+  readonly #failed = new AbortController();
+  #lastStopped: Direction | undefined;
+  #planning: State['planning'];
+
+  constructor(context: ModeContext) {
+    const fail = (error: unknown): void => this.#failed.abort(error);
+    this.#context = context;
+    this.#instances = new InstanceList(context.config.dataDir);
+    this.operations = new Operations(context, this, fail);
+    this.records = new RecordWatcher(context, this.#instances, {
+      operations: this.operations,
+      dispatch: (event, start) => this.dispatch(event, start),
+      isReady: () => this.#running.size > 0 && this.direction?.isReady === true,
+      fail,
+    });
+  }
+
+  get store(): DirectionStore {
+    return this.records.store;
+  }
+
+  get sync(): SwitchoverSync | undefined {
+    return this.records.sync;
+  }
+
+  /** The direction to report: the oldest that is running, or else the last one that was. */
+  get direction(): Direction | undefined {
+    const running = this.#running.get('current') ?? this.#running.get('next');
+    return running?.direction ?? this.#lastStopped;
+  }
+
+  get state(): State {
+    const { config, promotions } = this.#context;
+    const { direction } = this;
+    const purposeIn = (slot: Slot): Purpose | undefined =>
+      this.#running.get(slot)?.direction.purpose;
+    return {
+      ha: config.ha,
+      afterPromote: config.afterPromote,
+      hasStarted: this.records.hasStarted,
+      directions: { current: purposeIn('current'), next: purposeIn('next') },
+      role: direction?.role ?? 'starting',
+      session: direction?.sessionState ?? 'none',
+      otherActive: direction?.ha?.otherActive,
+      promotion: promotionStage(promotions),
+      planning: this.#planning,
+      switchover: this.records.switchoverState,
+      failback: this.operations.failbackState,
+    };
+  }
+
+  /** Runs until the process is asked to stop, or fails. */
+  async run(): Promise<void> {
+    const failed = this.#failed.signal;
+    try {
+      await this.records.start();
+      await untilAborted(AbortSignal.any([this.#context.signal, failed]));
+    } finally {
+      await this.records.freeze();
+      await this.operations.stop();
+      await this.records.stop();
+      await this.dispatch({ kind: 'stopping' });
+    }
+    failed.throwIfAborted();
+  }
+
+  /** Throws if the current role does not allow the request. */
+  admit(request: OperatorRequest): void {
+    const refusal = findRefusal(this.state, request);
+    if (refusal !== undefined) throw refusal;
+  }
+
+  /** Admits an operation, and keeps all others out until `planAndStart` has ended. */
+  async begin(
+    request: 'switchover' | 'failback',
+    planAndStart: () => Promise<void>,
+  ): Promise<void> {
+    this.admit(request);
+    this.#planning = request;
+    try {
+      await planAndStart();
+    } finally {
+      this.#planning = undefined;
+    }
+  }
+
+  startPromotion(request: PromotionRequest): void {
+    this.admit('promote');
+    const { direction } = this;
+    // Without a session, the request waits in the queue, where the next one finds it.
+    const promotable = direction?.isConnected ? direction.opened?.promotable : undefined;
+    (direction?.promoter ?? new Promoter(this.#context)).start(request, promotable);
+    void this.records.reviewRollback();
+  }
+
+  async dispatch(event: ProcessEvent, start: DirectionStart = {}): Promise<void> {
+    for (const command of commandsFor(this.state, event)) await this.#execute(command, start);
+  }
+
+  sessionIn(slot: Slot): OpenSession | undefined {
+    return this.#running.get(slot)?.direction.opened;
+  }
+
+  async waitForSession(slot: Slot, signal: AbortSignal): Promise<OpenSession> {
+    for (;;) {
+      const opened = this.sessionIn(slot);
+      if (opened !== undefined) return opened;
+      await this.#sessionOpened.next(signal);
+    }
+  }
+
+  async stopped(slot: Slot): Promise<void> {
+    await this.#running.get(slot)?.done;
+  }
+
+  /** Returns undefined unless this instance is active, and has its learner at that source. */
+  feedOf(sourceId: bigint): Feed | undefined {
+    return [...this.#running.values()]
+      .map(each => each.direction.ha?.feedOf(sourceId))
+      .find(Boolean);
+  }
+
+  async #execute(command: Command, start: DirectionStart): Promise<unknown> {
+    const { promotions } = this.#context;
+    switch (command.kind) {
+      case 'start':
+        return this.#start(command.slot, command.purpose, start);
+      case 'stop':
+        return await Promise.all(command.slots.map(slot => this.#stop(slot)));
+      case 'make-next-current':
+        this.#running.set('current', required(this.#running.get('next'), 'the next direction'));
+        return this.#running.delete('next');
+      case 'delete-other-directions':
+        return await this.store.deleteOtherDirections();
+      case 'cancel-promotion':
+        return promotions.current?.cancel();
+      case 'forget-promotion':
+        return promotions.clear();
+      case 'resume-switchover':
+        return await this.operations.resumeSwitchover();
+      case 'halt-switchover':
+        return await this.operations.haltSwitchover('the standby is being promoted');
+      case 'resume-failback':
+        return this.operations.runFailback();
+    }
+  }
+
+  #start(slot: Slot, purpose: Purpose, start: DirectionStart): void {
+    if (this.#running.has(slot))
+      throw new SyncerError('INTERNAL', `the ${slot} direction is running already`);
+    const abort = new AbortController();
+    const config = start.config ?? this.store.current.config;
+    const context = { ...this.#context, config, signal: abort.signal };
+    const state = (): State => this.state;
+    const direction = new Direction(context, { purpose, start, instances: this.#instances, state });
+    const done = this.#runDirection(direction).catch((error: unknown) => {
+      if (error !== abort.signal.reason) this.#failed.abort(error);
+    });
+    this.#running.set(slot, { direction, abort, done });
+  }
+
+  /** Never rejects. */
+  async #stop(slot: Slot): Promise<void> {
+    const running = this.#running.get(slot);
+    if (running === undefined) return;
+    running.abort.abort();
+    await running.done;
+    if (this.#running.get(slot) === running) this.#running.delete(slot);
+    this.#lastStopped = running.direction;
+  }
+
+  async #runDirection(direction: Direction): Promise<void> {
+    const { logger, signal } = direction.context;
+    await runThenClose(
+      () => this.#runRoles(direction),
+      () => direction.close(),
+      logger,
+    );
+    if (signal.aborted) return;
+    direction.promoter.refuseWaiting(alreadyPromoted);
+    logger.warn(
+      'the standby has already been promoted, so there is nothing to replicate; idling until stopped',
+    );
+  }
+
+  /** Performs one role after another. Returns if the standby is promoted or the direction stopped. */
+  async #runRoles(direction: Direction): Promise<void> {
+    const { config, signal } = direction.context;
+    while (!signal.aborted) {
+      const { role } = direction;
+      if (role === 'promoted' || role === 'halted') return;
+      let outcome: Outcome;
+      try {
+        outcome = await this.#perform(direction, role);
+      } catch (error) {
+        if (error === signal.reason) return;
+        outcome = { kind: 'failed', error };
+        if (toSyncerError(error).code === 'STANDBY_REMOVED') {
+          const isPromoted = await isMarkedPromoted(config.dataDir);
+          outcome = { kind: 'removed', isPromoted, isStopping: signal.aborted, error };
+        }
+      }
+      if (this.#changeRole(direction, outcome) === 'halted' && 'error' in outcome)
+        throw outcome.error;
+    }
+  }
+
+  async #perform(
+    direction: Direction,
+    role: Exclude<Role, 'promoted' | 'halted'>,
+  ): Promise<Outcome> {
+    if (role === 'starting') return await direction.open();
+    const { instance, context } = direction;
+    // If the source's history diverges, the standby needs no marker: nothing more is sent to it.
+    return await followUnlessDiverged(context.config.dataDir, () =>
+      role === 'joining' || role === 'passive'
+        ? instance.wait()
+        : instance.lead(role, start => this.#runSession(direction, role, start)),
+    );
+  }
+
+  #changeRole(direction: Direction, outcome: Outcome): Role {
+    const role = nextRole(this.state, direction.role, outcome);
+    this.#context.logger.debug(
+      { from: direction.role, to: role, reason: outcome.kind },
+      'role changed',
+    );
+    direction.role = role;
+    if (role === 'joining' || role === 'passive' || role === 'promoted')
+      direction.opened = undefined;
+    return role;
+  }
+
+  /** Returns when the role has ended, or the standby's membership has changed. */
+  async #runSession(direction: Direction, role: LeadingRole, start: SessionStart): Promise<void> {
+    const { context, promoter, purpose } = direction;
+    const { promotions } = context;
+    const session = await ReplicaSession.open(context, direction.sessionOptions(role, start));
+    const promotable = new PromotableStandby(context, session, start.ha !== undefined);
+    direction.opened = { session, promotable };
+    this.#sessionOpened.notify();
+    // A promotion that started before the session connected would mistake a live source for a dead
+    // one.
+    const admitPromotions = (): void => {
+      if (start.signal.aborted || direction.isConnected) return;
+      direction.isConnected = true;
+      // A switchover finishes its own promotion.
+      if (purpose !== 'promote-only') promoter.onSession(promotable);
+    };
+    const timer = setTimeout(admitPromotions, session.hasEndedReplication ? 0 : CONNECT_TIMEOUT_MS);
+    try {
+      await session.run(() => {
+        if (role === 'claiming') this.#changeRole(direction, { kind: 'claimed' });
+        admitPromotions();
+      });
+    } catch (error) {
+      if (error !== start.signal.reason) throw error;
+    } finally {
+      clearTimeout(timer);
+      direction.isConnected = false;
+      // A deposed instance cannot complete its promotion, and must not wait for it to time out.
+      if (start.ha !== undefined && promotionStage(promotions) !== 'waiting')
+        promotions.current?.cancel();
+      await promotions.idle();
+    }
+  }
+}

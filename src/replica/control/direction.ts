@@ -1,0 +1,215 @@
+import type { SyncerError } from '../../base/errors/errors.ts';
+import { required } from '../../base/util/required.ts';
+import { standbyFilesOf } from '../../config/load.ts';
+import { standbyAdvertiseUrls } from '../../config/own-urls.ts';
+import { findClusterId } from '../../mirror/source/find-cluster-id.ts';
+import type { ModeContext } from '../../server/mode.ts';
+import type { ModeStatus } from '../../server/status/build-status.ts';
+import { openLearnerStorage } from '../../sources/raft/driver.ts';
+import type { SourceAccess } from '../../sources/raft/source-access.ts';
+import { identifyRaftSource, openSource } from '../../sources/raft/source-access.ts';
+import { followUnlessDiverged } from '../../storage/data-dir/divergence.ts';
+import { closeStorage, runThenClose } from '../../storage/data-dir/storage.ts';
+import type { InstanceInfo } from '../cluster/instance-info.ts';
+import { isOwn } from '../cluster/own-members.ts';
+import type { StandbyCluster } from '../cluster/standby-cluster.ts';
+import {
+  firstRole,
+  isOffline,
+  isShared,
+  type LeadingRole,
+  type Outcome,
+  type Purpose,
+  type Role,
+  type State,
+} from '../core/role.ts';
+import type { DirectionStart, OpenSession } from '../operation/host.ts';
+import { openPeerClient, type PeerClient } from '../peer/peer-client.ts';
+import { StandbyConnection } from '../peer/standby-connection.ts';
+import { Promoter } from '../promote/promoter.ts';
+import { readEndMarkers } from '../records/end-markers.ts';
+import type { InstanceList } from '../records/instance-list.ts';
+import { readRecordSummary } from '../records/leader-record.ts';
+import { OPEN_GATE } from '../session/commit-gate.ts';
+import type { ReplicaSessionOptions } from '../session/session.ts';
+import { replicaStatus } from '../session/status.ts';
+import { findStandby } from './find-standby.ts';
+import { HaInstance } from './ha-instance.ts';
+import type { DirectionParts, Instance, SessionStart } from './instance.ts';
+import { SingleInstance } from './single-instance.ts';
+
+interface DirectionOptions {
+  readonly purpose: Purpose;
+  readonly start: DirectionStart;
+  readonly instances: InstanceList;
+  readonly state: () => State;
+}
+
+/**
+ * One direction of replication: its storage, its clients, and what it reports. The controller sets
+ * its role and its session.
+ */
+export class Direction {
+  readonly context: ModeContext;
+  readonly purpose: Purpose;
+  readonly promoter: Promoter;
+  role: Role;
+  /** The latest session, until the process leaves the leading roles. */
+  opened: OpenSession | undefined;
+  /** True while that session can run a promotion or a switchover. */
+  isConnected = false;
+  readonly #options: DirectionOptions;
+  #source: SourceAccess | undefined;
+  #standbyPeers: PeerClient | undefined;
+  #parts: DirectionParts | undefined;
+  #instance: Instance | undefined;
+
+  constructor(context: ModeContext, options: DirectionOptions) {
+    this.context = context;
+    this.purpose = options.purpose;
+    this.promoter = new Promoter(context);
+    this.role = firstRole(options.purpose);
+    this.#options = options;
+    this.#source = options.start.source;
+  }
+
+  /** Available after the `starting` role, like `instance`. */
+  get parts(): DirectionParts {
+    return required(this.#parts, "the direction's storage");
+  }
+
+  get instance(): Instance {
+    return required(this.#instance, "the direction's instance");
+  }
+
+  /** undefined unless this direction takes part in takeovers. */
+  get ha(): HaInstance | undefined {
+    return this.role !== 'promoted' && this.#instance instanceof HaInstance
+      ? this.#instance
+      : undefined;
+  }
+
+  get sessionState(): State['session'] {
+    if (this.opened === undefined) return 'none';
+    if (this.opened.session.hasEndedReplication) return 'ended';
+    return this.isConnected ? 'connected' : 'connecting';
+  }
+
+  get isReady(): boolean {
+    const { phase, destination, ha } = this.status();
+    if (ha?.standby?.warm === true) return true;
+    const isReplicating = (this.context.promotions.current?.phase ?? phase) === 'replicating';
+    return (
+      isReplicating && destination?.blocked === false && this.opened?.session.isSourceLost === false
+    );
+  }
+
+  status(): ModeStatus {
+    const ha = this.ha && { ha: this.ha.status };
+    if (this.opened !== undefined) return { ...replicaStatus(this.opened.session), ...ha };
+    if (this.role === 'promoted') return { phase: 'promoted' };
+    // `seating` is the released name for joining the source.
+    return { phase: this.role === 'passive' ? 'standby' : 'seating', ...ha };
+  }
+
+  /** Performs the `starting` role. */
+  async open(): Promise<Outcome> {
+    const { dataDir } = this.context.config;
+    const markers = this.purpose === 'replicate' ? await readEndMarkers(dataDir) : undefined;
+    if (markers !== undefined) return { kind: 'marked', ...markers };
+    return await followUnlessDiverged(dataDir, () => this.#findClusters());
+  }
+
+  async close(): Promise<void> {
+    using _source = this.#source;
+    using _peers = this.#standbyPeers;
+    if (this.#parts === undefined) return;
+    const { storage } = this.#parts;
+    await runThenClose(
+      async () => await this.#instance?.close(),
+      () => closeStorage(storage),
+      this.context.logger,
+    );
+  }
+
+  /** Combines what the instance has prepared with what the role needs. */
+  sessionOptions(role: LeadingRole, { ha, ...start }: SessionStart): ReplicaSessionOptions {
+    const { source, storage, standbyPeers } = this.parts;
+    const handover = role === 'claiming' ? this.#options.start.handover : undefined;
+    return {
+      ...start,
+      source,
+      storage,
+      standbyTls: standbyPeers.tls,
+      connection:
+        handover?.connection ??
+        ha?.takeover?.connection ??
+        this.#connect(start.cluster, ha?.describeInstance),
+      gate: ha?.feed ?? OPEN_GATE,
+      isOffline: isOffline(role),
+      beforeSource: handover && (session => handover.lead(session, ha?.describeInstance)),
+      election: {
+        claim: handover?.claim,
+        holdsTakeover: () => ha?.takeover?.isHeld === true,
+        confirmYield: ha?.confirmYield,
+      },
+      onRecord: handover?.onRecord,
+    };
+  }
+
+  async #findClusters(): Promise<Outcome> {
+    const { context, purpose, promoter } = this;
+    const { config, logger, errors, signal } = context;
+    const { start, instances, state } = this.#options;
+    const { planned, logStart } = start;
+    const noteError = (error: SyncerError): void => void errors.record(error);
+    this.#source ??= await openSource(context, noteError);
+    this.#standbyPeers = await openPeerClient(standbyFilesOf(config), logger, noteError);
+    const { tls } = this.#standbyPeers;
+
+    const sourceId =
+      planned?.learner.clusterId ?? (await findClusterId(context, identifyRaftSource, signal));
+    const summary = await readRecordSummary(config.dataDir.standby);
+    const hasEndedReplication = summary?.hasEndedReplication === true;
+    const cluster =
+      planned?.cluster ??
+      (await findStandby(context, { tls, sourceId, hasEndedReplication, signal }));
+    const storage = await openLearnerStorage(context, sourceId);
+    this.#parts = {
+      source: this.#source,
+      sourceId,
+      storage,
+      standbyPeers: this.#standbyPeers,
+      cluster,
+      start,
+      promoter,
+      state,
+      opened: () => this.opened,
+    };
+    if (logStart !== undefined && storage.log.lastIndex === 0) await storage.log.reset(logStart);
+
+    const identity = await config.dataDir.identity.read();
+    this.#instance =
+      config.ha && isShared(purpose)
+        ? new HaInstance(context, this.#parts, instances)
+        : new SingleInstance(context, this.#parts, summary, identity);
+    const canFinishPromotion = hasEndedReplication && identity !== undefined;
+    return { kind: 'found', purpose, canFinishPromotion };
+  }
+
+  #connect(
+    cluster: StandbyCluster,
+    describeInstance: (() => InstanceInfo) | undefined,
+  ): StandbyConnection {
+    const { config } = this.context;
+    const { http, tls } = this.parts.standbyPeers;
+    return new StandbyConnection(this.context, {
+      cluster,
+      describeInstance,
+      isLeaderElsewhere: config.ha && !isOwn(cluster.virtual[0], standbyAdvertiseUrls(config)),
+      listenUrls: config.standbyListenPeerUrls,
+      http,
+      tls,
+    });
+  }
+}

@@ -1,0 +1,305 @@
+import { hostname } from 'node:os';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { backoffMs } from '../../base/util/backoff.ts';
+import { repeat } from '../../base/util/pause.ts';
+import { required } from '../../base/util/required.ts';
+import { retry } from '../../base/util/retry.ts';
+import { advertiseUrls, instanceUrl, standbyAdvertiseUrls } from '../../config/own-urls.ts';
+import type { ModeContext } from '../../server/mode.ts';
+import type { HaStatus } from '../../server/status/ha-status.ts';
+import type { LearnerMembership } from '../../sources/raft/learner-member.ts';
+import { followUnlessDiverged } from '../../storage/data-dir/divergence.ts';
+import type { PeerHttp } from '../../transport/peer-http.ts';
+import { activeAmong, type InstanceInfo } from '../cluster/instance-info.ts';
+import { firstOwnMember, isOwn, ledBy, otherMembers } from '../cluster/own-members.ts';
+import { isBeingPromoted, isUnmarked, requireNoPromotion } from '../cluster/promotion-mark.ts';
+import { requireMajority, type StandbyCluster } from '../cluster/standby-cluster.ts';
+import { isOffline, type LeadingRole, type Outcome } from '../core/role.ts';
+import { Feed } from '../ha/feed.ts';
+import { FeedFollower } from '../ha/follower.ts';
+import { InstanceFinder } from '../ha/instance-finder.ts';
+import { replaceLearner } from '../ha/replace-learner.ts';
+import { TakeoverLink } from '../ha/takeover-link.ts';
+import type { InstanceList } from '../records/instance-list.ts';
+import { dropPromotion, type RecordSummary, readRecordSummary } from '../records/leader-record.ts';
+import { ActivePeriod } from './active-period.ts';
+import { findStandby } from './find-standby.ts';
+import { formerMembership, verifySourceHistory } from './former-membership.ts';
+import type { DirectionParts, Instance, SessionStart } from './instance.ts';
+import { PassivePeriod } from './passive-period.ts';
+
+const FIND_MS = 200;
+/** For takeovers that never caught up, each of which changes the source's members. */
+const BACKOFF = { firstMs: 1_000, maxMs: 30_000 };
+
+/** What stays open from a passive period into the active one that follows it. */
+interface Round {
+  /** Its signal is also aborted when the round ends. */
+  readonly context: ModeContext;
+  readonly end: AbortController;
+  readonly cluster: StandbyCluster;
+  readonly takeover: TakeoverLink | undefined;
+  /** Polls the other instances. If it fails, it ends the round. */
+  finding?: Promise<void>;
+}
+
+/**
+ * The roles of an instance under --ha. Read ../core/takeover.ts for the election, and ../ha/feed.ts
+ * for what the passive instances copy.
+ */
+export class HaInstance implements Instance {
+  readonly #context: ModeContext;
+  readonly #parts: DirectionParts;
+  readonly #instances: InstanceList;
+  readonly #http: PeerHttp;
+  readonly #finder: InstanceFinder;
+  readonly #follower: FeedFollower;
+  #summary: RecordSummary | undefined;
+  #round: Round | undefined;
+  #active: ActivePeriod | undefined;
+  #passive: PassivePeriod | undefined;
+  #feed: Feed | undefined;
+  #takeovers = 0;
+  #failedTakeovers = 0;
+
+  constructor(context: ModeContext, parts: DirectionParts, instances: InstanceList) {
+    const { config, logger } = context;
+    this.#context = context;
+    this.#parts = parts;
+    this.#instances = instances;
+    this.#http = parts.standbyPeers.http;
+    const file = config.dataDir.learnerUrls;
+    this.#finder = new InstanceFinder({ http: this.#http, file, logger });
+    this.#follower = new FeedFollower(context, parts.storage, parts.sourceId);
+  }
+
+  /** undefined if this instance is active, or none is. */
+  get otherActive(): InstanceInfo | undefined {
+    return this.#active ? undefined : activeAmong(this.#finder.others);
+  }
+
+  get status(): HaStatus {
+    const own = this.#info;
+    const active = this.#active ? own : this.otherActive;
+    const common = {
+      replica: own.name,
+      takeovers: this.#takeovers,
+      ...(active && { writer: { name: active.name, url: active.url } }),
+    };
+    if (this.#active)
+      return { role: 'writer', ...common, standbys: this.#feed?.followerCount ?? 0 };
+    const blocker = this.#passive?.blocker;
+    return {
+      role: active ? 'standby' : 'candidate',
+      ...common,
+      standby: this.#follower.status,
+      ...(blocker && { blocker }),
+    };
+  }
+
+  feedOf(sourceId: bigint): Feed | undefined {
+    return sourceId === this.#parts.sourceId ? this.#feed : undefined;
+  }
+
+  async wait(): Promise<Outcome> {
+    const { context, cluster, takeover } = await this.#beginRound('passive');
+    const { source, sourceId, promoter, state } = this.#parts;
+    this.#passive = new PassivePeriod(context, {
+      sourceId,
+      sourceClient: source.client,
+      cluster,
+      http: this.#http,
+      takeover,
+      follower: this.#follower,
+      promoter,
+      state,
+      summary: this.#summary,
+      onRecord: summary => {
+        this.#summary = summary;
+      },
+      own: () => this.#info,
+      others: () => this.#finder.others,
+      backoffMs: backoffMs(this.#failedTakeovers, BACKOFF),
+    });
+    return await this.#passive.run();
+  }
+
+  async lead(
+    role: LeadingRole,
+    runSession: (start: SessionStart) => Promise<void>,
+  ): Promise<Outcome> {
+    const round = this.#round ?? (await this.#beginRound('claiming'));
+    const { config, logger, errors } = this.#context;
+    const { dataDir } = config;
+    const { storage, state, opened } = this.#parts;
+    if (role === 'promoting') await round.takeover?.stop();
+    const takeover = role === 'promoting' ? undefined : round.takeover;
+    const others = (): readonly InstanceInfo[] => this.#finder.others;
+    const period = new ActivePeriod(round.context, { role, takeover, state, opened, others });
+    const feed = new Feed({ log: storage.log, dataDir, logger });
+    const replicate = async (): Promise<void> => {
+      const start = await this.#prepare(role, takeover?.cluster ?? round.cluster, period.signal);
+      await feed.shareFiles();
+      this.#feed = feed;
+      const confirmYield = (): boolean => period.confirmYield(isBeingPromoted(start.cluster));
+      await runSession({
+        ...start,
+        ha: { takeover, feed, describeInstance: () => this.#info, confirmYield },
+      });
+      if (period.isPromotionOvertaken) await this.#dropPromotion(start.cluster);
+    };
+
+    this.#active = period;
+    if (role !== 'claiming') this.#takeovers += 1;
+    logger.info({ offline: isOffline(role) }, 'this instance is now active');
+    try {
+      await period.run(() => followUnlessDiverged(dataDir, replicate));
+    } catch (error) {
+      // If the failure left a marker, the passive instances must stop too, and not take over.
+      await feed.shareFiles().catch((cause: unknown) => errors.report(toSyncerError(cause)));
+      throw error;
+    } finally {
+      feed.close();
+      this.#feed = undefined;
+      this.#active = undefined;
+    }
+    round.context.signal.throwIfAborted();
+    if (!isOffline(role))
+      this.#failedTakeovers = period.hasCaughtUp ? 0 : this.#failedTakeovers + 1;
+    return { kind: 'deposed' };
+  }
+
+  async close(): Promise<void> {
+    this.#round?.end.abort();
+    await this.#round?.takeover?.stop();
+    await this.#round?.finding;
+  }
+
+  get #info(): InstanceInfo {
+    const { config } = this.#context;
+    const { lastTerm = 0, hasEndedReplication = false } = this.#summary ?? {};
+    return {
+      name: config.instanceName ?? hostname(),
+      url: instanceUrl(config),
+      learnerUrls: [...advertiseUrls(config)],
+      rank: 2 * lastTerm + Number(hasEndedReplication),
+      ...(this.#active && { active: this.#active.info }),
+    };
+  }
+
+  /** The learner through which the standby received its entries, whichever instance ran it. */
+  get #formerLearner(): LearnerMembership {
+    const { learner: memberId = 0n, members = [] } = this.#summary ?? {};
+    const peerUrls = advertiseUrls(this.#context.config);
+    return formerMembership({ clusterId: this.#parts.sourceId, memberId, peerUrls }, members);
+  }
+
+  /** Ends the previous round. A claim needs no takeover, and does not wait for the other instances. */
+  async #beginRound(role: 'passive' | 'claiming'): Promise<Round> {
+    const { config, logger } = this.#context;
+    await this.close();
+    this.#summary = await readRecordSummary(config.dataDir.standby);
+    const previous = this.#round?.cluster;
+    const cluster = previous
+      ? await this.#findStandby(this.#isPromoting(previous))
+      : this.#parts.cluster;
+    const end = new AbortController();
+    const signal = AbortSignal.any([this.#context.signal, end.signal]);
+    const takeover = role === 'passive' ? this.#createLink(cluster) : undefined;
+    const round: Round = { context: { ...this.#context, signal }, end, cluster, takeover };
+    this.#round = round;
+    const what = "read the standby's etcd version";
+    await retry(async () => await takeover?.connection.link.start(), { logger, signal, what });
+    const find = (): Promise<void> => this.#findOthers(cluster, signal);
+    if (role === 'passive') await find();
+    round.finding = repeat(find, FIND_MS, signal).catch((error: unknown) => end.abort(error));
+    return round;
+  }
+
+  #isPromoting(cluster: StandbyCluster): boolean {
+    return this.#summary?.hasEndedReplication === true || isBeingPromoted(cluster);
+  }
+
+  /** Throws STANDBY_REMOVED after a complete promotion. */
+  #findStandby(hasEndedReplication: boolean): Promise<StandbyCluster> {
+    const { sourceId, standbyPeers, cluster } = this.#parts;
+    const { signal } = this.#context;
+    return findStandby(this.#context, {
+      tls: standbyPeers.tls,
+      sourceId,
+      hasEndedReplication,
+      seenId: cluster.clusterId,
+      signal,
+    });
+  }
+
+  async #findOthers(cluster: StandbyCluster, signal: AbortSignal): Promise<void> {
+    const members = otherMembers(cluster, standbyAdvertiseUrls(this.#context.config));
+    const urls = members.flatMap(({ peerUrls }) => peerUrls);
+    const responding = await this.#finder.poll(urls, cluster.clusterId, signal);
+    const haveAllResponded = members.every(({ peerUrls }) =>
+      peerUrls.some(url => responding.includes(url)),
+    );
+    const found = this.#finder.others.map(({ url }) => url);
+    // A promotion removes virtual members, and with them the instances that could be found there.
+    await this.#instances.update(found, haveAllResponded && !isBeingPromoted(cluster));
+  }
+
+  /** Returns undefined if a promotion has removed this instance's virtual members. */
+  #createLink(cluster: StandbyCluster): TakeoverLink | undefined {
+    const { config } = this.#context;
+    const ownUrls = standbyAdvertiseUrls(config);
+    if (!this.#isPromoting(cluster)) requireMajority(cluster);
+    else if (!cluster.virtual.some(member => isOwn(member, ownUrls))) return undefined;
+    return new TakeoverLink(this.#context, {
+      cluster: ledBy(cluster, firstOwnMember(cluster, ownUrls)),
+      listenUrls: config.standbyListenPeerUrls,
+      http: this.#http,
+      tls: this.#parts.standbyPeers.tls,
+      describeInstance: () => this.#info,
+    });
+  }
+
+  /** Finds the learner and the virtual member that the role's session acts as. */
+  async #prepare(
+    role: LeadingRole,
+    cluster: StandbyCluster,
+    signal: AbortSignal,
+  ): Promise<SessionStart> {
+    const { source, sourceId: clusterId, start } = this.#parts;
+    if (role === 'claiming') return { ...required(start.planned, "the switchover's plan"), signal };
+    if (role === 'promoting') {
+      // A promotion removes all virtual members but the one that led when it began. Its successor
+      // therefore leads as that member too, whichever instance owns it.
+      const found = await this.#findStandby(true);
+      const leader = found.virtual.find(({ id }) => id === this.#summary?.leader);
+      return {
+        cluster: ledBy(found, leader ?? found.virtual[0]),
+        learner: this.#formerLearner,
+        signal,
+      };
+    }
+    await requireNoPromotion(this.#http, cluster);
+    if (role === 'offline') return { cluster, learner: this.#formerLearner, signal };
+    const formerId = this.#summary?.learner;
+    const learner = await replaceLearner(this.#context, { source, clusterId, formerId, signal });
+    const onRetry = (error: SyncerError): void => void this.#context.errors.record(error);
+    await verifySourceHistory(this.#context, { source, learner, formerId, signal, onRetry });
+    return { cluster, learner, signal };
+  }
+
+  /** Drops the recorded promotion, unless it may have been marked. It is then resumed again. */
+  async #dropPromotion(cluster: StandbyCluster): Promise<void> {
+    const { config, errors, promotions } = this.#context;
+    const request = promotions.current?.request;
+    const isDropped = await isUnmarked(this.#http, cluster);
+    if (isDropped) await dropPromotion(config.dataDir.standby);
+    promotions.clear();
+    if (!isDropped) return;
+    const text =
+      'an interrupted promotion was abandoned, because another instance has led the standby since: the standby is not promoted, so run `etcd-syncer promote` again if it should be';
+    const error = new SyncerError('PROMOTE_CALLED_OFF', text);
+    errors.report(error);
+    if (request !== undefined) this.#parts.promoter.onAbandoned(request, error);
+  }
+}

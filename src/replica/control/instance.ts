@@ -1,0 +1,50 @@
+import type { SourceAccess } from '../../sources/raft/source-access.ts';
+import type { Storage } from '../../storage/data-dir/storage.ts';
+import type { InstanceInfo } from '../cluster/instance-info.ts';
+import type { StandbyCluster } from '../cluster/standby-cluster.ts';
+import type { LeadingRole, Outcome, State } from '../core/role.ts';
+import type { Feed } from '../ha/feed.ts';
+import type { TakeoverLink } from '../ha/takeover-link.ts';
+import type { DirectionStart, OpenSession } from '../operation/host.ts';
+import type { PeerClient } from '../peer/peer-client.ts';
+import type { Promoter } from '../promote/promoter.ts';
+import type { ReplicaSessionOptions } from '../session/session.ts';
+
+/** What a direction has opened, and keeps through all its roles. */
+export interface DirectionParts {
+  readonly source: SourceAccess;
+  readonly sourceId: bigint;
+  readonly storage: Storage;
+  /** For the standby's peer ports. */
+  readonly standbyPeers: PeerClient;
+  /** The standby's membership when the direction started. */
+  readonly cluster: StandbyCluster;
+  readonly start: DirectionStart;
+  readonly promoter: Promoter;
+  readonly state: () => State;
+  /** The latest session, until the process leaves the leading roles. */
+  readonly opened: () => OpenSession | undefined;
+}
+
+/** What an instance has prepared for a session. */
+export interface SessionStart
+  extends Pick<ReplicaSessionOptions, 'learner' | 'cluster' | 'signal'> {
+  /** undefined if no other instance follows the session. */
+  readonly ha?: {
+    readonly feed: Feed;
+    /** The won takeover, if the role began with one. */
+    readonly takeover: TakeoverLink | undefined;
+    readonly describeInstance: () => InstanceInfo;
+    /** See `StandbyNodeOptions`. */
+    readonly confirmYield: () => boolean;
+  };
+}
+
+/** Performs the I/O of the roles, and reports how each one ends. It chooses no role itself. */
+export interface Instance {
+  /** Performs `joining` or `passive`. */
+  wait(): Promise<Outcome>;
+  /** Prepares a leading role, has the controller run its session, and cleans up after it. */
+  lead(role: LeadingRole, runSession: (start: SessionStart) => Promise<void>): Promise<Outcome>;
+  close(): Promise<void>;
+}

@@ -1,0 +1,114 @@
+import { required } from '../../base/util/required.ts';
+import { peerFilesOf } from '../../config/load.ts';
+import type { ModeContext } from '../../server/mode.ts';
+import type { FailbackStatus, SwitchoverAttempt } from '../../server/status/switchover-status.ts';
+import type { State } from '../core/role.ts';
+import type { SwitchoverProgress } from '../core/switchover.ts';
+import { type FailbackStep, FailbackSteps, wasFenced } from '../failback/steps.ts';
+import { Attempt } from '../operation/attempt.ts';
+import type { OperationHost } from '../operation/host.ts';
+import { openPeerClient } from '../peer/peer-client.ts';
+import type { SwitchoverPlan } from '../records/switchover-record.ts';
+import { type SwitchoverStep, SwitchoverSteps } from '../switchover/steps.ts';
+
+/** How long a stopping process keeps completing or rolling back a switchover. */
+const STOP_GRACE_MS = 10_000;
+
+type SwitchoverRun = Attempt<SwitchoverStep, SwitchoverSteps>;
+type FailbackRun = Attempt<FailbackStep, FailbackSteps>;
+
+/** Runs the operations that the controller has admitted or resumed, and keeps the latest of each. */
+export class Operations {
+  readonly #context: ModeContext;
+  readonly #host: OperationHost;
+  readonly #onFailed: (error: unknown) => void;
+  #switchover: SwitchoverRun | undefined;
+  #failback: FailbackRun | undefined;
+
+  constructor(context: ModeContext, host: OperationHost, onFailed: (error: unknown) => void) {
+    this.#context = context;
+    this.#host = host;
+    this.#onFailed = onFailed;
+  }
+
+  /** undefined unless this process is running one. */
+  get switchover(): SwitchoverRun | undefined {
+    return this.#switchover?.outcome === undefined ? this.#switchover : undefined;
+  }
+
+  /** undefined unless this process is running one. */
+  get failback(): FailbackRun | undefined {
+    return this.#failback?.outcome === undefined ? this.#failback : undefined;
+  }
+
+  get failbackState(): State['failback'] {
+    const step = this.failback?.runner.step ?? this.#host.store.record.failback?.step;
+    return step && (step === 'seeding' ? 'reversed' : 'reversible');
+  }
+
+  get switchoverStatus(): SwitchoverAttempt | undefined {
+    if (this.#switchover === undefined) return undefined;
+    const { status, seconds } = this.#switchover;
+    return { ...status, ...(seconds !== undefined && { seconds }) };
+  }
+
+  get failbackStatus(): FailbackStatus | undefined {
+    if (this.#failback === undefined) return undefined;
+    const { status, outcome, steps } = this.#failback;
+    const staysFenced = outcome === 'rolled-back' && wasFenced(this.#host.store.record, steps.plan);
+    return {
+      ...status,
+      ...(staysFenced && { fenced: true }),
+      ...(steps.saved && { saved: steps.saved }),
+    };
+  }
+
+  /** Returns once it has started. */
+  async runSwitchover(plan: SwitchoverPlan, interrupted?: SwitchoverProgress): Promise<void> {
+    const { config, logger } = this.#host.store.current;
+    const peers = await openPeerClient(peerFilesOf(config), logger);
+    this.#switchover = new Attempt<SwitchoverStep, SwitchoverSteps>(this.#context, {
+      create: signal => new SwitchoverSteps(this.#host, { plan, interrupted, peers, signal }),
+      interrupted: interrupted?.step,
+      onFailed: this.#onFailed,
+    });
+  }
+
+  async resumeSwitchover(): Promise<void> {
+    const { plan, progress } = required(this.#host.store.record.pending, "the switchover's record");
+    await this.runSwitchover(plan, progress);
+  }
+
+  /** Stops the switchover wherever it is, and forgets it unless it has just finished. */
+  async haltSwitchover(reason: string): Promise<void> {
+    const { switchover } = this;
+    if (switchover === undefined) return;
+    this.#context.logger.warn({ reason }, 'this process stops working on the switchover');
+    await switchover.halt();
+    if (switchover.outcome === undefined) this.#switchover = undefined;
+  }
+
+  /** Starts or resumes the recorded failback. */
+  runFailback(): void {
+    const pending = required(this.#host.store.record.failback, "the failback's record");
+    const folder = this.#context.config.dataDir.failbackFolder(new Date(pending.startedMs));
+    this.#failback = new Attempt<FailbackStep, FailbackSteps>(this.#context, {
+      create: halt => new FailbackSteps(this.#host, { pending, folder, halt }),
+      interrupted: pending.step,
+      onFailed: this.#onFailed,
+    });
+  }
+
+  async stop(): Promise<void> {
+    await this.failback?.halt();
+    const { switchover } = this;
+    if (switchover !== undefined) {
+      // The source has no leader while a switchover is interrupted, so try to end it first.
+      await switchover.abort('etcd-syncer is stopping');
+      const timer = setTimeout(() => void switchover.halt(), STOP_GRACE_MS);
+      await switchover.done;
+      clearTimeout(timer);
+    }
+    (this.switchover ?? this.failback)?.steps.logInterruption();
+  }
+}

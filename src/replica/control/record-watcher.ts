@@ -1,0 +1,201 @@
+import { mkdir } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { repeat } from '../../base/util/pause.ts';
+import { SerialQueue } from '../../base/util/serial-queue.ts';
+import { switchoverAdvertiseUrls } from '../../config/own-urls.ts';
+import type { ModeContext } from '../../server/mode.ts';
+import type { SwitchoverState } from '../core/role.ts';
+import { ClusterObserver } from '../membership/cluster-observer.ts';
+import type { OperationHost } from '../operation/host.ts';
+import { isFailoverRequested } from '../promote/promoter.ts';
+import { virtualFlagPrefix } from '../records/direction.ts';
+import { DirectionStore } from '../records/direction-store.ts';
+import type { InstanceList } from '../records/instance-list.ts';
+import { type InstanceState, isSuperseded } from '../records/precedence.ts';
+import {
+  cutOf,
+  isSamePlan,
+  type SwitchoverPlan,
+  type SwitchoverRecord,
+} from '../records/switchover-record.ts';
+import { isStandbyPromoted } from '../switchover/later-decisions.ts';
+import type { InstanceSurvey } from '../switchover/plan.ts';
+import { SwitchoverSync, type SyncHost } from '../switchover/sync.ts';
+import type { Operations } from './operations.ts';
+
+/** How often an unfinished rollback checks whether the standby has been promoted. */
+const REVIEW_MS = 100;
+/** How long a start waits for the member lists. A new instance needs them to learn the direction. */
+const OBSERVE_MS = 500;
+const FIRST_OBSERVE_MS = 3_000;
+
+interface WatcherHost extends Pick<OperationHost, 'dispatch'> {
+  readonly operations: Operations;
+  readonly isReady: () => boolean;
+  readonly fail: (error: unknown) => void;
+}
+
+/**
+ * Loads the switchover record, and reports what outdates it: another instance's newer record, or a
+ * promotion that has overtaken its rollback.
+ */
+export class RecordWatcher {
+  readonly store: DirectionStore;
+  /** undefined without --ha. */
+  readonly sync: SwitchoverSync | undefined;
+  readonly #context: ModeContext;
+  readonly #host: WatcherHost;
+  readonly #clusters: ClusterObserver;
+  /** Serializes the start with the later changes. */
+  readonly #changes = new SerialQueue();
+  readonly #frozen = new AbortController();
+  #phase: 'loading' | 'syncing' | 'started' = 'loading';
+  #rollback: SwitchoverState['rollback'] = 'unreviewed';
+
+  constructor(context: ModeContext, instances: InstanceList, host: WatcherHost) {
+    const store = new DirectionStore(context, () => this.#clusters.known);
+    this.store = store;
+    this.#context = context;
+    this.#host = host;
+    this.#clusters = new ClusterObserver(context, () => store.record);
+    const syncHost: SyncHost = {
+      clusters: this.#clusters,
+      state: () => this.#instanceState,
+      isFailingBack: () => store.record.failback !== undefined,
+      isReady: host.isReady,
+      virtualUrls: () => switchoverAdvertiseUrls(store.current.config),
+      leaderRecord: async () =>
+        host.operations.switchover && (await store.nextLeaderRecord?.read()),
+      onRecord: (record, leaderRecord) => this.#enqueue(() => this.#accept(record, leaderRecord)),
+      onAbandoned: () => void this.#enqueue(() => host.dispatch({ kind: 'switchover-abandoned' })),
+    };
+    this.sync = context.config.ha ? new SwitchoverSync(context, instances, syncHost) : undefined;
+  }
+
+  get hasStarted(): boolean {
+    return this.#phase === 'started';
+  }
+
+  get switchoverState(): SwitchoverState | undefined {
+    const { record, isRunning } = this.#instanceState;
+    const step = this.#host.operations.switchover?.runner.step ?? record.pending?.progress.step;
+    return (
+      step && { step, isRunning, hasCut: cutOf(record) !== undefined, rollback: this.#rollback }
+    );
+  }
+
+  async start(): Promise<void> {
+    await this.store.load();
+    await this.#clusters.start();
+    this.#phase = 'syncing';
+    const { source, standby } = this.#clusters.known;
+    // An unfinished switchover has its own member lists, and clients may be waiting for it.
+    if (this.store.record.pending === undefined)
+      await this.#clusters.refresh(
+        this.sync && !(source && standby) ? FIRST_OBSERVE_MS : OBSERVE_MS,
+      );
+    await this.sync?.start();
+    await this.reviewRollback();
+    await this.#changes.run(async () => {
+      this.#phase = 'started';
+      await this.#host.dispatch({ kind: 'started' });
+    });
+    void repeat(() => this.reviewRollback(), REVIEW_MS, this.#frozen.signal);
+  }
+
+  /** Reports no more changes. This process's own records still reach the other instances. */
+  async freeze(): Promise<void> {
+    this.#frozen.abort();
+    await this.#changes.idle();
+  }
+
+  async stop(): Promise<void> {
+    await this.sync?.stop();
+    await this.#clusters.stop();
+  }
+
+  /** Brings everything up to date for a new plan, and asks the instances for their part in it. */
+  async survey(): Promise<InstanceSurvey> {
+    await this.#clusters.refresh(OBSERVE_MS);
+    const survey = (await this.sync?.survey()) ?? {
+      virtualUrls: [switchoverAdvertiseUrls(this.store.current.config)],
+      problems: [],
+    };
+    await this.reviewRollback();
+    return { ...survey, flagPrefix: virtualFlagPrefix(this.store.record) };
+  }
+
+  /** Updates `SwitchoverState.rollback`. Never rejects. */
+  async reviewRollback(): Promise<void> {
+    const { promotions } = this.#context;
+    const plan = this.#planToRollBack;
+    if (plan === undefined) {
+      this.#rollback = 'unreviewed';
+      return;
+    }
+    try {
+      const isPromoted =
+        isFailoverRequested(promotions) || (await isStandbyPromoted(this.store.current, plan));
+      await this.#enqueue(async () => {
+        if (!isSamePlan(plan, this.#planToRollBack)) return;
+        this.#rollback = isPromoted || isFailoverRequested(promotions) ? 'suspended' : 'allowed';
+        await this.#host.dispatch({ kind: 'rollback-reviewed' });
+      });
+    } catch (error) {
+      this.#host.fail(error);
+    }
+  }
+
+  /** The switchover that this process is rolling back, or would if it resumed it. */
+  get #planToRollBack(): SwitchoverPlan | undefined {
+    const { record } = this.store;
+    const step = this.#host.operations.switchover?.runner.step ?? 'rolling-back';
+    return step === 'rolling-back' && !cutOf(record) ? record.pending?.plan : undefined;
+  }
+
+  get #instanceState(): InstanceState {
+    return { record: this.store.record, isRunning: this.#host.operations.switchover !== undefined };
+  }
+
+  /** Never rejects. */
+  async #enqueue(change: () => Promise<void>): Promise<void> {
+    const changeUnlessFrozen = async (): Promise<void> => {
+      if (this.#phase !== 'loading' && !this.#frozen.signal.aborted) await change();
+    };
+    await this.#changes.run(changeUnlessFrozen).catch(this.#host.fail);
+  }
+
+  /** Stores another instance's records if they are newer. */
+  async #accept(record: SwitchoverRecord, leaderRecord: string | undefined): Promise<void> {
+    if (this.store.record.failback !== undefined) return;
+    if (isSuperseded(this.#instanceState, record)) await this.#replace(record);
+    const file = this.store.nextLeaderRecord;
+    if (leaderRecord === undefined || file === undefined || this.#instanceState.isRunning) return;
+    if (!isSamePlan(record.pending?.plan, this.store.record.pending?.plan)) return;
+    await mkdir(dirname(file.path), { recursive: true, mode: 0o700 });
+    await file.writeIfChanged(leaderRecord);
+  }
+
+  async #replace(record: SwitchoverRecord): Promise<void> {
+    const { operations, dispatch } = this.#host;
+    const { switchover } = operations;
+    const previous = this.store.record;
+    await operations.haltSwitchover('another instance has ended the switchover');
+    if (switchover?.outcome !== undefined) return;
+    await this.store.write(record);
+    const { count, last, pending } = record;
+    this.#context.logger.info(
+      { count, step: pending?.progress.step },
+      "took another instance's switchover record",
+    );
+    const isCompleted = count === previous.count + 1 && isSamePlan(last, previous.pending?.plan);
+    await dispatch(
+      {
+        kind: 'record-replaced',
+        isNewDirection: count !== previous.count,
+        wasRunning: switchover !== undefined,
+      },
+      { logStart: isCompleted ? cutOf(previous)?.standby : undefined },
+    );
+  }
+}

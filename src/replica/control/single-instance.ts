@@ -1,0 +1,126 @@
+import type { SyncerError } from '../../base/errors/errors.ts';
+import { Condition } from '../../base/util/condition.ts';
+import { required } from '../../base/util/required.ts';
+import type { ModeContext } from '../../server/mode.ts';
+import { acquireLearner } from '../../sources/raft/acquire-learner.ts';
+import type { LearnerMembership } from '../../sources/raft/learner-member.ts';
+import type { Identity } from '../../storage/data-dir/identity.ts';
+import type { StandbyCluster } from '../cluster/standby-cluster.ts';
+import type { LeadingRole, Outcome } from '../core/role.ts';
+import { checkListenUrls } from '../peer/listen-check.ts';
+import type { RecordSummary } from '../records/leader-record.ts';
+import { formerMembership, verifySourceHistory } from './former-membership.ts';
+import type { DirectionParts, Instance, SessionStart } from './instance.ts';
+
+/** How long a join may fail before the source counts as down. It may just be electing a leader. */
+const OFFLINE_AFTER_MS = 3_000;
+
+/**
+ * The roles of a direction that no other instance follows. The attempt to join the source continues
+ * during the `offline` role, and ends that role when the source responds.
+ */
+export class SingleInstance implements Instance {
+  readonly #context: ModeContext;
+  readonly #parts: DirectionParts;
+  /** The learner through which the standby received its entries. */
+  readonly #formerId: bigint | undefined;
+  readonly #joinEnded = new AbortController();
+  readonly #changed = new Condition();
+  #cluster: StandbyCluster;
+  /** Until the join succeeds, the former learner; undefined if this directory has never led. */
+  #learner: LearnerMembership | undefined;
+  #joining: Promise<LearnerMembership> | undefined;
+  #joiningSinceMs = 0;
+  /** Exists during the `offline` role, and is aborted to end it. */
+  #offline: AbortController | undefined;
+
+  constructor(
+    context: ModeContext,
+    parts: DirectionParts,
+    summary: RecordSummary | undefined,
+    identity: Identity | undefined,
+  ) {
+    this.#context = context;
+    this.#parts = parts;
+    this.#cluster = parts.cluster;
+    this.#formerId = summary?.learner ?? identity?.memberId;
+    this.#learner =
+      parts.start.planned?.learner ??
+      (identity && summary && formerMembership(identity, summary.members));
+  }
+
+  async wait(): Promise<Outcome> {
+    this.#joiningSinceMs = performance.now();
+    this.#offline = undefined;
+    this.#changed.notify();
+    this.#joining ??= this.#join();
+    await Promise.race([this.#joining, this.#changed.until(() => this.#offline !== undefined)]);
+    if (this.#offline !== undefined) return { kind: 'source-unreachable' };
+    this.#learner = await this.#joining;
+    return { kind: 'joined' };
+  }
+
+  async lead(_: LeadingRole, runSession: (start: SessionStart) => Promise<void>): Promise<Outcome> {
+    const { logger, signal: stopping } = this.#context;
+    const learner = required(this.#learner, 'the learner');
+    const signal = this.#offline ? AbortSignal.any([stopping, this.#offline.signal]) : stopping;
+    await runSession({ learner, cluster: this.#cluster, signal });
+    stopping.throwIfAborted();
+    const session = this.#parts.opened()?.session;
+    if (session?.nextCluster === undefined) return { kind: 'source-reachable' };
+    this.#cluster = session.nextCluster;
+    this.#learner = { ...learner, others: session.link.members };
+    const names = this.#cluster.real.map(({ peerUrls }) => peerUrls.join());
+    logger.info({ names }, "the standby's membership has changed; starting a new session");
+    return { kind: 'members-changed' };
+  }
+
+  async close(): Promise<void> {
+    this.#joinEnded.abort();
+    // `wait` has reported its failure, unless the learner was no longer needed.
+    await Promise.allSettled([this.#joining]);
+  }
+
+  /** Retries indefinitely. */
+  async #join(): Promise<LearnerMembership> {
+    const { config, logger } = this.#context;
+    const { source, standbyPeers } = this.#parts;
+    const signal = AbortSignal.any([this.#context.signal, this.#joinEnded.signal]);
+    const onRetry = (error: SyncerError): void => this.#onRetry(error);
+    // A cluster usually allows only one learner, so join only if the learner can be used.
+    const checkReady = async (): Promise<void> => {
+      await this.#leaveOffline(signal);
+      await checkListenUrls(config.standbyListenPeerUrls, standbyPeers.tls, logger);
+    };
+    try {
+      const learner = await acquireLearner(this.#context, source, { signal, onRetry, checkReady });
+      const formerId = this.#formerId;
+      await verifySourceHistory(this.#context, { source, learner, formerId, signal, onRetry });
+      return learner;
+    } finally {
+      await this.#leaveOffline(signal);
+    }
+  }
+
+  #onRetry(error: SyncerError): void {
+    this.#context.errors.record(error);
+    this.#giveUpIfPromoted();
+    const hasWaited = performance.now() - this.#joiningSinceMs >= OFFLINE_AFTER_MS;
+    if (hasWaited && this.#learner !== undefined) this.#offline ??= new AbortController();
+    this.#changed.notify();
+  }
+
+  /** Lets a failover finish first. Rejects if that has promoted the standby. */
+  async #leaveOffline(signal: AbortSignal): Promise<void> {
+    if (this.#offline === undefined) return;
+    await this.#context.promotions.idle();
+    this.#giveUpIfPromoted();
+    signal.throwIfAborted();
+    this.#offline?.abort();
+    await this.#changed.until(() => this.#offline === undefined, { signal });
+  }
+
+  #giveUpIfPromoted(): void {
+    if (this.#parts.opened()?.session.hasEndedReplication) this.#joinEnded.abort();
+  }
+}

@@ -1,0 +1,91 @@
+import { required } from '../../base/util/required.ts';
+import type { Config } from '../../config/options.ts';
+import type { ModeContext } from '../../server/mode.ts';
+import type { SwitchoverCheck, SwitchoverStatus } from '../../server/status/switchover-status.ts';
+import { formatId } from '../../transport/peer-http.ts';
+import { switchoverRefused } from '../core/role.ts';
+import {
+  describeCluster,
+  describeNextStandby,
+  type SwitchoverPlan,
+} from '../records/switchover-record.ts';
+import { type CheckedPlan, type InstanceSurvey, planSwitchover } from '../switchover/plan.ts';
+import type { SwitchoverApi } from '../switchover/routes.ts';
+import type { Controller } from './controller.ts';
+
+/** Handles the requests of `etcd-syncer switchover`. */
+export class SwitchoverRequests implements SwitchoverApi {
+  readonly #context: ModeContext;
+  readonly #controller: Controller;
+
+  constructor(context: ModeContext, controller: Controller) {
+    this.#context = context;
+    this.#controller = controller;
+  }
+
+  get status(): SwitchoverStatus {
+    const { store, operations, state } = this.#controller;
+    const { count } = store.record;
+    const { switchoverStatus: attempt, failbackStatus: failback } = operations;
+    return {
+      count,
+      reversed: count % 2 === 1,
+      ...(attempt && { attempt }),
+      ...(failback && { failback }),
+      ...(state.switchover?.rollback === 'suspended' && { rollback_suspended: true }),
+    };
+  }
+
+  async check(): Promise<SwitchoverCheck> {
+    const instances = await this.#controller.records.survey();
+    this.#controller.admit('switchover');
+    const { plan, blockers, warnings } = await this.#plan(instances);
+    return {
+      source: describeNextStandby(plan),
+      standby: describeCluster(plan.standby),
+      forwards_writes: this.#context.config.forwardsAfterSwitchover,
+      blockers,
+      warnings,
+    };
+  }
+
+  async begin(from: bigint): Promise<void> {
+    const { records, store, operations } = this.#controller;
+    const instances = await records.survey();
+    await this.#controller.begin('switchover', async () => {
+      const { plan, blockers } = await this.#plan(instances);
+      const { clusterId } = plan.source;
+      if (clusterId !== from)
+        throw switchoverRefused(
+          `the source is cluster ${formatId(clusterId)}, not ${formatId(from)}`,
+        );
+      if (blockers.length > 0) throw switchoverRefused(blockers.join('; '));
+      await this.#context.config.dataDir.removeDirectionsExcept(store.record.count);
+      this.#context.signal.throwIfAborted();
+      await operations.runSwitchover(plan);
+    });
+  }
+
+  async abort(): Promise<void> {
+    this.#controller.admit('abort-switchover');
+    await this.#controller.operations.switchover?.abort('the switchover was aborted');
+  }
+
+  force(): void {
+    this.#controller.admit('force-switchover');
+    this.#controller.operations.switchover?.steps.force();
+  }
+
+  async #plan(instances: InstanceSurvey): Promise<CheckedPlan> {
+    const { store, direction } = this.#controller;
+    const { session } = required(direction?.opened, 'the session');
+    const configAfter = (plan: SwitchoverPlan): Config => store.after(plan).config;
+    return await planSwitchover(
+      store.current,
+      session,
+      instances,
+      configAfter,
+      this.#context.signal,
+    );
+  }
+}

@@ -1,0 +1,168 @@
+import { mkdir, rm } from 'node:fs/promises';
+import type { Logger } from '../../base/logger.ts';
+import { pause } from '../../base/util/pause.ts';
+import { required } from '../../base/util/required.ts';
+import { peerFilesOf } from '../../config/load.ts';
+import type { SavedData } from '../../server/status/switchover-status.ts';
+import type { Operation, OperationOutcome } from '../core/step-runner.ts';
+import type { ReportedOperation } from '../operation/attempt.ts';
+import type { OperationHost } from '../operation/host.ts';
+import { openPeerClient, type PeerClient } from '../peer/peer-client.ts';
+import type {
+  PendingFailback,
+  SwitchoverPlan,
+  SwitchoverRecord,
+} from '../records/switchover-record.ts';
+import { type FencedMember, OldSource } from './old-source.ts';
+import { saveOldSource } from './save.ts';
+
+const POLL_MS = 100;
+
+export type FailbackStep = Exclude<PendingFailback['step'], 'rolling-back'>;
+
+interface FailbackOptions {
+  readonly pending: PendingFailback;
+  /** The folder for the old source's data. */
+  readonly folder: string;
+  /** Aborted when this process must stop working on the failback. */
+  readonly halt: AbortSignal;
+}
+
+/**
+ * Makes the old source the standby of the promoted cluster. Its data is untouched until `seeding`,
+ * whose record also reverses the direction.
+ */
+export class FailbackSteps implements ReportedOperation<FailbackStep> {
+  readonly name = 'failback';
+  readonly failureCode = 'FAILBACK_FAILED';
+  readonly reversibleSteps: Operation<FailbackStep>['reversibleSteps'] = [
+    { name: 'adopting', run: signal => this.#source.adopt(signal) },
+    { name: 'fencing', run: signal => this.#fence(signal) },
+    { name: 'saving', run: signal => this.#save(signal) },
+  ];
+  readonly finalSteps: Operation<FailbackStep>['finalSteps'] = [
+    { name: 'seeding', run: () => this.#seed() },
+  ];
+  /** The later steps need a login, and that needs the leader that the adoption restores. */
+  readonly afterCrash = 'start-again';
+
+  readonly plan: SwitchoverPlan;
+  readonly startedAt: Date;
+  waitingFor: () => string | undefined = () => this.#opened?.source.waitingFor();
+  readonly #host: OperationHost;
+  readonly #options: FailbackOptions;
+  readonly #logger: Logger;
+  #opened: { readonly source: OldSource; readonly peers: PeerClient } | undefined;
+  #fenced: FencedMember | undefined;
+  #saved: SavedData | undefined;
+
+  constructor(host: OperationHost, options: FailbackOptions) {
+    const { plan, startedMs, saved } = options.pending;
+    this.#host = host;
+    this.#options = options;
+    this.#logger = host.store.current.logger;
+    this.plan = plan;
+    this.startedAt = new Date(startedMs);
+    this.#saved = saved;
+  }
+
+  get saved(): SavedData | undefined {
+    return this.#saved;
+  }
+
+  async open(): Promise<void> {
+    if (this.#options.pending.step === 'seeding') return;
+    await this.#host.dispatch({ kind: 'failback-began' });
+    const context = this.#host.store.current;
+    const peers = await openPeerClient(peerFilesOf(context.config), context.logger);
+    this.#opened = { peers, source: new OldSource(context, this.plan, peers.http, peers.tls) };
+  }
+
+  async record(step: PendingFailback['step']): Promise<void> {
+    const { store } = this.#host;
+    const failback = { ...this.#options.pending, step };
+    if (store.record.failback?.step !== step) {
+      await store.write(
+        step === 'seeding'
+          ? { ...store.reversedBy(this.plan), failback: { ...failback, saved: this.#saved } }
+          : { ...store.record, failback },
+      );
+    }
+    this.#logger.info({ step }, 'failback');
+  }
+
+  async discard(): Promise<void> {
+    this.#saved = undefined;
+    await rm(this.#options.folder, { recursive: true, force: true });
+  }
+
+  async rollBack(): Promise<void> {
+    if (!wasFenced(this.#host.store.record, this.plan))
+      await this.#source.release(this.#options.halt);
+    await this.close();
+  }
+
+  async finish(outcome: OperationOutcome): Promise<void> {
+    const { store, sync } = this.#host;
+    await store.write({ ...store.record, failback: undefined });
+    if (outcome === 'rolled-back') return;
+    this.waitingFor = () => 'the other instances to follow in the new direction';
+    await sync?.announce(this.#options.halt);
+  }
+
+  /** Leaves an adopted cluster without a quorum. */
+  async close(): Promise<void> {
+    this.#opened?.source[Symbol.dispose]();
+    this.#opened?.peers[Symbol.dispose]();
+    this.#opened = undefined;
+  }
+
+  logCompletion(): void {
+    this.#logger.info(this.#saved, "failback complete; restart the old source's clients");
+  }
+
+  logInterruption(): void {
+    this.#logger.warn('the failback is unfinished, and resumes at the next start');
+  }
+
+  get #source(): OldSource {
+    return required(this.#opened, 'the connection to the old source').source;
+  }
+
+  async #fence(signal: AbortSignal): Promise<void> {
+    this.#fenced = await this.#source.fence(signal);
+  }
+
+  async #save(signal: AbortSignal): Promise<void> {
+    const { pending, folder } = this.#options;
+    const next = this.#host.store.after(this.plan);
+    const saved = await saveOldSource(next, {
+      from: required(this.#fenced, 'the fenced member'),
+      folder,
+      commonRevision: pending.commonRevision,
+      cluster: this.plan.standby,
+      ports: this.#source.clientPorts,
+      signal,
+    });
+    const { dataDir } = next.config;
+    await rm(dataDir.path, { recursive: true, force: true });
+    await mkdir(dataDir.path, { mode: 0o700 });
+    await dataDir.standbySaved.write(saved.revision);
+    this.#saved = saved;
+  }
+
+  async #seed(): Promise<undefined> {
+    await this.close();
+    this.waitingFor = () => "a majority of the old source's members to install a snapshot";
+    await this.#host.dispatch({ kind: 'failback-reversed' });
+    // ../seeding/snapshot-supply.ts deletes the file.
+    const { standbySaved } = this.#host.store.current.config.dataDir;
+    while ((await standbySaved.read()) !== undefined) await pause(POLL_MS, this.#options.halt);
+  }
+}
+
+/** True if the plan reuses the virtual members of a switchover that a failover has overtaken. */
+export function wasFenced({ pending }: SwitchoverRecord, { source }: SwitchoverPlan): boolean {
+  const earlier = pending?.plan.source.virtual ?? [];
+  return source.virtual.some(({ id }) => earlier.some(member => member.id === id));
+}
