@@ -42,8 +42,8 @@ import { checkSwitchoverOptions } from './switchover/preflight.ts';
 
 /*
  * The preflight checks of replica mode: those of the host and the source, then the standby's
- * members, certificates, versions and quota. The standby has real members (etcd servers) and
- * virtual members, which etcd-syncer impersonates and the real ones must be able to dial.
+ * members, certificates, versions and quota. The real members must be able to dial the virtual
+ * ones.
  */
 
 export async function* replicaPreflight(given: SourcePreflightOptions): AsyncGenerator<Finding> {

@@ -43,10 +43,11 @@ export function encodeRemoval(nodeId: bigint, id: bigint): Uint8Array {
 
 /**
  * Transfers leadership of the standby from etcd-syncer to a real etcd member, at the end of a
- * promotion. By then etcd-syncer plays only one of the members that it used to impersonate: the
- * last virtual member. That member tells a real member to campaign, votes for it, and then proposes
- * its own removal. Until then it counts towards the quorum, so it acknowledges entries like any
- * follower. It stores nothing: only the real members do.
+ * promotion. By then only one virtual member is left.
+ *
+ * That member tells a real member to campaign, votes for it, and then proposes its own removal.
+ * Until then it counts towards the quorum, so it acknowledges entries like any follower. It stores
+ * nothing: only the real members do.
  */
 export class LeadershipTransfer {
   readonly #options: LeadershipTransferOptions;

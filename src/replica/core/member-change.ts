@@ -7,10 +7,7 @@ import {
 import { WireError } from '../../etcd/wire/cursor.ts';
 import type { ConfChange } from '../../etcd/wire/types.ts';
 
-/**
- * The IDs of the standby's members: its `real` etcd servers, and the `virtual` members that
- * etcd-syncer impersonates.
- */
+/** The IDs of the standby's members. */
 export interface StandbyMembers {
   readonly real: readonly bigint[];
   readonly virtual: readonly bigint[];

@@ -12,7 +12,7 @@ import { fetchMembers } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 
 export interface ClientPortsOptions {
-  /** The standby's etcd servers, without the members that etcd-syncer impersonates. */
+  /** The standby's real members. */
   readonly members: readonly Member[];
   /** The HTTP client and certificates for the standby's peer ports. */
   readonly http: PeerHttp;

@@ -38,10 +38,10 @@ export interface MemberLinkOptions {
 }
 
 /**
- * The raft streams between one etcd server of the standby (a real member) and the member that
- * etcd-syncer impersonates as its leader (a virtual member). Messages are normally sent on streams
- * that the real member has dialed. Those reach the one process that listens at the address in the
- * member list, so only that process can lead.
+ * The raft streams between one real member and the virtual member that leads.
+ *
+ * Messages are normally sent on streams that the real member has dialed. Those reach the one
+ * process that listens at the address in the member list, so only that process can lead.
  *
  * If that address has moved from a dead host, the member keeps its old streams for minutes. Messages
  * are posted meanwhile, once a message from the member has proved that it reaches this process.

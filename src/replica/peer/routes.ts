@@ -47,10 +47,10 @@ export interface VirtualMemberRoutesOptions {
 }
 
 /**
- * The etcd peer API of the virtual members: those members of the standby that etcd-syncer
- * impersonates in replica mode. The standby's real members call it. As in transport/routes.ts, two
- * responses are never sent, because they make a member shut down: 403 to a message and 410 to a
- * stream.
+ * The etcd peer API of the virtual members, which the standby's real members call.
+ *
+ * As in transport/routes.ts, two responses are never sent, because they make a member shut down:
+ * 403 to a message and 410 to a stream.
  */
 export class VirtualMemberRoutes {
   readonly #options: VirtualMemberRoutesOptions;

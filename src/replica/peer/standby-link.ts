@@ -45,8 +45,8 @@ export interface StandbyLinkOptions
 
 /**
  * The raft transport to the standby in replica mode. It listens on the peer ports of the virtual
- * members, which etcd-syncer impersonates, and keeps streams to the real members, which are etcd
- * servers. Only the first virtual member, the leader, exchanges raft messages.
+ * members, and keeps streams to the real ones. Only the first virtual member, the leader,
+ * exchanges raft messages.
  */
 export class StandbyLink {
   readonly stats = newTransportStats();

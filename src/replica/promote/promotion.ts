@@ -113,10 +113,7 @@ export interface Promotable {
    *   They will be skipped, and the estimate is returned.
    */
   endReplication(isSourceLost: boolean, signal: AbortSignal): Promise<LostRevisions | undefined>;
-  /**
-   * Resolves once one of the standby's etcd members leads, and the members that etcd-syncer
-   * impersonated have been removed.
-   */
+  /** Resolves once a real member leads, and the virtual members have been removed. */
   transferLeadership(signal: AbortSignal): Promise<void>;
   /**
    * Removes the learner from the source and marks the promotion as complete. Returns false if the

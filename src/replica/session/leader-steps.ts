@@ -45,8 +45,7 @@ interface Host {
 /**
  * The steps of a promotion that etcd-syncer performs as the standby's raft leader. The caller runs
  * them in this order: `end`, `skipRevisions`, `resetWatches`, `transferLeadership`. The middle two
- * matter only if source writes may have been lost. The last removes the virtual members, which
- * etcd-syncer impersonates, and leaves the real etcd members on their own.
+ * matter only if source writes may have been lost. The last removes the virtual members.
  */
 export class LeaderSteps {
   readonly #options: LeaderStepsOptions;

@@ -15,7 +15,7 @@ const COMPACTION_TAG = 0x3a;
 export interface RunReaderOptions {
   /** The local copy of the source's log. */
   readonly log: SegmentedLog;
-  /** All members of the standby, including those that etcd-syncer impersonates. */
+  /** All members of the standby, real and virtual. */
   readonly memberIds: readonly bigint[];
   /**
    * Returns what `rewriteEntry` must know about the standby to adapt transactions for it (see
