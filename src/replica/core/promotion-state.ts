@@ -1,6 +1,6 @@
 /**
  * The progress of a promotion in replica mode, stored on disk under these field names as part of
- * the leader's record (record-file.ts).
+ * the leader's record (../records/leader-record.ts).
  */
 export interface PromotionRecord {
   /**

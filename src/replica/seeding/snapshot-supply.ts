@@ -3,6 +3,7 @@ import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
+import { backoffMs } from '../../base/util/backoff.ts';
 import type { Condition } from '../../base/util/condition.ts';
 import type { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
@@ -19,7 +20,7 @@ export const READ_INDEX_TIMEOUT_MS = 5_000;
  * snapshot is expensive.
  */
 const RETRY_MS = 1_000;
-const MAX_RETRY_MS = 60_000;
+const BACKOFF = { firstMs: RETRY_MS, maxMs: 60_000 };
 /** The revision of an etcd cluster that has never been written to. */
 const EMPTY_REVISION = 1;
 /**
@@ -218,12 +219,12 @@ export class SnapshotSupply {
   async #seed(): Promise<void> {
     this.#isBusy = true;
     const { signal, logger, note } = this.#options;
-    let delayMs = Math.min(RETRY_MS * 2 ** this.#rejections, MAX_RETRY_MS);
+    let failures = this.#rejections;
     while (this.#needsSnapshot && this.#leader.isLeading && !signal.aborted) {
       try {
         this.#lacksSpace = false;
         await this.#seedOnce();
-        delayMs = RETRY_MS;
+        failures = 0;
       } catch (error) {
         if (signal.aborted) break;
         const failure = toSyncerError(error);
@@ -236,8 +237,8 @@ export class SnapshotSupply {
         note(failure);
         const fields = { code: failure.code, reason: failure.message };
         logger.warn(fields, 'could not seed the standby, trying again');
-        await sleep(delayMs, undefined, { signal }).catch(() => undefined);
-        delayMs = Math.min(2 * delayMs, MAX_RETRY_MS);
+        failures += 1;
+        await sleep(backoffMs(failures, BACKOFF), undefined, { signal }).catch(() => undefined);
       }
     }
     this.#isBusy = false;
