@@ -12,6 +12,7 @@ const LOST_AFTER_MS = 3_000;
  */
 const LOST_AFTER_BUSY_MS = 15_000;
 const BUSY_WINDOW_MS = 1_000;
+const HEARTBEAT_WINDOW_MS = 1_000;
 
 /**
  * Detects that the learner's responses are not reaching the source's leader, so that `Peer` can
@@ -21,14 +22,18 @@ const BUSY_WINDOW_MS = 1_000;
  * A heartbeat carries the lower of the leader's commit index and the index that it has seen
  * acknowledged (raft.go sendHeartbeat). If that stays below an index that is both acknowledged and
  * committed, the acknowledgement was lost. Likewise, a leader backs up when it receives a
- * rejection, so a rejection that keeps being repeated was lost.
+ * rejection, so a rejection that keeps being repeated was lost. An idle leader needs no
+ * acknowledgements, so the only sign then is that it sends heartbeats but answers no ReadIndex.
  */
 export class AckLossDetector {
   #term = 0;
   #acknowledged = 0;
   #committed = 0;
   #heartbeatCommit = 0;
+  #heartbeatMs = Number.NEGATIVE_INFINITY;
   #behindSinceMs: number | undefined;
+  /** When the oldest unanswered ReadIndex request was sent. */
+  #askedMs: number | undefined;
   #arrivingMs = Number.NEGATIVE_INFINITY;
   /**
    * The append that is being rejected, and since when. `sinceMs` is Infinity once the loss has been
@@ -41,8 +46,9 @@ export class AckLossDetector {
     this.#arrivingMs = nowMs;
   }
 
-  /** Records an outgoing message. Returns true if rejections are being lost. */
+  /** Records an outgoing message. Returns true if rejections or requests are being lost. */
   sent(message: Message, nowMs: number): boolean {
+    if (message.type === MessageType.ReadIndex) return this.#checkRequest(nowMs);
     if (message.type !== MessageType.AppResp) return false;
     this.#observeTerm(message.term);
     if (message.term !== this.#term) return false;
@@ -61,7 +67,9 @@ export class AckLossDetector {
       if (message.index < (this.#rejected?.index ?? 0)) this.#rejected = undefined;
       return false;
     }
-    if (message.type !== MessageType.Heartbeat || message.term !== this.#term) return false;
+    if (message.type !== MessageType.Heartbeat) return false;
+    this.#heartbeatMs = nowMs;
+    if (message.term !== this.#term) return false;
     return this.#checkHeartbeat(message.commit, nowMs);
   }
 
@@ -78,6 +86,13 @@ export class AckLossDetector {
     if (!this.#isLost(this.#rejected.sinceMs, nowMs)) return false;
     this.#rejected.sinceMs = Number.POSITIVE_INFINITY;
     return true;
+  }
+
+  #checkRequest(nowMs: number): boolean {
+    this.#askedMs ??= nowMs;
+    if (!this.#isLost(this.#askedMs, nowMs)) return false;
+    this.#askedMs = nowMs;
+    return nowMs - this.#heartbeatMs < HEARTBEAT_WINDOW_MS;
   }
 
   #checkHeartbeat(commit: number, nowMs: number): boolean {
@@ -107,6 +122,7 @@ export class AckLossDetector {
    * travels the same path as the acknowledgements.
    */
   #onReadIndexResponse(nowMs: number): void {
+    this.#askedMs = undefined;
     if (this.#behindSinceMs !== undefined) this.#behindSinceMs = nowMs;
     const { sinceMs } = this.#rejected ?? {};
     if (this.#rejected !== undefined && sinceMs !== Number.POSITIVE_INFINITY)
@@ -117,6 +133,7 @@ export class AckLossDetector {
   #observeTerm(term: number): void {
     if (term <= this.#term) return;
     this.#term = term;
+    this.#askedMs = undefined;
     this.#acknowledged = 0;
     this.#committed = 0;
     this.#heartbeatCommit = 0;

@@ -67,3 +67,18 @@ test('detects a stale commit index in heartbeats after 3 s, or after 15 s while 
   // The first heartbeat counts as progress of the commit index.
   expect([msUntilDetected(false), msUntilDetected(true)]).toEqual([3_100, 15_100]);
 });
+
+test.each([
+  ['sends only heartbeats', [MessageType.Heartbeat], [3, 6]],
+  ['responds', [MessageType.Heartbeat, MessageType.ReadIndexResp], []],
+  ['is silent', [], []],
+])('checks the ReadIndex requests to an idle leader that %s', (_, replies, expected) => {
+  const watch = new AckLossDetector();
+  watch.received(append(20), 0);
+  const reported = [0, 1, 2, 3, 4, 5, 6].filter(second => {
+    const isLost = watch.sent(message({ type: MessageType.ReadIndex }), 1_000 * second);
+    for (const type of replies) watch.received(message({ type, term: 1 }), 1_000 * second + 900);
+    return isLost;
+  });
+  expect(reported).toEqual(expected);
+});
