@@ -14,7 +14,7 @@ const BURST = 10;
 export const FAULTS: readonly Action[] = [
   {
     name: 'member-down',
-    weight: 5,
+    weight: 4,
     args: [ROLES, POSITIONS],
     async run(world, { args: [role, position] }) {
       await world.site(role).at(Number(position)).kill();
@@ -35,7 +35,10 @@ export const FAULTS: readonly Action[] = [
     // With `restart`, power returns at once, but only a majority of the members boots.
     name: 'power-loss',
     weight: 5,
-    args: [ROLES, ['down', 'restart']],
+    args: [
+      ['primary', ...ROLES],
+      ['down', 'restart'],
+    ],
     async run(world, { args: [role, then] }) {
       const site = world.site(role);
       const instances = site.name === 'b' ? world.instances : [];
@@ -48,7 +51,7 @@ export const FAULTS: readonly Action[] = [
   },
   {
     name: 'cut',
-    weight: 5,
+    weight: 4,
     args: [
       ['primary', ...ROLES],
       ['both', 'both', 'inbound', 'outbound'],
@@ -63,7 +66,7 @@ export const FAULTS: readonly Action[] = [
   {
     // The link is down until the primary has discarded the entries that etcd-syncer needs.
     name: 'long-outage',
-    weight: 2,
+    weight: 4,
     from: 'replicating',
     isPossible: isWritable,
     async run(world) {
@@ -75,7 +78,7 @@ export const FAULTS: readonly Action[] = [
   {
     // The standby is down while the primary writes this percentage of --log-max-size.
     name: 'fill-log',
-    weight: 3,
+    weight: 4,
     args: [['70', '150']],
     from: 'replicating',
     isPossible: isWritable,
@@ -91,7 +94,7 @@ export const FAULTS: readonly Action[] = [
   {
     // Any other member that loses its disk is replaced, as etcd requires.
     name: 'lose-standby-disk',
-    weight: 2,
+    weight: 3,
     args: [POSITIONS],
     from: 'replicating',
     appliesTo: isReplica,

@@ -20,22 +20,24 @@ export function generateLife(
     dice.pick<unknown>(values),
   ]);
   const conditions: Conditions = { ...Object.fromEntries(drawn), ...fixed };
+  // A life that favors a few actions combines them in more ways than an even mix would.
+  const weighted = [...OPERATIONS, ...FAULTS].map(
+    row => [row.weight * dice.pick([1, 1, 4]), row] as const,
+  );
   const steps: Step[] = [];
   let stage: Stage = 'replicating';
 
-  const choose = (table: readonly Action[]): Action => {
-    const rows = table.filter(
-      ({ from = stage, appliesTo }) => from === stage && appliesTo?.(conditions) !== false,
-    );
-    return dice.weighted(rows.map(row => [row.weight, row]));
-  };
+  const fits = ({ from = stage, appliesTo }: Action): boolean =>
+    from === stage && appliesTo?.(conditions) !== false;
+  const choose = (table: readonly Action[]): Action =>
+    dice.weighted(weighted.filter(([, row]) => table.includes(row) && fits(row)));
   const add = ({ name, args = [] }: Action, phase?: string): void => {
     steps.push({ name, args: args.map(values => dice.pick(values)), ...(phase && { phase }) });
   };
   const addFaults = (count: number): void => {
     for (let i = 0; i < count; i += 1) {
       add(choose(FAULTS));
-      if (dice.chance(0.3)) add(WAIT);
+      if (dice.chance(0.2)) add(WAIT);
     }
   };
   const addOperation = (operation: Action, isAfterFaults: boolean): void => {
@@ -45,13 +47,13 @@ export function generateLife(
     // A pair counts as promoted until a failback is certain to have succeeded.
     if (to === 'promoted' || (!isAfterFaults && phase === undefined)) stage = to;
     const isAnswered = phase !== undefined && responses.length > 0 && dice.chance(0.5);
-    addFaults(dice.roll(2) + (phase === undefined || isAnswered ? 0 : 1));
+    addFaults(dice.pick(isAnswered ? [0, 0, 1] : [phase === undefined ? 0 : 1, 1, 1, 2]));
     if (isAnswered)
       addOperation(dice.pick(OPERATIONS.filter(({ name }) => responses.includes(name))), true);
   };
 
   for (let episode = 0; episode < episodes; episode += 1) {
-    const faults = dice.pick([0, 0, 0, 1, 1, 2]);
+    const faults = dice.pick([0, 0, 1, 1, 2]);
     addFaults(faults);
     if (faults === 0 || dice.chance(0.7)) addOperation(choose(OPERATIONS), faults > 0);
     add(RECOVER);

@@ -20,14 +20,17 @@ export const OPERATIONS: readonly Action[] = [
   {
     name: 'abort',
     weight: 0,
+    args: [['command', 'ctrl-c']],
     isPossible: world => world.isMidOperation && hasInstance(world),
-    async run(world) {
-      await attempt(world, [world.episode.operation?.name ?? '', '--abort']);
+    async run(world, { args: [how] }) {
+      const { name = '', command } = world.episode.operation ?? {};
+      if (how === 'ctrl-c' && name === 'switchover') await command?.kill('SIGINT');
+      else await attempt(world, [name, '--abort']);
     },
   },
   {
     name: 'failover',
-    weight: 4,
+    weight: 5,
     args: [['dead', 'cut']],
     phases: ['draining', 'ending'],
     from: 'replicating',
