@@ -54,7 +54,7 @@ export class Simulation implements AsyncDisposable {
     this.#worker = new Worker(code, {
       eval: true,
       // Most objects live no longer than one schedule.
-      resourceLimits: { maxYoungGenerationSizeMb: 192 },
+      resourceLimits: { maxYoungGenerationSizeMb: 48 },
     });
   }
 

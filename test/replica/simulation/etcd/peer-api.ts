@@ -2,7 +2,7 @@ import { crc32 } from 'node:zlib';
 import { Reader } from '../../../../src/etcd/wire/cursor.ts';
 import { decodeMessage } from '../../../../src/etcd/wire/raft-message.ts';
 import { MessageType } from '../../../../src/etcd/wire/types.ts';
-import { CLUSTER_VERSION, memberJson, VERSION, writesOf } from './applied-state.ts';
+import { CLUSTER_VERSION, type Membership, memberJson, VERSION, writesOf } from './applied-state.ts';
 import { decodeDatabase } from './database.ts';
 import type { ModelMember } from './member.ts';
 import type { Exchange } from './serve.ts';
@@ -11,6 +11,8 @@ import type { StreamKind } from './transport.ts';
 /** undefined for a stream, which stays open. */
 type Reply = readonly [status: number, body?: string] | undefined;
 
+/** /members is by far the most frequent request. */
+const LISTS = new WeakMap<Membership, string>();
 const REMOVED: Reply = [403, 'cannot process message from removed member'];
 
 /** A member's peer port: etcdhttp/peer.go and rafthttp/http.go. */
@@ -27,8 +29,8 @@ function route(member: ModelMember, exchange: Exchange): Reply | Promise<Reply> 
   if (url === '/version')
     return [200, JSON.stringify({ etcdserver: VERSION, etcdcluster: CLUSTER_VERSION })];
   if (url === '/members')
-    return [200, `[${[...member.membership.members.values()].map(memberJson)}]`];
-  if (url === '/downgrade/enabled')
+    return [200, listOf(member.membership)];
+if (url === '/downgrade/enabled')
     return member.requests.read().then(isRead => (isRead ? [200, 'false'] : [500, 'timed out']));
   if (headers['x-etcd-cluster-id'] !== member.cluster.id.toString(16))
     return [412, 'cluster ID mismatch'];
@@ -37,6 +39,12 @@ function route(member: ModelMember, exchange: Exchange): Reply | Promise<Reply> 
   if (url === '/raft/snapshot') return receiveSnapshot(member, exchange.body);
   if (url.startsWith('/raft/stream/')) return openStream(member, exchange);
   throw new Error(`${url} is not modelled`);
+}
+
+function listOf(membership: Membership): string {
+  const list = LISTS.get(membership) ?? `[${[...membership.members.values()].map(memberJson)}]`;
+  LISTS.set(membership, list);
+  return list;
 }
 
 function hash({ state }: ModelMember, wanted: number): Reply {
