@@ -21,8 +21,17 @@ interface StoredRecord {
   readonly failback?: { readonly step: string };
 }
 
-export function recordOn(disk: Disk): StoredRecord {
-  return JSON.parse(disk.text(`${DATA_DIR}/switchover.json`) ?? '{"count":0}');
+const RECORDS = new WeakMap<Buffer, StoredRecord>();
+
+export function recordOn({ entries }: Disk): StoredRecord {
+  const file = entries.get(`${DATA_DIR}/switchover.json`);
+  return typeof file === 'object' ? parseRecord(file.contents) : { count: 0 };
+}
+
+function parseRecord(contents: Buffer): StoredRecord {
+  const record = RECORDS.get(contents) ?? JSON.parse(contents.toString());
+  RECORDS.set(contents, record);
+  return record;
 }
 
 /** A host that runs etcd-syncer: the real `Server` and `ReplicaMode`. */
@@ -66,6 +75,12 @@ export class Instance extends Host {
     super.start();
     this.#world.note('start', this);
     this.after(0, () => void this.#run());
+  }
+
+  restartOn(disk: Disk): void {
+    if (this.isUp) this.crash();
+    this.disk = disk;
+    this.start();
   }
 
   /** Like SIGTERM. */
@@ -122,7 +137,7 @@ export class Instance extends Host {
     if (/\d|\.db$/.test(file)) return 'a snapshot';
     if (file === 'standby.json' && contents.includes('"ended"')) return 'an ended standby.json';
     if (file !== 'switchover.json') return file;
-    const { count, pending, failback }: StoredRecord = JSON.parse(contents.toString());
+    const { count, pending, failback } = parseRecord(contents);
     const previous = recordOn(this.disk);
     if (failback !== undefined) return `failback ${failback.step}`;
     if (previous.failback !== undefined)

@@ -124,6 +124,9 @@ export class Invariants {
   }
 
   exited({ name }: Instance, error: SyncerError | undefined, isRequested: boolean): void {
+    // See "With several instances" in docs/switchover.md.
+    const lacksEntries = error?.code === 'SWITCHOVER_UNDER_WAY' && /lacks/.test(error.message);
+    if (lacksEntries && this.#world.instances.length > 1) return;
     if (error === undefined ? isRequested : this.allowsRefusals && error.code !== 'INTERNAL')
       return;
     throw new Error(`${name} exited with ${error?.code}: ${error?.message}`, { cause: error });

@@ -67,6 +67,7 @@ export class Operator {
     const world = this.#world;
     const isHealthy = (): boolean => this.#findProblem() === undefined;
     for (const deadlineMs = world.now + timeoutMs; world.now < deadlineMs; ) {
+      this.#stopInstanceWithoutSnapshot();
       await this.#failBackIfPromoted();
       if (!((await world.until(isHealthy, RETRY_MS)) && (await this.#probe()) && isHealthy()))
         continue;
@@ -75,6 +76,18 @@ export class Operator {
       return undefined;
     }
     return this.#findProblem() ?? 'writes do not reach every member';
+  }
+
+  /** See "Limits" in docs/high-availability.md. */
+  #stopInstanceWithoutSnapshot(): void {
+    const { instances, console } = this.#world;
+    for (const instance of instances) {
+      if (!/ENOENT.*standby-snapshot/.test(instance.status?.promotion?.error?.message ?? ''))
+        continue;
+      this.#world.note('stopped for lack of the snapshot', instance);
+      instance.crash();
+      console.after(5_000, () => instance.isUp || instance.start());
+    }
   }
 
   async #failBackIfPromoted(): Promise<void> {

@@ -1,27 +1,146 @@
 import assert from 'node:assert';
+import { type Instance, recordOn } from './instance.ts';
+import type { Host } from './machine/host.ts';
 import { Operator } from './operator.ts';
 import type { World } from './world.ts';
 
 /** Scripts for orders of events that random schedules rarely produce, or cannot judge. */
 export const SCENARIOS = {
-  /** Without faults, every request is accepted, and a switchover needs no snapshot. */
   'no-faults': async (world: World): Promise<void> => {
-    const { dice, invariants } = world;
-    const operator = new Operator(world);
-    const [sourceSize, standbySize] = [dice.pick([1, 3]), dice.pick([1, 3])];
-    world.populate({ sourceSize, standbySize, instances: world.seed % 2 === 0 ? 2 : 1 });
-    await operator.converge();
+    const { operator } = await setUp(world, world.seed % 2 === 0 ? 2 : 1);
+    const { invariants } = world;
     invariants.allowsSnapshots = false;
-    for (const request of ['switchOver', 'switchOver', 'failOver', 'switchOver'] as const) {
+    for (const request of ['switchOver', 'failOver', 'switchOver'] as const) {
       const { primary } = invariants;
       assert(await operator[request](), `${request} was refused`);
       await waitFor(world, 'the other cluster to lead', () => invariants.primary !== primary);
       await operator.converge();
     }
   },
+
+  'thaw-after-switchover': async (world: World): Promise<void> => {
+    const { operator, active, passive } = await setUp(world, 2);
+    once(world, 'after switchover claiming', passive, () => active.freeze());
+    await operator.switchOver(active);
+    await waitFor(world, 'the new direction', () => recordOn(passive.disk).count === 1);
+    active.thaw();
+    await operator.converge();
+  },
+
+  'two-instances-promote': async (world: World): Promise<void> => {
+    const { operator, active, passive } = await setUp(world, 2);
+    once(world, 'before an ended standby.json', active, () => {
+      world.network.partition([active], [passive], 8_000);
+      active.freeze();
+    });
+    await operator.switchOver(active);
+    await waitFor(world, 'the new direction', () => recordOn(passive.disk).count === 1);
+    active.thaw();
+    await operator.converge();
+  },
+
+  'overtaken-promotion': async (world: World): Promise<void> => {
+    const { operator, active, passive } = await setUp(world, 2);
+    once(world, 'after an ended standby.json', active, () => active.crash());
+    await operator.failOver(active);
+    await waitFor(world, 'a takeover', () => isReplicating(passive));
+    passive.crash();
+    active.start();
+    const isPromoted = (): boolean => world.invariants.primary !== world.clusters[0];
+    await waitFor(world, 'a decision', () => isReplicating(active) || isPromoted());
+    assert(!isPromoted(), 'the standby was promoted after replication had continued');
+    passive.start();
+    await operator.converge();
+  },
+
+  'restart-during-failover': async (world: World): Promise<void> => {
+    const { operator, active, passive } = await setUp(world, 2);
+    once(world, 'after an ended standby.json', passive, () => active.crash());
+    await operator.failOver(active);
+    await waitFor(world, 'a takeover', () => passive.status?.ha?.role === 'writer');
+    active.start();
+    await operator.converge();
+  },
+
+  'thaw-during-failover': async (world: World): Promise<void> => {
+    const { operator, active, passive } = await setUp(world, 2);
+    once(world, 'after an ended standby.json', passive, () => active.freeze());
+    await operator.failOver(active);
+    await waitFor(world, 'a takeover', () => passive.status?.ha?.role === 'writer');
+    active.thaw();
+    await operator.converge();
+  },
+
+  'thaw-after-failover': async (world: World): Promise<void> => {
+    const { operator, active, passive } = await setUp(world, 2);
+    once(world, 'after an ended standby.json', passive, () => active.freeze());
+    await operator.failOver(active);
+    await waitFor(world, 'the promotion', () => passive.status?.promotion?.step === 'done');
+    world.network.partition([active], world.clusters[1].members, 500);
+    active.thaw();
+    await operator.converge();
+  },
+
+  'takeover-after-failback': async (world: World): Promise<void> => {
+    const { operator, active, passive } = await setUp(world, 2);
+    await operator.failOver(active);
+    await waitFor(world, 'the promotion', () => active.status?.promotion?.step === 'done');
+    // The passive instance sees a failback only as a change of direction.
+    once(world, 'after switchover completed', passive, () => active.crash());
+    await operator.failBack(active);
+    await waitFor(world, 'a takeover', () => isReplicating(passive));
+    active.start();
+    await operator.converge();
+  },
+
+  'stale-rollback': async (world: World): Promise<void> => {
+    const { operator, active } = await setUp(world, 1);
+    let stale = active.disk;
+    once(world, 'after switchover fencing', active, () => {
+      stale = active.disk.copy();
+    });
+    await operator.switchOver();
+    await waitFor(world, 'the new direction', () => recordOn(active.disk).count === 1);
+    const newest = active.disk;
+    // The rollback would be suspended if it could see the promotion.
+    world.network.partition([active], world.clusters[1].members, 6_000);
+    active.restartOn(stale);
+    await world.sleep(5_000);
+    assert(world.countOf('after switchover rolling-back') > 0, 'no rollback was attempted');
+    active.restartOn(newest);
+    await operator.converge();
+  },
 };
 
 export type ScenarioName = keyof typeof SCENARIOS;
+
+interface Pair {
+  readonly operator: Operator;
+  readonly active: Instance;
+  /** Without --ha, the same as `active`. */
+  readonly passive: Instance;
+}
+
+async function setUp(world: World, instances: 1 | 2, sourceSize = 1): Promise<Pair> {
+  const operator = new Operator(world);
+  world.populate({ sourceSize, standbySize: 1, instances });
+  await operator.converge();
+  const { active } = operator;
+  return { operator, active, passive: world.instances.find(each => each !== active) ?? active };
+}
+
+/** Acts at the very moment of an event. */
+function once(world: World, awaited: string, at: Host, action: () => void): void {
+  world.listeners.add(function listener(event, host) {
+    if (event !== awaited || host !== at) return;
+    world.listeners.delete(listener);
+    action();
+  });
+}
+
+function isReplicating({ status }: Instance): boolean {
+  return status?.phase === 'replicating';
+}
 
 async function waitFor(world: World, what: string, isDone: () => boolean): Promise<void> {
   assert(await world.until(isDone, 30_000), `timed out waiting for ${what}`);

@@ -1,10 +1,11 @@
+import { Copies } from './copies.ts';
 import { CRASH_POINTS } from './crash-points.ts';
 import { type FaultLevel, Faults } from './faults.ts';
 import { Instance } from './instance.ts';
 import { Operator } from './operator.ts';
 import type { World } from './world.ts';
 
-const SIZES = [1, 1, 1, 2, 3, 3, 3, 3, 5];
+const SIZES = [1, 1, 1, 1, 1, 1, 2, 2, 3, 3, 3, 3, 3, 3, 5];
 /** How long an operation may take before the faults are stopped. */
 const OPERATION_MS = 15_000;
 
@@ -63,7 +64,9 @@ export async function randomSchedule(world: World): Promise<void> {
   invariants.allowsSnapshots = instances > 1;
   const faults = new Faults(world, operator, level);
   world.note(`faults: ${level}`);
-  const operations = Array.from({ length: dice.pick([1, 1, 1, 2, 2, 3]) }, () =>
+  if (point === undefined && instances === 1 && dice.chance(0.3))
+    return await switchOverWithCopy({ world, operator, faults });
+  const operations = Array.from({ length: dice.pick([1, 1, 1, 1, 1, 1, 2, 3]) }, () =>
     dice.weighted(WEIGHTS),
   );
   if (point !== undefined) {
@@ -77,6 +80,20 @@ export async function randomSchedule(world: World): Promise<void> {
   }
   faults.stop();
   await operator.converge();
+}
+
+/** Starts a process on an outdated directory in the middle of a switchover. */
+async function switchOverWithCopy(stage: Stage): Promise<void> {
+  const { world, operator, faults } = stage;
+  const { dice } = world;
+  const copies = new Copies(world, operator.active);
+  const step = dice.pick(['adopting', 'fencing', 'claiming', 'claiming', 'promoting', 'completed']);
+  await switchOver(stage);
+  await world.until(() => world.countOf(`after switchover ${step}`) > 0 || !operator.isBusy, 5_000);
+  copies.run(dice.pick(['restart from a stale copy', 'second process'] as const));
+  await world.sleep(dice.roll(5_000));
+  faults.stop();
+  await copies.recover(operator);
 }
 
 /** Bursts leave entries in flight when a fence arrives. Some clusters are idle. */

@@ -2,7 +2,13 @@ import { crc32 } from 'node:zlib';
 import { Reader } from '../../../../src/etcd/wire/cursor.ts';
 import { decodeMessage } from '../../../../src/etcd/wire/raft-message.ts';
 import { MessageType } from '../../../../src/etcd/wire/types.ts';
-import { CLUSTER_VERSION, type Membership, memberJson, VERSION, writesOf } from './applied-state.ts';
+import {
+  CLUSTER_VERSION,
+  type Membership,
+  memberJson,
+  VERSION,
+  writesOf,
+} from './applied-state.ts';
 import { decodeDatabase } from './database.ts';
 import type { ModelMember } from './member.ts';
 import type { Exchange } from './serve.ts';
@@ -28,9 +34,8 @@ function route(member: ModelMember, exchange: Exchange): Reply | Promise<Reply> 
   const { url, headers } = exchange.request;
   if (url === '/version')
     return [200, JSON.stringify({ etcdserver: VERSION, etcdcluster: CLUSTER_VERSION })];
-  if (url === '/members')
-    return [200, listOf(member.membership)];
-if (url === '/downgrade/enabled')
+  if (url === '/members') return [200, listOf(member.membership)];
+  if (url === '/downgrade/enabled')
     return member.requests.read().then(isRead => (isRead ? [200, 'false'] : [500, 'timed out']));
   if (headers['x-etcd-cluster-id'] !== member.cluster.id.toString(16))
     return [412, 'cluster ID mismatch'];
