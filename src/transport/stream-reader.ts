@@ -61,6 +61,8 @@ export interface StreamReaderOptions {
   readonly onTimeout: () => void;
   readonly onOpened: () => void;
   readonly onLost: (lifetimeMs: number) => void;
+  /** Returns the minimum pause before the next dial. */
+  readonly pauseMs?: () => number;
 }
 
 /**
@@ -102,8 +104,9 @@ export class StreamReader {
       const isQuick = (await this.#dial(signal)) === 404 && this.#quickRedials < MAX_QUICK_REDIALS;
       if (isQuick) this.#quickRedials += 1;
       const nextMs = dialedMs + (isQuick ? QUICK_REDIAL_MS : REDIAL_MS);
+      const pauseMs = Math.max(this.#options.pauseMs?.() ?? 0, nextMs - performance.now());
       // `pause` rejects only on abort, which the loop checks.
-      await pause(Math.max(0, nextMs - performance.now()), signal).catch(() => undefined);
+      await pause(pauseMs, signal).catch(() => undefined);
     }
   }
 

@@ -203,10 +203,10 @@ describe('under --ha', () => {
     expect(reason !== undefined).toBe(expected);
   });
 
-  test('the loss of the learner deposes an instance, unless it has recorded a promotion', () => {
-    expect(isDeposedBy(ACTIVE, 'SEAT_REMOVED')).toBe(true);
-    expect(isDeposedBy(ACTIVE, 'DATA_DIR')).toBe(false);
-    expect(isDeposedBy(stateWith({ promotion: 'recorded' }), 'SEAT_REMOVED')).toBe(false);
+  test('the loss of the learner or the virtual members only deposes an instance', () => {
+    expect(isDeposedBy('SEAT_REMOVED')).toBe(true);
+    expect(isDeposedBy('STANDBY_REMOVED')).toBe(true);
+    expect(isDeposedBy('DATA_DIR')).toBe(false);
   });
 
   test('a promotion that another instance has overtaken is dropped, unless it is marked', () => {

@@ -70,7 +70,7 @@ export class ActivePeriod {
     } catch (thrown) {
       if (thrown === this.signal.reason) return;
       const error = toSyncerError(thrown);
-      if (!isDeposedBy(this.#options.state(), error.code)) throw error;
+      if (!isDeposedBy(error.code)) throw error;
       this.#depose(error.message);
     } finally {
       clearInterval(timer);

@@ -164,6 +164,8 @@ export class HaInstance implements Instance {
       this.#active = undefined;
     }
     round.context.signal.throwIfAborted();
+    // As after a restart, the leader's record decides whether the promotion is resumed.
+    if (state().promotion === 'recorded') this.#context.promotions.clear();
     if (!isOffline(role))
       this.#failedTakeovers = period.hasCaughtUp ? 0 : this.#failedTakeovers + 1;
     return { kind: 'deposed' };

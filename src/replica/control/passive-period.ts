@@ -21,6 +21,7 @@ import {
 import {
   decidePassive,
   isSwitching,
+  lendsVirtualMember,
   notActive,
   type Outcome,
   type PassiveView,
@@ -116,7 +117,9 @@ export class PassivePeriod {
     const active = activeAmong(others());
     if (active !== undefined) promoter.refuseWaiting(() => notActive(active));
     this.#neededSinceMs ??= nowMs;
-    const decision = decidePassive(state(), this.#view(active, nowMs - this.#neededSinceMs));
+    const [current, view] = [state(), this.#view(active, nowMs - this.#neededSinceMs)];
+    const decision = decidePassive(current, view);
+    takeover?.setPaused(lendsVirtualMember(current, view));
     if (decision === 'follow') {
       this.#neededSinceMs = undefined;
       this.#source = 'unknown';

@@ -249,6 +249,14 @@ export function decidePassive(state: State, view: PassiveView): PassiveDecision 
   return isFailover ? 'elected-for-failover' : 'elected';
 }
 
+/**
+ * A promotion continues as the virtual member that began it, whichever instance finishes it. Returns
+ * true if a passive instance must therefore not act as its own virtual member.
+ */
+export function lendsVirtualMember(state: State, view: PassiveView): boolean {
+  return view.record === 'ended' || view.isPromotionListed || state.switchover?.hasCut === true;
+}
+
 /** What an instance observes while it has a leading role. */
 export interface ActiveView {
   /** The role in which it became active. */
@@ -281,11 +289,17 @@ export function findReasonToYield(state: State, view: ActiveView): string | unde
   return needsSource && view.isSourceLost ? 'it cannot follow the source' : undefined;
 }
 
-/** True if an error only makes the instance passive. A successor removes its learner, for one. */
-export function isDeposedBy({ promotion }: State, code: ErrorCode): boolean {
-  // Only a restart resumes a promotion that this process has recorded.
-  if (isRecorded(promotion)) return false;
-  return code === 'SEAT_REMOVED' || code === 'STANDBY_LED' || code === 'STANDBY_UNREACHABLE';
+/** A successor removes the instance's learner or, by a promotion, its virtual members. */
+const DEPOSING_ERRORS: ReadonlySet<ErrorCode> = new Set([
+  'SEAT_REMOVED',
+  'STANDBY_REMOVED',
+  'STANDBY_LED',
+  'STANDBY_UNREACHABLE',
+]);
+
+/** True if an error only makes the instance passive. It then finds out what has happened. */
+export function isDeposedBy(code: ErrorCode): boolean {
+  return DEPOSING_ERRORS.has(code);
 }
 
 /**

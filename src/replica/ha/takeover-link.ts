@@ -4,6 +4,7 @@ import { type Message, MessageType } from '../../etcd/wire/types.ts';
 import type { StandbyCluster } from '../cluster/standby-cluster.ts';
 import { HeldRequests } from '../core/held-requests.ts';
 import { Takeover } from '../core/takeover.ts';
+import { MemberLink } from '../peer/member-link.ts';
 import { StandbyConnection, type StandbyConnectionOptions } from '../peer/standby-connection.ts';
 
 const TICK_MS = 25;
@@ -71,6 +72,12 @@ export class TakeoverLink {
   withdraw(): void {
     clearInterval(this.#timer);
     this.#takeover = undefined;
+  }
+
+  /** See `MemberLink.setPaused`. The other instances can still find this one. */
+  setPaused(isPaused: boolean): void {
+    for (const link of this.connection.link.links.values())
+      if (link instanceof MemberLink) link.setPaused(isPaused);
   }
 
   /** Call this when the session leads. Passes it the requests that have been waiting for that. */

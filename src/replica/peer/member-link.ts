@@ -57,6 +57,7 @@ export class MemberLink {
   #isPosting = false;
   /** Runs while the reader is closed to make the member post. */
   #redial: NodeJS.Timeout | undefined;
+  #isPaused = false;
 
   constructor(options: MemberLinkOptions) {
     this.#options = options;
@@ -90,6 +91,18 @@ export class MemberLink {
     this.#reader.stop();
     this.#stopPosting();
     this.#drop();
+  }
+
+  /** A member writes to one stream per ID, so a paused link leaves that to another process. */
+  setPaused(isPaused: boolean): void {
+    if (isPaused === this.#isPaused) return;
+    this.#isPaused = isPaused;
+    clearTimeout(this.#redial);
+    this.#redial = undefined;
+    this.#reader.stop();
+    if (isPaused) return;
+    this.#reader = this.#createReader();
+    this.start();
   }
 
   /** Call this when the member has posted a message to any virtual member of this process. */

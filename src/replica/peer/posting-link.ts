@@ -1,16 +1,25 @@
+import { backoffMs } from '../../base/util/backoff.ts';
 import type { Message } from '../../etcd/wire/types.ts';
 import { StreamReader } from '../../transport/stream-reader.ts';
 import type { MemberLinkOptions } from './member-link.ts';
 import { Poster } from './poster.ts';
 
+/** A stream that ends this soon was probably replaced by that of the address's owner. */
+const REPLACED_WITHIN_MS = 1_000;
+const BACKOFF = { firstMs: 500, maxMs: 15_000 };
+
 /**
  * Replaces `MemberLink` for a virtual member at whose address this process does not listen. It
  * dials a stream to receive, and posts its messages one at a time. That is slow, but enough to
  * finish a promotion as the virtual member of a dead instance.
+ *
+ * That instance may return. A member keeps one stream per ID, so this link then gives way: if both
+ * kept dialing, neither would receive anything.
  */
 export class PostingLink {
   readonly #reader: StreamReader;
   readonly #poster: Poster;
+  #replacements = 0;
 
   constructor(options: MemberLinkOptions) {
     const ignore = (): void => undefined;
@@ -25,7 +34,9 @@ export class PostingLink {
       onPartialAppend: ignore,
       onTimeout: ignore,
       onOpened: options.onConnected,
-      onLost: () => {
+      pauseMs: () => backoffMs(this.#replacements, BACKOFF),
+      onLost: lifetimeMs => {
+        this.#replacements = lifetimeMs < REPLACED_WITHIN_MS ? this.#replacements + 1 : 0;
         this.#poster.clear();
         options.onDisconnected();
       },

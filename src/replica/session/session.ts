@@ -107,6 +107,7 @@ export class ReplicaSession {
   /** When it ended. The source's silence counts from then. */
   #sourceDueMs = Number.NEGATIVE_INFINITY;
   #nextCluster: StandbyCluster | undefined;
+  #recordWrite: Promise<void> | undefined;
   /** The error that ended the session; undefined after a normal stop. */
   #failure: SyncerError | undefined;
 
@@ -307,6 +308,8 @@ export class ReplicaSession {
       this.#end.abort();
       this.node.stop();
       await hashChecks;
+      // The next role reads or replaces the record. A failed write has had no effect.
+      await Promise.allSettled([this.#recordWrite]);
       await this.standby.stop();
       if (!isOffline && !this.#sourceLeft.signal.aborted) await this.link.stop();
       this.#http.close();
@@ -388,7 +391,8 @@ export class ReplicaSession {
       leader: cluster.virtual[0].id,
       members: this.link.members.map(({ id }) => id),
     };
-    await writeRecord(this.#context.config.dataDir.standby, scope, next);
+    this.#recordWrite = writeRecord(this.#context.config.dataDir.standby, scope, next);
+    await this.#recordWrite;
     const hasJustEnded = next.ended !== undefined && loaded?.ended === undefined;
     if (this.node.leader.isLeading || hasJustEnded) gate.includeRecord();
     // Replication may end beyond the source's last known commit index.
