@@ -20,6 +20,8 @@ test.each([
   ['an instance that missed the start', at('claiming'), IDLE, false, false],
   ['a later step', at('fencing'), at('claiming'), true, false],
   ['a cut during a rollback', at('rolling-back'), at('claiming'), true, false],
+  ['a committed claim during a rollback', at('rolling-back'), at('promoting'), true, true],
+  ['a second promotion', at('promoting'), at('promoting'), false, false],
   ['a rollback that may never finish', at('claiming'), at('rolling-back'), false, false],
   ["another switchover's later step", at('fencing'), at('claiming', 8n), false, false],
 ])('%s', (_, record, by, whileWaiting, whileRunning) => {

@@ -31,7 +31,9 @@ export function isSuperseded({ record, isRunning }: InstanceState, by: Switchove
   if (record.pending === undefined)
     return by.pending !== undefined && idOf(by.pending.plan) !== record.rolledBack;
   if (by.rolledBack === idOf(record.pending.plan)) return true;
-  return !isRunning && compareProgress(by, record) > 0;
+  // Once a claim is committed, an attempt that is behind it can only get in the way.
+  const isClaimed = by.pending?.progress.step === 'promoting';
+  return (!isRunning || isClaimed) && compareProgress(by, record) > 0;
 }
 
 /** Returns true if `other` runs the record's switchover, and is not behind the record. */
