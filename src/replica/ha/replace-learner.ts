@@ -1,4 +1,4 @@
-import { SyncerError } from '../../base/errors/errors.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { RunContext } from '../../config/context.ts';
 import { advertiseUrls } from '../../config/own-urls.ts';
@@ -16,6 +16,7 @@ import type { SourceAccess } from '../../sources/raft/source-access.ts';
 import { listMembers, ownMember, removeMember } from '../../sources/raft/source-members.ts';
 import { refuseIfLeft } from '../../storage/data-dir/left-learner.ts';
 import { verifyPeerUrls } from '../../transport/verify-peer-urls.ts';
+import { switchoverFile } from '../records/switchover-record.ts';
 
 interface ReplaceLearnerOptions {
   readonly source: SourceAccess;
@@ -43,10 +44,18 @@ export async function replaceLearner(
   const onRetry = (error: SyncerError): void => void errors.record(error);
   const what = "remove another instance's learner";
   const remove = (): Promise<boolean> => removeOtherLearners(context, client, options);
-  const hasRemoved = await retry(remove, { logger, signal, what, maxDelayMs: 1_000, onRetry });
+  const removeOthers = (): Promise<boolean> =>
+    retry(remove, { logger, signal, what, maxDelayMs: 1_000, onRetry });
   const checkReady = async (): Promise<void> => signal.throwIfAborted();
-  const isTakeover = hasRemoved || options.formerId !== undefined;
-  return await acquireLearner(context, source, { signal, onRetry, checkReady, isTakeover });
+  const isTakeover = (await removeOthers()) || options.formerId !== undefined;
+  for (;;) {
+    try {
+      return await acquireLearner(context, source, { signal, onRetry, checkReady, isTakeover });
+    } catch (error) {
+      // A deposed instance's request to add its learner may have arrived after the removal.
+      if (toSyncerError(error).code !== 'SEAT_SLOT_TAKEN' || !(await removeOthers())) throw error;
+    }
+  }
 }
 
 /** Removes nothing unless this instance could run a learner. Returns true if it removed any. */
@@ -64,9 +73,11 @@ async function removeOtherLearners(
   const identity = await config.dataDir.identity.read();
   const reported = Object.values((await config.dataDir.learnerUrls.read()) ?? {}).flat();
   const formerUrls = listed.members.find(({ id }) => id === formerId)?.peerUrls ?? [];
+  // The instance that reversed the direction may not have been seen in the new one yet.
+  const plannedUrls = (await switchoverFile(config.dataDir).read())?.last?.standby.learner.peerUrls;
   const { remove } = planLearner({
     record: undefined,
-    otherUrls: [...reported, ...formerUrls],
+    otherUrls: [...reported, ...formerUrls, ...(plannedUrls ?? [])],
     members: listed.members,
     instanceId: '',
     peerUrls,
