@@ -9,7 +9,7 @@ import { printable } from '../../src/base/util/printable.ts';
 import { promotionText } from '../../src/cli/promote-report.ts';
 import { shellQuote } from '../../src/cli/shell-commands.ts';
 import { HeldAuthFiles } from '../../src/mirror/writer/auth/held-auth.ts';
-import { WaitingPromotion } from '../../src/replica/promote/waiting-promotion.ts';
+import { WaitingPromotion } from '../../src/replica/control/waiting-promotion.ts';
 import { HttpServer } from '../../src/server/http/server.ts';
 import { FINISH_REQUEST } from '../../src/server/promotion/queue.ts';
 import type { PromotionStatus } from '../../src/server/promotion/types.ts';

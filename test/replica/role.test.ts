@@ -4,7 +4,7 @@ import {
   type Command,
   commandsFor,
   decidePassive,
-  findReasonToYield,
+  findReasonToStepDown,
   findRefusal,
   isDeposedBy,
   isPromotionOvertaken,
@@ -24,9 +24,9 @@ type Change = Partial<State>;
 const ACTIVE: State = {
   ha: false,
   afterPromote: false,
-  hasStarted: true,
+  phase: 'running',
   directions: { current: 'replicate', next: undefined },
-  role: 'active',
+  directionRole: 'active',
   session: 'connected',
   otherActive: undefined,
   promotion: 'none',
@@ -46,8 +46,8 @@ const running = (step: SwitchoverState['step']) => stored(step, { isRunning: tru
 const HA: Change = { ha: true };
 const ALLOWED = stored('fencing', { rollback: 'allowed' });
 const SUSPENDED = stored('fencing', { rollback: 'suspended' });
-const PASSIVE: Change = { ha: true, role: 'passive', session: 'none' };
-const IDLE: Change = { role: 'promoted', session: 'none' };
+const PASSIVE: Change = { ha: true, directionRole: 'passive', session: 'none' };
+const IDLE: Change = { directionRole: 'promoted', session: 'none' };
 
 describe('requests', () => {
   const [SWITCHING, FAILING_BACK, REFUSED] = [
@@ -62,7 +62,7 @@ describe('requests', () => {
     [{ promotion: 'dry-run' }, 'active', '', '', ''],
     [{ promotion: 'dismissed' }, 'active', '', '', ''],
     [{ session: 'connecting' }, 'active', '', REFUSED, ''],
-    [{ role: 'joining', session: 'none' }, 'joining', '', REFUSED, ''],
+    [{ directionRole: 'joining', session: 'none' }, 'joining', '', REFUSED, ''],
     [PASSIVE, 'passive', '', REFUSED, ''],
     [
       { ...PASSIVE, otherActive: { name: 'b', url: '' } },
@@ -81,6 +81,8 @@ describe('requests', () => {
     [stored('claiming'), 'switching', SWITCHING, REFUSED, SWITCHING],
     [running('rolling-back'), 'active', '', SWITCHING, SWITCHING],
     [SUSPENDED, 'active', '', REFUSED, ''],
+    [{ phase: 'starting' }, 'active', '', REFUSED, 'FAILBACK_REFUSED'],
+    [{ phase: 'stopping' }, 'active', 'PROMOTE_CALLED_OFF', REFUSED, 'FAILBACK_REFUSED'],
     [{ ...IDLE, planning: 'failback' }, 'failing-back', FAILING_BACK, FAILING_BACK, FAILING_BACK],
     [{ failback: 'reversed' }, 'failing-back', FAILING_BACK, FAILING_BACK, FAILING_BACK],
   ])('in %j', (change, ...expected) => {
@@ -99,7 +101,7 @@ describe('requests', () => {
     [stored('fencing'), []],
     [stored('claiming'), []],
     [{ failback: 'reversible' }, ['abort-failback']],
-    [{ failback: 'reversible', hasStarted: false }, []],
+    [{ failback: 'reversible', phase: 'starting' }, []],
     [{ failback: 'reversed' }, []],
   ])('%j admits %j', (change, expected) => {
     const requests = ['abort-switchover', 'force-switchover', 'abort-failback'] as const;
@@ -109,7 +111,7 @@ describe('requests', () => {
 
 describe('the next role', () => {
   const found = { kind: 'found', purpose: 'replicate', canFinishPromotion: false } as const;
-  const marked = { kind: 'marked', isPromoted: true, error: 'marker' } as const;
+  const marked = { kind: 'end-marker', isPromoted: true, error: 'marker' } as const;
   const removed = { kind: 'removed', isPromoted: false, isStopping: false, error: '' } as const;
 
   test.each<[Change, Role, Outcome, Role]>([
@@ -199,7 +201,7 @@ describe('under --ha', () => {
     [running('claiming'), { leadership: 'lost', role: 'claiming' }, false],
     [{}, { leadership: 'lost', role: 'claiming' }, true],
   ])('an active instance with %j and %j yields: %s', (change, view, expected) => {
-    const reason = findReasonToYield(stateWith(HA, change), { ...leading, ...view });
+    const reason = findReasonToStepDown(stateWith(HA, change), { ...leading, ...view });
     expect(reason !== undefined).toBe(expected);
   });
 
@@ -238,10 +240,12 @@ describe('commands', () => {
     [[ALLOWED], { kind: 'rollback-reviewed' }, 'resume-switchover'],
     [[ALLOWED, HA], { kind: 'rollback-reviewed' }, ''],
     [[SUSPENDED], { kind: 'rollback-reviewed' }, 'halt-switchover'],
+    [[SUSPENDED, { phase: 'stopping' }], { kind: 'rollback-reviewed' }, 'halt-switchover'],
+    [[ALLOWED, { phase: 'stopping' }], { kind: 'rollback-reviewed' }, ''],
     [[SUSPENDED, HA], { kind: 'switchover-abandoned' }, ''],
     [[stored('fencing'), HA], { kind: 'switchover-abandoned' }, ''],
     [[running('claiming'), HA], { kind: 'switchover-abandoned' }, ''],
-    [[none, { hasStarted: false }], replaced, ''],
+    [[none, { phase: 'starting' }], replaced, ''],
     [[stored('claiming')], replaced, ''],
     [[none], replaced, `${STOP}, ${REPLICATE}`],
     [[], { ...replaced, wasRunning: true }, `${STOP}, ${REPLICATE}`],

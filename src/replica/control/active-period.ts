@@ -3,7 +3,7 @@ import type { ModeContext } from '../../server/mode.ts';
 import { activeAmong, type InstanceInfo } from '../cluster/instance-info.ts';
 import {
   type ActiveView,
-  findReasonToYield,
+  findReasonToStepDown,
   isDeposedBy,
   isPromotionOvertaken,
   type LeadingRole,
@@ -23,7 +23,7 @@ interface ActivePeriodOptions extends Pick<DirectionParts, 'state' | 'opened'> {
   readonly others: () => readonly InstanceInfo[];
 }
 
-/** Observes one period as the active instance, and ends it when `findReasonToYield` says so. */
+/** Observes one period as the active instance, and ends it when `findReasonToStepDown` says so. */
 export class ActivePeriod {
   /** Aborted when the instance is deposed, or the direction is stopping. */
   readonly signal: AbortSignal;
@@ -112,7 +112,7 @@ export class ActivePeriod {
       takeover?.release();
     }
     this.#hasCaughtUp ||= this.#hasLed && this.#session?.isCaughtUp === true;
-    const reason = findReasonToYield(state(), this.#view(nowMs));
+    const reason = findReasonToStepDown(state(), this.#view(nowMs));
     if (reason !== undefined) this.#depose(reason);
   }
 

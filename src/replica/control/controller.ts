@@ -2,6 +2,7 @@ import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { Condition } from '../../base/util/condition.ts';
 import { untilAborted } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
+import { SerialQueue } from '../../base/util/serial-queue.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import type { PromotionRequest } from '../../server/promotion/types.ts';
 import { followUnlessDiverged } from '../../storage/data-dir/divergence.ts';
@@ -13,6 +14,7 @@ import {
   findRefusal,
   type LeadingRole,
   nextRole,
+  type OperationName,
   type OperatorRequest,
   type Outcome,
   type ProcessEvent,
@@ -24,15 +26,16 @@ import {
 import type { Feed } from '../ha/feed.ts';
 import type { DirectionStart, OpenSession, OperationHost } from '../operation/host.ts';
 import { PromotableStandby } from '../promote/promotable-standby.ts';
-import { Promoter, promotionStage } from '../promote/promoter.ts';
 import type { DirectionStore } from '../records/direction-store.ts';
 import { isMarkedPromoted } from '../records/end-markers.ts';
 import { InstanceList } from '../records/instance-list.ts';
 import { ReplicaSession } from '../session/session.ts';
+import type { InstanceSurvey } from '../switchover/plan.ts';
 import type { SwitchoverSync } from '../switchover/sync.ts';
 import { Direction } from './direction.ts';
 import type { SessionStart } from './instance.ts';
 import { Operations } from './operations.ts';
+import { Promoter, promotionStage } from './promoter.ts';
 import { RecordWatcher } from './record-watcher.ts';
 
 /**
@@ -40,6 +43,8 @@ import { RecordWatcher } from './record-watcher.ts';
  * to 5 s for an unresponsive member in each cluster.
  */
 const CONNECT_TIMEOUT_MS = 15_000;
+
+export type Planner<Plan> = (instances: InstanceSurvey) => Promise<Plan>;
 
 interface Running {
   readonly direction: Direction;
@@ -61,8 +66,10 @@ export class Controller implements OperationHost {
   readonly #sessionOpened = new Condition();
   /** Aborted with the first error that ends the process. */
   readonly #failed = new AbortController();
+  /** An operation that is being started. A stop waits for it, so that it can be halted. */
+  readonly #starts = new SerialQueue();
   #lastStopped: Direction | undefined;
-  #planning: State['planning'];
+  #planning: OperationName | undefined;
 
   constructor(context: ModeContext) {
     const fail = (error: unknown): void => this.#failed.abort(error);
@@ -71,6 +78,7 @@ export class Controller implements OperationHost {
     this.operations = new Operations(context, this, fail);
     this.records = new RecordWatcher(context, this.#instances, {
       operations: this.operations,
+      isPlanningFailback: () => this.#planning === 'failback',
       dispatch: (event, start) => this.dispatch(event, start),
       isReady: () => this.#running.size > 0 && this.direction?.isReady === true,
       fail,
@@ -99,9 +107,9 @@ export class Controller implements OperationHost {
     return {
       ha: config.ha,
       afterPromote: config.afterPromote,
-      hasStarted: this.records.hasStarted,
+      phase: this.records.phase,
       directions: { current: purposeIn('current'), next: purposeIn('next') },
-      role: direction?.role ?? 'starting',
+      directionRole: direction?.role ?? 'starting',
       session: direction?.sessionState ?? 'none',
       otherActive: direction?.ha?.otherActive,
       promotion: promotionStage(promotions),
@@ -118,7 +126,8 @@ export class Controller implements OperationHost {
       await this.records.start();
       await untilAborted(AbortSignal.any([this.#context.signal, failed]));
     } finally {
-      await this.records.freeze();
+      await this.records.beginStop();
+      await this.#starts.idle();
       await this.operations.stop();
       await this.records.stop();
       await this.dispatch({ kind: 'stopping' });
@@ -127,20 +136,29 @@ export class Controller implements OperationHost {
   }
 
   /** Throws if the current role does not allow the request. */
-  admit(request: OperatorRequest): void {
-    const refusal = findRefusal(this.state, request);
+  admit(request: OperatorRequest, state = this.state): void {
+    const refusal = findRefusal(state, request);
     if (refusal !== undefined) throw refusal;
   }
 
-  /** Admits an operation, and keeps all others out until `planAndStart` has ended. */
-  async begin(
-    request: 'switchover' | 'failback',
-    planAndStart: () => Promise<void>,
+  /** Admits the dry run of an operation, and returns its plan. */
+  async check<Plan>(request: OperationName, plan: Planner<Plan>): Promise<Plan> {
+    this.admit(request);
+    return await this.#plan(request, plan);
+  }
+
+  /** Admits an operation, and keeps all others out until it has started. */
+  async begin<Plan>(
+    request: OperationName,
+    plan: Planner<Plan>,
+    start: (plan: Plan) => Promise<void>,
   ): Promise<void> {
     this.admit(request);
     this.#planning = request;
     try {
-      await planAndStart();
+      const planned = await this.#plan(request, plan);
+      this.#admitAgain(request);
+      await this.#starts.run(() => start(planned));
     } finally {
       this.#planning = undefined;
     }
@@ -180,6 +198,17 @@ export class Controller implements OperationHost {
     return [...this.#running.values()]
       .map(each => each.direction.ha?.feedOf(sourceId))
       .find(Boolean);
+  }
+
+  async #plan<Plan>(request: OperationName, plan: Planner<Plan>): Promise<Plan> {
+    const instances = await this.records.survey();
+    this.#admitAgain(request);
+    return await plan(instances);
+  }
+
+  /** The role may have changed while the request was waiting for the network. */
+  #admitAgain(request: OperationName): void {
+    this.admit(request, { ...this.state, planning: undefined });
   }
 
   async #execute(command: Command, start: DirectionStart): Promise<unknown> {

@@ -16,8 +16,8 @@ import type { StandbyCluster } from '../cluster/standby-cluster.ts';
 import {
   firstRole,
   isOffline,
-  isShared,
   type LeadingRole,
+  needsPassiveInstances,
   type Outcome,
   type Purpose,
   type Role,
@@ -26,7 +26,6 @@ import {
 import type { DirectionStart, OpenSession } from '../operation/host.ts';
 import { openPeerClient, type PeerClient } from '../peer/peer-client.ts';
 import { StandbyConnection } from '../peer/standby-connection.ts';
-import { Promoter } from '../promote/promoter.ts';
 import { readEndMarkers } from '../records/end-markers.ts';
 import type { InstanceList } from '../records/instance-list.ts';
 import { readRecordSummary } from '../records/leader-record.ts';
@@ -36,6 +35,7 @@ import { replicaStatus } from '../session/status.ts';
 import { findStandby } from './find-standby.ts';
 import { HaInstance } from './ha-instance.ts';
 import type { DirectionParts, Instance, SessionStart } from './instance.ts';
+import { Promoter } from './promoter.ts';
 import { SingleInstance } from './single-instance.ts';
 
 interface DirectionOptions {
@@ -116,7 +116,7 @@ export class Direction {
   async open(): Promise<Outcome> {
     const { dataDir } = this.context.config;
     const markers = this.purpose === 'replicate' ? await readEndMarkers(dataDir) : undefined;
-    if (markers !== undefined) return { kind: 'marked', ...markers };
+    if (markers !== undefined) return { kind: 'end-marker', ...markers };
     return await followUnlessDiverged(dataDir, () => this.#findClusters());
   }
 
@@ -190,7 +190,7 @@ export class Direction {
 
     const identity = await config.dataDir.identity.read();
     this.#instance =
-      config.ha && isShared(purpose)
+      config.ha && needsPassiveInstances(purpose)
         ? new HaInstance(context, this.#parts, instances)
         : new SingleInstance(context, this.#parts, summary, identity);
     const canFinishPromotion = hasEndedReplication && identity !== undefined;

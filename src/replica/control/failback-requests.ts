@@ -7,8 +7,7 @@ import { type CheckedFailback, planFailback } from '../failback/plan.ts';
 import type { FailbackApi } from '../failback/routes.ts';
 import { wasFenced } from '../failback/steps.ts';
 import { describeCluster, describeNextStandby } from '../records/switchover-record.ts';
-import type { InstanceSurvey } from '../switchover/plan.ts';
-import type { Controller } from './controller.ts';
+import type { Controller, Planner } from './controller.ts';
 
 const LIFTS_FENCE =
   'an interrupted switchover has left virtual members in the old source. It gets a leader for a moment, and any writes in that moment are saved with the others';
@@ -28,10 +27,9 @@ export class FailbackRequests implements FailbackApi {
   }
 
   async check(commonRevision: number | undefined): Promise<FailbackCheck> {
-    const { records, store } = this.#controller;
-    const instances = await records.survey();
-    this.#controller.admit('failback');
-    const { plan, blockers, ...found } = await this.#plan(instances, commonRevision);
+    const { store } = this.#controller;
+    const planner = this.#planner(commonRevision);
+    const { plan, blockers, ...found } = await this.#controller.check('failback', planner);
     return {
       old_source: describeNextStandby(plan),
       promoted: describeCluster(plan.standby),
@@ -44,22 +42,24 @@ export class FailbackRequests implements FailbackApi {
   }
 
   async begin(overwrite: bigint, givenRevision: number | undefined): Promise<void> {
-    const { records, store, operations } = this.#controller;
-    const instances = await records.survey();
-    await this.#controller.begin('failback', async () => {
-      const { plan, blockers, commonRevision } = await this.#plan(instances, givenRevision);
-      const { clusterId } = plan.source;
-      if (clusterId !== overwrite)
-        throw failbackRefused(
-          `the old source is cluster ${formatId(clusterId)}, not ${formatId(overwrite)}`,
-        );
-      if (blockers.length > 0 || commonRevision === undefined)
-        throw failbackRefused(blockers.join('; '));
-      this.#context.signal.throwIfAborted();
-      const failback = { plan, commonRevision, startedMs: Date.now(), step: 'adopting' } as const;
-      await store.write({ ...store.record, failback });
-      operations.runFailback();
-    });
+    const { store, operations } = this.#controller;
+    const planner = this.#planner(givenRevision);
+    await this.#controller.begin(
+      'failback',
+      planner,
+      async ({ plan, blockers, commonRevision }) => {
+        const { clusterId } = plan.source;
+        if (clusterId !== overwrite)
+          throw failbackRefused(
+            `the old source is cluster ${formatId(clusterId)}, not ${formatId(overwrite)}`,
+          );
+        if (blockers.length > 0 || commonRevision === undefined)
+          throw failbackRefused(blockers.join('; '));
+        const failback = { plan, commonRevision, startedMs: Date.now(), step: 'adopting' } as const;
+        await store.write({ ...store.record, failback });
+        operations.runFailback();
+      },
+    );
   }
 
   async abort(): Promise<void> {
@@ -67,18 +67,16 @@ export class FailbackRequests implements FailbackApi {
     await required(this.#controller.operations.failback, 'the failback').abort('it was aborted');
   }
 
-  async #plan(
-    instances: InstanceSurvey,
-    givenRevision: number | undefined,
-  ): Promise<CheckedFailback> {
+  #planner(givenRevision: number | undefined): Planner<CheckedFailback> {
     const { store } = this.#controller;
-    return await planFailback(store.current, {
-      instances,
-      configAfter: plan => store.after(plan).config,
-      givenRevision,
-      interrupted: store.record.pending?.plan,
-      learnerPort: () => this.#controller.direction?.opened?.session.link.transport.server,
-      signal: this.#context.signal,
-    });
+    return instances =>
+      planFailback(store.current, {
+        instances,
+        configAfter: plan => store.after(plan).config,
+        givenRevision,
+        interrupted: store.record.pending?.plan,
+        learnerPort: () => this.#controller.direction?.opened?.session.link.transport.server,
+        signal: this.#context.signal,
+      });
   }
 }

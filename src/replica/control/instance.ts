@@ -7,8 +7,8 @@ import type { Feed } from '../ha/feed.ts';
 import type { TakeoverLink } from '../ha/takeover-link.ts';
 import type { DirectionStart, OpenSession } from '../operation/host.ts';
 import type { PeerClient } from '../peer/peer-client.ts';
-import type { Promoter } from '../promote/promoter.ts';
 import type { ReplicaSessionOptions } from '../session/session.ts';
+import type { Promoter } from './promoter.ts';
 
 /** What a direction has opened, and keeps through all its roles. */
 export interface DirectionParts {

@@ -49,7 +49,10 @@ export class Operations {
   get switchoverStatus(): SwitchoverAttempt | undefined {
     if (this.#switchover === undefined) return undefined;
     const { status, seconds } = this.#switchover;
-    return { ...status, ...(seconds !== undefined && { seconds }) };
+    if (seconds !== undefined) return { ...status, seconds };
+    // The error says that it was rolled back, and the source may still be fenced.
+    const { error: _, ...running } = status;
+    return running;
   }
 
   get failbackStatus(): FailbackStatus | undefined {

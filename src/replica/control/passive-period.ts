@@ -29,9 +29,9 @@ import {
 } from '../core/role.ts';
 import type { FeedFollower } from '../ha/follower.ts';
 import type { TakeoverLink } from '../ha/takeover-link.ts';
-import { type Promoter, promotionStage } from '../promote/promoter.ts';
 import { readEndMarkers } from '../records/end-markers.ts';
 import { type RecordSummary, readRecordSummary } from '../records/leader-record.ts';
+import { type Promoter, promotionStage } from './promoter.ts';
 
 const TICK_MS = 25;
 const FOLLOW_RETRY_MS = 100;
@@ -177,7 +177,7 @@ export class PassivePeriod {
   async #readFiles(): Promise<void> {
     const { dataDir } = this.#context.config;
     const markers = await readEndMarkers(dataDir);
-    if (markers !== undefined) return this.#finish({ kind: 'marked', ...markers });
+    if (markers !== undefined) return this.#finish({ kind: 'end-marker', ...markers });
     const divergence = await readDivergence(dataDir);
     if (divergence !== undefined) throw divergence;
     this.#summary = await readRecordSummary(dataDir.standby);
@@ -221,7 +221,7 @@ export class PassivePeriod {
   }
 
   #finish(outcome: Outcome): void {
-    if (outcome.kind === 'marked') this.#outcome = outcome;
+    if (outcome.kind === 'end-marker') this.#outcome = outcome;
     this.#outcome ??= outcome;
     this.#end.abort();
   }

@@ -4,10 +4,9 @@ import { repeat } from '../../base/util/pause.ts';
 import { SerialQueue } from '../../base/util/serial-queue.ts';
 import { switchoverAdvertiseUrls } from '../../config/own-urls.ts';
 import type { ModeContext } from '../../server/mode.ts';
-import type { SwitchoverState } from '../core/role.ts';
+import type { State, SwitchoverState } from '../core/role.ts';
 import { ClusterObserver } from '../membership/cluster-observer.ts';
 import type { OperationHost } from '../operation/host.ts';
-import { isFailoverRequested } from '../promote/promoter.ts';
 import { virtualFlagPrefix } from '../records/direction.ts';
 import { DirectionStore } from '../records/direction-store.ts';
 import type { InstanceList } from '../records/instance-list.ts';
@@ -22,6 +21,7 @@ import { isStandbyPromoted } from '../switchover/later-decisions.ts';
 import type { InstanceSurvey } from '../switchover/plan.ts';
 import { SwitchoverSync, type SyncHost } from '../switchover/sync.ts';
 import type { Operations } from './operations.ts';
+import { isFailoverRequested } from './promoter.ts';
 
 /** How often an unfinished rollback checks whether the standby has been promoted. */
 const REVIEW_MS = 100;
@@ -32,6 +32,7 @@ const FIRST_OBSERVE_MS = 3_000;
 interface WatcherHost extends Pick<OperationHost, 'dispatch'> {
   readonly operations: Operations;
   readonly isReady: () => boolean;
+  readonly isPlanningFailback: () => boolean;
   readonly fail: (error: unknown) => void;
 }
 
@@ -48,8 +49,9 @@ export class RecordWatcher {
   readonly #clusters: ClusterObserver;
   /** Serializes the start with the later changes. */
   readonly #changes = new SerialQueue();
-  readonly #frozen = new AbortController();
-  #phase: 'loading' | 'syncing' | 'started' = 'loading';
+  readonly #stopped = new AbortController();
+  #phase: State['phase'] = 'starting';
+  #isLoaded = false;
   #rollback: SwitchoverState['rollback'] = 'unreviewed';
 
   constructor(context: ModeContext, instances: InstanceList, host: WatcherHost) {
@@ -62,6 +64,7 @@ export class RecordWatcher {
       clusters: this.#clusters,
       state: () => this.#instanceState,
       isFailingBack: () => store.record.failback !== undefined,
+      isPlanningFailback: host.isPlanningFailback,
       isReady: host.isReady,
       virtualUrls: () => switchoverAdvertiseUrls(store.current.config),
       leaderRecord: async () =>
@@ -72,8 +75,8 @@ export class RecordWatcher {
     this.sync = context.config.ha ? new SwitchoverSync(context, instances, syncHost) : undefined;
   }
 
-  get hasStarted(): boolean {
-    return this.#phase === 'started';
+  get phase(): State['phase'] {
+    return this.#phase;
   }
 
   get switchoverState(): SwitchoverState | undefined {
@@ -87,7 +90,7 @@ export class RecordWatcher {
   async start(): Promise<void> {
     await this.store.load();
     await this.#clusters.start();
-    this.#phase = 'syncing';
+    this.#isLoaded = true;
     const { source, standby } = this.#clusters.known;
     // An unfinished switchover has its own member lists, and clients may be waiting for it.
     if (this.store.record.pending === undefined)
@@ -97,19 +100,20 @@ export class RecordWatcher {
     await this.sync?.start();
     await this.reviewRollback();
     await this.#changes.run(async () => {
-      this.#phase = 'started';
+      this.#phase = 'running';
       await this.#host.dispatch({ kind: 'started' });
     });
-    void repeat(() => this.reviewRollback(), REVIEW_MS, this.#frozen.signal);
+    void repeat(() => this.reviewRollback(), REVIEW_MS, this.#stopped.signal);
   }
 
-  /** Reports no more changes. This process's own records still reach the other instances. */
-  async freeze(): Promise<void> {
-    this.#frozen.abort();
+  /** Takes no more records from other instances. A rollback is reviewed for as long as it may run. */
+  async beginStop(): Promise<void> {
+    this.#phase = 'stopping';
     await this.#changes.idle();
   }
 
   async stop(): Promise<void> {
+    this.#stopped.abort();
     await this.sync?.stop();
     await this.#clusters.stop();
   }
@@ -159,14 +163,12 @@ export class RecordWatcher {
 
   /** Never rejects. */
   async #enqueue(change: () => Promise<void>): Promise<void> {
-    const changeUnlessFrozen = async (): Promise<void> => {
-      if (this.#phase !== 'loading' && !this.#frozen.signal.aborted) await change();
-    };
-    await this.#changes.run(changeUnlessFrozen).catch(this.#host.fail);
+    await this.#changes.run(change).catch(this.#host.fail);
   }
 
   /** Stores another instance's records if they are newer. */
   async #accept(record: SwitchoverRecord, leaderRecord: string | undefined): Promise<void> {
+    if (!this.#isLoaded || this.#phase === 'stopping') return;
     if (this.store.record.failback !== undefined) return;
     if (isSuperseded(this.#instanceState, record)) await this.#replace(record);
     const file = this.store.nextLeaderRecord;

@@ -37,9 +37,7 @@ export class SwitchoverRequests implements SwitchoverApi {
   }
 
   async check(): Promise<SwitchoverCheck> {
-    const instances = await this.#controller.records.survey();
-    this.#controller.admit('switchover');
-    const { plan, blockers, warnings } = await this.#plan(instances);
+    const { plan, blockers, warnings } = await this.#controller.check('switchover', this.#plan);
     return {
       source: describeNextStandby(plan),
       standby: describeCluster(plan.standby),
@@ -50,10 +48,8 @@ export class SwitchoverRequests implements SwitchoverApi {
   }
 
   async begin(from: bigint): Promise<void> {
-    const { records, store, operations } = this.#controller;
-    const instances = await records.survey();
-    await this.#controller.begin('switchover', async () => {
-      const { plan, blockers } = await this.#plan(instances);
+    const { store, operations } = this.#controller;
+    await this.#controller.begin('switchover', this.#plan, async ({ plan, blockers }) => {
       const { clusterId } = plan.source;
       if (clusterId !== from)
         throw switchoverRefused(
@@ -61,7 +57,6 @@ export class SwitchoverRequests implements SwitchoverApi {
         );
       if (blockers.length > 0) throw switchoverRefused(blockers.join('; '));
       await this.#context.config.dataDir.removeDirectionsExcept(store.record.count);
-      this.#context.signal.throwIfAborted();
       await operations.runSwitchover(plan);
     });
   }
@@ -76,7 +71,7 @@ export class SwitchoverRequests implements SwitchoverApi {
     this.#controller.operations.switchover?.steps.force();
   }
 
-  async #plan(instances: InstanceSurvey): Promise<CheckedPlan> {
+  readonly #plan = async (instances: InstanceSurvey): Promise<CheckedPlan> => {
     const { store, direction } = this.#controller;
     const { session } = required(direction?.opened, 'the session');
     const configAfter = (plan: SwitchoverPlan): Config => store.after(plan).config;
@@ -87,5 +82,5 @@ export class SwitchoverRequests implements SwitchoverApi {
       configAfter,
       this.#context.signal,
     );
-  }
+  };
 }

@@ -4,15 +4,15 @@ import type { SwitchoverProgress } from './switchover.ts';
 
 /*
  * Decides what a process in replica mode does. control/controller.ts carries out the decisions, and
- * ../README.md has the diagram. There are four:
+ * ../README.md has the diagram. The main ones are:
  *
  * - `nextRole`: the role that follows when one ends.
- * - `decidePassive` and `findReasonToYield`: when a role ends under --ha.
+ * - `decidePassive` and `findReasonToStepDown`: when a role ends under --ha.
  * - `findRefusal`: whether an operator's request may start.
  * - `commandsFor`: which directions and operations to start and stop.
  *
- * The state is never stored. It is derived from the records and from what is running, so the two
- * cannot disagree.
+ * The state has no file of its own. The controller derives it from the stored records and from what
+ * is running.
  */
 
 /** The roles in which a session leads the standby. */
@@ -42,6 +42,8 @@ export type Role =
 
 /** An operation outranks the roles of the directions, which it starts and stops. */
 export type ProcessRole = Role | 'switching' | 'failing-back';
+
+export type OperationName = 'switchover' | 'failback';
 
 /** Only a switchover has a `next` direction, which starts before the `current` one has ended. */
 export type Slot = 'current' | 'next';
@@ -88,18 +90,18 @@ export interface SwitchoverState {
 export interface State {
   readonly ha: boolean;
   readonly afterPromote: boolean;
-  /** False until the records are as new as those of the other instances. */
-  readonly hasStarted: boolean;
+  /** `starting` until the switchover record is as new as those of the other instances. */
+  readonly phase: 'starting' | 'running' | 'stopping';
   readonly directions: Readonly<Record<Slot, Purpose | undefined>>;
   /** The role in the oldest direction that is running, or else in the last one that was. */
-  readonly role: Role;
+  readonly directionRole: Role;
   /** That direction's session. `ended` means that a promotion has ended its replication. */
   readonly session: 'none' | 'connecting' | 'connected' | 'ended';
   /** The active instance, if this one is passive. */
   readonly otherActive: NamedInstance | undefined;
   readonly promotion: PromotionStage;
   /** The operation that has been admitted, and is checking its plan. */
-  readonly planning: 'switchover' | 'failback' | undefined;
+  readonly planning: OperationName | undefined;
   readonly switchover: SwitchoverState | undefined;
   /** An unfinished failback, before or after it has reversed the direction. */
   readonly failback: 'reversible' | 'reversed' | undefined;
@@ -111,7 +113,7 @@ interface NamedInstance {
 }
 
 export function roleOf(state: State): ProcessRole {
-  const { role, session, promotion, planning, failback } = state;
+  const { directionRole: role, session, promotion, planning, failback } = state;
   if (failback !== undefined || planning === 'failback') return 'failing-back';
   if (isSwitching(state) || planning === 'switchover') return 'switching';
   if (role === 'promoted' || promotion === 'done') return 'promoted';
@@ -137,8 +139,8 @@ export type Outcome =
   | { readonly kind: 'joined' | 'source-unreachable' | 'source-reachable' }
   | { readonly kind: 'elected' | 'elected-for-failover' | 'promotion-interrupted' | 'deposed' }
   | { readonly kind: 'claimed' | 'members-changed' }
-  /** The data directory has an end marker. */
-  | { readonly kind: 'marked'; readonly isPromoted: boolean; readonly error: unknown }
+  /** The data directory has a marker file of a promotion or divergence. */
+  | { readonly kind: 'end-marker'; readonly isPromoted: boolean; readonly error: unknown }
   /** The standby has removed the virtual members. `isPromoted` is true if that left a marker. */
   | {
       readonly kind: 'removed';
@@ -175,7 +177,7 @@ export function nextRole(state: State, role: Role, outcome: Outcome): Role {
       return 'passive';
     case 'members-changed':
       return role;
-    case 'marked':
+    case 'end-marker':
       return outcome.isPromoted && staysAfterPromotion(state, role) ? 'promoted' : 'halted';
     case 'removed':
       // Another instance's switchover may have promoted the standby. Its record will stop this
@@ -193,7 +195,7 @@ function staysAfterPromotion({ ha, afterPromote, switchover }: State, role: Role
 }
 
 /** False if the direction ends with its switchover, so that no other instance has to follow it. */
-export function isShared(purpose: Purpose): boolean {
+export function needsPassiveInstances(purpose: Purpose): boolean {
   return purpose === 'replicate' || purpose === 'claim';
 }
 
@@ -272,7 +274,7 @@ export interface ActiveView {
 }
 
 /** Returns why the instance has to become passive; undefined if it keeps its role. */
-export function findReasonToYield(state: State, view: ActiveView): string | undefined {
+export function findReasonToStepDown(state: State, view: ActiveView): string | undefined {
   const { promotion } = state;
   const { role, session, leadership, successor } = view;
   if (role === 'claiming' && isSwitching(state)) return undefined;
@@ -356,6 +358,7 @@ function refusePromotion(state: State): SyncerError | undefined {
   if (role === 'switching')
     return new SyncerError('SWITCHOVER_UNDER_WAY', 'cannot promote during a switchover');
   if (role === 'promoted') return alreadyPromoted();
+  if (state.phase === 'stopping') return new SyncerError('PROMOTE_CALLED_OFF', notRunning(state));
   // If no instance is active, this one takes over.
   return state.otherActive && notActive(state.otherActive);
 }
@@ -364,6 +367,7 @@ function refuseSwitchover(state: State): SyncerError | undefined {
   const { switchover, planning, otherActive, session } = state;
   const role = roleOf(state);
   if (role === 'failing-back') return failbackInProgress();
+  if (state.phase !== 'running') return switchoverRefused(notRunning(state));
   if (switchover?.rollback === 'suspended')
     return switchoverRefused('the standby has been promoted: run `etcd-syncer failback` first');
   if (planning !== undefined || switchover?.isRunning)
@@ -396,6 +400,7 @@ function refuseForce({ switchover }: State): SyncerError | undefined {
 function refuseFailback(state: State): SyncerError | undefined {
   const { switchover, planning, promotion } = state;
   if (roleOf(state) === 'failing-back') return failbackInProgress();
+  if (state.phase !== 'running') return failbackRefused(notRunning(state));
   if (planning !== undefined || (switchover !== undefined && switchover.rollback !== 'suspended')) {
     const text = 'a switchover has to end first: `etcd-syncer status` shows what it is waiting for';
     return new SyncerError('SWITCHOVER_UNDER_WAY', text);
@@ -404,8 +409,9 @@ function refuseFailback(state: State): SyncerError | undefined {
   return failbackRefused('the promotion has not finished: wait for `etcd-syncer promote` to exit');
 }
 
-function refuseFailbackAbort({ hasStarted, failback }: State): SyncerError | undefined {
-  if (!hasStarted) return failbackRefused('etcd-syncer is still starting: try again');
+function refuseFailbackAbort(state: State): SyncerError | undefined {
+  const { phase, failback } = state;
+  if (phase !== 'running') return failbackRefused(notRunning(state));
   if (failback === undefined) return failbackRefused('no failback is in progress');
   if (failback === 'reversible') return undefined;
   return failbackRefused(
@@ -429,6 +435,10 @@ export function notActive({ name, url }: NamedInstance): SyncerError {
 export function alreadyPromoted(): SyncerError {
   const text = 'the standby has already been promoted and has its own leader';
   return new SyncerError('STANDBY_REMOVED', text);
+}
+
+function notRunning({ phase }: State): string {
+  return `etcd-syncer is ${phase}: try again once it is running`;
 }
 
 function failbackInProgress(): SyncerError {
@@ -470,7 +480,7 @@ const FORGET_PROMOTION: Command = { kind: 'forget-promotion' };
 
 /** Each command must have finished before the next one begins. */
 export function commandsFor(state: State, event: ProcessEvent): readonly Command[] {
-  if (!state.hasStarted) return [];
+  if (state.phase === 'starting') return [];
   const { current, next } = state.directions;
   switch (event.kind) {
     case 'started':
@@ -524,8 +534,8 @@ function replicate({ switchover }: State): readonly Command[] {
   return switchover?.hasCut ? [] : [START, DELETE_OTHERS];
 }
 
-function resumeSwitchover({ switchover }: State): readonly Command[] {
-  if (switchover === undefined || switchover.isRunning) return [];
+function resumeSwitchover({ phase, switchover }: State): readonly Command[] {
+  if (phase === 'stopping' || switchover === undefined || switchover.isRunning) return [];
   if (switchover.hasCut) return [STOP_ALL, { kind: 'resume-switchover' }];
   return switchover.rollback === 'allowed' ? [{ kind: 'resume-switchover' }] : [];
 }

@@ -257,6 +257,12 @@ export class SwitchoverSteps implements ReportedOperation<SwitchoverStep> {
   async rollBack(): Promise<void> {
     const { plan, signal } = this.#options;
     await this.#host.dispatch({ kind: 'releasing-source' });
+    const releaseWrites = (): void => this.#host.sessionIn('current')?.session.node.releaseWrites();
+    if (signal.aborted) {
+      // A failover may have been requested, and the fence must then stay.
+      releaseWrites();
+      throw signal.reason;
+    }
     // The claim has stopped the first adopter.
     const adopter = this.#hasLeftSource ? this.#newAdopter() : this.#adopter;
     this.waitingFor = () => `the source to remove the virtual members: ${adopter.summary}`;
@@ -266,7 +272,7 @@ export class SwitchoverSteps implements ReportedOperation<SwitchoverStep> {
       const member = plan.source.real.find(({ id }) => id === from);
       if (member !== undefined) void adopter.propose(member, entries);
     });
-    this.#host.sessionIn('current')?.session.node.releaseWrites();
+    releaseWrites();
     try {
       await adopter.release(signal);
     } finally {

@@ -39,6 +39,8 @@ export interface SyncHost {
   readonly clusters: Pick<ClusterObserver, 'known' | 'hint'>;
   readonly state: () => InstanceState;
   readonly isFailingBack: () => boolean;
+  /** Any instance can begin a failback, so the others must learn of it before it is recorded. */
+  readonly isPlanningFailback: () => boolean;
   /** See `SyncMessage`. */
   readonly isReady: () => boolean;
   readonly virtualUrls: () => readonly string[];
@@ -165,7 +167,7 @@ export class SwitchoverSync {
       clusters: { source: source && describe(source), standby: standby && describe(standby) },
       url: instanceUrl(this.#context.config),
       ...(!isFailingBack && { record: printRecord(record) }),
-      isRunning: isRunning || isFailingBack,
+      isRunning: isRunning || isFailingBack || this.#host.isPlanningFailback(),
       isReady: this.#host.isReady(),
       virtualUrls: [...this.#host.virtualUrls()],
     };

@@ -6,7 +6,7 @@ import type { ModeContext } from '../../server/mode.ts';
 import { FINISH_REQUEST, type PromotionQueue } from '../../server/promotion/queue.ts';
 import type { PromotionRequest } from '../../server/promotion/types.ts';
 import type { PromotionStage } from '../core/role.ts';
-import { type Promotable, ReplicaPromotion } from './promotion.ts';
+import { type Promotable, ReplicaPromotion } from '../promote/promotion.ts';
 import { WaitingPromotion } from './waiting-promotion.ts';
 
 /** How long a promotion waits for a session. After a restart, an unreachable source delays the session by some seconds. */
