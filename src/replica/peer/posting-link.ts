@@ -1,12 +1,12 @@
-import { backoffMs } from '../../base/util/backoff.ts';
 import type { Message } from '../../etcd/wire/types.ts';
 import { StreamReader } from '../../transport/stream-reader.ts';
 import type { MemberLinkOptions } from './member-link.ts';
 import { Poster } from './poster.ts';
 
 /** A stream that ends this soon was probably replaced by that of the address's owner. */
-const REPLACED_WITHIN_MS = 1_000;
-const BACKOFF = { firstMs: 500, maxMs: 15_000 };
+const REPLACED_WITHIN_MS = 250;
+/** Longer than an election timeout, within which the members would ignore the owner. */
+const GIVE_WAY_MS = 3_000;
 
 /**
  * Replaces `MemberLink` for a virtual member at whose address this process does not listen. It
@@ -19,7 +19,7 @@ const BACKOFF = { firstMs: 500, maxMs: 15_000 };
 export class PostingLink {
   readonly #reader: StreamReader;
   readonly #poster: Poster;
-  #replacements = 0;
+  #wasReplaced = false;
 
   constructor(options: MemberLinkOptions) {
     const ignore = (): void => undefined;
@@ -34,9 +34,9 @@ export class PostingLink {
       onPartialAppend: ignore,
       onTimeout: ignore,
       onOpened: options.onConnected,
-      pauseMs: () => backoffMs(this.#replacements, BACKOFF),
+      pauseMs: () => (this.#wasReplaced ? GIVE_WAY_MS : 0),
       onLost: lifetimeMs => {
-        this.#replacements = lifetimeMs < REPLACED_WITHIN_MS ? this.#replacements + 1 : 0;
+        this.#wasReplaced = lifetimeMs < REPLACED_WITHIN_MS;
         this.#poster.clear();
         options.onDisconnected();
       },
