@@ -1,6 +1,7 @@
 import { type Instance, recordOn } from './instance.ts';
 import type { Disk } from './machine/disk.ts';
 import type { Operator } from './operator.ts';
+import type { Copy } from './plan.ts';
 import type { World } from './world.ts';
 
 const STEPS = [undefined, 'rolling-back', 'adopting', 'fencing', 'claiming', 'promoting'];
@@ -26,7 +27,7 @@ export class Copies {
   }
 
   /** Replaces the instance's process by one on a copy, or runs that next to it. */
-  run(fault: 'restart from a stale copy' | 'second process'): void {
+  run(fault: Copy): void {
     const world = this.#world;
     const { dice, invariants, instances } = world;
     const host = fault === 'second process' ? this.#instance.clone() : this.#instance;

@@ -1,79 +1,67 @@
-import { CRASH_POINTS } from './crash-points.ts';
-import { Instance } from './instance.ts';
+import type { Instance } from './instance.ts';
 import type { Host } from './machine/host.ts';
 import type { Operator } from './operator.ts';
+import type { Fault } from './plan.ts';
 import type { World } from './world.ts';
 
 /** The events that faults are aimed at, because random times rarely hit the short steps. */
 const TRIGGER =
   /^(after (switchover|failback|an ended|standby)|member elected|installs|\w+ accepted)/;
-const MAX_FAULTS = 6;
-
-/** Which faults a schedule has. Each level includes those of the previous one. */
-export type FaultLevel = 'none' | 'processes' | 'network';
 
 /** Injects faults until `stop` is called. Each ends by itself, and whatever is down is restarted. */
 export class Faults {
+  /** The events at which a process is yet to die. */
+  readonly crashPoints = new Set<string>();
   readonly #world: World;
   readonly #operator: Operator;
-  readonly #level: FaultLevel;
-  /** The writes at which a process is yet to die. */
-  readonly #crashPoints = new Set<string>();
-  #left = 0;
+  #pending: Fault[];
 
-  constructor(world: World, operator: Operator, level: FaultLevel) {
-    const { dice, network } = world;
+  constructor(world: World, operator: Operator, planned: readonly Fault[]) {
     this.#world = world;
     this.#operator = operator;
-    this.#level = level;
+    this.#pending = [...planned];
     world.listeners.add((event, host) => this.#onEvent(event, host));
-    network.buffersPartitions = dice.chance(0.5);
-    if (level !== 'none') this.#left = 1 + dice.roll(MAX_FAULTS);
-    if (level === 'network') network.faultRate = dice.pick([0, 0, 0, 0.003, 0.02]);
-    if (network.faultRate > 0) world.note('lossy network');
-    if (level !== 'none' && dice.chance(0.5)) this.crashAt(dice.pick(CRASH_POINTS).event);
-  }
-
-  crashAt(event: string): void {
-    this.#crashPoints.add(event);
   }
 
   stop(): void {
-    this.#left = 0;
-    this.#crashPoints.clear();
+    this.#pending = [];
+    this.crashPoints.clear();
     this.#world.network.faultRate = 0;
   }
 
-  /** Takes a host out of service in one of the ways that apply to it. */
-  disable(host: Host, durationMs = this.#duration()): void {
-    const world = this.#world;
-    if (!host.isUp || host.isFrozen) return;
-    const isInstance = host instanceof Instance;
-    const fault = isInstance
-      ? world.dice.pick(['kill', 'power loss', 'stop', 'freeze', 'freeze'])
-      : 'member crash';
-    world.note(fault, host, `for ${durationMs} ms`);
+  disable(instance: Instance, fault: Fault, durationMs: number): void {
+    if (!instance.isUp || instance.isFrozen) return;
+    this.#world.note(fault, instance, `for ${durationMs} ms`);
     if (fault === 'freeze') {
-      host.freeze();
-      world.console.after(durationMs, () => host.thaw());
-    } else if (isInstance && fault === 'stop') host.stop();
-    else this.#crash(host, durationMs, fault === 'power loss');
+      instance.freeze();
+      this.#world.console.after(durationMs, () => instance.thaw());
+    } else if (fault === 'slow write') instance.disk.stallMs = durationMs;
+    else if (fault === 'stop') instance.stop();
+    else this.#crash(instance, durationMs, fault === 'power loss');
+  }
+
+  crashMember(member: Host, durationMs: number): void {
+    if (!member.isUp) return;
+    this.#world.note('member crash', member, `for ${durationMs} ms`);
+    this.#crash(member, durationMs, false);
+  }
+
+  get #hosts(): readonly Host[] {
+    return [...this.#world.members, ...this.#world.instances];
   }
 
   #crash(host: Host, durationMs: number, losesPower: boolean): void {
-    const { network, members, instances } = this.#world;
     if (losesPower) {
       host.disk.losePower();
-      network.partition([host], [...members, ...instances], durationMs);
+      host.network.partition([host], this.#hosts, durationMs);
     }
     host.crash();
     this.#restart(host, durationMs);
   }
 
   #restart(host: Host, delayMs: number): void {
-    const { console, members, instances } = this.#world;
-    console.after(1 + delayMs, () => {
-      if (!host.isUp && [...members, ...instances].some(each => each === host)) host.start();
+    this.#world.console.after(1 + delayMs, () => {
+      if (!host.isUp && this.#hosts.includes(host)) host.start();
     });
   }
 
@@ -81,11 +69,11 @@ export class Faults {
     const world = this.#world;
     const { dice } = world;
     if (event.startsWith('exit')) this.#restart(host, 200 + this.#duration());
-    if (host.isUp && this.#crashPoints.delete(event)) {
+    if (host.isUp && this.crashPoints.delete(event)) {
       world.note(`crash ${event}`, host);
       this.#crash(host, this.#duration(), dice.chance(0.3));
     }
-    if (this.#left === 0 || !TRIGGER.test(event)) return;
+    if (this.#pending.length === 0 || !TRIGGER.test(event)) return;
     while (dice.chance(0.2))
       world.console.after(dice.roll(dice.pick([3, 30, 30, 400])), () => this.#inject(host));
   }
@@ -97,26 +85,24 @@ export class Faults {
 
   /** @param subject the host at which the triggering event occurred */
   #inject(subject: Host): void {
-    if (this.#left === 0) return;
-    this.#left -= 1;
+    const fault = this.#pending.shift();
+    if (fault === undefined) return;
     const { dice, members, instances } = this.#world;
     const pick = <T extends Host>(hosts: readonly T[]): T =>
       hosts.find(host => host === subject && dice.chance(0.6)) ?? dice.pick(hosts);
-    const weight = this.#level === 'network' ? 1 : 0;
     const leaders = members.filter(({ leading }) => leading);
-    dice.weighted<() => unknown>([
-      [4, () => this.disable(pick(instances))],
-      [1, () => this.#operator.abort(pick(instances))],
-      [3 * weight, () => this.disable(pick([...members, ...leaders, ...leaders]))],
-      [5 * weight, () => this.#cutOff(pick([...members, ...leaders, ...instances]))],
-    ])();
+    if (fault === 'abort') void this.#operator.abort(pick(instances));
+    else if (fault === 'member crash')
+      this.crashMember(pick([...members, ...leaders, ...leaders]), this.#duration());
+    else if (fault === 'isolation' || fault === 'partition' || fault === 'one-way cut')
+      this.#cutOff(pick([...this.#hosts, ...leaders]), fault);
+    else this.disable(pick(instances), fault, this.#duration());
   }
 
-  #cutOff(victim: Host): void {
-    const { dice, network, members, instances } = this.#world;
-    const fault = dice.pick(['isolation', 'isolation', 'partition', 'partition', 'one-way cut']);
+  #cutOff(victim: Host, fault: Fault): void {
+    const { dice, network } = this.#world;
     const durationMs = this.#duration();
-    const others = [...members, ...instances].filter(
+    const others = this.#hosts.filter(
       host => host !== victim && (fault === 'isolation' || dice.chance(0.5)),
     );
     if (fault === 'one-way cut') for (const other of others) network.cut(victim, other, durationMs);

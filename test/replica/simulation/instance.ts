@@ -36,6 +36,8 @@ function parseRecord(contents: Buffer): StoredRecord {
 
 /** A host that runs etcd-syncer: the real `Server` and `ReplicaMode`. */
 export class Instance extends Host {
+  /** --after-promote, for the next start. */
+  afterPromote = true;
   readonly #world: World;
   readonly #flags: GivenFlags;
   #server: Server | undefined;
@@ -105,7 +107,7 @@ export class Instance extends Host {
     const flags = {
       mode: 'replica',
       join: true,
-      afterPromote: true,
+      afterPromote: this.afterPromote,
       forwardWrites: true,
       dataDir: DATA_DIR,
       instanceName: this.address,

@@ -92,7 +92,10 @@ export class Invariants {
   }
 
   /** A real leader may commit only while the other cluster's log ends with etcd-syncer's entries. */
-  committedBy({ name, cluster }: ModelMember): void {
+  committedBy({ name, cluster, term, log: { commit } }: ModelMember): void {
+    const holders = cluster.members.filter(({ log }) => log.termAt(commit) === term);
+    if (holders.length < cluster.members.length / 2)
+      throw new Error(`${name} commits an entry that most real members lack`);
     const other = this.#world.otherThan(cluster);
     const { realTerms } = this.#historyOf(other);
     const led = other.members.filter(({ log }) => !realTerms.has(log.last.term));

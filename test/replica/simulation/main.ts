@@ -13,7 +13,10 @@ const { values } = parseArgs({
     coverage: { type: 'boolean', default: false },
   },
 });
-const [first, runs] = [Number(values.seed), Number(values.runs ?? (values.trace ? 1 : 10_000))];
+const [first, runs] = [
+  Number(values.seed),
+  Number(values.runs ?? (values.trace || values.scenario ? 1 : 10_000)),
+];
 const scenario = values.scenario as ScenarioName | undefined;
 const print = (line: string): boolean => process.stdout.write(`${line}\n`);
 const totals = new Map<string, number>();
@@ -25,6 +28,7 @@ for (let seed = first; seed < first + runs; seed += 1) {
   const { failure, counts, trace } = await simulation.run(job);
   for (const [event, count] of counts) totals.set(event, (totals.get(event) ?? 0) + count);
   if (values.trace) print(trace.join('\n'));
+  if (seed % 500 === 0) print(`reached seed ${seed}`);
   if (failure === undefined) continue;
   failed += 1;
   print(`seed ${seed}: ${failure}`);

@@ -1,20 +1,36 @@
 import assert from 'node:assert';
+import { Faults } from './faults.ts';
 import { type Instance, recordOn } from './instance.ts';
 import type { Host } from './machine/host.ts';
 import { Operator } from './operator.ts';
+import { crashPointsOf, OPERATIONS } from './plan.ts';
+import { BEGIN } from './schedule.ts';
 import type { World } from './world.ts';
 
 /** Scripts for orders of events that random schedules rarely produce, or cannot judge. */
 export const SCENARIOS = {
   'no-faults': async (world: World): Promise<void> => {
-    const { operator } = await setUp(world, world.seed % 2 === 0 ? 2 : 1);
+    const { operator } = await setUp(world, 2);
     const { invariants } = world;
     invariants.allowsSnapshots = false;
-    for (const request of ['switchOver', 'failOver', 'switchOver'] as const) {
+    for (const request of ['switchOver', 'switchOver', 'failOver'] as const) {
       const { primary } = invariants;
       assert(await operator[request](), `${request} was refused`);
       await waitFor(world, 'the other cluster to lead', () => invariants.primary !== primary);
       await operator.converge();
+    }
+  },
+
+  'crash-at-every-write': async (world: World): Promise<void> => {
+    const { operator } = await setUp(world, 1);
+    const faults = new Faults(world, operator, []);
+    for (const [, operation] of OPERATIONS) {
+      for (const point of crashPointsOf(operation)) faults.crashPoints.add(point);
+      for (let attempt = 0; faults.crashPoints.size > 0; attempt += 1) {
+        assert(attempt < 15, `never reached: ${[...faults.crashPoints]}`);
+        await BEGIN[operation]({ world, operator, faults });
+        await operator.converge();
+      }
     }
   },
 
@@ -27,7 +43,23 @@ export const SCENARIOS = {
     await operator.converge();
   },
 
-  'two-instances-promote': async (world: World): Promise<void> => {
+  'stall-after-switchover': async (world: World): Promise<void> => {
+    const { operator, active, passive } = await setUp(world, 2);
+
+    passive.afterPromote = false;
+    once(world, 'after switchover fencing', passive, () => passive.crash());
+    await operator.switchOver(active);
+    await waitFor(world, 'the new direction', () => recordOn(active.disk).count === 1);
+    // It finds the old standby promoted, and gets the new record before it has acted on that.
+    world.network.partition([passive], [active], 2_000);
+    once(world, 'before standby-promoted', passive, () => {
+      passive.disk.stallMs = 3_000;
+    });
+    passive.start();
+    await operator.converge();
+  },
+
+  'two-instances-switch-over': async (world: World): Promise<void> => {
     const { operator, active, passive } = await setUp(world, 2);
     once(world, 'before an ended standby.json', active, () => {
       world.network.partition([active], [passive], 8_000);
@@ -62,13 +94,24 @@ export const SCENARIOS = {
     await operator.converge();
   },
 
-  'thaw-during-failover': async (world: World): Promise<void> => {
+  'two-instances-fail-over': async (world: World): Promise<void> => {
     const { operator, active, passive } = await setUp(world, 2);
-    once(world, 'after an ended standby.json', passive, () => active.freeze());
+    once(world, 'after an ended standby.json', passive, () => active.crash());
     await operator.failOver(active);
-    await waitFor(world, 'a takeover', () => passive.status?.ha?.role === 'writer');
-    active.thaw();
+    const { members } = world.clusters[1];
+    await waitFor(world, 'skipped revisions', () =>
+      members.every(({ state }) => state.revision > 1_000),
+    );
+    passive.freeze();
+    active.start();
+    await waitFor(world, 'a second takeover', () => active.status?.ha?.role === 'writer');
+    passive.thaw();
     await operator.converge();
+    for (const { transport } of members)
+      assert(
+        transport.replacedStreams < 10,
+        'the instances kept taking the stream from each other',
+      );
   },
 
   'thaw-after-failover': async (world: World): Promise<void> => {
@@ -91,6 +134,33 @@ export const SCENARIOS = {
     await waitFor(world, 'a takeover', () => isReplicating(passive));
     active.start();
     await operator.converge();
+  },
+
+  'write-at-lone-leader': async (world: World): Promise<void> => {
+    const { operator, active } = await setUp(world, 1, 3);
+    const { members } = world.clusters[0];
+    world.invariants.allowsSnapshots = false;
+    once(world, 'before switchover fencing', active, () => {
+      const leaders = members.filter(({ leading }) => leading);
+      world.network.partition(leaders, members, 3_000);
+      for (const leader of leaders) world.write(leader);
+      // The entry reaches the learner and the neutral members just before the fence.
+      active.freeze();
+      world.console.after(20, () => active.thaw());
+    });
+    await operator.switchOver();
+    await waitFor(world, 'a rollback', () => world.countOf('after switchover rolled-back') > 0);
+    await operator.converge();
+  },
+
+  'early-rollback': async (world: World): Promise<void> => {
+    const { operator, active } = await setUp(world, 1);
+    once(world, 'after switchover adopting', active, () => active.restartOn(active.disk));
+    await operator.switchOver();
+    await waitFor(world, 'a rollback', () => world.countOf('after switchover rolled-back') > 0);
+    await operator.converge();
+    for (const { membership } of world.clusters[0].members)
+      assert(membership.removed.size === 2, 'a late proposal could still add a virtual member');
   },
 
   'stale-rollback': async (world: World): Promise<void> => {

@@ -1,11 +1,10 @@
 import { Copies } from './copies.ts';
-import { CRASH_POINTS } from './crash-points.ts';
-import { type FaultLevel, Faults } from './faults.ts';
+import { Faults } from './faults.ts';
 import { Instance } from './instance.ts';
 import { Operator } from './operator.ts';
+import { type Copy, drawPlan, type Operation } from './plan.ts';
 import type { World } from './world.ts';
 
-const SIZES = [1, 1, 1, 1, 1, 1, 2, 2, 3, 3, 3, 3, 3, 3, 5];
 /** How long an operation may take before the faults are stopped. */
 const OPERATION_MS = 15_000;
 
@@ -16,7 +15,7 @@ interface Stage {
 }
 
 /** Each operation only begins. `Operator.converge` waits for its end, and runs any failback. */
-const OPERATIONS = {
+export const BEGIN: Readonly<Record<Operation, (stage: Stage) => Promise<void>>> = {
   switchover: switchOver,
   'aborted switchover': async (stage: Stage): Promise<void> => {
     abortAfter(stage, `switchover ${stage.world.dice.pick(['adopting', 'fencing'])}`);
@@ -33,49 +32,31 @@ const OPERATIONS = {
     await failOver(stage, true);
   },
   takeover: async ({ world, operator, faults }: Stage): Promise<void> => {
-    faults.disable(operator.active, 1_500 + world.dice.roll(3_000));
+    const fault = world.dice.pick(['kill', 'power loss', 'stop', 'freeze'] as const);
+    faults.disable(operator.active, fault, 1_500 + world.dice.roll(3_000));
   },
 };
 
-const WEIGHTS: readonly (readonly [number, keyof typeof OPERATIONS])[] = [
-  [12, 'switchover'],
-  [2, 'aborted switchover'],
-  [2, 'failover'],
-  [1, 'failover during a switchover'],
-  [3, 'takeover'],
-];
-
 /** Runs up to three operations under faults, and requires convergence once the faults stop. */
 export async function randomSchedule(world: World): Promise<void> {
-  const { dice, seed, invariants } = world;
+  const { dice, network, invariants } = world;
+  const plan = drawPlan(dice);
   const operator = new Operator(world);
-  // Every second seed has a fixed crash point, so that a small sample covers them all.
-  const point = seed % 2 === 0 ? CRASH_POINTS[(seed / 2) % CRASH_POINTS.length] : undefined;
-  const level = dice.weighted<FaultLevel>([
-    [2, 'none'],
-    [3, 'processes'],
-    [6, 'network'],
-  ]);
-  const instances = dice.pick([1, 2] as const);
-  world.populate({ sourceSize: dice.pick(SIZES), standbySize: dice.pick(SIZES), instances });
+  world.populate(plan);
   await operator.converge();
-  startClients(world);
+  if (!plan.isIdle) startClients(world);
   // An instance that takes over may have an outdated record.
-  invariants.allowsSnapshots = instances > 1;
-  const faults = new Faults(world, operator, level);
-  world.note(`faults: ${level}`);
-  if (point === undefined && instances === 1 && dice.chance(0.3))
-    return await switchOverWithCopy({ world, operator, faults });
-  const operations = Array.from({ length: dice.pick([1, 1, 1, 1, 1, 1, 2, 3]) }, () =>
-    dice.weighted(WEIGHTS),
-  );
-  if (point !== undefined) {
-    operations[0] = point.operation;
-    faults.crashAt(point.event);
-  }
-  for (const operation of operations) {
+  invariants.allowsSnapshots = plan.instances > 1;
+  network.buffersPartitions = dice.chance(0.5);
+  network.faultRate = plan.faultRate;
+  if (plan.faultRate > 0) world.note('lossy network');
+  const faults = new Faults(world, operator, plan.faults);
+  for (const point of plan.crashPoints) faults.crashPoints.add(point);
+  const stage = { world, operator, faults };
+  if (plan.copy !== undefined) return await switchOverWithCopy(stage, plan.copy);
+  for (const operation of plan.operations) {
     world.note(`operation: ${operation}`);
-    await OPERATIONS[operation]({ world, operator, faults });
+    await BEGIN[operation](stage);
     if ((await operator.tryToConverge(OPERATION_MS)) !== undefined) break;
   }
   faults.stop();
@@ -83,23 +64,23 @@ export async function randomSchedule(world: World): Promise<void> {
 }
 
 /** Starts a process on an outdated directory in the middle of a switchover. */
-async function switchOverWithCopy(stage: Stage): Promise<void> {
+async function switchOverWithCopy(stage: Stage, copy: Copy): Promise<void> {
   const { world, operator, faults } = stage;
   const { dice } = world;
   const copies = new Copies(world, operator.active);
   const step = dice.pick(['adopting', 'fencing', 'claiming', 'claiming', 'promoting', 'completed']);
   await switchOver(stage);
   await world.until(() => world.countOf(`after switchover ${step}`) > 0 || !operator.isBusy, 5_000);
-  copies.run(dice.pick(['restart from a stale copy', 'second process'] as const));
+  copies.run(copy);
   await world.sleep(dice.roll(5_000));
   faults.stop();
   await copies.recover(operator);
 }
 
-/** Bursts leave entries in flight when a fence arrives. Some clusters are idle. */
+/** Bursts leave entries in flight when a fence arrives. */
 function startClients(world: World): void {
   const { dice, console, members } = world;
-  if (dice.chance(0.15)) return;
+
   const write = (): void => void world.write(dice.pick(members));
   console.every(400, write);
   world.listeners.add(event => {
@@ -121,7 +102,7 @@ async function failOver(stage: Stage, isSourceLost = stage.world.dice.chance(0.5
   const { members } = invariants.primary;
   const outageMs = 5_000 + dice.roll(3_000);
   if (isSourceLost && dice.chance(0.5))
-    for (const member of members) faults.disable(member, outageMs);
+    for (const member of members) faults.crashMember(member, outageMs);
   else if (isSourceLost) {
     world.note('source cut off', world.console, `for ${outageMs} ms`);
     network.partition(members, instances, outageMs);

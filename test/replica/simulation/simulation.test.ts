@@ -1,5 +1,29 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Simulation } from './launch.ts';
+import { COPIES, FAULTS, OPERATIONS } from './plan.ts';
+import type { ScenarioName } from './scenarios.ts';
+
+/** The twelve plans from here have every operation and fault. More run if one does not occur. */
+const FIRST_SEED = 7_627;
+const MAX_SEEDS = 60;
+
+const TITLES: Readonly<Record<ScenarioName, string>> = {
+  'no-faults': 'without faults, every operation succeeds and a switchover needs no snapshot',
+  'write-at-lone-leader': 'a write that only the leader has is neither committed nor fenced in',
+  'early-rollback': 'a rollback rules out the virtual members that were not added yet',
+  'stale-rollback': 'a rollback from an old data directory cannot revive a claimed source',
+  'thaw-after-switchover': 'a thawed instance follows the switchover that the other has completed',
+  'stall-after-switchover':
+    'a stalled instance keeps running when the switchover has ended without it',
+  'two-instances-switch-over': 'a switchover completes when two instances run it at once',
+  'overtaken-promotion': 'a promotion is dropped once another instance has continued to replicate',
+  'restart-during-failover':
+    'a failover completes when its first instance returns as a passive one',
+  'two-instances-fail-over': 'a failover completes when two instances resume it',
+  'thaw-after-failover': 'a thawed instance keeps running when the other has finished its failover',
+  'takeover-after-failback': 'a takeover right after a failback replaces the learner',
+  'crash-at-every-write': 'every operation survives a crash before and after each of its writes',
+};
 
 let simulation: Simulation;
 
@@ -9,11 +33,38 @@ beforeAll(async () => {
 
 afterAll(() => simulation[Symbol.asyncDispose]());
 
-test.for([1, 2])('every operation succeeds without faults, with seed %i', async seed => {
-  expect((await simulation.run({ seed, scenario: 'no-faults' })).failure).toBeUndefined();
-});
+for (const scenario of Object.keys(TITLES) as ScenarioName[]) {
+  test(TITLES[scenario], async () => {
+    const { failure } = await simulation.run({ seed: 1, scenario });
+    expect(failure, `--scenario ${scenario}`).toBeUndefined();
+  });
+}
 
-test('a seed always gives the same schedule', async () => {
-  const job = { seed: 1, isTraced: true };
-  expect(await simulation.run(job)).toEqual(await simulation.run(job));
+test('a sample of schedules with every operation and fault keeps the invariants', async () => {
+  const missing = new Set([
+    ...OPERATIONS.map(([, operation]) => `operation: ${operation}`),
+    ...FAULTS.map(([, fault]) => (fault === 'abort' ? 'switchover/abort accepted' : fault)),
+    ...COPIES,
+    ...[1, 2, 3, 5].map(size => `cluster of ${size}`),
+    ...[1, 2].map(count => `instances: ${count}`),
+    'lossy network',
+    'after switchover completed',
+    'after switchover rolled-back',
+    'after failback completed',
+    'writes saved',
+  ]);
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + MAX_SEEDS && missing.size > 0; seed += 1) {
+    const { failure, counts } = await simulation.run({ seed });
+    expect(failure, `--seed ${seed}`).toBeUndefined();
+    for (const [event, count] of counts) if (count > 0) missing.delete(event);
+  }
+  expect([...missing]).toEqual([]);
+}, 240_000);
+
+test('a seed always gives the same schedule, with or without a trace', async () => {
+  const run = (isTraced: boolean) => simulation.run({ seed: FIRST_SEED, isTraced });
+  const first = await run(true);
+  expect(first.trace).not.toEqual([]);
+  expect((await run(false)).counts).toEqual(first.counts);
+  expect(await run(true)).toEqual(first);
 });

@@ -29,7 +29,9 @@ async function run({ seed, scenario, isTraced = false }: Job): Promise<Result> {
   const world = new World(seed, isTraced);
   const { counts, trace } = world;
   try {
-    await world.run(scenario === undefined ? randomSchedule : SCENARIOS[scenario]);
+    const script = scenario === undefined ? randomSchedule : SCENARIOS[scenario];
+    if (!script) throw new Error(`the scenarios are: ${Object.keys(SCENARIOS).join(', ')}`);
+    await world.run(script);
     return { failure: undefined, counts, trace };
   } catch (error) {
     if (isTraced) trace.push(...world.describe(), inspect(error));

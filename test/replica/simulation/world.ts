@@ -32,7 +32,6 @@ type Listener = (event: string, host: Host) => void;
 
 /** The two clusters, their clients, the instances and the network. */
 export class World {
-  readonly seed: number;
   readonly dice: Dice;
   readonly network: Network;
   /** Runs the script, and is never affected by a fault. */
@@ -51,7 +50,6 @@ export class World {
   #writes = 0;
 
   constructor(seed: number, isTraced: boolean) {
-    this.seed = seed;
     this.isTraced = isTraced;
     this.dice = new Dice(seed);
     this.network = new Network(this.dice);
@@ -104,12 +102,7 @@ export class World {
       this.instances.push(new Instance(this, flags, `i${i}`));
     }
     for (const instance of this.instances) this.console.after(100, () => instance.start());
-    for (const event of [
-      `source of ${sourceSize}`,
-      `standby of ${standbySize}`,
-      `instances: ${instances}`,
-    ])
-      this.note(event);
+    this.note(`instances: ${instances}`);
   }
 
   otherThan(cluster: Cluster): Cluster {
@@ -184,6 +177,7 @@ export class World {
     const membership = membershipOf([...real, ...virtual], new Set());
     const state = { membership, revision: 1, compacted: -1, lastWrite: undefined };
     cluster.members.push(...real.map(each => new ModelMember(this, cluster, each, base, state)));
+    this.note(`cluster of ${size}`);
     this.members.push(...cluster.members);
     for (const member of cluster.members) member.start();
   }

@@ -36,7 +36,9 @@ async function commit(
 ): Promise<void> {
   const host = currentHost();
   host.after(0, () => host.onWrite('before', path, contents));
-  await call(change, 1 + host.network.dice.roll(4));
+  const { stallMs } = await call(disk => disk);
+  host.disk.stallMs = 0;
+  await call(change, stallMs + 1 + host.network.dice.roll(4));
   host.after(0, () => host.onWrite('after', path, contents));
   await call(() => undefined);
 }

@@ -42,6 +42,8 @@ class Peer {
 
 /** rafthttp.Transport, for one run of a member. Only etcd-syncer is reached through HTTP. */
 export class MemberTransport {
+  /** How often a peer's stream has displaced one that was still open. */
+  replacedStreams = 0;
   readonly #member: ModelMember;
   readonly #peers = new Map<bigint, Peer>();
   /** Senders that are not members, but have named a URL. */
@@ -87,6 +89,7 @@ export class MemberTransport {
   /** Takes a stream that a peer has dialed, and closes its previous one. */
   attach(id: bigint, kind: StreamKind, response: ServerResponse): void {
     const served = this.#peers.get(id)?.served;
+    if (served?.has(kind)) this.replacedStreams += 1;
     served?.get(kind)?.end();
     served?.set(kind, response);
     response.on('close', () => served?.get(kind) === response && served.delete(kind));

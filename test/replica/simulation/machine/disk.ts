@@ -18,6 +18,9 @@ export class StoredFile {
 export class Disk {
   readonly entries = new Map<string, StoredFile | 'directory'>([['/', 'directory']]);
 
+  /** How much longer than usual the next durable change takes. */
+  stallMs = 0;
+
   /** Returns the paths of everything in a directory, at any depth. */
   below(directory: string): string[] {
     const prefix = `${directory}/`;
