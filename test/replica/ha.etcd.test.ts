@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
@@ -68,6 +68,29 @@ test('instances take over from each other without a snapshot, and both see the p
   await expectPromoted(ha);
   await passive.until(({ phase }) => phase === 'promoted');
   expect(existsSync(join(passive.dataDir, 'standby-promoted'))).toBe(true);
+});
+
+test('an instance that was restored from a backup replaces its learner', async () => {
+  // Before 3.6, a leader sends the lost entries again.
+  await using ha = await HaInstances.create({ programs: await binariesFor('3.6') });
+  const { pair } = ha;
+  const { syncer } = pair;
+  const backup = `${syncer.dataDir}.backup`;
+  const replicate = async (value: string): Promise<void> => {
+    ha.start(syncer);
+    await syncer.caughtUp();
+    await untilWritable(ha, value);
+    await pair.untilEqual();
+    await syncer.kill('SIGTERM');
+  };
+  await replicate('1');
+  cpSync(syncer.dataDir, backup, { recursive: true });
+  await replicate('2');
+  rmSync(syncer.dataDir, { recursive: true });
+  renameSync(backup, syncer.dataDir);
+  await replicate('3');
+  expect(syncer.output).toContain('LOG_LOST');
+  expect(await learnerCount(ha)).toBe(1);
 });
 
 test('instances find and follow each other with TLS on the peer and HTTP ports', async () => {

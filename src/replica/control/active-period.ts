@@ -34,6 +34,7 @@ export class ActivePeriod {
   #heldMs = this.#startedMs;
   #hasLed = false;
   #hasCaughtUp = false;
+  #hasLostLog = false;
   #isPromotionOvertaken = false;
 
   constructor(context: ModeContext, options: ActivePeriodOptions) {
@@ -45,6 +46,11 @@ export class ActivePeriod {
   /** True if the standby has caught up with the source during this period. */
   get hasCaughtUp(): boolean {
     return this.#hasCaughtUp;
+  }
+
+  /** True if LOG_LOST has ended this period. */
+  get hasLostLog(): boolean {
+    return this.#hasLostLog;
   }
 
   /** True if `confirmYield` has ended this period. */
@@ -71,6 +77,7 @@ export class ActivePeriod {
       if (thrown === this.signal.reason) return;
       const error = toSyncerError(thrown);
       if (!isDeposedBy(error.code)) throw error;
+      this.#hasLostLog = error.code === 'LOG_LOST';
       this.#depose(error.message);
     } finally {
       clearInterval(timer);

@@ -59,6 +59,7 @@ export class HaInstance implements Instance {
   #active: ActivePeriod | undefined;
   #passive: PassivePeriod | undefined;
   #feed: Feed | undefined;
+  #lostLearner: bigint | undefined;
   #takeovers = 0;
   #failedTakeovers = 0;
 
@@ -166,6 +167,7 @@ export class HaInstance implements Instance {
     round.context.signal.throwIfAborted();
     // As after a restart, the leader's record decides whether the promotion is resumed.
     if (state().promotion === 'recorded') this.#context.promotions.clear();
+    if (period.hasLostLog) this.#lostLearner = opened()?.session.learner.memberId;
     if (!isOffline(role))
       this.#failedTakeovers = period.hasCaughtUp ? 0 : this.#failedTakeovers + 1;
     return { kind: 'deposed' };
@@ -284,7 +286,13 @@ export class HaInstance implements Instance {
     await requireNoPromotion(this.#http, cluster);
     if (role === 'offline') return { cluster, learner: this.#formerLearner, signal };
     const formerId = this.#summary?.learner;
-    const learner = await replaceLearner(this.#context, { source, clusterId, formerId, signal });
+    const learner = await replaceLearner(this.#context, {
+      source,
+      clusterId,
+      formerId,
+      lostId: this.#lostLearner,
+      signal,
+    });
     const onRetry = (error: SyncerError): void => void this.#context.errors.record(error);
     await verifySourceHistory(this.#context, { source, learner, formerId, signal, onRetry });
     return { cluster, learner, signal };

@@ -1,9 +1,10 @@
-import type { SyncerError } from '../../base/errors/errors.ts';
+import { type SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { Condition } from '../../base/util/condition.ts';
 import { required } from '../../base/util/required.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import { acquireLearner } from '../../sources/raft/acquire-learner.ts';
 import type { LearnerMembership } from '../../sources/raft/learner-member.ts';
+import { removeLostLearner } from '../../sources/raft/remove-learner.ts';
 import type { Identity } from '../../storage/data-dir/identity.ts';
 import type { StandbyCluster } from '../cluster/standby-cluster.ts';
 import type { LeadingRole, Outcome } from '../core/role.ts';
@@ -31,6 +32,8 @@ export class SingleInstance implements Instance {
   #learner: LearnerMembership | undefined;
   #joining: Promise<LearnerMembership> | undefined;
   #joiningSinceMs = 0;
+  /** The learner has acknowledged entries that the local log lacks, so the next join replaces it. */
+  #hasLostLog = false;
   /** Exists during the `offline` role, and is aborted to end it. */
   #offline: AbortController | undefined;
 
@@ -64,7 +67,18 @@ export class SingleInstance implements Instance {
     const { logger, signal: stopping } = this.#context;
     const learner = required(this.#learner, 'the learner');
     const signal = this.#offline ? AbortSignal.any([stopping, this.#offline.signal]) : stopping;
-    await runSession({ learner, cluster: this.#cluster, signal });
+    try {
+      await runSession({ learner, cluster: this.#cluster, signal });
+    } catch (error) {
+      if (
+        toSyncerError(error).code !== 'LOG_LOST' ||
+        this.#parts.opened()?.session.hasEndedReplication
+      )
+        throw error;
+      this.#hasLostLog = true;
+      this.#joining = undefined;
+      return { kind: 'log-lost' };
+    }
     stopping.throwIfAborted();
     const session = this.#parts.opened()?.session;
     if (session?.nextCluster === undefined) return { kind: 'source-reachable' };
@@ -93,6 +107,7 @@ export class SingleInstance implements Instance {
       await checkListenUrls(config.standbyListenPeerUrls, standbyPeers.tls, logger);
     };
     try {
+      if (this.#hasLostLog) await removeLostLearner(this.#context, signal, onRetry);
       const learner = await acquireLearner(this.#context, source, { signal, onRetry, checkReady });
       const formerId = this.#formerId;
       await verifySourceHistory(this.#context, { source, learner, formerId, signal, onRetry });

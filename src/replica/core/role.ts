@@ -136,7 +136,7 @@ export function isOffline(role: LeadingRole): boolean {
 /** How a role has ended. */
 export type Outcome =
   | { readonly kind: 'found'; readonly purpose: Purpose; readonly canFinishPromotion: boolean }
-  | { readonly kind: 'joined' | 'source-unreachable' | 'source-reachable' }
+  | { readonly kind: 'joined' | 'source-unreachable' | 'source-reachable' | 'log-lost' }
   | { readonly kind: 'elected' | 'elected-for-failover' | 'promotion-interrupted' | 'deposed' }
   | { readonly kind: 'claimed' | 'members-changed' }
   /** The data directory has a marker file of a promotion or divergence. */
@@ -170,6 +170,7 @@ export function nextRole(state: State, role: Role, outcome: Outcome): Role {
     case 'elected-for-failover':
       return 'offline';
     case 'source-reachable':
+    case 'log-lost':
       return 'joining';
     case 'promotion-interrupted':
       return 'promoting';
@@ -301,7 +302,8 @@ const DEPOSING_ERRORS: ReadonlySet<ErrorCode> = new Set([
 
 /** True if an error only makes the instance passive. It then finds out what has happened. */
 export function isDeposedBy(code: ErrorCode): boolean {
-  return DEPOSING_ERRORS.has(code);
+  // The next takeover replaces a learner whose log is lost.
+  return DEPOSING_ERRORS.has(code) || code === 'LOG_LOST';
 }
 
 /**

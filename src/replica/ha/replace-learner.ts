@@ -23,6 +23,8 @@ interface ReplaceLearnerOptions {
   readonly clusterId: bigint;
   /** The learner in the leader's record. Its instance may have other URLs by now. */
   readonly formerId: bigint | undefined;
+  /** This instance's learner, if it has acknowledged entries that the local log lacks. */
+  readonly lostId: bigint | undefined;
   /** Aborted when this instance is no longer active. */
   readonly signal: AbortSignal;
 }
@@ -62,7 +64,7 @@ export async function replaceLearner(
 async function removeOtherLearners(
   { config, logger }: RunContext,
   client: EtcdClient,
-  { source: { http, peerTls: tls }, clusterId, formerId, signal }: ReplaceLearnerOptions,
+  { source: { http, peerTls: tls }, clusterId, formerId, lostId, signal }: ReplaceLearnerOptions,
 ): Promise<boolean> {
   await untilMembersAreCurrent({ source: client, clusterId, signal });
   const listed = await listMembers(client);
@@ -82,7 +84,7 @@ async function removeOtherLearners(
     instanceId: '',
     peerUrls,
     hasEntry: () => false,
-    lostLearnerId: atOwnUrl === identity?.memberId ? undefined : atOwnUrl,
+    lostLearnerId: atOwnUrl === identity?.memberId ? lostId : atOwnUrl,
   });
   if (remove.length === 0) return false;
   if (identity !== undefined) {

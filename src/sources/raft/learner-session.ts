@@ -16,7 +16,7 @@ import type { LearnerMembership } from './learner-member.ts';
 import { promotedLearnerError } from './learner-promoted.ts';
 import { checkReadyToJoin } from './preflight/ready-to-join.ts';
 import { type OpenLearner, RaftSource } from './raft-source.ts';
-import { removeStoredLearner } from './remove-learner.ts';
+import { removeLostLearner } from './remove-learner.ts';
 import { openSource, type SourceAccess } from './source-access.ts';
 
 const RETRY_MS = 2_000;
@@ -93,24 +93,10 @@ export class LearnerSession implements SourceSession {
     errors.report(error);
     this.#lostLearner = (await config.dataDir.identity.read())?.memberId;
     // Under --ha the next `acquire` removes it, as the learner record at the destination dictates.
-    if (activePeriod === undefined) await this.#removeLearner();
+    if (activePeriod === undefined) await removeLostLearner(this.#context, signal, this.#noteError);
     this.#replacements += 1;
     await pause(Math.random() * backoffMs(this.#replacements, REPLACE_BACKOFF), signal);
     return true;
-  }
-
-  async #removeLearner(): Promise<void> {
-    const { logger } = this.#context;
-    const { memberId } = await retry(() => removeStoredLearner(this.#context), {
-      logger,
-      signal: this.#options.signal,
-      what: 'remove the learner',
-      maxDelayMs: RETRY_MS,
-    });
-    logger.warn(
-      { member_id: memberId.toString(16) },
-      'removed the learner in order to add a new one',
-    );
   }
 
   /**

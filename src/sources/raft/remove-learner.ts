@@ -1,4 +1,5 @@
 import { SyncerError } from '../../base/errors/errors.ts';
+import { retry } from '../../base/util/retry.ts';
 import type { Context } from '../../config/context.ts';
 import { requireEndpoints } from '../../config/required.ts';
 import { openSourceClient } from '../../config/source-client.ts';
@@ -56,5 +57,20 @@ export async function removeLearner(
   throw new SyncerError(
     'SOURCE_CLUSTER_MISMATCH',
     `the learner belongs to cluster ${clusterId.toString(16)}, but --source-endpoints lead to cluster ${actualClusterId.toString(16)}`,
+  );
+}
+
+/** Removes a learner whose log is lost, so that a new one can be added. Retries indefinitely. */
+export async function removeLostLearner(
+  context: Context,
+  signal: AbortSignal,
+  onRetry: (error: SyncerError) => void,
+): Promise<void> {
+  const { logger } = context;
+  const options = { logger, signal, what: 'remove the learner', maxDelayMs: 2_000, onRetry };
+  const { memberId } = await retry(() => removeStoredLearner(context), options);
+  logger.warn(
+    { member_id: memberId.toString(16) },
+    'removed the learner in order to add a new one',
   );
 }

@@ -1,0 +1,28 @@
+import { expect, test } from 'vitest';
+import { binariesFor } from '../../kit/binaries.ts';
+import { type Conditions, parseLife } from './life.ts';
+import { runLife } from './run.ts';
+
+const PLAIN: Conditions = {
+  mode: 'replica',
+  a: 1,
+  b: 1,
+  instances: 1,
+  busy: false,
+  auth: false,
+  healthChecks: false,
+  forwarding: false,
+};
+
+/** Lives in which the drill has found a fault, shortened to the steps that matter. */
+const LIVES = [
+  ['replica mode replaces a learner whose log is lost', 'lose-instance-disk:active recover'],
+];
+
+test.each(LIVES)('%s', { timeout: 600_000 }, async (_, text) => {
+  const { conditions, steps } = parseLife(text);
+  const options = { programs: await binariesFor('3.6'), timeoutMs: 120_000, log: () => undefined };
+  const result = await runLife({ conditions: { ...PLAIN, ...conditions }, steps }, options);
+  expect(result.failure).toBeUndefined();
+  expect(result.steps).toEqual(steps);
+});
