@@ -118,10 +118,6 @@ export class Invariants {
       this.#appliedWrite(member, state.lastWrite);
   }
 
-  isWritten(key: string): boolean {
-    return this.#writes.has(key);
-  }
-
   snapshotNeeded({ name }: Host): void {
     if (!this.allowsSnapshots) throw new Error(`a snapshot was needed at ${name}`);
   }

@@ -39,6 +39,7 @@ export class Operator {
   }
 
   abort(instance: Instance): Promise<boolean> {
+    this.#world.note('abort', instance);
     const operation = recordOn(instance.disk).failback === undefined ? 'switchover' : 'failback';
     return this.#post(instance, `${operation}/abort`, {});
   }

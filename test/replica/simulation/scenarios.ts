@@ -13,6 +13,9 @@ export const SCENARIOS = {
     const { operator } = await setUp(world, 2);
     const { invariants } = world;
     invariants.allowsSnapshots = false;
+    assert((await operator.switchOver()) && (await operator.abort(operator.active)), 'no abort');
+    await operator.converge();
+    assert(invariants.primary === world.clusters[0], 'the aborted switchover has completed');
     for (const request of ['switchOver', 'switchOver', 'failOver'] as const) {
       const { primary } = invariants;
       assert(await operator[request](), `${request} was refused`);

@@ -43,7 +43,7 @@ for (const scenario of Object.keys(TITLES) as ScenarioName[]) {
 test('a sample of schedules with every operation and fault keeps the invariants', async () => {
   const missing = new Set([
     ...OPERATIONS.map(([, operation]) => `operation: ${operation}`),
-    ...FAULTS.map(([, fault]) => (fault === 'abort' ? 'switchover/abort accepted' : fault)),
+    ...FAULTS.map(([, fault]) => fault),
     ...COPIES,
     ...[1, 2, 3, 5].map(size => `cluster of ${size}`),
     ...[1, 2].map(count => `instances: ${count}`),
