@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { Writer } from '../../src/etcd/wire/cursor.ts';
+import { encodeRemoval } from '../../src/replica/core/leadership-transfer.ts';
 import { REWRITE_RULES_VERSION } from '../../src/replica/core/rewrite.ts';
 import {
   dropPromotion,
@@ -54,6 +55,12 @@ test('login tokens are not stored', async () => {
   expect(text).not.toContain(Buffer.from(data).toString('base64').slice(-16));
   const [span] = (await readRecord(path, of))?.places?.spans ?? [];
   expect(span?.own.map(({ length }) => length)).toEqual([0, 4]);
+});
+
+test('stores a membership change whose IDs contain the tag of a login', async () => {
+  const removal = Buffer.from(encodeRemoval(0x1fa2n, 7n));
+  await writeRecord(path, of, recordWith(removal));
+  expect((await readRecord(path, of))?.places?.spans[0]?.own).toEqual([removal]);
 });
 
 test('reads a record in the older format, which has no learner ID', async () => {

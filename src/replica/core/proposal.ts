@@ -74,6 +74,12 @@ export function isQuery(data: Uint8Array): boolean {
     : READ_ONLY_REQUESTS.has(request.kind);
 }
 
+/** @param data any entry's, including that of a membership change */
+export function isLogin(data: Uint8Array): boolean {
+  const payload = tryDecode(data);
+  return payload?.kind === 'v3' && payload.request.kind === 'authenticate';
+}
+
 export interface Login {
   /** The request's ID. */
   readonly id: bigint;

@@ -3,9 +3,8 @@ import { z } from 'zod';
 import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
 import { replaceFile } from '../../base/util/files.ts';
 import { HEX_ID, NATURAL, validItems } from '../../base/util/stored-json.ts';
-import { decodePayload } from '../../etcd/wire/internal-raft-request.ts';
 import { LogMap, type Span } from '../core/log-map.ts';
-import { isQuery } from '../core/proposal.ts';
+import { isLogin, isQuery } from '../core/proposal.ts';
 import { REWRITE_RULES_VERSION } from '../core/rewrite.ts';
 import type { LeaderRecord } from '../core/types.ts';
 
@@ -228,10 +227,7 @@ export async function writeRecord(
  */
 function redactLogin(data: Uint8Array): Buffer {
   const bytes = Buffer.from(data.buffer, data.byteOffset, data.byteLength);
-  if (!bytes.includes(LOGIN_TAG)) return bytes;
-  const payload = decodePayload(data, { v2Requests: true });
-  const isLogin = payload.kind === 'v3' && payload.request.kind === 'authenticate';
-  return isLogin ? Buffer.alloc(0) : bytes;
+  return bytes.includes(LOGIN_TAG) && isLogin(data) ? Buffer.alloc(0) : bytes;
 }
 
 function isLeaderRecord(value: unknown): value is LeaderRecord {
