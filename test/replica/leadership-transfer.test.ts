@@ -7,9 +7,17 @@ import { LeadershipTransfer } from '../../src/replica/core/leadership-transfer.t
 const SELF = 9n;
 const END = { index: 50, term: 7 };
 
-function newTransfer(others: readonly bigint[] = []): LeadershipTransfer {
+function newTransfer(others: readonly bigint[] = [], size = 3): LeadershipTransfer {
   const requestId = () => 77n;
-  return new LeadershipTransfer({ id: SELF, others, end: END, term: 7, successor: 1n, requestId });
+  return new LeadershipTransfer({
+    id: SELF,
+    size,
+    others,
+    end: END,
+    term: 7,
+    successor: 1n,
+    requestId,
+  });
 }
 
 function from(member: bigint, fields: Partial<Message> & Pick<Message, 'type'>): Message {
@@ -93,6 +101,28 @@ describe('the last virtual member during a promotion', () => {
     const old = from(2n, { type: MessageType.Vote, ...upToDate, term: 9 });
     expect(last.step(old, 2)).toMatchObject([{ reject: true }]);
   });
+
+  test('does not forget entries when an earlier append arrives late', () => {
+    const last = newTransfer();
+    const entries = [{ ...NO_OP, index: 52 }];
+    last.step(from(1n, { type: MessageType.App, index: 51, logTerm: 8, entries }), 0);
+    last.step(from(1n, { type: MessageType.App, ...upToDate, entries: [NO_OP] }), 1);
+    const vote = from(2n, { type: MessageType.Vote, term: 9, index: 51, logTerm: 8 });
+    expect(last.step(vote, 2)).toMatchObject([{ reject: true }]);
+  });
+
+  test.for([
+    { size: 3, commit: 50, acknowledged: 51 },
+    { size: 2, commit: 50, acknowledged: 50 },
+    // This leader may still list the other virtual members.
+    { size: 2, commit: 49, acknowledged: 51 },
+  ])(
+    'helps to commit only if a real majority is no quorum: %j',
+    ({ size, commit, acknowledged }) => {
+      const append = from(1n, { type: MessageType.App, ...upToDate, commit, entries: [NO_OP] });
+      expect(newTransfer([7n], size).step(append, 0)).toMatchObject([{ index: acknowledged }]);
+    },
+  );
 
   test('forwards the writes that clients proposed while there was no leader', () => {
     const last = newTransfer();

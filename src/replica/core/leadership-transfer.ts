@@ -19,12 +19,17 @@ const BATCH_BYTES = 1024 * 1024;
 export interface LeadershipTransferOptions {
   /** The last virtual member. */
   readonly id: bigint;
+  /** The number of real members. */
+  readonly size: number;
   /**
    * The last entry of etcd-syncer's log for the standby. A candidate must have it to get a vote.
    */
   readonly end: Position;
   readonly term: number;
-  /** The member that should become leader; undefined to vote for whichever member campaigns. */
+  /**
+   * The member that should become leader, once the removals of the others are committed; undefined
+   * to vote for whichever member campaigns.
+   */
   readonly successor: bigint | undefined;
   /**
    * The other virtual members, which may still be in the cluster. They are removed first, because
@@ -64,6 +69,8 @@ export class LeadershipTransfer {
   readonly #others: Set<bigint>;
   /** Uncommitted removals received from the leader, by log index. */
   readonly #removals = new Map<number, bigint>();
+  /** A leader that has committed this index lists no other virtual member. */
+  #aloneFrom: number | undefined;
 
   constructor(options: LeadershipTransferOptions) {
     this.#options = options;
@@ -98,7 +105,7 @@ export class LeadershipTransfer {
   }
 
   step(received: Message, nowMs: number): readonly Message[] {
-    const { type, from, term, index, entries, context } = received;
+    const { type, from, term, entries, context } = received;
     if (type === MessageType.Prop) this.hold(entries);
     if (type === MessageType.PreVote) {
       const canVote = this.#leader === NONE || from === this.#leader;
@@ -128,11 +135,25 @@ export class LeadershipTransfer {
       return [this.#messageTo(from, { type: MessageType.HeartbeatResp, context }), ...writes];
     }
     const last = entries.at(-1);
-    if (last !== undefined) this.#last = { index: last.index, term: last.term };
+    if (last !== undefined && this.#isUpToDate({ index: last.index, logTerm: last.term }))
+      this.#last = { index: last.index, term: last.term };
     return [
-      this.#messageTo(from, { type: MessageType.AppResp, index: index + entries.length }),
+      this.#messageTo(from, { type: MessageType.AppResp, index: this.#acknowledge(received) }),
       ...writes,
     ];
+  }
+
+  /**
+   * Returns the index to acknowledge. If the real members are even in number, half of them would form
+   * a quorum with this member, which forgets its entries in a restart. Their majority needs no help,
+   * so it then acknowledges only what is committed.
+   */
+  #acknowledge({ index, entries, commit }: Message): number {
+    const { size, successor } = this.#options;
+    if (successor !== undefined || this.#others.size === 0)
+      this.#aloneFrom ??= Math.max(index, commit);
+    const isSpare = size % 2 === 0 && this.#aloneFrom !== undefined && commit >= this.#aloneFrom;
+    return isSpare ? Math.min(commit, index + entries.length) : index + entries.length;
   }
 
   /** Requests in the first term are safe to repeat, because a member that has campaigned drops them. */
@@ -159,7 +180,7 @@ export class LeadershipTransfer {
     }
   }
 
-  #isUpToDate({ index, logTerm }: Message): boolean {
+  #isUpToDate({ index, logTerm }: Pick<Message, 'index' | 'logTerm'>): boolean {
     const { index: last, term } = this.#last;
     return logTerm > term || (logTerm === term && index >= last);
   }

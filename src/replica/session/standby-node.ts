@@ -230,6 +230,7 @@ export class StandbyNode {
     const term = isLeading ? this.leader.term : 0;
     this.#leadershipTransfer = new LeadershipTransfer({
       id,
+      size: this.#options.members.length,
       others,
       end,
       term,
