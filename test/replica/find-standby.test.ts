@@ -10,20 +10,29 @@ import { makePromotionDurable } from '../../src/replica/adoption/adopter.ts';
 import { findStandby } from '../../src/replica/control/find-standby.ts';
 import { writeRecord } from '../../src/replica/records/leader-record.ts';
 import { removeLearner } from '../../src/sources/raft/remove-learner.ts';
+import { type ClusterView, fetchMembers } from '../../src/transport/discovery.ts';
 
 const [SOURCE, STANDBY, LEARNER] = [1n, 2n, 3n];
 const PEER = 'http://127.0.0.1:2380';
 
 vi.mock('../../src/sources/raft/remove-learner.ts');
 vi.mock('../../src/replica/adoption/adopter.ts');
-// The standby has no virtual members left.
+vi.mock('../../src/base/util/pause.ts');
 vi.mock('../../src/transport/discovery.ts', () => ({
   STRAGGLER_MS: 0,
-  fetchMembers: async () => ({
-    clusterId: STANDBY,
-    members: [{ id: 4n, name: 's0', peerUrls: [PEER], clientUrls: [], isLearner: false }],
-  }),
+  fetchMembers: vi.fn(async () => listWith(0)),
 }));
+
+function listWith(virtual: number): ClusterView {
+  const real = { id: 4n, name: 's0', peerUrls: [PEER], clientUrls: [], isLearner: false };
+  const others = Array.from({ length: virtual }, (_, i) => ({
+    ...real,
+    id: BigInt(5 + i),
+    name: `v${i}`,
+    peerUrls: [],
+  }));
+  return { clusterId: STANDBY, members: [real, ...others] };
+}
 
 interface Known {
   readonly record?: { readonly standby: bigint; readonly ended?: number };
@@ -39,6 +48,7 @@ async function find({ record, seenId }: Known) {
   onTestFinished(async () => {
     tls.close();
     vi.mocked(removeLearner).mockReset();
+    vi.mocked(fetchMembers).mockReset();
     await rm(dir, { recursive: true });
   });
   if (record !== undefined) {
@@ -55,9 +65,12 @@ async function find({ record, seenId }: Known) {
     signal: new AbortController().signal,
   };
   const context = { config, logger } as unknown as RunContext;
-  const code = await findStandby(context, options).catch(error => error.code);
+  const outcome = await findStandby(context, options).then(
+    ({ virtual }) => ({ virtual: virtual.length }),
+    ({ code }) => ({ code }),
+  );
   return {
-    code,
+    ...outcome,
     isPromoted: (await config.dataDir.standbyPromoted.read()) !== undefined,
     warnings,
   };
@@ -86,4 +99,12 @@ test.each<[string, Known]>([
 test('another cluster without virtual members does not count as promoted', async () => {
   const outcome = await find({ record: { standby: 7n } });
   expect(outcome).toMatchObject({ code: 'STANDBY_MEMBERS', isPromoted: false });
+});
+
+test.each<[string, Known]>([
+  ['an invalid membership', {}],
+  ['a promotion', { seenId: STANDBY }],
+])('the old lists of a member that replays its log do not count as %s', async (_, known) => {
+  for (const virtual of [0, 1, 2]) vi.mocked(fetchMembers).mockResolvedValueOnce(listWith(virtual));
+  expect(await find(known)).toMatchObject({ virtual: 2, isPromoted: false });
 });

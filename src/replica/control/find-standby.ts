@@ -1,6 +1,7 @@
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
+import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { RunContext } from '../../config/context.ts';
 import { knowsMember } from '../../sources/raft/former-learner.ts';
@@ -14,7 +15,7 @@ import {
   isVirtual,
   type StandbyCluster,
 } from '../cluster/standby-cluster.ts';
-import { independent } from '../membership/standby-members.ts';
+import { CONFIRM_MS, FAST_POLL_MS, independent } from '../membership/standby-members.ts';
 import { markStandbyPromoted } from '../records/end-markers.ts';
 import { readRecordedClusters, readRecordSummary } from '../records/leader-record.ts';
 
@@ -45,15 +46,11 @@ export async function findStandby(
     ? (seenId ?? (await readRecordedClusters(dataDir.standby))?.standby)
     : undefined;
   const http = new PeerHttp(tls);
+  const read = (): Promise<StandbyCluster> =>
+    discoverStandby(http, config.standbyPeers, sourceId, hasEndedReplication, knownId);
   const discover = async (): Promise<StandbyCluster> => {
     try {
-      return await discoverStandby(
-        http,
-        config.standbyPeers,
-        sourceId,
-        hasEndedReplication,
-        knownId,
-      );
+      return await afterReplay(read, hasEndedReplication, signal);
     } catch (error) {
       const { code } = toSyncerError(error);
       if (!hasEndedReplication && (code === 'STANDBY_REMOVED' || code === 'STANDBY_MEMBERS'))
@@ -79,6 +76,27 @@ export async function findStandby(
   } finally {
     http.close();
   }
+}
+
+/**
+ * A member that has just started serves old lists, which in a former source lack virtual members.
+ * So a list that would end the process, or pass for a promotion, counts only if it lasts.
+ */
+async function afterReplay(
+  read: () => Promise<StandbyCluster>,
+  isPromoting: boolean,
+  signal: AbortSignal,
+): Promise<StandbyCluster> {
+  for (let waitedMs = 0; waitedMs < CONFIRM_MS; waitedMs += FAST_POLL_MS) {
+    try {
+      const cluster = await read();
+      if (isPromoting || cluster.virtual.length > cluster.real.length) return cluster;
+    } catch (error) {
+      if (toSyncerError(error).code === 'STANDBY_UNREACHABLE') throw error;
+    }
+    await pause(FAST_POLL_MS, signal);
+  }
+  return await read();
 }
 
 /**
