@@ -42,15 +42,11 @@ async function checkPrimaryServes(world: World): Promise<void> {
 
 /** A verdict takes time to notice a fault, but must not stay green unless the standby is usable. */
 async function checkVerdict(world: World): Promise<void> {
+  const assertCaughtUp = catchUpAssertion(world);
   await world.eventually('a green verdict to be true', async () => {
     const [active] = await world.observe();
     if (active?.status.phase !== 'replicating' || !isGreen(active.status)) return;
-    // Mirror mode is a client of the standby, and learns of a fault there from its next write.
-    if (!world.isReplica) await world.primary.any.put('/nudge', '');
-    await assertStandbyFollows(
-      world,
-      world.isReplica ? world.standby.members : [world.standby.any],
-    );
+    await assertCaughtUp(world.isReplica ? world.standby.members : [world.standby.any]);
   });
 }
 
@@ -72,22 +68,32 @@ function mustReplicate({
 }
 
 async function checkReplicates(world: World): Promise<void> {
+  const assertCaughtUp = catchUpAssertion(world);
   await world.eventually('replication despite the faults', async () => {
     const [active] = await world.observe();
     ok(active?.status.phase === 'replicating', describe(active?.status));
-    await assertStandbyFollows(world, world.standby.running);
+    await assertCaughtUp(world.standby.running);
   });
 }
 
-/** Asserts that the members have the ledger's keys that the primary had a moment ago. */
-async function assertStandbyFollows(world: World, members: readonly Member[]): Promise<void> {
-  const expected = (await world.primary.any.keys()).map(({ key }) => String(key));
-  if (!world.isReplica) await sleep(500);
-  for (const member of members) {
-    const stored = new Set((await member.keys()).map(({ key }) => String(key)));
-    const missing = expected.filter(key => key.startsWith('/ledger/') && !stored.has(key));
-    ok(missing.length === 0, `${member.name} lacks ${missing.length} keys`);
-  }
+/**
+ * Returns an assertion that members have the writes that the primary had at its first call. The
+ * target does not move, so any lag is allowed.
+ */
+function catchUpAssertion(world: World): (members: readonly Member[]) => Promise<void> {
+  const keysAt = async (member: Member): Promise<string[]> =>
+    (await member.keys()).map(({ key }) => String(key));
+  let expected: readonly string[] | undefined;
+  return async members => {
+    // Mirror mode is a client of the standby, and learns of a fault there from its next write.
+    if (expected === undefined && !world.isReplica) await world.clients.write(world.primary.any);
+    expected ??= await keysAt(world.primary.any);
+    for (const member of members) {
+      const stored = new Set(await keysAt(member));
+      const missing = expected.filter(key => key.startsWith('/ledger/') && !stored.has(key));
+      ok(missing.length === 0, `${member.name} lacks ${missing.length} keys`);
+    }
+  };
 }
 
 /** Some warnings remain after the pair has recovered. The verdict lists any other problem first. */

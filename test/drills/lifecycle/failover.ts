@@ -45,7 +45,7 @@ export async function switchClients(world: World): Promise<void> {
 }
 
 /** An old primary is fenced if all its members list a majority of virtual members. */
-export async function noteFence(world: World): Promise<void> {
+async function noteFence(world: World): Promise<void> {
   const { standby: old } = world;
   if (!old.isComplete) return;
   await untilListening(world, old);

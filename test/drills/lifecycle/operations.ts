@@ -2,7 +2,7 @@ import { type Action, isReplica, POSITIONS, ROLES } from './action.ts';
 import { attempt, insist } from './commands.ts';
 import { failOver, switchClients } from './failover.ts';
 import type { Step } from './life.ts';
-import { replaceMember, reverseMirror } from './procedures.ts';
+import { replaceMember, reverseMirror, stop } from './procedures.ts';
 import type { World } from './world.ts';
 
 /** What an operator does on purpose. */
@@ -24,7 +24,8 @@ export const OPERATIONS: readonly Action[] = [
     isPossible: world => world.isMidOperation && hasInstance(world),
     async run(world, { args: [how] }) {
       const { name = '', command } = world.episode.operation ?? {};
-      if (how === 'ctrl-c' && name === 'switchover') await command?.kill('SIGINT');
+      // The interrupted command follows the rollback, which may last until the faults end.
+      if (how === 'ctrl-c' && name === 'switchover') void command?.kill('SIGINT');
       else await attempt(world, [name, '--abort']);
     },
   },
@@ -88,7 +89,8 @@ export const OPERATIONS: readonly Action[] = [
       const [active] = await world.observe();
       world.episode.hasFaults = true;
       world.episode.instanceLosses += 1;
-      await active?.instance.kill(signal as NodeJS.Signals);
+      if (active === undefined) return;
+      await (signal === 'SIGTERM' ? stop(world, active.instance) : active.instance.kill());
     },
   },
   {

@@ -67,7 +67,7 @@ export async function replaceMember(world: World, site: Site, old: Member): Prom
   if (!isAlone) await addMember(world, site);
   // Only replica mode follows the members' client URLs.
   for (const instance of world.isReplica ? [] : world.instances) {
-    await instance.kill('SIGTERM');
+    await stop(world, instance);
     world.configure(instance);
     instance.start();
   }
@@ -119,6 +119,14 @@ export async function replaceStandbyDisk(world: World, member: Member): Promise<
     active?.status.replica?.initial_cluster ?? standby.initialCluster(world.virtualUrls(standby));
   member.bootstrap(initial, standby.members.length > 1 ? 'existing' : 'new');
   await untilListening(world, standby);
+}
+
+export async function stop(world: World, instance: Instance): Promise<void> {
+  const stopping = instance.kill('SIGTERM');
+  await world.eventually(`${instance.name} to stop`, async () =>
+    ok(!instance.isRunning, 'it is still running'),
+  );
+  await stopping;
 }
 
 export async function untilListening(world: World, site: Site): Promise<void> {
