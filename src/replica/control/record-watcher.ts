@@ -10,6 +10,7 @@ import type { OperationHost } from '../operation/host.ts';
 import { virtualFlagPrefix } from '../records/direction.ts';
 import { DirectionStore } from '../records/direction-store.ts';
 import type { InstanceList } from '../records/instance-list.ts';
+import { lastTermIn } from '../records/leader-record.ts';
 import { type InstanceState, isSuperseded } from '../records/precedence.ts';
 import {
   cutOf,
@@ -174,6 +175,8 @@ export class RecordWatcher {
     const file = this.store.nextLeaderRecord;
     if (leaderRecord === undefined || file === undefined || this.#instanceState.isRunning) return;
     if (!isSamePlan(record.pending?.plan, this.store.record.pending?.plan)) return;
+    // The sender may have missed a claim, which only the record with its entries can continue.
+    if (lastTermIn(leaderRecord) < lastTermIn(await file.read())) return;
     await mkdir(dirname(file.path), { recursive: true, mode: 0o700 });
     await file.writeIfChanged(leaderRecord);
   }

@@ -134,6 +134,12 @@ export function isEndedRecord(text: string | null | undefined): boolean {
   return isLeaderRecord(record) && record.ended !== undefined;
 }
 
+/** Returns `RecordSummary.lastTerm` for the contents of a file; 0 if it is missing or corrupt. */
+export function lastTermIn(text = ''): number {
+  const record = parseJson(text)?.record;
+  return isLeaderRecord(record) ? (record.places?.spans.at(-1)?.term ?? 0) : 0;
+}
+
 /**
  * Takes a promotion that has had no effect out of the record, together with the entries that it
  * injected. What remains is an outdated record, which is always safe. Throws DATA_DIR.
