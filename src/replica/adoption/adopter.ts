@@ -14,6 +14,7 @@ import {
   isAdoptable,
   isAdopted,
   isReleased,
+  isSettling,
   neutralMembers,
   neutralResponse,
   nextMembershipStep,
@@ -83,6 +84,8 @@ export class Adopter {
   async adopt(signal: AbortSignal): Promise<void> {
     let hasBegun = false;
     const advance = ({ all, summary }: MemberViews): boolean => {
+      // After an interrupted switchover, lagging members catch up only while the neutral ones respond.
+      if (!hasBegun && isSettling(this.#plan, all)) return false;
       if (!all.every(view => isAdoptable(this.#plan, view)))
         throw new SyncerError('SWITCHOVER_FAILED', "the source's members have changed");
       const doAllRespond = all.length === this.#plan.real.length;

@@ -127,10 +127,19 @@ export function nextMembershipStep(
 
 /** False once a release has begun, or the real members differ from the plan. */
 export function isAdoptable(plan: AdoptionPlan, view: AdoptionView): boolean {
+  return hasPlannedMembers(plan, view) && !plan.virtual.some(id => view.removed.includes(id));
+}
+
+/** True if the planned real members may not all list the same virtual members yet. */
+export function isSettling(plan: AdoptionPlan, views: readonly AdoptionView[]): boolean {
+  const lists = new Set(views.map(view => virtualVoters(plan, view).join()));
+  const doAllAgree = views.length === plan.real.length && lists.size === 1;
+  return !doAllAgree && views.every(view => hasPlannedMembers(plan, view));
+}
+
+function hasPlannedMembers(plan: AdoptionPlan, view: AdoptionView): boolean {
   const real = realVoters(plan, view);
-  const hasPlannedMembers =
-    real.length === plan.real.length && real.every(id => plan.real.includes(id));
-  return hasPlannedMembers && !plan.virtual.some(id => view.removed.includes(id));
+  return real.length === plan.real.length && real.every(id => plan.real.includes(id));
 }
 
 /** True if every real member has responded, and lists all virtual members. */

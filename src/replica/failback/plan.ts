@@ -189,9 +189,12 @@ async function survey(
     throw failbackRefused(
       `the ${side} was cluster ${formatId(clusterId)}, but its URLs now lead to cluster ${formatId(view?.clusterId ?? 0n)}`,
     );
+  // Without a leader, a member cannot catch up on an interrupted switchover's changes.
+  const isLeftover = (member: Member): boolean => earlier.some(other => sharesUrl(member, other));
   const isReal = (member: Member): boolean =>
-    !(member.isLearner || isVirtual(member) || earlier.some(other => sharesUrl(member, other)));
-  const { members, problems } = await surveyMembers(side, http, view.members.filter(isReal));
+    !(member.isLearner || isVirtual(member) || isLeftover(member));
+  const known = view.members.filter(isReal);
+  const { members, problems } = await surveyMembers(side, http, known, isLeftover);
   return { clusterId, members, real: members.filter(isReal), problems };
 }
 

@@ -172,11 +172,16 @@ export function newVirtualMembers(
   return [virtualAt(0), ...real.map((_, i) => virtualAt(i + 1))];
 }
 
-/** Reads the member list from each of the given members, all of which must respond and agree. */
+/**
+ * Reads the member list from each of the given members, all of which must respond and agree.
+ *
+ * @param mayDiffer true for a member that counts as listed if any of them lists it
+ */
 export async function surveyMembers(
   side: string,
   http: PeerHttp,
   known: readonly Member[],
+  mayDiffer: (member: Member) => boolean = () => false,
 ): Promise<{ members: readonly Member[]; problems: readonly string[] }> {
   const results = await Promise.allSettled(
     known.map(async member => await fetchMembers(http, await http.urlOf(member))),
@@ -184,7 +189,14 @@ export async function surveyMembers(
   const lists = results.flatMap(result =>
     result.status === 'fulfilled' ? [result.value.members] : [],
   );
-  const [members = known] = lists;
+  const agreed = lists.map(list => list.filter(member => !mayDiffer(member)));
+  const others = new Map(
+    lists
+      .flat()
+      .filter(mayDiffer)
+      .map(member => [member.id, member]),
+  );
+  const [members = known] = agreed;
   const problems = results.flatMap(result =>
     result.status === 'rejected'
       ? [
@@ -192,9 +204,9 @@ export async function surveyMembers(
         ]
       : [],
   );
-  if (!lists.every(list => hasSameMembers(list, members)))
+  if (!agreed.every(list => hasSameMembers(list, members)))
     problems.push(`the ${side}'s membership is changing: try again when that has finished`);
-  return { members: withAttributes(members, lists.flat()), problems };
+  return { members: withAttributes([...members, ...others.values()], lists.flat()), problems };
 }
 
 function replicationProblems(session: ReplicaSession): readonly (string | false)[] {

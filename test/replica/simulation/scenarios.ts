@@ -74,6 +74,23 @@ export const SCENARIOS = {
     await operator.converge();
   },
 
+  'outdated-claim': async (world: World): Promise<void> => {
+    const { operator, active, passive } = await setUp(world, 2);
+    once(world, 'after switchover claiming', passive, () => passive.crash());
+    once(world, 'before switchover promoting', active, () => active.crash());
+    await operator.switchOver(active);
+    await waitFor(world, 'the claim', () => !active.isUp);
+    // The instance that has missed the claim's entries resumes first, and shares its record.
+    world.network.partition([passive], world.clusters[0].members, 3_000);
+    once(world, 'after switchover claiming', passive, () => active.start());
+    passive.start();
+    await operator.converge();
+  },
+
+  'failback-after-partial-adoption': (world: World) => failOverWithUnequalLists(world, 'adopting'),
+  'failback-after-partial-release': (world: World) =>
+    failOverWithUnequalLists(world, 'rolling-back'),
+
   'overtaken-promotion': async (world: World): Promise<void> => {
     const { operator, active, passive } = await setUp(world, 2);
     once(world, 'after an ended standby.json', active, () => active.crash());
@@ -200,6 +217,38 @@ async function setUp(world: World, instances: 1 | 2, sourceSize = 1): Promise<Pa
   await operator.converge();
   const { active } = operator;
   return { operator, active, passive: world.instances.find(each => each !== active) ?? active };
+}
+
+/** Loses the source while one of its members lags behind the changes of a switchover's step. */
+async function failOverWithUnequalLists(
+  world: World,
+  step: 'adopting' | 'rolling-back',
+): Promise<void> {
+  const { operator, active } = await setUp(world, 1, 3);
+  const { members } = world.clusters[0];
+  const lagging = world.dice.pick(members.filter(({ leading }) => !leading));
+  if (step === 'rolling-back')
+    once(world, 'after switchover fencing', active, () => active.restartOn(active.disk));
+  once(world, `after switchover ${step}`, active, () =>
+    world.network.partition([lagging], members, 4_000),
+  );
+  await operator.switchOver();
+  const hasSixVoters = (): boolean =>
+    members.some(({ membership }) => membership.voters.length === 6);
+  while (!(world.countOf(`after switchover ${step}`) > 0 && hasSixVoters())) {
+    assert(operator.isBusy, 'the switchover has ended');
+    await world.sleep(1);
+  }
+  world.network.partition([active], members, 15_000);
+  active.restartOn(active.disk);
+  await waitFor(
+    world,
+    'a rollback',
+    () => active.status?.switchover?.attempt?.step === 'rolling-back',
+  );
+  assert(await operator.failOver(), 'the failover was refused');
+  await operator.converge();
+  assert(world.countOf('after failback completed') > 0, 'no failback was needed');
 }
 
 /** Acts at the very moment of an event. */

@@ -16,6 +16,9 @@ const TITLES: Readonly<Record<ScenarioName, string>> = {
   'stall-after-switchover':
     'a stalled instance keeps running when the switchover has ended without it',
   'two-instances-switch-over': 'a switchover completes when two instances run it at once',
+  'outdated-claim': 'an instance that resumes a claim does not replace a newer record of it',
+  'failback-after-partial-adoption': 'a failback works if a fenced member has missed an addition',
+  'failback-after-partial-release': 'a failback works if a fenced member has missed a removal',
   'overtaken-promotion': 'a promotion is dropped once another instance has continued to replicate',
   'restart-during-failover':
     'a failover completes when its first instance returns as a passive one',
