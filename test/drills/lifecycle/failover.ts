@@ -5,6 +5,10 @@ import type { World } from './world.ts';
 const PROMOTE = ['promote', '--accept-loss'];
 const PAST_RETURN: readonly (string | undefined)[] = ['claiming', 'promoting'];
 
+interface Report {
+  readonly revision: number;
+}
+
 /**
  * failover.md, "The source is dead". Starts or resumes the failover away from the abandoned site.
  * It must succeed, unless a disk was lost too or a switchover has passed its point of no return.
@@ -21,7 +25,11 @@ export async function failOver(world: World, phase?: string): Promise<void> {
     const isSwitching = views.some(({ status }) =>
       PAST_RETURN.includes(status.switchover?.attempt?.step),
     );
-    return isSwitching || episode.abandoned !== world.primary;
+    return (
+      isSwitching ||
+      episode.abandoned !== world.primary ||
+      (await finishedReport(world)) !== undefined
+    );
   };
   const result = await insist(world, PROMOTE, {
     phase,
@@ -30,10 +38,21 @@ export async function failOver(world: World, phase?: string): Promise<void> {
   });
   if (result?.outcome === 'at the phase') return;
   episode.abandoned = undefined;
-  if (result?.outcome !== 'done') return;
-  const { revision } = JSON.parse(result.command.stdout);
-  world.clients.ledger.failOver(revision);
+  const report: Report | undefined =
+    result?.outcome === 'done' ? JSON.parse(result.command.stdout) : await finishedReport(world);
+  if (report === undefined) return;
+  if (episode.operation !== undefined) episode.operation.isDone = true;
+  world.clients.ledger.failOver(report.revision);
   await switchClients(world);
+}
+
+/** Replica mode finishes an interrupted promotion by itself. After a restart, its report is gone. */
+async function finishedReport(world: World): Promise<Report | undefined> {
+  if (!world.isReplica || world.episode.operation?.name !== 'promote') return undefined;
+  const statuses = (await world.observe()).map(({ status }) => status);
+  if (statuses.filter(({ phase }) => phase === 'promoted').length < world.instances.length)
+    return undefined;
+  return { revision: Math.max(...statuses.map(({ promotion }) => promotion?.revision ?? 0)) };
 }
 
 /** Moves the clients to a standby that has been promoted. */
