@@ -203,7 +203,14 @@ export class Controller implements OperationHost {
   async #plan<Plan>(request: OperationName, plan: Planner<Plan>): Promise<Plan> {
     const instances = await this.records.survey();
     this.#admitAgain(request);
-    return await plan(instances);
+    try {
+      return await plan(instances);
+    } catch (error) {
+      // A stop cancels the plan, which is a refusal and not a failure.
+      if (this.#context.signal.aborted)
+        this.admit(request, { ...this.state, planning: undefined, phase: 'stopping' });
+      throw error;
+    }
   }
 
   /** The role may have changed while the request was waiting for the network. */
