@@ -18,6 +18,10 @@ const REDIAL_MS = 100;
  */
 const QUICK_REDIAL_MS = 20;
 const MAX_QUICK_REDIALS = 15;
+/** A stream that the member ends this soon has been replaced by another process's. */
+const REPLACED_WITHIN_MS = 250;
+/** Longer than an election timeout, within which the members would ignore that process. */
+const GIVE_WAY_MS = 3_000;
 /** rafthttp ConnReadTimeout, which spans three link heartbeats. */
 const READ_TIMEOUT_MS = 5_000;
 /**
@@ -61,8 +65,11 @@ export interface StreamReaderOptions {
   readonly onTimeout: () => void;
   readonly onOpened: () => void;
   readonly onLost: (lifetimeMs: number) => void;
-  /** Returns the minimum pause before the next dial. */
-  readonly pauseMs?: () => number;
+  /**
+   * True if another process may need this member ID. A member keeps one stream per ID, so if both
+   * kept dialing, neither would receive anything.
+   */
+  readonly givesWay?: boolean;
 }
 
 /**
@@ -77,6 +84,7 @@ export class StreamReader {
   #isOpen = false;
   #urlIndex = 0;
   #quickRedials = 0;
+  #givesWayUntilMs = 0;
   #lastError: string | undefined;
   #heardMs: number | undefined;
 
@@ -104,7 +112,7 @@ export class StreamReader {
       const isQuick = (await this.#dial(signal)) === 404 && this.#quickRedials < MAX_QUICK_REDIALS;
       if (isQuick) this.#quickRedials += 1;
       const nextMs = dialedMs + (isQuick ? QUICK_REDIAL_MS : REDIAL_MS);
-      const pauseMs = Math.max(this.#options.pauseMs?.() ?? 0, nextMs - performance.now());
+      const pauseMs = Math.max(nextMs, this.#givesWayUntilMs) - performance.now();
       // `pause` rejects only on abort, which the loop checks.
       await pause(pauseMs, signal).catch(() => undefined);
     }
@@ -173,6 +181,8 @@ export class StreamReader {
         else setImmediate(() => response.resume());
       });
       await finished(response);
+      if (this.#options.givesWay && performance.now() - openedMs < REPLACED_WITHIN_MS)
+        this.#givesWayUntilMs = performance.now() + GIVE_WAY_MS;
       this.#reportFailure('PEER_UNREACHABLE', 'closed by the member');
     } catch (error) {
       this.#reportFailure('PEER_UNREACHABLE', errorText(error));

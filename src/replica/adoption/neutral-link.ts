@@ -35,6 +35,7 @@ export class NeutralLink {
       // The stream always ends with the member's removal, which is no reason for a warning.
       logger: options.logger.child({}, { level: 'error' }),
       kind: 'message',
+      givesWay: true,
       version: () => PEER_VERSION,
       stats: newTransportStats(),
       onMessage: message => this.#receive(message),

@@ -3,23 +3,14 @@ import { StreamReader } from '../../transport/stream-reader.ts';
 import type { MemberLinkOptions } from './member-link.ts';
 import { Poster } from './poster.ts';
 
-/** A stream that ends this soon was probably replaced by that of the address's owner. */
-const REPLACED_WITHIN_MS = 250;
-/** Longer than an election timeout, within which the members would ignore the owner. */
-const GIVE_WAY_MS = 3_000;
-
 /**
  * Replaces `MemberLink` for a virtual member at whose address this process does not listen. It
  * dials a stream to receive, and posts its messages one at a time. That is slow, but enough to
  * finish a promotion as the virtual member of a dead instance.
- *
- * That instance may return. A member keeps one stream per ID, so this link then gives way: if both
- * kept dialing, neither would receive anything.
  */
 export class PostingLink {
   readonly #reader: StreamReader;
   readonly #poster: Poster;
-  #wasReplaced = false;
 
   constructor(options: MemberLinkOptions) {
     const ignore = (): void => undefined;
@@ -34,9 +25,8 @@ export class PostingLink {
       onPartialAppend: ignore,
       onTimeout: ignore,
       onOpened: options.onConnected,
-      pauseMs: () => (this.#wasReplaced ? GIVE_WAY_MS : 0),
-      onLost: lifetimeMs => {
-        this.#wasReplaced = lifetimeMs < REPLACED_WITHIN_MS;
+      givesWay: true,
+      onLost: () => {
         this.#poster.clear();
         options.onDisconnected();
       },

@@ -87,6 +87,21 @@ export const SCENARIOS = {
     await operator.converge();
   },
 
+  'claim-beside-rollback': async (world: World): Promise<void> => {
+    const { operator, active, passive } = await setUp(world, 2, 3);
+    once(world, 'after switchover claiming', passive, () => active.crash());
+    once(world, 'before switchover promoting', passive, () => {
+      passive.crash();
+      active.start();
+    });
+    // The rollback plays a neutral member, under the ID with which the other instance claims.
+    once(world, 'after switchover rolling-back', active, () => passive.start());
+    await operator.switchOver(active);
+    await operator.converge();
+    for (const { transport } of world.clusters[0].members)
+      assert(transport.replacedStreams < 6, 'the instances kept taking the stream from each other');
+  },
+
   'failback-after-partial-adoption': (world: World) => failOverWithUnequalLists(world, 'adopting'),
   'failback-after-partial-release': (world: World) =>
     failOverWithUnequalLists(world, 'rolling-back'),
@@ -171,6 +186,18 @@ export const SCENARIOS = {
     await operator.switchOver();
     await waitFor(world, 'a rollback', () => world.countOf('after switchover rolled-back') > 0);
     await operator.converge();
+  },
+
+  'stop-while-planning': async (world: World): Promise<void> => {
+    const { operator, active } = await setUp(world, 1);
+    for (let delayMs = 20; world.countOf('switchover accepted') === 0; delayMs += 30) {
+      assert(delayMs < 1_000, 'no switchover was accepted');
+      world.console.after(delayMs, () => active.stop());
+      await operator.switchOver();
+      await waitFor(world, 'the exit', () => !active.isUp);
+      active.start();
+      await operator.converge();
+    }
   },
 
   'early-rollback': async (world: World): Promise<void> => {

@@ -10,12 +10,14 @@ const MAX_SEEDS = 60;
 const TITLES: Readonly<Record<ScenarioName, string>> = {
   'no-faults': 'without faults, every operation succeeds and a switchover needs no snapshot',
   'write-at-lone-leader': 'a write that only the leader has is neither committed nor fenced in',
+  'stop-while-planning': 'a stop during the plan refuses the switchover, without an internal error',
   'early-rollback': 'a rollback rules out the virtual members that were not added yet',
   'stale-rollback': 'a rollback from an old data directory cannot revive a claimed source',
   'thaw-after-switchover': 'a thawed instance follows the switchover that the other has completed',
   'stall-after-switchover':
     'a stalled instance keeps running when the switchover has ended without it',
   'two-instances-switch-over': 'a switchover completes when two instances run it at once',
+  'claim-beside-rollback': 'a claim completes while the other instance tries to roll back',
   'outdated-claim': 'an instance that resumes a claim does not replace a newer record of it',
   'failback-after-partial-adoption': 'a failback works if a fenced member has missed an addition',
   'failback-after-partial-release': 'a failback works if a fenced member has missed a removal',
