@@ -1,7 +1,6 @@
 import assert from 'node:assert';
 import { Faults } from './faults.ts';
 import { type Instance, recordOn } from './instance.ts';
-import type { Host } from './machine/host.ts';
 import { Operator } from './operator.ts';
 import { crashPointsOf, OPERATIONS } from './plan.ts';
 import { BEGIN } from './schedule.ts';
@@ -39,7 +38,7 @@ export const SCENARIOS = {
 
   'thaw-after-switchover': async (world: World): Promise<void> => {
     const { operator, active, passive } = await setUp(world, 2);
-    once(world, 'after switchover claiming', passive, () => active.freeze());
+    world.once('after switchover claiming', passive, () => active.freeze());
     await operator.switchOver(active);
     await waitFor(world, 'the new direction', () => recordOn(passive.disk).count === 1);
     active.thaw();
@@ -48,15 +47,15 @@ export const SCENARIOS = {
 
   'stall-after-switchover': async (world: World): Promise<void> => {
     const { operator, active, passive } = await setUp(world, 2);
-
     passive.afterPromote = false;
-    once(world, 'after switchover fencing', passive, () => passive.crash());
+    world.once('after switchover fencing', passive, () => passive.crash());
     await operator.switchOver(active);
     await waitFor(world, 'the new direction', () => recordOn(active.disk).count === 1);
     // It finds the old standby promoted, and gets the new record before it has acted on that.
-    world.network.partition([passive], [active], 2_000);
-    once(world, 'before standby-promoted', passive, () => {
+    world.network.partition([passive], [active], 60_000);
+    world.once('before standby-promoted', passive, () => {
       passive.disk.stallMs = 3_000;
+      for (const { cutUntil } of world.instances) cutUntil.clear();
     });
     passive.start();
     await operator.converge();
@@ -64,7 +63,7 @@ export const SCENARIOS = {
 
   'two-instances-switch-over': async (world: World): Promise<void> => {
     const { operator, active, passive } = await setUp(world, 2);
-    once(world, 'before an ended standby.json', active, () => {
+    world.once('before an ended standby.json', active, () => {
       world.network.partition([active], [passive], 8_000);
       active.freeze();
     });
@@ -76,26 +75,26 @@ export const SCENARIOS = {
 
   'outdated-claim': async (world: World): Promise<void> => {
     const { operator, active, passive } = await setUp(world, 2);
-    once(world, 'after switchover claiming', passive, () => passive.crash());
-    once(world, 'before switchover promoting', active, () => active.crash());
+    world.once('after switchover claiming', passive, () => passive.crash());
+    world.once('before switchover promoting', active, () => active.crash());
     await operator.switchOver(active);
     await waitFor(world, 'the claim', () => !active.isUp);
     // The instance that has missed the claim's entries resumes first, and shares its record.
     world.network.partition([passive], world.clusters[0].members, 3_000);
-    once(world, 'after switchover claiming', passive, () => active.start());
+    world.once('after switchover claiming', passive, () => active.start());
     passive.start();
     await operator.converge();
   },
 
   'claim-beside-rollback': async (world: World): Promise<void> => {
     const { operator, active, passive } = await setUp(world, 2, 3);
-    once(world, 'after switchover claiming', passive, () => active.crash());
-    once(world, 'before switchover promoting', passive, () => {
+    world.once('after switchover claiming', passive, () => active.crash());
+    world.once('before switchover promoting', passive, () => {
       passive.crash();
       active.start();
     });
     // The rollback plays a neutral member, under the ID with which the other instance claims.
-    once(world, 'after switchover rolling-back', active, () => passive.start());
+    world.once('after switchover rolling-back', active, () => passive.start());
     await operator.switchOver(active);
     await operator.converge();
     for (const { transport } of world.clusters[0].members)
@@ -108,7 +107,7 @@ export const SCENARIOS = {
 
   'overtaken-promotion': async (world: World): Promise<void> => {
     const { operator, active, passive } = await setUp(world, 2);
-    once(world, 'after an ended standby.json', active, () => active.crash());
+    world.once('after an ended standby.json', active, () => active.crash());
     await operator.failOver(active);
     await waitFor(world, 'a takeover', () => isReplicating(passive));
     passive.crash();
@@ -122,7 +121,7 @@ export const SCENARIOS = {
 
   'restart-during-failover': async (world: World): Promise<void> => {
     const { operator, active, passive } = await setUp(world, 2);
-    once(world, 'after an ended standby.json', passive, () => active.crash());
+    world.once('after an ended standby.json', passive, () => active.crash());
     await operator.failOver(active);
     await waitFor(world, 'a takeover', () => passive.status?.ha?.role === 'writer');
     active.start();
@@ -131,7 +130,7 @@ export const SCENARIOS = {
 
   'two-instances-fail-over': async (world: World): Promise<void> => {
     const { operator, active, passive } = await setUp(world, 2);
-    once(world, 'after an ended standby.json', passive, () => active.crash());
+    world.once('after an ended standby.json', passive, () => active.crash());
     await operator.failOver(active);
     const { members } = world.clusters[1];
     await waitFor(world, 'skipped revisions', () =>
@@ -151,7 +150,7 @@ export const SCENARIOS = {
 
   'thaw-after-failover': async (world: World): Promise<void> => {
     const { operator, active, passive } = await setUp(world, 2);
-    once(world, 'after an ended standby.json', passive, () => active.freeze());
+    world.once('after an ended standby.json', passive, () => active.freeze());
     await operator.failOver(active);
     await waitFor(world, 'the promotion', () => passive.status?.promotion?.step === 'done');
     world.network.partition([active], world.clusters[1].members, 500);
@@ -164,7 +163,7 @@ export const SCENARIOS = {
     await operator.failOver(active);
     await waitFor(world, 'the promotion', () => active.status?.promotion?.step === 'done');
     // The passive instance sees a failback only as a change of direction.
-    once(world, 'after switchover completed', passive, () => active.crash());
+    world.once('after switchover completed', passive, () => active.crash());
     await operator.failBack(active);
     await waitFor(world, 'a takeover', () => isReplicating(passive));
     active.start();
@@ -175,7 +174,7 @@ export const SCENARIOS = {
     const { operator, active } = await setUp(world, 1, 3);
     const { members } = world.clusters[0];
     world.invariants.allowsSnapshots = false;
-    once(world, 'before switchover fencing', active, () => {
+    world.once('before switchover fencing', active, () => {
       const leaders = members.filter(({ leading }) => leading);
       world.network.partition(leaders, members, 3_000);
       for (const leader of leaders) world.write(leader);
@@ -202,7 +201,7 @@ export const SCENARIOS = {
 
   'early-rollback': async (world: World): Promise<void> => {
     const { operator, active } = await setUp(world, 1);
-    once(world, 'after switchover adopting', active, () => active.restartOn(active.disk));
+    world.once('after switchover adopting', active, () => active.restartOn(active.disk));
     await operator.switchOver();
     await waitFor(world, 'a rollback', () => world.countOf('after switchover rolled-back') > 0);
     await operator.converge();
@@ -213,7 +212,7 @@ export const SCENARIOS = {
   'stale-rollback': async (world: World): Promise<void> => {
     const { operator, active } = await setUp(world, 1);
     let stale = active.disk;
-    once(world, 'after switchover fencing', active, () => {
+    world.once('after switchover fencing', active, () => {
       stale = active.disk.copy();
     });
     await operator.switchOver();
@@ -255,8 +254,8 @@ async function failOverWithUnequalLists(
   const { members } = world.clusters[0];
   const lagging = world.dice.pick(members.filter(({ leading }) => !leading));
   if (step === 'rolling-back')
-    once(world, 'after switchover fencing', active, () => active.restartOn(active.disk));
-  once(world, `after switchover ${step}`, active, () =>
+    world.once('after switchover fencing', active, () => active.restartOn(active.disk));
+  world.once(`after switchover ${step}`, active, () =>
     world.network.partition([lagging], members, 4_000),
   );
   await operator.switchOver();
@@ -276,15 +275,6 @@ async function failOverWithUnequalLists(
   assert(await operator.failOver(), 'the failover was refused');
   await operator.converge();
   assert(world.countOf('after failback completed') > 0, 'no failback was needed');
-}
-
-/** Acts at the very moment of an event. */
-function once(world: World, awaited: string, at: Host, action: () => void): void {
-  world.listeners.add(function listener(event, host) {
-    if (event !== awaited || host !== at) return;
-    world.listeners.delete(listener);
-    action();
-  });
 }
 
 function isReplicating({ status }: Instance): boolean {

@@ -47,6 +47,7 @@ export class World {
   readonly counts = new Map<string, number>();
   readonly isTraced: boolean;
   readonly trace: string[] = [];
+  readonly #awaited = new Map<Listener, string>();
   #writes = 0;
 
   constructor(seed: number, isTraced: boolean) {
@@ -75,6 +76,7 @@ export class World {
     const stop = (error?: unknown): void => scheduler.stop(error);
     this.console.after(0, () => void script(this).then(stop, stop));
     await scheduler.run();
+    if (this.#awaited.size > 0) throw new Error(`never occurred: ${[...this.#awaited.values()]}`);
     this.counts.set('simulated seconds', Math.round(this.now / 1_000));
   }
 
@@ -128,6 +130,15 @@ export class World {
     for (const deadlineMs = this.now + timeoutMs; !isDone(); await this.sleep(POLL_MS))
       if (this.now >= deadlineMs) return false;
     return true;
+  }
+
+  /** Acts at the very moment of an event. The script fails if that never occurs. */
+  once(awaited: string, at: Host, action: () => void): void {
+    const listener: Listener = (event, host) => {
+      if (event === awaited && host === at && this.#awaited.delete(listener)) action();
+    };
+    this.#awaited.set(listener, awaited);
+    this.listeners.add(listener);
   }
 
   countOf(event: string): number {
