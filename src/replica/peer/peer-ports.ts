@@ -42,7 +42,9 @@ export class PeerPorts {
    */
   async awaitApplied(member: Member): Promise<void> {
     const url = await this.#url(member, '/downgrade/enabled');
-    const { status } = await this.http.get(url);
+    const first = await this.http.get(url);
+    // An election fails the reads that have been waiting for it.
+    const { status } = first.body.includes('leader changed') ? await this.http.get(url) : first;
     if (status !== 200)
       throw new SyncerError('PEER_UNREACHABLE', `${url} returned status ${status}`);
   }
