@@ -229,6 +229,8 @@ export class Followers {
   #handleProbeResponse(member: Progress, response: Message): void {
     const { reject, index, rejectHint } = response;
     if (member.probe === COMMIT_PROBE) {
+      // A late rejection names the index of an earlier probe, not the commit index.
+      if (reject && index !== COMMIT_PROBE) return;
       member.committed = index;
       this.#probeAgainstLog(member);
     } else if (reject && index === member.probe) {

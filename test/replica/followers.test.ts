@@ -1,0 +1,21 @@
+import { expect, test, vi } from 'vitest';
+import { required } from '../../src/base/util/required.ts';
+import { message } from '../../src/etcd/wire/raft-message.ts';
+import { MessageType } from '../../src/etcd/wire/types.ts';
+import { Followers } from '../../src/replica/core/followers.ts';
+import { LogMap } from '../../src/replica/core/log-map.ts';
+
+test("a late rejection is not taken for a member's commit index", () => {
+  const logMap = LogMap.afterSnapshot({ index: 10, term: 3 }, 5);
+  const log = () => ({ logMap, lastIndex: 11, term: 3, leadershipStart: 10 });
+  const onUnknownHistory = vi.fn();
+  const followers = new Followers({ id: 9n, members: [1n], log, send: vi.fn(), onUnknownHistory });
+  const member = required(followers.get(1n), 'the member');
+  const type = MessageType.AppResp;
+  const rejection = message({ type, index: 11, reject: true, rejectHint: 10, logTerm: 3 });
+  member.becomeProbing(0);
+  for (const response of [rejection, message({ type, index: 10 }), rejection])
+    followers.handleResponse(member, response);
+  expect(onUnknownHistory).not.toHaveBeenCalled();
+  expect(member).toMatchObject({ committed: 10, probe: 10 });
+});
