@@ -35,7 +35,10 @@ function standbyOf(context: ReturnType<typeof newContext>, commit: number, isLea
       committed: nothing,
       promotion: {
         end: nothing,
-        skipRevisions: (skip: (count: number) => Promise<unknown>) => skip(1),
+        skipRevisions: async (
+          read: () => Promise<number>,
+          skip: (revision: number, count: number) => Promise<unknown>,
+        ) => skip(await read(), 1),
         resetWatches: nothing,
         transferLeadership: async () => removal.abort(),
       },

@@ -224,8 +224,8 @@ export class PromotableStandby implements Promotable {
     const { logger } = this.#context;
     try {
       const what = 'skip revisions';
-      const skip = (count: number): Promise<readonly Uint8Array[]> =>
-        retry(() => this.#skipRevisions(count), { logger, signal: until, what });
+      const read = (): Promise<number> =>
+        retry(() => this.standbyRevision(), { logger, signal: until, what });
       if (this.#needsMark) {
         await node.promotion.commitFirst(
           () => encodePromotionMark(cluster, learner.clusterId),
@@ -234,7 +234,11 @@ export class PromotableStandby implements Promotable {
         );
         this.#hasMarked = true;
       }
-      await node.promotion.skipRevisions(skip, until);
+      await node.promotion.skipRevisions(
+        read,
+        (revision, count) => this.#skipRevisions(revision, count),
+        until,
+      );
       await node.promotion.resetWatches(until);
       await node.promotion.transferLeadership(() => clearNoSpace(this.#alarms), until, options);
       await untilAborted(until);
@@ -296,9 +300,8 @@ export class PromotableStandby implements Promotable {
     return estimateLostRevisions(await lastCaughtUp.rate(), sinceMs / 1_000);
   }
 
-  async #skipRevisions(count: number): Promise<readonly Uint8Array[]> {
+  async #skipRevisions(revision: number, count: number): Promise<readonly Uint8Array[]> {
     const { config, logger } = this.#context;
-    const revision = await this.standbyRevision();
     this.#revisionAtEnd = revision;
     await this.#storeCommonRevision(stored => revision - this.#countUncommitted(stored));
     logger.info({ revision, count }, 'skipping revisions that the source may have issued');

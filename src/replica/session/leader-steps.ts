@@ -1,6 +1,7 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Condition } from '../../base/util/condition.ts';
+import { encodeNoOp } from '../core/adoption.ts';
 import type { Leader } from '../core/leader.ts';
 import { encodeRemoval } from '../core/leadership-transfer.ts';
 import { leadershipOf } from '../core/terms.ts';
@@ -90,14 +91,24 @@ export class LeaderSteps {
    * Client writes are queued until this is done.
    */
   async skipRevisions(
-    buildEntries: (count: number) => Promise<readonly Uint8Array[]>,
+    readRevision: () => Promise<number>,
+    buildEntries: (revision: number, count: number) => Promise<readonly Uint8Array[]>,
     signal: AbortSignal,
   ): Promise<void> {
     while (this.#leader.revisionsToSkip > 0 && !this.#host.isTransferringLeadership()) {
       await this.#waitUntilCaughtUp(signal);
       const { revisionsToSkip } = this.#leader;
-      if (revisionsToSkip > 0)
-        this.#host.handleReady(this.#leader.addRevisionSkips(await buildEntries(revisionsToSkip)));
+      if (revisionsToSkip === 0) return;
+      const revision = await readRevision();
+      // Another instance may have skipped revisions meanwhile. If so, this entry cannot be committed.
+      await this.#oncePerLeadership(
+        () => this.#host.handleReady(this.#leader.add([encodeNoOp(this.#options.requestId())])),
+        signal,
+        0,
+      );
+      if (this.#host.isTransferringLeadership()) break;
+      const entries = await buildEntries(revision, revisionsToSkip);
+      this.#host.handleReady(this.#leader.addRevisionSkips(entries));
     }
     if (this.#leader.revisionsToSkip === 0) return;
     const text =
