@@ -200,6 +200,7 @@ describe('under --ha', () => {
     [{}, { leadership: 'lost', session: 'ended' }, false],
     [running('claiming'), { leadership: 'lost', role: 'claiming' }, false],
     [{}, { leadership: 'lost', role: 'claiming' }, true],
+    [{}, { role: 'promoting', leadership: 'pending', successor: 'other' }, true],
   ])('an active instance with %j and %j yields: %s', (change, view, expected) => {
     const reason = findReasonToStepDown(stateWith(HA, change), { ...leading, ...view });
     expect(reason !== undefined).toBe(expected);

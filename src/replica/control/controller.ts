@@ -11,6 +11,7 @@ import {
   alreadyPromoted,
   type Command,
   commandsFor,
+  directionChanged,
   findRefusal,
   type LeadingRole,
   nextRole,
@@ -203,14 +204,13 @@ export class Controller implements OperationHost {
   async #plan<Plan>(request: OperationName, plan: Planner<Plan>): Promise<Plan> {
     const instances = await this.records.survey();
     this.#admitAgain(request);
-    try {
-      return await plan(instances);
-    } catch (error) {
-      // A stop cancels the plan, which is a refusal and not a failure.
+    const { count } = this.store.record;
+    // A stop or a new direction makes the plan void, and may also be why it has failed.
+    return await plan(instances).finally(() => {
       if (this.#context.signal.aborted)
         this.admit(request, { ...this.state, planning: undefined, phase: 'stopping' });
-      throw error;
-    }
+      if (this.store.record.count !== count) throw directionChanged(request);
+    });
   }
 
   /** The role may have changed while the request was waiting for the network. */

@@ -279,6 +279,9 @@ export function findReasonToStepDown(state: State, view: ActiveView): string | u
   const { promotion } = state;
   const { role, session, leadership, successor } = view;
   if (role === 'claiming' && isSwitching(state)) return undefined;
+  // The leading instance may have dropped the promotion. Its feed tells.
+  if (role === 'promoting' && leadership === 'pending' && successor !== undefined)
+    return `${successor} leads the standby`;
   // A promotion that has ended replication is finished by whichever instance has its record.
   if (role === 'promoting' || session === 'ended' || isRecorded(promotion)) return undefined;
   if (leadership === 'lost') return 'the standby has another leader';
@@ -427,6 +430,11 @@ export function switchoverRefused(reason: string): SyncerError {
 
 export function failbackRefused(reason: string): SyncerError {
   return new SyncerError('FAILBACK_REFUSED', reason);
+}
+
+export function directionChanged(operation: OperationName): SyncerError {
+  const refused = operation === 'switchover' ? switchoverRefused : failbackRefused;
+  return refused('another instance has just reversed the direction: see `etcd-syncer status`');
 }
 
 export function notActive({ name, url }: NamedInstance): SyncerError {

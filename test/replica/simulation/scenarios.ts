@@ -158,6 +158,47 @@ export const SCENARIOS = {
     await operator.converge();
   },
 
+  'stale-common-revision': async (world: World): Promise<void> => {
+    const { operator, active, passive } = await setUp(world, 2);
+    const [source, standby] = world.clusters;
+    const hasSkipped = (): boolean => standby.members.every(({ state }) => state.revision > 1_000);
+    const hasMark = (): boolean =>
+      standby.members.every(({ log }) =>
+        log.slice(log.commit).some(({ data }) => Buffer.from(data).includes('-promoting')),
+      );
+    await operator.failOver(active);
+    // The first instance reads the standby's revision only after the other has raised it.
+    assert(await world.until(hasMark, 10_000, 1), 'the promotion was not marked');
+    active.freeze();
+    await waitFor(world, 'skipped revisions', hasSkipped);
+    passive.crash();
+    for (const member of source.members) world.write(member);
+    active.thaw();
+    await waitFor(world, 'the promotion', () => active.status?.promotion?.step === 'done');
+    passive.start();
+    await waitFor(world, 'the other instance', () => passive.status?.phase === 'promoted');
+    assert(await operator.failBack(active), 'the failback was refused');
+    await operator.converge();
+  },
+
+  'second-failback': async (world: World): Promise<void> => {
+    const { operator, active, passive } = await setUp(world, 2);
+    // Only a later direction has a folder of its own, which the failback then deletes.
+    await operator.switchOver(active);
+    await waitFor(world, 'the new direction', () => recordOn(passive.disk).count === 1);
+    await operator.converge();
+    await operator.failOver(active);
+    await waitFor(world, 'the promotion', () => passive.status?.phase === 'promoted');
+    await waitFor(world, 'its end', () => active.status?.promotion?.step === 'done');
+    world.once('after failback completed', active, () => active.crash());
+    await operator.failBack(active);
+    await waitFor(world, 'the failback', () => !active.isUp);
+    // The new direction arrives while the other instance plans a failback for the old one.
+    world.console.after(300, () => active.start());
+    assert(!(await operator.failBack(passive)), 'a second failback was accepted');
+    await operator.converge();
+  },
+
   'takeover-after-failback': async (world: World): Promise<void> => {
     const { operator, active, passive } = await setUp(world, 2);
     await operator.failOver(active);

@@ -26,6 +26,9 @@ const TITLES: Readonly<Record<ScenarioName, string>> = {
     'a failover completes when its first instance returns as a passive one',
   'two-instances-fail-over': 'a failover completes when two instances resume it',
   'thaw-after-failover': 'a thawed instance keeps running when the other has finished its failover',
+  'stale-common-revision':
+    'a failback saves every lost write after two instances have run the failover',
+  'second-failback': 'a plan is refused if the direction changes meanwhile',
   'takeover-after-failback': 'a takeover right after a failback replaces the learner',
   'crash-at-every-write': 'every operation survives a crash before and after each of its writes',
 };

@@ -126,8 +126,8 @@ export class World {
   }
 
   /** Returns false after the timeout. */
-  async until(isDone: () => boolean, timeoutMs: number): Promise<boolean> {
-    for (const deadlineMs = this.now + timeoutMs; !isDone(); await this.sleep(POLL_MS))
+  async until(isDone: () => boolean, timeoutMs: number, pollMs = POLL_MS): Promise<boolean> {
+    for (const deadlineMs = this.now + timeoutMs; !isDone(); await this.sleep(pollMs))
       if (this.now >= deadlineMs) return false;
     return true;
   }
