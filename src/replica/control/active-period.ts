@@ -74,7 +74,8 @@ export class ActivePeriod {
     try {
       await work();
     } catch (thrown) {
-      if (thrown === this.signal.reason) return;
+      // The two reasons differ if the direction stops after the role was lost.
+      if (thrown === this.signal.reason || thrown === this.#context.signal.reason) return;
       const error = toSyncerError(thrown);
       if (!isDeposedBy(error.code)) throw error;
       this.#hasLostLog = error.code === 'LOG_LOST';

@@ -181,6 +181,21 @@ export const SCENARIOS = {
     await operator.converge();
   },
 
+  'stop-after-stepping-down': async (world: World): Promise<void> => {
+    const { operator, active, passive } = await setUp(world, 2);
+    world.once('after an ended standby.json', passive, () => {
+      world.network.partition([passive], [active, ...world.members], 60_000);
+    });
+    await operator.failOver(active);
+    await waitFor(world, 'a takeover', () => passive.status?.ha?.role === 'writer');
+    // It sees the other instance again while it is still waiting for the standby's list.
+    active.cutUntil.delete(passive);
+    passive.cutUntil.delete(active);
+    await world.sleep(2_000);
+    passive.stop();
+    await waitFor(world, 'the exit', () => !passive.isUp);
+  },
+
   'second-failback': async (world: World): Promise<void> => {
     const { operator, active, passive } = await setUp(world, 2);
     // Only a later direction has a folder of its own, which the failback then deletes.

@@ -28,6 +28,7 @@ const TITLES: Readonly<Record<ScenarioName, string>> = {
   'thaw-after-failover': 'a thawed instance keeps running when the other has finished its failover',
   'stale-common-revision':
     'a failback saves every lost write after two instances have run the failover',
+  'stop-after-stepping-down': 'an instance that is stepping down stops without an error',
   'second-failback': 'a plan is refused if the direction changes meanwhile',
   'takeover-after-failback': 'a takeover right after a failback replaces the learner',
   'crash-at-every-write': 'every operation survives a crash before and after each of its writes',
