@@ -16,7 +16,10 @@ export class HaInstances {
   }
 
   /** Starts both clusters, but no instance. */
-  static async create(options: ReplicaPairOptions, secondOptions = options.syncerOptions): Promise<HaInstances> {
+  static async create(
+    options: ReplicaPairOptions,
+    secondOptions = options.syncerOptions,
+  ): Promise<HaInstances> {
     const syncerArgs = ['--ha', '--forward-writes', ...(options.syncerArgs ?? [])];
     const pair = await ReplicaPair.start({ ...options, syncerArgs });
     return new HaInstances(pair, await Syncer.create(pair.pairArgs, secondOptions));

@@ -63,6 +63,7 @@ describe('requests', () => {
     [{ promotion: 'dismissed' }, 'active', '', '', ''],
     [{ session: 'connecting' }, 'active', '', REFUSED, ''],
     [{ directionRole: 'joining', session: 'none' }, 'joining', '', REFUSED, ''],
+    [{ directionRole: 'offline' }, 'offline', '', REFUSED, ''],
     [PASSIVE, 'passive', '', REFUSED, ''],
     [
       { ...PASSIVE, otherActive: { name: 'b', url: '' } },

@@ -274,7 +274,7 @@ export class Controller implements OperationHost {
       () => direction.close(),
       logger,
     );
-    if (signal.aborted) return;
+    if (signal.aborted || direction.purpose === 'idle') return;
     direction.promoter.refuseWaiting(alreadyPromoted);
     logger.warn(
       'the standby has already been promoted, so there is nothing to replicate; idling until stopped',

@@ -16,6 +16,7 @@ import type { StandbyCluster } from '../cluster/standby-cluster.ts';
 import {
   firstRole,
   isOffline,
+  isSwitching,
   type LeadingRole,
   needsPassiveInstances,
   type Outcome,
@@ -107,7 +108,9 @@ export class Direction {
   status(): ModeStatus {
     const ha = this.ha && { ha: this.ha.status };
     if (this.opened !== undefined) return { ...replicaStatus(this.opened.session), ...ha };
-    if (this.role === 'promoted') return { phase: 'promoted' };
+    // If another instance's switchover has promoted the standby, the next direction is about to start.
+    const isEnding = isSwitching(this.#options.state()) || this.context.signal.aborted;
+    if (this.role === 'promoted' && !isEnding) return { phase: 'promoted' };
     // `seating` is the released name for joining the source.
     return { phase: this.role === 'passive' ? 'standby' : 'seating', ...ha };
   }

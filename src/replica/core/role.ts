@@ -360,8 +360,13 @@ export function findRefusal(state: State, request: OperatorRequest): SyncerError
 function refusePromotion(state: State): SyncerError | undefined {
   const role = roleOf(state);
   if (role === 'failing-back') return failbackInProgress();
-  if (role === 'switching')
-    return new SyncerError('SWITCHOVER_UNDER_WAY', 'cannot promote during a switchover');
+  if (role === 'switching') {
+    const advice =
+      state.switchover?.step === 'claiming'
+        ? ': if the source is dead, use `etcd-syncer switchover --force`'
+        : '';
+    return new SyncerError('SWITCHOVER_UNDER_WAY', `cannot promote during a switchover${advice}`);
+  }
   if (role === 'promoted') return alreadyPromoted();
   if (state.phase === 'stopping') return new SyncerError('PROMOTE_CALLED_OFF', notRunning(state));
   // If no instance is active, this one takes over.
@@ -381,6 +386,10 @@ function refuseSwitchover(state: State): SyncerError | undefined {
   if (otherActive !== undefined) return switchoverRefused(notActive(otherActive).message);
   if (role === 'promoting' || role === 'promoted')
     return switchoverRefused('the standby has been promoted, or is being promoted');
+  if (role === 'offline')
+    return switchoverRefused(
+      'the source is unreachable: if it is down, use `etcd-syncer promote --accept-loss`',
+    );
   if (session === 'connected') return undefined;
   return switchoverRefused(
     'etcd-syncer is not connected to both clusters: see `etcd-syncer status`',

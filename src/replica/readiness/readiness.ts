@@ -179,6 +179,7 @@ export class Readiness {
     const isSettling = this.#problems.length > 0 && nowMs - this.#checkable.sinceMs < SETTLE_MS;
     if (!(hasChanged || isSettling) && nowMs - this.#checkedMs < CHECK_MS) return;
     const reports = await this.#inspect();
+    if (this.#parts.signal.aborted) return;
     const doAllApply =
       checkable.length === reports.length && reports.every(each => each.applyFailure === undefined);
     // The member that differed may have been seeded again.
@@ -203,6 +204,12 @@ export class Readiness {
       };
     };
     const before = hasLeader ? await this.#readSourceRevision() : undefined;
+    // A request that starts after the session has closed its connections would delay the exit.
+    if (signal.aborted)
+      return this.#inspectors.map(({ name }) => ({
+        name,
+        applyFailure: 'replication has stopped',
+      }));
     const reports = await Promise.all(this.#inspectors.map(inspect));
     const after = before && (await this.#readSourceRevision());
     // Reads that failed because the source was lost meanwhile say nothing about the standby.

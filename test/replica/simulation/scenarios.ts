@@ -214,6 +214,16 @@ export const SCENARIOS = {
     await operator.converge();
   },
 
+  'two-failbacks-at-once': async (world: World): Promise<void> => {
+    const { operator, active, passive } = await setUp(world, 2);
+    await operator.failOver(active);
+    await waitFor(world, 'the promotion', () => passive.status?.phase === 'promoted');
+    await waitFor(world, 'its last step', () => active.status?.promotion?.step === 'done');
+    const accepted = await Promise.all([operator.failBack(active), operator.failBack(passive)]);
+    assert(accepted.includes(false), 'both failbacks were accepted');
+    await operator.converge();
+  },
+
   'takeover-after-failback': async (world: World): Promise<void> => {
     const { operator, active, passive } = await setUp(world, 2);
     await operator.failOver(active);

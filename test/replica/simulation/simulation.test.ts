@@ -29,6 +29,7 @@ const TITLES: Readonly<Record<ScenarioName, string>> = {
   'stale-common-revision':
     'a failback saves every lost write after two instances have run the failover',
   'stop-after-stepping-down': 'an instance that is stepping down stops without an error',
+  'two-failbacks-at-once': 'two instances never both begin a failback',
   'second-failback': 'a plan is refused if the direction changes meanwhile',
   'takeover-after-failback': 'a takeover right after a failback replaces the learner',
   'crash-at-every-write': 'every operation survives a crash before and after each of its writes',
