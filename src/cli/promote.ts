@@ -72,6 +72,7 @@ Exit code 0: promoted, or ready in a dry run; 3: failed or not ready, with the r
 interface PromoteFlags {
   readonly dryRun?: boolean;
   readonly acceptLoss?: boolean;
+  readonly keepWatches?: boolean;
   readonly check?: boolean;
   readonly bumpRevision?: boolean | number;
   readonly bumpLimit?: number;
@@ -91,6 +92,10 @@ export function promoteCommand(parent: Command): void {
     .option(
       '--accept-loss',
       'promote even if the source is unreachable or still receiving writes; its last writes may be lost',
+    )
+    .option(
+      '--keep-watches',
+      "replica mode: fail over without the snapshot that cancels the standby's open watches; you must then restart its clients",
     )
     .option('--check', 'compare the destination with the source before ending replication')
     .option(
@@ -299,6 +304,7 @@ function requestOf(flags: PromoteFlags): PromotionRequest {
     bumpLimit: flags.bumpLimit ?? defaultBumpLimit(bumpMargin),
     leaseGrace: flags.leaseGrace,
     leaseLimit: flags.leaseLimit,
+    keepWatches: flags.keepWatches === true,
   };
 }
 

@@ -20,6 +20,7 @@ const body = z.strictObject({
   bump_limit: count.optional(),
   lease_grace: count.default(0),
   lease_limit: count.default(LEASE_LIMIT_SECONDS),
+  keep_watches: z.boolean().default(false),
 });
 
 export const PROMOTE_PATH = '/v1/promote';
@@ -61,6 +62,7 @@ async function readPromotionRequest(request: IncomingMessage): Promise<Promotion
     bumpLimit: bump_limit ?? defaultBumpLimit(bump_margin),
     leaseGrace: lease_grace,
     leaseLimit: lease_limit,
+    keepWatches: parsed.data.keep_watches,
   };
 }
 
@@ -73,7 +75,8 @@ export function promotionBody(request: PromotionRequest): z.input<typeof body> {
     ...(request.bumpMargin === undefined ? {} : { bump_margin: request.bumpMargin }),
     bump_limit: request.bumpLimit,
     lease_grace: request.leaseGrace,
-    // Omit the default, because an older etcd-syncer rejects unknown fields.
+    // Omit these defaults, because an older etcd-syncer rejects unknown fields.
     ...(request.leaseLimit === LEASE_LIMIT_SECONDS ? {} : { lease_limit: request.leaseLimit }),
+    ...(request.keepWatches ? { keep_watches: true } : {}),
   };
 }

@@ -47,6 +47,8 @@ export interface PromotionRequest {
    * Time limit for restoring the leases' original TTLs, in seconds. Clients wait during that time.
    */
   readonly leaseLimit: number;
+  /** Replica mode: do not cancel the watches that are open at the standby during a failover. */
+  readonly keepWatches?: boolean;
 }
 
 /**
@@ -317,5 +319,6 @@ export function promoteCommandLine(request: PromotionRequest): string {
     ...(bumpLimit === defaultBumpLimit(bumpMargin) ? [] : [`--bump-limit=${bumpLimit}`]),
     ...(leaseGrace === 0 ? [] : [`--lease-grace=${leaseGrace}`]),
     ...(leaseLimit === LEASE_LIMIT_SECONDS ? [] : [`--lease-limit=${leaseLimit}`]),
+    ...(request.keepWatches ? ['--keep-watches'] : []),
   ].join(' ');
 }
