@@ -9,7 +9,7 @@ import {
   statfs,
 } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { systemCode } from '../errors/errors.ts';
+import { SyncerError, systemCode } from '../errors/errors.ts';
 import { formatBytes } from './units.ts';
 
 /**
@@ -43,6 +43,15 @@ export async function diskSpaceShortage(dir: string, bytes: number): Promise<str
   if (free >= bytes + RESERVE_BYTES) return undefined;
   const needed = `${formatBytes(bytes)} plus a reserve of ${formatBytes(RESERVE_BYTES)}`;
   return `${formatBytes(free)} free, need ${needed}`;
+}
+
+/**
+ * Throws SNAPSHOT_WRITE unless `bytes` are free. The local log is on the same disk, so filling it
+ * would stop replication.
+ */
+export async function requireFreeSpace(dir: string, bytes: number): Promise<void> {
+  const shortage = await diskSpaceShortage(dir, bytes);
+  if (shortage !== undefined) throw new SyncerError('SNAPSHOT_WRITE', `${dir}: ${shortage}`);
 }
 
 /** Fsyncs a directory. Creating, renaming or deleting a file is durable only after this. */

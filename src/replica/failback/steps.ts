@@ -14,7 +14,7 @@ import type {
   SwitchoverRecord,
 } from '../records/switchover-record.ts';
 import { type FencedMember, OldSource } from './old-source.ts';
-import { saveOldSource } from './save.ts';
+import { saveFencedSource } from './save.ts';
 
 const POLL_MS = 100;
 
@@ -136,7 +136,8 @@ export class FailbackSteps implements ReportedOperation<FailbackStep> {
   async #save(signal: AbortSignal): Promise<void> {
     const { pending, folder } = this.#options;
     const next = this.#host.store.after(this.plan);
-    const saved = await saveOldSource(next, {
+    const saved = await saveFencedSource(next, {
+      config: this.#host.store.current.config,
       from: required(this.#fenced, 'the fenced member'),
       folder,
       commonRevision: pending.commonRevision,

@@ -2,9 +2,9 @@ import { open } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import { dirname } from 'node:path';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { requireFreeSpace } from '../../base/util/files.ts';
 import { listsV2Keys, V2_KEYS_PATH } from '../../mirror/source/v2-keys.ts';
 import type { ClientPort } from '../peer/client-ports.ts';
-import { requireFreeSpace } from '../seeding/snapshot-sender.ts';
 
 /*
  * etcd 3.5 keeps the keys of its v2 API outside its database. They are not replicated, a saved

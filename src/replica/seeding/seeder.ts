@@ -2,13 +2,14 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
+import { requireFreeSpace } from '../../base/util/files.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { stageSnapshot, verifySnapshotFile } from '../../mirror/bootstrap/verified-snapshot.ts';
 import type { DatabaseSizes } from '../../mirror/source/database-sizes.ts';
 import { saveSnapshot } from '../../mirror/source/save-snapshot.ts';
 import type { PendingSnapshots } from '../../storage/snapshot/pending-snapshots.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
-import { requireFreeSpace, type SnapshotSender } from './snapshot-sender.ts';
+import type { SnapshotSender } from './snapshot-sender.ts';
 
 export interface SeederOptions {
   /** A client for the source. */

@@ -2,7 +2,7 @@ import { open, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
-import { diskSpaceShortage } from '../../base/util/files.ts';
+import { requireFreeSpace } from '../../base/util/files.ts';
 import { RECEIVING_PREFIX } from '../../storage/snapshot/pending-snapshots.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
@@ -109,13 +109,4 @@ export class SnapshotSender {
       throw new SyncerError('SNAPSHOT_WRITE', `${file}: ${errorText(error)}`, {}, { cause: error });
     }
   }
-}
-
-/**
- * Throws SNAPSHOT_WRITE unless `bytes` are free. The local log is on the same disk, so filling it
- * would stop replication.
- */
-export async function requireFreeSpace(dir: string, bytes: number): Promise<void> {
-  const shortage = await diskSpaceShortage(dir, bytes);
-  if (shortage !== undefined) throw new SyncerError('SNAPSHOT_WRITE', `${dir}: ${shortage}`);
 }

@@ -4,6 +4,7 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
 import { syncDirectory } from '../../base/util/files.ts';
+import { requireFreeSpace } from '../../base/util/files.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -17,7 +18,7 @@ import {
   hasCorruptAlarm,
   tryEachPort,
 } from '../peer/client-ports.ts';
-import { requireFreeSpace, type SnapshotSender } from './snapshot-sender.ts';
+import type { SnapshotSender } from './snapshot-sender.ts';
 
 const POLL_MS = 50;
 /** Give up on a member that applies no entry, or sends no snapshot data, for this long. */

@@ -1,8 +1,8 @@
 import { open } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { requireFreeSpace } from '../../base/util/files.ts';
 import type { SnapshotRow } from '../../storage/snapshot/rows.ts';
 import type { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
-import { requireFreeSpace } from '../seeding/snapshot-sender.ts';
 
 /**
  * Writes the rows after revision `after` to a file, one JSON object per line, and returns their

@@ -1,0 +1,84 @@
+import { mkdir, open, rename, rm } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { SyncerError } from '../../base/errors/errors.ts';
+import { replaceFile, syncDirectory } from '../../base/util/files.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
+import type { Config } from '../../config/options.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
+import type { SavedData } from '../../server/status/switchover-status.ts';
+import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
+import type { DatabaseSizes } from '../source/database-sizes.ts';
+import { saveSnapshot } from '../source/save-snapshot.ts';
+import { writeChanges } from './changes.ts';
+import { compareWithPromoted } from './differences.ts';
+
+/** The format of summary.json and changes.jsonl. */
+const FORMAT = 1;
+const STALLED_MS = 30_000;
+
+export interface SaveOptions {
+  /** Of the direction that the promotion ended. */
+  readonly config: Config;
+  /** The old source, with a name for errors, and a revision that its snapshot must include. */
+  readonly from: { readonly client: EtcdClient; readonly name: string; readonly revision: number };
+  /** Monitors the old source's quota during the download. A fenced cluster does not need that. */
+  readonly sizes?: Pick<DatabaseSizes, 'read'>;
+  readonly promoted: EtcdClient;
+  /** Replaced if it exists. */
+  readonly folder: string;
+  /** The old source's last revision that was replicated. */
+  readonly commonRevision: number;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Saves the old source's data for the operator: a snapshot, the changes after the common revision,
+ * and a summary. Resolves once they are durable.
+ */
+export async function saveOldSource(options: SaveOptions): Promise<SavedData> {
+  const { from, promoted, folder, commonRevision, signal } = options;
+  await rm(folder, { recursive: true, force: true });
+  await mkdir(folder, { mode: 0o700 });
+  const path = join(folder, 'snapshot.db');
+  await rename(await download(options), path);
+  await using file = await open(path, 'r+');
+  await file.sync();
+  await using snapshot = await SnapshotFile.open(path);
+  const { hasHash, revision, compactRevision } = snapshot.meta;
+  if (!hasHash || revision < from.revision) {
+    const text = `the snapshot of ${from.name} is incomplete, or older than its revision ${from.revision}`;
+    throw new SyncerError('FAILBACK_FAILED', text);
+  }
+  const changesPath = join(folder, 'changes.jsonl');
+  const compare = () => compareWithPromoted(snapshot, promoted);
+  const saved: SavedData = {
+    folder,
+    common_revision: commonRevision,
+    revision,
+    changes: await writeChanges(changesPath, snapshot, commonRevision, signal),
+    ...(compactRevision > commonRevision && { compacted_revision: compactRevision }),
+    ...(await orAborted(tryEachEndpoint(promoted.endpoints, compare), signal)),
+  };
+  const summary = JSON.stringify({ format: FORMAT, ...saved }, null, 2);
+  // This also syncs the folder.
+  await replaceFile(join(folder, 'summary.json'), `${summary}\n`);
+  await syncDirectory(dirname(folder));
+  return saved;
+}
+
+async function download({ from, sizes, folder, signal }: SaveOptions): Promise<string> {
+  const stalled = new AbortController();
+  const text = `${from.name} stopped sending its snapshot`;
+  const timer = setTimeout(
+    () => stalled.abort(new SyncerError('FAILBACK_FAILED', text)),
+    STALLED_MS,
+  );
+  return await saveSnapshot({
+    client: from.client,
+    sizes: sizes ?? { read: async () => [] },
+    dir: folder,
+    onProgress: () => timer.refresh(),
+    signal: AbortSignal.any([signal, stalled.signal]),
+  }).finally(() => clearTimeout(timer));
+}
