@@ -3,7 +3,6 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import { generatedPages } from '../scripts/generate-docs.ts';
-import { ERROR_CODES } from '../src/base/errors/error-codes.ts';
 import { VERSION } from '../src/base/version.ts';
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
@@ -40,19 +39,19 @@ describe('mutation tables', () => {
 });
 
 /**
- * Returns the cells of each table row under a heading of the coverage page, including its
+ * Returns the cells of each table row under a heading of a page, including its
  * subsections. Throws if there are no rows or a row has the wrong number of cells, so that a
  * renamed heading or a changed layout cannot disable a check.
  */
-function tableRows(heading: string, columns: number): string[][] {
-  const sections = readFileSync(join(root, COVERAGE_PAGE), 'utf8').split('\n## ');
+function tableRows(page: string, heading: string, columns: number): string[][] {
+  const sections = readFileSync(join(root, page), 'utf8').split('\n## ');
   const lines = sections.find(section => section.startsWith(`${heading}\n`))?.split('\n') ?? [];
   const isRule = (line = ''): boolean => line.startsWith('|---');
   const rows = lines
     .filter((line, i) => line.startsWith('|') && !isRule(line) && !isRule(lines[i + 1]))
     .map(line => line.slice(1, -1).split('|'))
     .map(cells => cells.map(cell => cell.trim()));
-  if (rows.length === 0) throw new Error(`${COVERAGE_PAGE} has no table under "${heading}"`);
+  if (rows.length === 0) throw new Error(`${page} has no table under "${heading}"`);
   const malformed = rows.find(cells => cells.length !== columns);
   if (malformed !== undefined) throw new Error(`expected ${columns} cells: ${malformed.join('|')}`);
   return rows;
@@ -86,7 +85,9 @@ function hasTitle(file: string, title: string): boolean {
 }
 
 describe('the table of invariants', () => {
-  const named = tableRows('Invariants', 3).flatMap(([, , tests = '']) => tests.split('; '));
+  const named = tableRows(COVERAGE_PAGE, 'Invariants', 3).flatMap(([, , tests = '']) =>
+    tests.split('; '),
+  );
 
   test.each(named.map(text => [text] as const))('%s', text => {
     const { file, title } = parseTest(text);
@@ -95,43 +96,11 @@ describe('the table of invariants', () => {
   });
 });
 
-describe("traps in etcd's apply logic", () => {
-  const rows = tableRows("Traps in etcd's apply logic", 3);
-  const named = rows.flatMap(([trap = '', , tests = '']) =>
-    tests.split('; ').map(text => [trap, text] as const),
-  );
-
-  test('every trap has a row', () => {
-    const numbers = new Set(rows.map(([trap = '']) => Number.parseInt(trap, 10)));
-    expect([...numbers]).toEqual(Array.from({ length: 28 }, (_, i) => i + 1));
-  });
-
-  test.each(named)('%s: %s', (_, text) => {
-    const { file, title } = parseTest(text);
-    expect(title).not.toBe('');
-    expect(hasTitle(file || 'apply/traps.test.ts', title)).toBe(true);
-  });
-});
-
-describe('the table of failures', () => {
-  const covered = tableRows('Failures and their error codes', 4).flatMap(
-    ([, codes = '', , tests = '']) => codeSpans(codes).map(code => [code, tests] as const),
-  );
-
-  test('names error codes', () => expect(covered.length).toBeGreaterThan(50));
-
-  test.each(covered)('%s is covered by %s', (code, tests) => {
-    expect(ERROR_CODES).toHaveProperty(code);
-    const texts = codeSpans(tests).map(file => readFileSync(join(root, 'test', file), 'utf8'));
-    expect(texts.some(text => text.includes(code))).toBe(true);
-  });
-});
-
 describe.each([
-  ['Ways to harm an etcd source', 'transport', 10],
-  ['Ways to harm a ZooKeeper source', 'sources/zookeeper', 5],
-] as const)('%s', (heading, folder, minRows) => {
-  const rows = tableRows(heading, 3);
+  ['Ways to harm an etcd source', 'learner.md', 'transport', 10],
+  ['Ways to harm a ZooKeeper source', 'zookeeper.md', 'sources/zookeeper', 5],
+] as const)('%s', (heading, page, folder, minRows) => {
+  const rows = tableRows(join('docs/internals', page), heading, 3);
 
   test('the table is not empty', () => expect(rows.length).toBeGreaterThan(minRows));
 

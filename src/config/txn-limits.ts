@@ -8,7 +8,7 @@ import { SyncerError } from '../base/errors/errors.ts';
 
 /**
  * The target number of operations per batch when there is a backlog. Larger batches are no faster
- * (docs/internals/decisions.md).
+ * (docs/internals/destination.md).
  */
 const BATCH_OPS = 2_000;
 /** The target size of a batch. */
