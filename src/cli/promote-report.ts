@@ -51,7 +51,6 @@ export function statusToReport(
  *   process handled it
  */
 export function promotionText(status: PromotionStatus, url?: string): string {
-  const { hindrances, warnings, error } = status;
   // A revision of 0 means that it is not known.
   const revision = status.revision === 0 ? '' : ` (source revision ${status.revision})`;
   const hasRevisions = status.revision > 0 && status.destination_revision > 0;
@@ -83,10 +82,31 @@ export function promotionText(status: PromotionStatus, url?: string): string {
   ];
   // A promotion that ended before it contacted the source or the standby has no positions.
   const all: readonly Row[] = [['instance', url], ...(status.cluster_id === '0' ? [] : positions)];
+  const refusal =
+    url === undefined
+      ? 'Not promoted. Replication is not running: start the service again.'
+      : 'Not promoted; replication continues.';
+  return reportText(status, all, refusal);
+}
+
+/** Formats the result of --standby-only, which knows the source only through the standby's data. */
+export function standbyOnlyText(status: PromotionStatus): string {
+  const { cluster_id, revision, destination_revision } = status;
+  return reportText(status, [
+    ['source', cluster_id === '0' ? 'not contacted' : `cluster ${cluster_id}, not contacted`],
+    ['destination', status.destination],
+    ['data', revision === 0 ? undefined : `as of source revision ${revision}`],
+    ['revision', destination_revision === 0 ? undefined : `destination at ${destination_revision}`],
+    ['learner', status.seat],
+  ]);
+}
+
+function reportText(status: PromotionStatus, all: readonly Row[], refusal?: string): string {
+  const { hindrances, warnings, error } = status;
   const rows = all.flatMap(([name, value]) => (value === undefined ? [] : [{ name, value }]));
   const width = Math.max(...rows.map(({ name }) => name.length));
   return [
-    headline(status, url === undefined),
+    headline(status, refusal),
     ...rows.map(({ name, value }) => `  ${name.padEnd(width)}  ${value}`),
     ...hindrances.map(issue => `  blocker: ${issueText(issue)}`),
     ...warnings.map(issue => `  warning: ${issueText(issue)}`),
@@ -106,10 +126,10 @@ export function promotionText(status: PromotionStatus, url?: string): string {
  */
 export function interimText(status: PromotionStatus): string {
   const warningLines = status.warnings.map(issue => `  warning: ${issueText(issue)}`);
-  return [headline(status, false), ...warningLines].map(printable).join('\n');
+  return [headline(status), ...warningLines].map(printable).join('\n');
 }
 
-function headline(status: PromotionStatus, isOffline: boolean): string {
+function headline(status: PromotionStatus, refusal = 'Not promoted.'): string {
   const { dry_run, ready, promoted_at, complete, promoted_before, seconds, step, error } = status;
   if (promoted_at !== undefined && complete === undefined) {
     const next = dry_run ? '. To finish, run the same command without --dry-run' : '';
@@ -133,12 +153,7 @@ function headline(status: PromotionStatus, isOffline: boolean): string {
   }
   if (error?.code === 'INTERRUPTED')
     return 'Interrupted: the destination may or may not have been promoted.';
-  if (!ready || error !== undefined) {
-    if (dry_run) return 'not ready';
-    return isOffline
-      ? 'Not promoted. Replication is not running: start the service again.'
-      : 'Not promoted; replication continues.';
-  }
+  if (!ready || error !== undefined) return dry_run ? 'not ready' : refusal;
   return dry_run ? 'ready' : 'Promoting.';
 }
 

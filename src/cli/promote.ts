@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import type { ErrorCode } from '../base/errors/error-codes.ts';
 import { errorText, SyncerError, systemCode } from '../base/errors/errors.ts';
 import type { Logger } from '../base/logger.ts';
-import { contextOf } from '../config/context.ts';
+import { type Context, contextOf } from '../config/context.ts';
 import type { Config } from '../config/options.ts';
 import { requireMirrorConfig } from '../config/required.ts';
 import { MirrorMode } from '../mirror/mirror-mode.ts';
@@ -19,11 +19,13 @@ import {
   type PromotionStatus,
 } from '../server/promotion/types.ts';
 import { Server } from '../server/server.ts';
-import { interruptSignal, printResult, stderrLogger, stopOnSignal } from './command-io.ts';
-import { addOptions, parseCount } from './command-options.ts';
+import { interruptSignal, printResult, stderrLogger } from './command-io.ts';
+import { addOptions, configOf, parseClusterId, parseCount } from './command-options.ts';
 import { follow, type Polling } from './follow.ts';
 import { loadKeyConfig } from './load-config.ts';
-import { promotionText, statusToReport } from './promote-report.ts';
+import { FENCE_TIMEOUT_SECONDS, fenceAndPromote, type PromotionMethod } from './promote-fence.ts';
+import { promotionText, standbyOnlyText, statusToReport } from './promote-report.ts';
+import { fromStandby, type StandbyOnlyFlags } from './promote-standby-only.ts';
 import { PromotionPrinter } from './promotion-printer.ts';
 import { sourceOf } from './sources.ts';
 import { describeActiveInstance, givenOptions, openTarget, verifyTarget } from './target.ts';
@@ -59,6 +61,8 @@ Examples:
   etcd-syncer promote --dry-run --config=/etc/etcd-syncer/config.yaml        # check readiness and possible data loss
   etcd-syncer promote --config=/etc/etcd-syncer/config.yaml                  # planned: source up, its clients stopped
   etcd-syncer promote --accept-loss --config=/etc/etcd-syncer/config.yaml    # failover: source down
+  etcd-syncer promote --accept-loss --standby-only --dest-endpoints=10.1.0.1:2379    # etcd-syncer is lost too
+  etcd-syncer promote --accept-loss --standby-only --mode=replica --standby-peers=http://10.1.0.1:2380
 
 Contacts the running etcd-syncer through the admin socket in --data-dir, or at --http-url with a token or
 certificate. In mirror mode, if none is running, this command promotes directly from --data-dir. In replica
@@ -69,7 +73,10 @@ interrupted, run the same command again to finish it.
 
 Exit code 0: promoted, or ready in a dry run; 3: failed or not ready, with the reason in the output.`;
 
-interface PromoteFlags {
+interface PromoteFlags extends StandbyOnlyFlags {
+  readonly standbyOnly?: boolean;
+  readonly fenceCommand?: string;
+  readonly fenceTimeout?: number;
   readonly dryRun?: boolean;
   readonly acceptLoss?: boolean;
   readonly keepWatches?: boolean;
@@ -92,6 +99,30 @@ export function promoteCommand(parent: Command): void {
     .option(
       '--accept-loss',
       'promote even if the source is unreachable or still receiving writes; its last writes may be lost',
+    )
+    .addOption(
+      new Option(
+        '--standby-only',
+        'fail over from any host when etcd-syncer and its data are lost; needs --accept-loss',
+      ).conflicts(['check', 'leaseGrace', 'leaseLimit', 'leasesInBackground']),
+    )
+    .option(
+      '--cluster-id <hex>',
+      "with --standby-only in mirror mode: the source's cluster ID, if the destination has several sources or no readable checkpoint",
+      parseClusterId,
+    )
+    .option(
+      '--accept-incomplete',
+      'with --standby-only in mirror mode: promote a partial copy, with missing and outdated keys',
+    )
+    .option(
+      '--fence-command <program>',
+      'first run this program, without a shell or arguments, to keep clients away from the source; promote only if it exits with 0',
+    )
+    .option(
+      '--fence-timeout <seconds>',
+      `time after which --fence-command is killed (default: ${FENCE_TIMEOUT_SECONDS})`,
+      parseCount,
     )
     .option(
       '--keep-watches',
@@ -127,28 +158,51 @@ export function promoteCommand(parent: Command): void {
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown> & PromoteFlags) => {
-      const config = await loadKeyConfig(options);
-      const logger = stderrLogger(config);
-      const { status, url } = await promote(config, options, logger, givenOptions(options));
+      validateFlags(options);
+      const { standbyOnly } = options;
+      const config = standbyOnly ? configOf(options) : await loadKeyConfig(options);
+      const { status, url } = await promote(config, options, givenOptions(options));
       const isReady = status.ready && status.error === undefined;
-      printResult(options, { url, ...status }, () => promotionText(status, url));
+      printResult(options, { url, standby_only: standbyOnly, ...status }, () =>
+        standbyOnly ? standbyOnlyText(status) : promotionText(status, url),
+      );
       if (!isReady) process.exitCode = EXIT_NOT_READY;
     });
 }
 
-/** Promotes through the running etcd-syncer, or in this process if none is running. */
+function validateFlags(flags: PromoteFlags): void {
+  const { standbyOnly, clusterId, acceptIncomplete, fenceCommand, fenceTimeout } = flags;
+  const invalid = (text: string): SyncerError => new SyncerError('CONFIG_INVALID', text);
+  if (!standbyOnly && (clusterId !== undefined || acceptIncomplete))
+    throw invalid('--cluster-id and --accept-incomplete need --standby-only');
+  if (fenceCommand === '') throw invalid('--fence-command must name a program');
+  if (fenceTimeout === 0) throw invalid('--fence-timeout must be at least 1');
+  if (fenceTimeout !== undefined && fenceCommand === undefined)
+    throw invalid('--fence-timeout needs --fence-command');
+}
+
 async function promote(
   config: Config,
   flags: PromoteFlags,
-  logger: Logger,
   given: ReadonlySet<string>,
 ): Promise<{ readonly status: PromotionStatus; readonly url?: string }> {
-  const request = requestOf(flags);
+  const logger = stderrLogger(config);
+  const context = contextOf(config, logger);
+  const signal = interruptSignal('the command was interrupted');
+  const { fenceCommand: program, fenceTimeout: timeoutSeconds = FENCE_TIMEOUT_SECONDS } = flags;
+  const fence = program === undefined ? undefined : { program, timeoutSeconds, logger, signal };
+  const run = (method: PromotionMethod): Promise<PromotionStatus> =>
+    fenceAndPromote(method, requestOf(flags), fence);
+  if (flags.standbyOnly) return { status: await run(fromStandby(context, flags, signal)) };
   using running = await openTarget(config, given, logger);
   try {
-    await verifyTarget(running, config, given, logger);
+    const { mode } = await verifyTarget(running, config, given, logger);
     // The process may still exit before it gets the request, often because of the same disaster.
-    const status = await promoteThroughRunning(running, request, flags, logger);
+    const status = await run({
+      mayCompleteCopy: mode !== 'replica',
+      assess: request => assessThroughRunning(running, request, signal),
+      promote: request => promoteThroughRunning(running, request, flags, logger, signal),
+    });
     return { status, url: running.url };
   } catch (error) {
     if (!isNotListening(error)) throw error;
@@ -156,9 +210,18 @@ async function promote(
       { url: running.url },
       'no etcd-syncer is running at this address; promoting from --data-dir, which waits a few seconds if the source does not respond',
     );
-    const status = await promoteInProcess(config, request, logger);
-    return { status: statusToReport(status, {}, request.dryRun) };
+    return { status: await run(fromDataDir(context, signal)) };
   }
+}
+
+async function assessThroughRunning(
+  running: RunningSyncer,
+  request: PromotionRequest,
+  signal: AbortSignal,
+): Promise<PromotionStatus> {
+  const body = promotionBody(request);
+  await running.call({ method: 'POST', path: PROMOTE_PATH, body, asOperator: true });
+  return await followPromotion(running, signal, ({ dry_run }) => !dry_run);
 }
 
 /**
@@ -170,17 +233,20 @@ async function promoteThroughRunning(
   request: PromotionRequest,
   flags: PromoteFlags,
   logger: Logger,
+  stopped: AbortSignal,
 ): Promise<PromotionStatus> {
   const body = promotionBody(request);
-  const stopped = interruptSignal('the command was interrupted');
+  stopped.throwIfAborted();
   try {
     const call = { method: 'POST', path: PROMOTE_PATH, body, asOperator: true } as const;
     const initial = (await running.call(call)) as Partial<PromotionStatus>;
-    return statusToReport(
-      await followPromotion(running, flags, logger, stopped),
-      initial,
-      request.dryRun,
-    );
+    using printer = new PromotionPrinter(process.stderr, logger);
+    if (isStatus(initial)) printer.show(initial);
+    const status = await followPromotion(running, stopped, promotion => {
+      printer.show(promotion);
+      return flags.leasesInBackground === true && promotion.step === 'settling leases';
+    });
+    return statusToReport(status, initial, request.dryRun);
   } catch (error) {
     if (!stopped.aborted) throw error;
     return await cancelPromotion(running, body);
@@ -216,60 +282,66 @@ async function cancelPromotion(running: RunningSyncer, body: unknown): Promise<P
 }
 
 /**
- * Polls the promotion and prints its steps until it ends. Throws INTERRUPTED if etcd-syncer
+ * Polls the promotion until it ends, or `onPoll` returns true. Throws INTERRUPTED if etcd-syncer
  * restarts in the meantime.
  */
 async function followPromotion(
   running: RunningSyncer,
-  flags: PromoteFlags,
-  logger: Logger,
   stopped: AbortSignal,
+  onPoll: (promotion: PromotionStatus) => boolean,
 ): Promise<PromotionStatus> {
-  using printer = new PromotionPrinter(process.stderr, logger);
   let hasSeenPromotion = false;
   return await follow(running, { ...POLLING, signal: stopped }, status => {
     if (status === undefined) return undefined;
     const { promotion } = status;
-    printer.show(promotion);
     if (promotion === undefined && hasSeenPromotion) {
       throw new SyncerError(
         'INTERRUPTED',
         'etcd-syncer restarted during the promotion: run the same command again',
       );
     }
-    if (promotion !== undefined) {
-      hasSeenPromotion = true;
-      if (hasEnded(promotion)) return promotion;
-      if (flags.leasesInBackground === true && promotion.step === 'settling leases')
-        return promotion;
-    }
-    return undefined;
+    if (promotion === undefined) return undefined;
+    hasSeenPromotion = true;
+    return onPoll(promotion) || hasEnded(promotion) ? promotion : undefined;
   });
 }
 
+function fromDataDir(context: Context, signal: AbortSignal): PromotionMethod {
+  return {
+    mayCompleteCopy: true,
+    assess: request => promoteInProcess(context, request, signal),
+    promote: async request => {
+      using printer = new PromotionPrinter(process.stderr, context.logger);
+      const status = await promoteInProcess(context, request, signal, printer);
+      return statusToReport(status, {}, request.dryRun);
+    },
+  };
+}
+
 async function promoteInProcess(
-  given: Config,
+  { config: given, logger }: Context,
   request: PromotionRequest,
-  logger: Logger,
+  signal: AbortSignal,
+  printer?: PromotionPrinter,
 ): Promise<PromotionStatus> {
   // No scheduled checks run here, so their requirements must not block the promotion.
   const config = { ...given, checkInterval: 0 };
   if (config.mode === 'replica' || existsSync(config.dataDir.standby)) {
-    const text = `no etcd-syncer is running in ${config.dataDir}, and replica mode needs one to promote: start \`etcd-syncer run\`, even if the source is dead, and repeat this command. If it does not start, see "Without etcd-syncer" in docs/replica-mode.md`;
+    const text = `no etcd-syncer is running in ${config.dataDir}, and replica mode needs one to promote: start \`etcd-syncer run\`, even if the source is dead, and repeat this command. If it does not start, or its data is lost, add --accept-loss --standby-only`;
     throw new SyncerError('CONFIG_INVALID', text);
   }
   await requireMirrorConfig(config, process.env);
   // On a terminal, replication log lines would garble the list of steps.
   if (process.stderr.isTTY === true && config.logLevel === 'info') logger.level = 'error';
+  signal.throwIfAborted();
   const context = contextOf(config, logger);
   const server = new Server(context, run => new MirrorMode(run, sourceOf(config)));
   server.mode.promoteAtStart(request);
-  stopOnSignal(() => server.stop());
-  using printer = new PromotionPrinter(process.stderr, logger);
+  signal.addEventListener('abort', () => server.stop());
   let activeHint: string | undefined;
   const timer = setInterval(() => {
     const { promotion, ha } = server.status();
-    printer.show(promotion);
+    printer?.show(promotion);
     if (ha?.role === 'standby') activeHint = describeActiveInstance(ha);
     if (activeHint !== undefined || (promotion !== undefined && hasEnded(promotion))) server.stop();
   }, POLL_MS);

@@ -44,7 +44,7 @@ export class PromotionPrinter implements Disposable {
     const isOpenToClients = complete !== undefined;
     // `complete` is set, to true or false, once clients can switch. Announce that only when it
     // happens during this command, not for a promotion that had finished earlier.
-    if (isOpenToClients && this.#wasOpenToClients === false)
+    if (isOpenToClients && this.#wasOpenToClients === false && !promotion.promoted_before)
       this.#printLine('Promotion complete. Switch clients to the destination now.');
     this.#wasOpenToClients = isOpenToClients;
     if (this.#screen.isTTY === true) this.#draw(promotion);

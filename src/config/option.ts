@@ -69,7 +69,7 @@ export const COMMANDS_USING = {
   all: COMMANDS,
   source: ['run', 'bootstrap', 'check', 'probe', 'leave', 'promote'],
   learner: ['run', 'bootstrap', 'leave', 'promote'],
-  standby: ['run', 'check', 'probe'],
+  standby: ['run', 'check', 'probe', 'promote'],
   peerTls: ['run', 'bootstrap', 'check', 'probe', 'leave', 'promote'],
   replication: ['run', 'bootstrap', 'promote'],
   destination: ['run', 'bootstrap', 'check', 'probe', 'promote', 'switchover'],

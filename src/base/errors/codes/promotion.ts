@@ -28,7 +28,7 @@ export const PROMOTION_ERRORS = {
     what: "The promotion was refused because the destination's data is incomplete.",
     why: "Nothing has been replicated yet, or a snapshot or large transaction is only partly written to the destination. In replica mode, the standby's members are down, lack entries, differ from the source or are out of space; the message says which.",
     action:
-      'If the source is up, keep `run` running until `etcd-syncer status` shows `replicating`, then promote. If the source is lost and this was a dry run, promote without --dry-run, which first completes the write if --data-dir holds the rest. If a real promotion is refused, choose one: restore the source\'s latest backup to a new cluster (consistent, but without later writes), or use the destination with missing and outdated keys ("Manual promotion" in docs/failover.md).',
+      "If the source is up, keep `run` running until `etcd-syncer status` shows `replicating`, then promote. If the source is lost and this was a dry run, promote without --dry-run, which first completes the write if --data-dir holds the rest. If a real promotion is refused, choose one: restore the source's latest backup to a new cluster (consistent, but without later writes), or use the destination with missing and outdated keys: stop etcd-syncer, and run `etcd-syncer promote --accept-loss --standby-only --accept-incomplete`.",
     actionIn: {
       replica:
         'If the message names another error code, follow its advice. If members of the standby are down, start them and repeat the command. If they are out of disk space, free some and restart etcd-syncer. If they cannot catch up, follow "Without etcd-syncer" in docs/replica-mode.md.',
@@ -74,6 +74,22 @@ export const PROMOTION_ERRORS = {
       'If you can wait, let clients use the source again. If `etcd-syncer status` lists a recent error, such as PEER_NOT_DIALED or SNAPSHOT_REFUSED, follow `etcd-syncer explain CODE`. With --source=watch and an idle source, write any replicated key there. When `status` shows `replicating`, stop the clients and repeat the command. If you cannot wait, save the missing writes with `etcdctl snapshot save FILE` at the source, and run `etcd-syncer promote --accept-loss`: the destination will not have them.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
+  },
+  PROMOTE_STANDBY_SERVED: {
+    what: '`promote --standby-only` was refused because a working etcd-syncer serves this standby.',
+    why: 'That instance may have writes that the standby lacks, and can tell whether the source is really down.',
+    action:
+      'Run `etcd-syncer promote --accept-loss` on its host, without --standby-only. If it cannot promote, stop every instance and repeat this command.',
+    effect: 'stops',
+    appliesTo: APPLIES.always,
+  },
+  PROMOTE_FENCE_FAILED: {
+    what: '`promote` stopped because --fence-command failed. The source may be partly fenced.',
+    why: 'The program could not be started, exited with a code other than 0, was interrupted, or ran for longer than --fence-timeout.',
+    action:
+      "Read the program's output above the error. It runs without a shell, arguments or terminal, so put a command line into an executable script. Repeat the command, or fence the source yourself and omit --fence-command.",
+    effect: 'stops',
+    appliesTo: APPLIES.always,
   },
   PROMOTE_STANDBY: {
     what: '`promote` reached a passive instance (a spare etcd-syncer process under --ha), which cannot promote the destination.',

@@ -1,0 +1,80 @@
+import { SyncerError } from '../base/errors/errors.ts';
+import { required } from '../base/util/required.ts';
+import type { Context } from '../config/context.ts';
+import type { Promotion } from '../server/promotion/queue.ts';
+import type { PromotionRequest, PromotionStatus } from '../server/promotion/types.ts';
+import type { PromotionMethod } from './promote-fence.ts';
+import { statusToReport } from './promote-report.ts';
+import { PromotionPrinter } from './promotion-printer.ts';
+
+const PRINT_MS = 50;
+
+/** A promotion that needs neither a running etcd-syncer nor its data. */
+interface StandalonePromotion extends Pick<Promotion, 'status' | 'cancel'> {
+  /** Reports a refusal or failure in `status.error`, or rejects if there is no status to show. */
+  run(signal: AbortSignal): Promise<void>;
+}
+
+export interface StandbyOnlyFlags {
+  readonly clusterId?: bigint;
+  readonly acceptIncomplete?: boolean;
+}
+
+/** `promote --standby-only`, which runs in this process and uses only the standby. */
+export function fromStandby(
+  context: Context,
+  flags: StandbyOnlyFlags,
+  signal: AbortSignal,
+): PromotionMethod {
+  return {
+    mayCompleteCopy: false,
+    assess: request => run(createPromotion(context, request, flags), signal),
+    promote: async request => {
+      const promotion = createPromotion(context, request, flags);
+      using printer = new PromotionPrinter(process.stderr, context.logger);
+      printer.show(promotion.status);
+      const timer = setInterval(() => printer.show(promotion.status), PRINT_MS);
+      const status = await run(promotion, signal).finally(() => clearInterval(timer));
+      printer.show(status);
+      return statusToReport(status, {}, request.dryRun);
+    },
+  };
+}
+
+function createPromotion(
+  context: Context,
+  request: PromotionRequest,
+  flags: StandbyOnlyFlags,
+): StandalonePromotion {
+  if (!request.acceptLoss) {
+    const text =
+      '--standby-only needs --accept-loss, because the standby cannot tell which writes it lacks';
+    throw new SyncerError('CONFIG_INVALID', text);
+  }
+  if (context.config.mode === 'replica') {
+    if (flags.clusterId !== undefined || flags.acceptIncomplete === true) {
+      const text = '--cluster-id and --accept-incomplete apply only to --mode=mirror';
+      throw new SyncerError('CONFIG_INVALID', text);
+    }
+    throw new SyncerError('CONFIG_INVALID', '--standby-only does not support --mode=replica');
+  }
+
+  throw new SyncerError('CONFIG_INVALID', '--standby-only does not support --mode=mirror');
+}
+
+/** An interrupt cancels the promotion or, if it is too late for that, leaves it to be resumed. */
+async function run(promotion: StandalonePromotion, signal: AbortSignal): Promise<PromotionStatus> {
+  const stopped = new AbortController();
+  const interrupt = (): void => {
+    const text = 'interrupted before the promotion had finished: run the same command again';
+    if (!promotion.cancel()) stopped.abort(new SyncerError('INTERRUPTED', text));
+  };
+  signal.throwIfAborted();
+  signal.addEventListener('abort', interrupt);
+  try {
+    await promotion.run(stopped.signal);
+  } finally {
+    signal.removeEventListener('abort', interrupt);
+  }
+  return required(promotion.status, "the promotion's status");
+}
