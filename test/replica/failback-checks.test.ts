@@ -27,7 +27,7 @@ function standbyOf(context: ReturnType<typeof newContext>, commit: number, isLea
     disconnect: nothing,
     log: { lastIndex: 50 },
     link: { node: { commit }, leaderCommit: { rate: 0, msSinceCaughtUp: 0 }, members: [] },
-    clientPorts: {},
+    clientPorts: { members: [] },
     cluster: { virtual: [{ id: 1n, peerUrls: ['http://127.0.0.1:2391'] }] },
     hashes: { highestRevision: async () => 20 },
     node: {

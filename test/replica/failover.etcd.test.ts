@@ -4,8 +4,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3, type IOptions } from 'etcd3';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
+import { EtcdCluster } from '../kit/cluster.ts';
 import { Program } from '../kit/program.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
+import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
 
 /* After a failover, no client of the standby keeps a write that was lost. */
@@ -24,9 +26,9 @@ async function startReplicating(size: number): Promise<ReplicaPair> {
   return pair;
 }
 
-async function failOver(pair: ReplicaPair): Promise<string> {
+async function failOver(pair: ReplicaPair, ...flags: string[]): Promise<string> {
   await pair.source.members[0]?.stop('SIGKILL');
-  await using command = new Program(['promote', '--accept-loss', ...pair.operatorArgs]);
+  await using command = new Program(['promote', '--accept-loss', ...flags, ...pair.operatorArgs]);
   await command.exited();
   return command.stdout + command.stderr;
 }
@@ -109,6 +111,31 @@ test.concurrent('watches are cancelled when etcd-syncer logs in with a password'
   expect(await failOver(pair)).not.toContain('could not cancel');
   await watches.cancelled();
 });
+
+test.concurrent.each([{ keeps: false }, { keeps: true }])(
+  'a watch mirror of the standby survives its failover (--keep-watches: $keeps)',
+  async ({ keeps }) => {
+    await using pair = await startReplicating(1);
+    await using copy = await EtcdCluster.start({ programs, size: 1 });
+    await using mirror = await Syncer.create([
+      '--source=watch',
+      `--source-endpoints=${pair.members[0]?.clientUrl}`,
+      `--dest-endpoints=${copy.endpoints.join()}`,
+    ]);
+    mirror.start();
+    await mirror.until(({ phase }) => phase === 'replicating');
+    using _watches = await watchAll(pair);
+
+    const output = await failOver(pair, ...(keeps ? ['--keep-watches'] : []));
+    expect(output.includes("restart the standby's clients")).toBe(keeps);
+    expect(pair.syncer.output.includes('cancel its open watches')).toBe(!keeps);
+    await expectServing(pair);
+    const read = () => copy.etcdctl(['get', 'a', 'c']);
+    const hasStopped = () => mirror.output.includes('SOURCE_HISTORY_DIVERGED');
+    await until(async () => hasStopped() || (await read()).includes('b'), 'the mirror');
+    expect([hasStopped(), await read()]).toEqual([false, 'a\n1\nb\n2\n']);
+  },
+);
 
 test.concurrent('a standby without watches gets no snapshot', async () => {
   await using pair = await startReplicating(1);

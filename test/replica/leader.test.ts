@@ -323,6 +323,15 @@ describe('after a failover, the log restarts with a snapshot of the standby', ()
     expect(next.events).toEqual(['leading']);
   });
 
+  test('unless the watches are kept, which a restart remembers', () => {
+    const { standby, life: instance, directory } = settled();
+    instance.take(instance.leader.endReplication(1_000, true));
+    instance.write();
+    standby.instances = [];
+    const { leader } = standby.start(directory);
+    expect([leader.revisionsToSkip, leader.isResetDue]).toEqual([1_000, false]);
+  });
+
   test('which is still due if the process dies before recording it', () => {
     const { standby, life: instance, directory } = closed();
     instance.take(instance.leader.decideReset(true));

@@ -22,6 +22,7 @@ class CaughtUpStandby implements Promotable {
   readonly clusterId = 1n;
   readonly members = ['http://10.1.0.1:2380'];
   readonly silentMs = 0;
+  waitingMs = 0;
   readonly received = 50;
   readonly committed = 50;
   readonly confirmed = 50;
@@ -49,7 +50,7 @@ class CaughtUpStandby implements Promotable {
     this.isLeading = isLeading;
   }
 
-  async readIndex(): Promise<number | undefined> {
+  async readIndex(_timeoutMs: number): Promise<number | undefined> {
     this.#answers -= 1;
     return this.#answers < 0 ? undefined : this.committed;
   }
@@ -59,6 +60,7 @@ class CaughtUpStandby implements Promotable {
   }
 
   problems: Problem[] = [];
+  isSourceRunning = async () => false;
   proveReady = async () => this.problems;
   lastDirectWrite = async () => this.directWrite;
   clientStreams = async () => this.streams;
@@ -120,13 +122,38 @@ test.each([1, 2])('a source that dies after %i answers counts as lost', async an
   expect(lost.done).toContain('end without a source');
 });
 
+test.each([
+  { source: 'has long been silent', silentMs: 15_000, waits: [750] },
+  { source: 'has just fallen silent', silentMs: 2_000, waits: [3_000] },
+  { source: 'is electing a leader', silentMs: 15_000, isRunning: true, waits: [750, 4_250] },
+  { source: 'sends a heartbeat', silentMs: 15_000, sends: true, waits: [750, 4_250] },
+  { source: 'must not be lost', silentMs: 15_000, isPlanned: true, waits: [5_000] },
+])('the wait for a source that $source', async row => {
+  const standby = new CaughtUpStandby(0);
+  const waits: number[] = [];
+  standby.waitingMs = row.silentMs;
+  standby.isSourceRunning = async () => row.isRunning === true;
+  standby.readIndex = async timeoutMs => {
+    waits.push(timeoutMs);
+    standby.waitingMs = row.sends ? 0 : standby.waitingMs + timeoutMs;
+    return undefined;
+  };
+  await promote(standby, !row.isPlanned);
+  expect(waits).toEqual(row.waits);
+});
+
+test('a refusal without a leader does not report the whole log as not applied', async () => {
+  const standby = Object.assign(new CaughtUpStandby(0, false), { confirmed: 0 });
+  expect(await promote(standby)).toMatchObject({ step: 'refused', unapplied: 0 });
+});
+
 test('removing the learner does not wait long for a source that was already silent', async () => {
   const [answering, silent] = [new CaughtUpStandby(3), new CaughtUpStandby(0)];
   const resumed = Object.assign(new CaughtUpStandby(0), { hasEndedReplication: true });
   for (const standby of [answering, silent, resumed]) await promote(standby, true);
   expect([answering, silent, resumed].map(({ done }) => done.at(-1))).toEqual([
     'leave within 15000 ms',
-    'leave within 1000 ms',
+    'leave within 100 ms',
     'leave within 15000 ms',
   ]);
 });
@@ -214,7 +241,8 @@ test("an unreachable member does not hide the other members' keepalive streams",
 test('--accept-loss skips revisions for a slow writer at the source', async () => {
   const standby = new CaughtUpStandby(3);
   standby.directWrite = writtenAgo(10);
-  expect(await promote(standby, true)).toMatchObject({ step: 'done', complete: false });
+  const warnings = [{}, { text: expect.stringMatching(/later writes will be lost$/) }];
+  expect(await promote(standby, true)).toMatchObject({ step: 'done', complete: false, warnings });
   expect(standby.revision).toBe(1_020);
 });
 

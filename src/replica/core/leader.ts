@@ -10,6 +10,7 @@ import { LogMap } from './log-map.ts';
 import { PendingReads } from './pending-reads.ts';
 import type { Progress } from './progress.ts';
 import { PromotionState } from './promotion-state.ts';
+import { resetIndexAfter } from './skip-revisions.ts';
 import { lastTermOf, leadershipOf } from './terms.ts';
 import type {
   Batch,
@@ -335,9 +336,10 @@ export class Leader {
    * record is on disk.
    *
    * @param revisionsToSkip how many revisions to skip afterwards with `addRevisionSkips`
+   * @param keepWatches true if no reset is to follow them
    */
-  endReplication(revisionsToSkip = 0): LeaderReady {
-    this.#promotion.requestEnd(revisionsToSkip);
+  endReplication(revisionsToSkip = 0, keepWatches = false): LeaderReady {
+    this.#promotion.requestEnd(revisionsToSkip, keepWatches);
     this.#requestNextRecord();
     return this.#ready();
   }
@@ -667,7 +669,7 @@ export class Leader {
   #reset(): void {
     const term = this.#nextTerm();
     if (term === undefined) return;
-    const base = { index: this.lastIndex + 1, term };
+    const base = { index: resetIndexAfter(this.lastIndex), term };
     this.#promotion.markReset(base.index);
     this.#replaceLog(
       LogMap.afterSnapshot(base, this.#lastMapped),

@@ -16,6 +16,7 @@ export interface PromotionRecord {
   /**
    * True from the start of a failover until the watches that are open at the standby have been
    * cancelled, or it was decided not to. Their clients may have seen writes that are now lost.
+   * If absent, it is true while revisions are owed.
    */
   readonly isResetDue?: boolean;
   /**
@@ -46,10 +47,10 @@ export class PromotionState {
     this.resetIndex = resetIndex;
   }
 
-  requestEnd(owed: number): void {
+  requestEnd(owed: number, keepWatches: boolean): void {
     this.wantsEnd = true;
     this.owed = owed;
-    this.isResetDue = owed > 0;
+    this.isResetDue = owed > 0 && !keepWatches;
   }
 
   markReset(index: number): void {
@@ -68,7 +69,7 @@ export class PromotionState {
     return {
       ended,
       ...(owed > 0 && { owed }),
-      ...(isResetDue && { isResetDue }),
+      ...((isResetDue || owed > 0) && { isResetDue }),
       ...(resetIndex !== undefined && { resetIndex }),
     };
   }

@@ -14,6 +14,8 @@ import { Writer } from '../../etcd/wire/cursor.ts';
 const MIN_SKIPPED_REVISIONS = 1_000;
 /** The maximum number of revisions to skip. Members apply this many in a few seconds. */
 export const MAX_SKIPPED_REVISIONS = 100_000;
+/** The snapshot that cancels the standby's watches skips this many more (seeding/watch-reset.ts). */
+export const RESET_REVISIONS = MAX_SKIPPED_REVISIONS;
 /**
  * The user for the requests built here, in case auth is enabled. The highest possible auth revision
  * is never rejected as stale.
@@ -44,6 +46,14 @@ export function estimateLostRevisions(rate = 0, silentSeconds = 0): LostRevision
   };
 }
 
+/**
+ * Returns the raft index of the snapshot that cancels the watches. It raises the index as far as the
+ * revision, because a watch source takes a revision that outruns the index for a restored backup.
+ */
+export function resetIndexAfter(lastIndex: number): number {
+  return lastIndex + RESET_REVISIONS;
+}
+
 export interface SourceAlarms {
   /** The source's members, which may have raised a NOSPACE alarm. */
   readonly sourceMembers: readonly bigint[];
@@ -67,7 +77,8 @@ export function skipRevisions(options: SkipRevisionsOptions): readonly Uint8Arra
   const { count, revision, key, requestId } = options;
   const request = (field: number, body: Uint8Array): Uint8Array => asRoot(field, body, requestId());
   const keyRequest = new Writer().bytesField(1, key).finish();
-  const puts = Array.from({ length: count - 1 }, () => request(PUT, keyRequest));
+  // No member waits for these requests, so they can share an ID, and are encoded only once.
+  const puts = new Array<Uint8Array>(count - 1).fill(request(PUT, keyRequest));
   const compaction = new Writer().uintField(1, revision + count).finish();
   return [
     ...clearNoSpace(options),

@@ -1,6 +1,7 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
-import { untilAborted } from '../../base/util/pause.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
+import { untilAborted, withTimeout } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { Context } from '../../config/context.ts';
 import { readHeader } from '../../etcd/client/header.ts';
@@ -8,6 +9,7 @@ import type { ClientStreams } from '../../mirror/source/database-sizes.ts';
 import { countWrites } from '../../sources/raft/late-writes.ts';
 import { removeLearner } from '../../sources/raft/remove-learner.ts';
 import { requestId } from '../../sources/raft/request-id.ts';
+import { peerUrl } from '../../transport/peer-http.ts';
 import { makePromotionDurable } from '../adoption/adopter.ts';
 import { encodePromotionMark } from '../cluster/promotion-mark.ts';
 import type { Problem } from '../core/readiness.ts';
@@ -26,6 +28,7 @@ import { CLIENT_WRITES, type DirectWrite } from '../session/direct-writes.ts';
 import type { TransferOptions } from '../session/leader-steps.ts';
 import type { ReplicaSession } from '../session/session.ts';
 import type { Promotable } from './promotion.ts';
+import { readRevisionAfter } from './standby-revision.ts';
 
 const FAILURE_CHECK_MS = 250;
 
@@ -62,6 +65,11 @@ export class PromotableStandby implements Promotable {
 
   get silentMs(): number | undefined {
     return this.#session.link.silentMs;
+  }
+
+  get waitingMs(): number {
+    const { isDisconnected, link } = this.#session;
+    return isDisconnected ? Number.POSITIVE_INFINITY : link.waitingMs;
   }
 
   get received(): number {
@@ -148,6 +156,17 @@ export class PromotableStandby implements Promotable {
     return await this.#session.link.readIndex(timeoutMs, signal);
   }
 
+  async isSourceRunning(timeoutMs: number, signal: AbortSignal): Promise<boolean> {
+    const { link, options } = this.#session;
+    const { http } = options.source;
+    const deadline = withTimeout(signal, timeoutMs);
+    const probes = link.dialedMembers
+      .filter(({ isLearner }) => !isLearner)
+      .map(async member => await http.get(peerUrl(await http.urlOf(member), '/version')));
+    const results = await Promise.allSettled(probes.map(probe => orAborted(probe, deadline)));
+    return results.filter(({ status }) => status === 'fulfilled').length > probes.length / 2;
+  }
+
   async writesAfter(index: number): Promise<number | undefined> {
     // Before replication ends, a revoke may just be a lease expiring. Afterwards the standby misses
     // it whatever its cause, so it counts.
@@ -179,7 +198,9 @@ export class PromotableStandby implements Promotable {
   }
 
   async standbyRevision(): Promise<number> {
-    return await this.#session.hashes.highestRevision();
+    const { clientPorts, node, hashes } = this.#session;
+    const revision = await readRevisionAfter(this.#context, clientPorts, node.leader.lastIndex);
+    return revision ?? (await hashes.highestRevision());
   }
 
   async hasCorruptAlarm(): Promise<boolean> {
@@ -205,12 +226,14 @@ export class PromotableStandby implements Promotable {
   async endReplication(
     isSourceLost: boolean,
     signal: AbortSignal,
+    keepWatches = false,
   ): Promise<LostRevisions | undefined> {
     if (isSourceLost && !this.isLeading) await this.#disconnect();
     const lost = isSourceLost ? await this.#lostRevisions() : undefined;
     await this.#session.node.promotion.end(
       lost?.skipped ?? 0,
       AbortSignal.any([signal, this.#session.ended]),
+      keepWatches,
     );
     return lost;
   }
@@ -258,8 +281,9 @@ export class PromotableStandby implements Promotable {
       ((await reading?.index) ?? Number.POSITIVE_INFINITY) <= (this.endedAt ?? 0);
     if (reading !== undefined && isReplicated)
       await this.#storeCommonRevision(() => reading.revision);
+    // A request to the client API continues after the timeout, and may still succeed.
     const isRemoved = this.#session.isDisconnected
-      ? await removeLearner(this.#context, learner).then(
+      ? await orAborted(removeLearner(this.#context, learner), withTimeout(signal, timeoutMs)).then(
           () => true,
           () => false,
         )

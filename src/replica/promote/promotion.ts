@@ -3,9 +3,9 @@ import type { Logger } from '../../base/logger.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, withTimeout } from '../../base/util/pause.ts';
 import { formatCount } from '../../base/util/units.ts';
-import { quote } from '../../etcd/wire/describe.ts';
 import type { ClientStreams } from '../../mirror/source/database-sizes.ts';
 import type { Promotion } from '../../server/promotion/queue.ts';
+import { SOURCE_TIMEOUT_MS, sourceWaitMs } from '../../server/promotion/source-wait.ts';
 import type {
   PromotionIssue,
   PromotionRequest,
@@ -16,17 +16,11 @@ import type { Phase } from '../../server/status/phase.ts';
 import { describeProblem, describeProblems, type Problem } from '../core/readiness.ts';
 import type { LostRevisions } from '../core/skip-revisions.ts';
 import type { DirectWrite } from '../session/direct-writes.ts';
+import { assessSourceUse, describeWrite } from './source-use.ts';
 
-const READ_INDEX_TIMEOUT_MS = 5_000;
 const ALARM_TIMEOUT_MS = 2_000;
 /** How long the source must go without direct writes before a switchover. */
 const QUIET_MS = 1_000;
-/**
- * A direct write this recent means that a client still uses the source. An idle kube-apiserver
- * writes every 10 s.
- */
-export const RECENT_WRITE_MS = 30_000;
-const MAX_KEY_CHARACTERS = 80;
 /** How long the members may take to catch up before the promotion is refused. */
 const CATCH_UP_TIMEOUT_MS = 30_000;
 /** How long to wait for lagging members once a majority has caught up. */
@@ -39,10 +33,10 @@ const HELD_STRAGGLER_MS = 200;
 /** Timeout for removing the learner from the source. */
 const REMOVAL_TIMEOUT_MS = 15_000;
 /**
- * The shorter timeout for a source that has just failed to respond: operators switch their clients
- * only when `promote` exits.
+ * The shorter timeout for a source that has just failed to respond, because a script switches the
+ * clients only when `promote` exits.
  */
-const OFFLINE_REMOVAL_TIMEOUT_MS = 1_000;
+const OFFLINE_REMOVAL_TIMEOUT_MS = 100;
 
 /**
  * The view of the standby and the source that a promotion needs. The methods are listed in the
@@ -54,6 +48,8 @@ export interface Promotable {
   /** The peer URLs of the standby's etcd members. */
   readonly members: readonly string[];
   readonly silentMs: number | undefined;
+  /** For how long the learner has listened without a message; Infinity if it has given up. */
+  readonly waitingMs: number;
   readonly received: number;
   readonly committed: number;
   /** The last source entry that a majority of the standby has. */
@@ -91,6 +87,8 @@ export interface Promotable {
   /** Stores what a later failback needs, as far as it is known already. Never rejects. */
   prepareFailback(): Promise<void>;
   readIndex(timeoutMs: number, signal: AbortSignal): Promise<number | undefined>;
+  /** True if most of the source's voters respond at their peer ports in time. Never rejects. */
+  isSourceRunning(timeoutMs: number, signal: AbortSignal): Promise<boolean>;
   /** Counts the direct writes to the source after `index`; undefined if they cannot be counted. */
   writesAfter(index: number): Promise<number | undefined>;
   lastDirectWrite(): Promise<DirectWrite | undefined>;
@@ -98,7 +96,7 @@ export interface Promotable {
   /** See `Readiness.prove`. */
   proveReady(signal: AbortSignal): Promise<readonly Problem[]>;
   sourceRevision(): Promise<number>;
-  /** Members may have to read all their keys to answer this. */
+  /** If their client ports are unreachable, members have to read all their keys to answer this. */
   standbyRevision(): Promise<number>;
   /** Rejects if the standby's client ports are unreachable. */
   hasCorruptAlarm(): Promise<boolean>;
@@ -112,7 +110,11 @@ export interface Promotable {
    * @param isSourceLost true if the source may have issued revisions that were never replicated.
    *   They will be skipped, and the estimate is returned.
    */
-  endReplication(isSourceLost: boolean, signal: AbortSignal): Promise<LostRevisions | undefined>;
+  endReplication(
+    isSourceLost: boolean,
+    signal: AbortSignal,
+    keepWatches?: boolean,
+  ): Promise<LostRevisions | undefined>;
   /** Resolves once a real member leads, and the virtual members have been removed. */
   transferLeadership(signal: AbortSignal): Promise<void>;
   /**
@@ -135,7 +137,7 @@ export interface ReplicaPromotionOptions {
  * use the standby see a pause of a few tenths of a second.
  *
  * If source writes may be lost, the standby also skips the revisions that those writes may have
- * used, and cancels its clients' watches.
+ * used, and cancels its clients' watches, except with --keep-watches.
  */
 export class ReplicaPromotion implements Promotion {
   readonly request: PromotionRequest;
@@ -189,7 +191,7 @@ export class ReplicaPromotion implements Promotion {
     const { received, committed, confirmed, silentMs, clusterId } = standby;
     const isComplete = this.#missedWrites === 0 && !this.#hasDirectWrites;
     // A failover that begins with an election sends the members the whole local log.
-    const willSendAll = this.request.dryRun && !standby.isLeading && standby.hasCompleteLog;
+    const willSendAll = !this.isRecorded && !standby.isLeading && standby.hasCompleteLog;
     return {
       step: this.#step,
       dry_run: this.request.dryRun,
@@ -234,6 +236,9 @@ export class ReplicaPromotion implements Promotion {
         `only ${formatCount(skipped)} revisions were skipped, but the source may have issued ${formatCount(skipped + excess)} if it kept serving: restart all clients that cache revisions`,
       watchResetFailure !== undefined &&
         `could not cancel the watches that were open at the standby (${watchResetFailure}), and they may have seen lost writes: restart the standby's clients, API servers first`,
+      skipped > 0 &&
+        this.request.keepWatches === true &&
+        "--keep-watches leaves the standby's watches open, and their clients may have seen lost writes: restart the standby's clients, API servers first",
       ...this.#extraWarnings,
     ];
     return texts.filter(text => text !== false).map(text => ({ text }));
@@ -273,6 +278,7 @@ export class ReplicaPromotion implements Promotion {
         this.#lostRevisions = await standby.endReplication(
           !this.#isSourceReachable || this.#hasDirectWrites,
           until,
+          this.request.keepWatches,
         );
         // Log the warnings now. After a crash, the process that resumes the promotion would not
         // know them.
@@ -391,7 +397,7 @@ export class ReplicaPromotion implements Promotion {
   async #drain(signal: AbortSignal): Promise<void> {
     const { standby } = this.#options;
     const { acceptLoss, dryRun } = this.request;
-    const first = await standby.readIndex(READ_INDEX_TIMEOUT_MS, signal);
+    const first = await this.#askSource(signal);
     this.#isSourceReachable = first !== undefined;
     if (first === undefined && !acceptLoss) {
       const text = 'the source did not respond with its commit index';
@@ -413,10 +419,10 @@ export class ReplicaPromotion implements Promotion {
     if (!acceptLoss) await this.#requireReady(signal);
     // From here on, writes from the standby's clients are held.
     if (!dryRun) standby.holdWrites();
-    const second = await standby.readIndex(READ_INDEX_TIMEOUT_MS, signal);
+    const second = await standby.readIndex(SOURCE_TIMEOUT_MS, signal);
     if (second !== undefined) await this.#waitForIndex(second, HELD_STRAGGLER_MS, signal);
     const reading = this.#readRevision(() => standby.sourceRevision());
-    const last = await standby.readIndex(READ_INDEX_TIMEOUT_MS, signal);
+    const last = await standby.readIndex(SOURCE_TIMEOUT_MS, signal);
     if (second === undefined || last === undefined) {
       // The source may have acknowledged more writes since its first response.
       this.#isSourceReachable = false;
@@ -430,6 +436,22 @@ export class ReplicaPromotion implements Promotion {
     // Clients are waiting, so limit this wait: the source's client port may be unreachable even
     // though its peer port works.
     await Promise.race([reading, pause(HELD_STRAGGLER_MS, signal)]);
+  }
+
+  /**
+   * Returns the source's commit index, or undefined if it is down. A failover counts earlier silence
+   * towards the timeout, unless the source shows that it may be about to respond.
+   */
+  async #askSource(signal: AbortSignal): Promise<number | undefined> {
+    const { standby } = this.#options;
+    if (!this.request.acceptLoss) return await standby.readIndex(SOURCE_TIMEOUT_MS, signal);
+    const waitMs = sourceWaitMs(standby.waitingMs);
+    // Members that have just returned send nothing until they have reconnected and elected a leader.
+    const isRunning = standby.isSourceRunning(waitMs, signal);
+    const index = await standby.readIndex(waitMs, signal);
+    if (index !== undefined) return index;
+    const mayRespond = standby.waitingMs < waitMs || (await isRunning);
+    return mayRespond ? await standby.readIndex(sourceWaitMs(waitMs), signal) : undefined;
   }
 
   /** Throws PROMOTE_INCONSISTENT unless the standby has the source's data, and can serve it. */
@@ -472,33 +494,15 @@ export class ReplicaPromotion implements Promotion {
       standby.lastDirectWrite(),
       standby.clientStreams(),
     ]);
-    const reasons: string[] = [];
-    const agoMs = performance.now() - (write?.atMs ?? Number.NEGATIVE_INFINITY);
-    if (agoMs < RECENT_WRITE_MS && !this.#hasDirectWrites) {
-      const text = `a client wrote directly to the source ${Math.round(agoMs / 1_000)} s ago (${describeWrite(write)})`;
-      // Without forwarding this is only a warning: clients must use the source until just before
-      // the promotion, and any wait is downtime.
-      if (!standby.forwardsWrites)
-        this.#extraWarnings.push(`${text}: make sure that it has stopped`);
-      else
-        reasons.push(
-          `${text}: move it to the standby, and try again ${RECENT_WRITE_MS / 1_000} s after its last write`,
-        );
-    }
-    if (streams.isPartial) {
-      this.#extraWarnings.push(
-        'could not read /metrics from a source member, so its open client streams are unknown: stop the source after the promotion',
-      );
-    }
-    if (streams.keepalives > 0) {
-      reasons.push(
-        `clients are still renewing leases at the source (open keepalive streams: ${streams.keepalives}), so a lock could end up with two holders: close their connections`,
-      );
-    } else if (streams.watches > 0) {
-      this.#extraWarnings.push(
-        `clients are still watching the source (open streams: ${streams.watches}) and will miss all later changes: close their connections, or stop the source`,
-      );
-    }
+    const { reasons, warnings } = assessSourceUse({
+      // Writes during QUIET_MS have a warning of their own.
+      write: this.#hasDirectWrites ? undefined : write,
+      streams,
+      forwardsWrites: standby.forwardsWrites,
+      acceptLoss: this.request.acceptLoss,
+      nowMs: performance.now(),
+    });
+    this.#extraWarnings.push(...warnings);
     if (reasons.length === 0) return;
     if (!this.request.acceptLoss) {
       throw this.#recordBlocker(new SyncerError('PROMOTE_SOURCE_WRITTEN', reasons.join('; ')));
@@ -563,9 +567,4 @@ export class ReplicaPromotion implements Promotion {
     this.#blockers = [{ code: error.code, text: error.message }];
     return error;
   }
-}
-
-function describeWrite(write: DirectWrite | undefined): string {
-  if (write?.key === undefined) return write?.kind ?? 'unknown';
-  return `key ${quote(write.key.slice(0, MAX_KEY_CHARACTERS))}`;
 }

@@ -2,6 +2,7 @@ import { createReadStream } from 'node:fs';
 import { z } from 'zod';
 import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
 import { replaceFile } from '../../base/util/files.ts';
+import { mapRepeats } from '../../base/util/map-repeats.ts';
 import { HEX_ID, NATURAL, validItems } from '../../base/util/stored-json.ts';
 import { LogMap, type Span } from '../core/log-map.ts';
 import { isLogin, isQuery } from '../core/proposal.ts';
@@ -217,7 +218,9 @@ export async function writeRecord(
       record,
     },
     (key, value) =>
-      key === 'own' ? value.map((data: Uint8Array) => redactLogin(data).toString('base64')) : value,
+      key === 'own'
+        ? mapRepeats(value, (data: Uint8Array) => redactLogin(data).toString('base64'))
+        : value,
   );
   try {
     await replaceFile(path, `${text}\n`);

@@ -5,12 +5,12 @@ import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
 import { syncDirectory } from '../../base/util/files.ts';
 import { requireFreeSpace } from '../../base/util/files.ts';
-import { pause } from '../../base/util/pause.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { saveSnapshot } from '../../mirror/source/save-snapshot.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
-import { MAX_SKIPPED_REVISIONS } from '../core/skip-revisions.ts';
+import { RESET_REVISIONS } from '../core/skip-revisions.ts';
+import { readMetricAfter } from '../peer/applied-metrics.ts';
 import {
   type ClientPort,
   ClientPorts,
@@ -20,8 +20,7 @@ import {
 } from '../peer/client-ports.ts';
 import type { SnapshotSender } from './snapshot-sender.ts';
 
-const POLL_MS = 50;
-/** Give up on a member that applies no entry, or sends no snapshot data, for this long. */
+/** Give up on a member that sends no snapshot data for this long. */
 const STALLED_MS = 10_000;
 const WATCHERS_METRIC = 'etcd_debugging_mvcc_watcher_total';
 
@@ -97,7 +96,7 @@ export class WatchReset {
     }
   }
 
-  /** Sends the saved snapshot to a member. */
+  /** Sends the saved snapshot to a member. `resetIndexAfter` gives the position's index. */
   async send(to: Member, position: Position, term: number): Promise<void> {
     const { file, sender, clusterVersion } = this.#options;
     await using snapshot = await SnapshotFile.open(file, 'known');
@@ -106,7 +105,7 @@ export class WatchReset {
       members: [...membership.members.values()],
       clusterVersion: membership.clusterVersion || clusterVersion(),
       position,
-      compactedAt: revision + MAX_SKIPPED_REVISIONS,
+      compactedAt: revision + RESET_REVISIONS,
     };
     await sender.send(file, identity, to, term);
   }
@@ -124,7 +123,9 @@ export class WatchReset {
     signal: AbortSignal,
   ): Promise<number | undefined> {
     try {
-      return await countWatchesAfter(port, index, signal);
+      if (port === undefined)
+        throw new SyncerError('STANDBY_UNREACHABLE', 'none of its client URLs is reachable');
+      return await readMetricAfter(port, index, WATCHERS_METRIC, signal);
     } catch (error) {
       if (signal.aborted) return undefined;
       const fields = { member: member.id.toString(16), reason: errorText(error) };
@@ -166,34 +167,4 @@ export class WatchReset {
       await rm(saved, { force: true });
     }
   }
-}
-
-/** Waits until a member has applied entry `index`, then counts its watches. */
-async function countWatchesAfter(
-  port: ClientPort | undefined,
-  index: number,
-  signal: AbortSignal,
-): Promise<number> {
-  if (port === undefined) {
-    throw new SyncerError('STANDBY_UNREACHABLE', 'none of its client URLs is reachable');
-  }
-  let [progress, advancedMs] = [0, performance.now()];
-  while (performance.now() - advancedMs < STALLED_MS) {
-    const metrics = await port.metrics();
-    const applied = metrics.value('etcd_server_proposals_applied_total') ?? 0;
-    if (applied >= index) {
-      // A /metrics page is not a consistent view, so fetch it again to get a count from after the
-      // index.
-      const count = (await port.metrics()).value(WATCHERS_METRIC);
-      if (count !== undefined) return count;
-      throw new SyncerError('STANDBY_UNREACHABLE', `its /metrics page has no ${WATCHERS_METRIC}`);
-    }
-    // The applied index moves only after a whole batch of entries, but the revision moves with
-    // each. Either counts as progress.
-    const now = applied + (metrics.value('etcd_debugging_mvcc_current_revision') ?? 0);
-    if (now > progress) [progress, advancedMs] = [now, performance.now()];
-    await pause(POLL_MS, signal);
-  }
-  const text = `it has not applied entry ${index}, and made no progress for ${STALLED_MS / 1_000} s`;
-  throw new SyncerError('STANDBY_UNREACHABLE', text);
 }

@@ -63,9 +63,10 @@ export class LeaderSteps {
    * Ends replication for good. Later client writes wait for the standby's own leader.
    *
    * @param revisionsToSkip how many revisions `skipRevisions` must skip before those writes
+   * @param keepWatches true if `resetWatches` is to do nothing, also in a later process
    */
-  async end(revisionsToSkip: number, signal: AbortSignal): Promise<void> {
-    this.#host.handleReady(this.#leader.endReplication(revisionsToSkip));
+  async end(revisionsToSkip: number, signal: AbortSignal, keepWatches = false): Promise<void> {
+    this.#host.handleReady(this.#leader.endReplication(revisionsToSkip, keepWatches));
     await this.#host.stepped.until(() => this.#leader.hasEndedReplication, { signal });
   }
 

@@ -1,5 +1,6 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { EMPTY_BYTES } from '../../base/model/bytes.ts';
+import { mapRepeats } from '../../base/util/map-repeats.ts';
 import { Reader, WireError } from '../../etcd/wire/cursor.ts';
 import { decodeCompaction } from '../../etcd/wire/requests/kv.ts';
 import { type Entry, EntryType } from '../../etcd/wire/types.ts';
@@ -46,7 +47,7 @@ export class RunReader {
   async read(run: Run): Promise<readonly Uint8Array[] | undefined> {
     if (run.kind === 'own') {
       if (run.type !== EntryType.Normal) return run.data;
-      return run.data.map(data => (this.#isSafeToSend(data) ? data : EMPTY_BYTES));
+      return mapRepeats(run.data, data => (this.#isSafeToSend(data) ? data : EMPTY_BYTES));
     }
     const { log } = this.#options;
     if (run.from <= log.base.index) return undefined;
