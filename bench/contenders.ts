@@ -224,6 +224,7 @@ export async function addedMemberIds(source: EtcdCluster): Promise<string[]> {
 }
 
 async function removeAddedMembers(source: EtcdCluster): Promise<void> {
+  if (!source.members.some(member => member.isRunning)) return;
   for (const id of await addedMemberIds(source))
     await changeMembership(() => source.etcdctl(['member', 'remove', id]));
 }

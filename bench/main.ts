@@ -12,6 +12,7 @@ import { bootstrap } from './scenarios/bootstrap.ts';
 import { catchUp } from './scenarios/catch-up.ts';
 import { clientLatency } from './scenarios/client-latency.ts';
 import { endurance } from './scenarios/endurance.ts';
+import { failover } from './scenarios/failover.ts';
 import { growth } from './scenarios/growth.ts';
 import { kubernetes } from './scenarios/kubernetes.ts';
 import { micro } from './scenarios/micro.ts';
@@ -36,6 +37,7 @@ const SCENARIOS: readonly Scenario[] = [
   kubernetes,
   clientLatency,
   replicaSeeding,
+  failover,
   endurance,
   sourceLoad,
   wan,
