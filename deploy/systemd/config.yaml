@@ -17,6 +17,8 @@ peer-key-file: /etc/etcd-syncer/tls/peer.key
 dest-key: /etc/etcd-syncer/tls/dest.key
 # Must match the unit's --data-dir, so that `status`, `promote`, `leave` and `auth` find the service's data.
 data-dir: /var/lib/etcd-syncer
+# Stay up after a promotion, to save the writes that only the old source has, and to report if it accepts more.
+after-promote: true
 # The token for admin requests over HTTP. The service gets a copy through operators.conf.
 http-token-file: /etc/etcd-syncer/http-token
 # With `ha: true`, use an address that the other instances can reach.

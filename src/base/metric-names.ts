@@ -118,6 +118,10 @@ export const METRICS = {
     etcd_syncer_standbys: gauge(
       'Passive instances that follow this instance; 0 if each instance follows the source directly.',
     ),
+    etcd_syncer_old_source_state: gauge(
+      "After a promotion, 1 for the old source's state: unreachable, fenced, writable, standby, replaced or unknown.",
+      'state',
+    ),
   }),
   ...appliesTo(APPLIES.mirror, {
     etcd_syncer_entries_total: counter(
@@ -183,6 +187,15 @@ export const METRICS = {
     etcd_syncer_log_fsync_seconds: histogram('Duration of fsync of the local log.'),
     etcd_syncer_log_dropped_appends_total: counter(
       'Appends dropped because the log had reached --log-max-size or the disk was unresponsive. With a watch, the times it was paused for a full log.',
+    ),
+    etcd_syncer_old_source_write_timestamp_seconds: gauge(
+      "When a client's write to the old source was last seen after a promotion. Lease expiry does not count.",
+    ),
+    etcd_syncer_old_source_saved_changes: gauge(
+      'Changes that only the old source has, and that are saved in the data directory; absent until it responds.',
+    ),
+    etcd_syncer_old_source_unsaved_revisions: gauge(
+      'Revisions of the old source whose changes could not be saved; absent until it responds.',
     ),
   }),
   ...appliesTo(APPLIES.etcdMirror, {

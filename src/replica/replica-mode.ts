@@ -1,4 +1,5 @@
 import type { Config } from '../config/options.ts';
+import { OldSourceMonitor } from '../mirror/old-source/monitor.ts';
 import type { Route } from '../server/http/routes.ts';
 import type { Mode, ModeContext } from '../server/mode.ts';
 import type { PromotionRequest } from '../server/promotion/types.ts';
@@ -6,6 +7,7 @@ import type { ModeStatus } from '../server/status/build-status.ts';
 import { NO_TRAFFIC, type Traffic } from '../server/status/history.ts';
 import { Controller } from './control/controller.ts';
 import { FailbackRequests } from './control/failback-requests.ts';
+import { findOldSource } from './control/find-old-source.ts';
 import { SwitchoverRequests } from './control/switchover-requests.ts';
 import { failbackRoutes } from './failback/routes.ts';
 import { feedRoute } from './ha/feed.ts';
@@ -23,6 +25,7 @@ export class ReplicaMode implements Mode {
   readonly #context: ModeContext;
   readonly #controller: Controller;
   readonly #switchovers: SwitchoverRequests;
+  readonly #oldSource: OldSourceMonitor;
 
   constructor(context: ModeContext) {
     const controller = new Controller(context);
@@ -30,6 +33,7 @@ export class ReplicaMode implements Mode {
     this.#context = context;
     this.#controller = controller;
     this.#switchovers = new SwitchoverRequests(context, controller);
+    this.#oldSource = new OldSourceMonitor(context.logger, () => findOldSource(controller));
     this.routes = [
       ...switchoverRoutes(this.#switchovers),
       ...failbackRoutes(new FailbackRequests(context, controller)),
@@ -48,7 +52,7 @@ export class ReplicaMode implements Mode {
 
   status(): ModeStatus {
     const status = this.#controller.direction?.status() ?? { phase: 'starting' };
-    return { ...status, switchover: this.#switchovers.status };
+    return { ...status, switchover: this.#switchovers.status, old_source: this.#oldSource.status };
   }
 
   currentConfig(): Promise<Config> {
@@ -64,6 +68,7 @@ export class ReplicaMode implements Mode {
   }
 
   async run(): Promise<void> {
+    await using _ = this.#oldSource.start();
     await this.#controller.run();
   }
 

@@ -71,6 +71,12 @@ const PROMOTED: Series = {
   [series('etcd_syncer_source_silent_seconds')]: '0+60x180',
 };
 
+const OLD_SOURCE_WRITABLE = series('etcd_syncer_old_source_state', 'state="writable"');
+const OLD_SOURCE_WRITTEN: Series = {
+  ...PROMOTED,
+  [series('etcd_syncer_old_source_write_timestamp_seconds')]: '0+60x180',
+};
+
 /** Situations that look like trouble but must not fire any alert. */
 export const QUIET: Readonly<Record<string, Series>> = {
   'a standby in replica mode is receiving its first snapshot': {
@@ -80,6 +86,10 @@ export const QUIET: Readonly<Record<string, Series>> = {
   },
   'replication is healthy': {},
   'the instance is still running after promotion': PROMOTED,
+  'the old source was fenced just after a write': {
+    ...OLD_SOURCE_WRITTEN,
+    [OLD_SOURCE_WRITABLE]: '0x180',
+  },
   'periodic checks are disabled': {
     [series('etcd_syncer_check_interval_seconds')]: '0x180',
     [series('etcd_syncer_check_last_success_timestamp_seconds')]: '0x180',
@@ -132,6 +142,8 @@ export const ALERT_CASES: readonly AlertCase[] = [
     change: { [series('etcd_syncer_phase', 'phase="replicating"')]: '0x180' },
   },
   { alert: 'EtcdSyncerPromoted', change: PROMOTED, hours: 25 },
+  { alert: 'EtcdSyncerOldSourceWritable', change: { ...PROMOTED, [OLD_SOURCE_WRITABLE]: '1x180' } },
+  { alert: 'EtcdSyncerOldSourceWritten', change: OLD_SOURCE_WRITTEN },
   {
     alert: 'EtcdSyncerNoWriter',
     change: { [series('etcd_syncer_role', 'role="writer"')]: '0x180' },

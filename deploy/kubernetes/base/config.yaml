@@ -15,7 +15,7 @@ dest-cert: /tls/destination/tls.crt
 dest-key: /tls/destination/tls.key
 # Two instances. The passive one follows the active one through its HTTP port, using the admin token.
 ha: true
-# Kubernetes restarts a pod whatever its exit code. After a promotion, the pod finishes the remaining steps and waits.
+# Kubernetes restarts a pod whatever its exit code. After a promotion, the pod stays up to watch the old source.
 after-promote: true
 join: true
 # Well below the volume size, because the volume also holds the state and a snapshot.

@@ -24,7 +24,7 @@ export const PROGRAM_OPTIONS = {
   afterPromote: {
     schema: flag,
     default: false,
-    help: 'if the destination is already promoted, finish any remaining promotion steps and stay up instead of exiting with an error',
+    help: 'if the destination is already promoted, finish any remaining promotion steps and watch the old source instead of exiting with an error',
     commands: ['run'],
     appliesTo: APPLIES.always,
   },

@@ -1,66 +1,95 @@
 import { open } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import type { ByteString } from '../../base/model/bytes.ts';
 import { requireFreeSpace } from '../../base/util/files.ts';
-import type { SnapshotRow } from '../../storage/snapshot/rows.ts';
 import type { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
+import { lineOf } from './change.ts';
+import type { Line } from './journal.ts';
+
+const WRITE_BYTES = 1024 * 1024;
+
+interface ChangesOptions {
+  readonly snapshot: Pick<SnapshotFile, 'rows' | 'leases'>;
+  /** The changes that were saved earlier, in the order of their revisions. */
+  readonly journal: AsyncGenerator<Line, undefined> | undefined;
+  readonly after: number;
+  readonly isReplicated: (key: ByteString) => boolean;
+  readonly signal: AbortSignal;
+}
 
 /**
- * Writes the rows after revision `after` to a file, one JSON object per line, and returns their
+ * Writes the changes after revision `after` to a file, one JSON object per line, and returns their
  * number once the file is synced. Throws SNAPSHOT_WRITE if the disk is nearly full.
  */
-export async function writeChanges(
-  path: string,
-  snapshot: Pick<SnapshotFile, 'rows' | 'leases'>,
-  after: number,
-  signal: AbortSignal,
-): Promise<number> {
+export async function writeChanges(path: string, options: ChangesOptions): Promise<number> {
+  const { journal, after, signal } = options;
   await using file = await open(path, 'w', 0o600);
-  const liveLeases = new Set<bigint>();
-  for await (const batch of snapshot.leases()) for (const [id] of batch) liveLeases.add(id);
-  const leaseOf = new Map<string, bigint>();
-  let count = 0;
-  for await (const rows of snapshot.rows()) {
+  let [count, pending] = [0, ''];
+  const flush = async (): Promise<void> => {
     signal.throwIfAborted();
-    const lines = rows.flatMap(row => {
-      const formerLease = leaseOf.get(row.key);
-      if (row.record?.lease) leaseOf.set(row.key, row.record.lease);
-      else leaseOf.delete(row.key);
-      return row.revision > after ? [lineOf(row, formerLease, liveLeases)] : [];
-    });
-    if (lines.length === 0) continue;
-    const bytes = Buffer.from(lines.join(''));
-    await requireFreeSpace(dirname(path), bytes.length);
-    await file.writeFile(bytes);
-    count += lines.length;
+    await requireFreeSpace(dirname(path), Buffer.byteLength(pending));
+    await file.writeFile(pending);
+    pending = '';
+  };
+  const lines = snapshotLines(options);
+  for await (const { revision, text } of journal ? union(journal, lines) : lines) {
+    if (revision <= after) continue;
+    count += 1;
+    pending += text;
+    if (pending.length >= WRITE_BYTES) await flush();
   }
+  if (pending !== '') await flush();
   await file.sync();
   return count;
 }
 
+async function* snapshotLines(options: ChangesOptions): AsyncGenerator<Line> {
+  const { snapshot, after, isReplicated, signal } = options;
+  const liveLeases = new Set<bigint>();
+  for await (const batch of snapshot.leases()) for (const [id] of batch) liveLeases.add(id);
+  const leaseOf = new Map<string, bigint>();
+  for await (const rows of snapshot.rows()) {
+    signal.throwIfAborted();
+    for (const { key, revision, record } of rows) {
+      const lease = record?.lease ?? leaseOf.get(key);
+      if (record?.lease) leaseOf.set(key, record.lease);
+      else leaseOf.delete(key);
+      if (revision <= after || !isReplicated(key)) continue;
+      const change = { revision, key, value: record?.value, lease };
+      yield { revision, text: lineOf(change, id => !liveLeases.has(id)) };
+    }
+  }
+}
+
 /**
- * `key` is for reading. It is inexact if the key is not UTF-8. etcd stores an expiry like any other
- * deletion, so a deletion names the key's lease, and says whether that has ended.
+ * Merges by revision. Neither side replaces the other: the journal may have gaps, and the old source
+ * may have been compacted, or restored from a backup.
  */
-function lineOf(
-  { key, revision, record }: SnapshotRow,
-  formerLease: bigint | undefined,
-  liveLeases: ReadonlySet<bigint>,
-): string {
-  const keyBytes = Buffer.from(key, 'latin1');
-  const change = {
-    revision,
-    type: record === undefined ? 'delete' : 'put',
-    key: keyBytes.toString('utf8'),
-    key_base64: keyBytes.toString('base64'),
-    ...(record && {
-      value_base64: Buffer.from(record.value).toString('base64'),
-      lease: record.lease.toString(16),
-    }),
-    ...(record === undefined &&
-      formerLease !== undefined && {
-        lease: formerLease.toString(16),
-        lease_ended: !liveLeases.has(formerLease),
-      }),
-  };
-  return `${JSON.stringify(change)}\n`;
+async function* union(
+  journal: AsyncGenerator<Line, undefined>,
+  snapshot: AsyncIterable<Line>,
+): AsyncGenerator<Line> {
+  const ofRevision = new Set<string>();
+  try {
+    let { value: saved } = await journal.next();
+    for await (const line of snapshot) {
+      if (saved !== undefined && saved.revision <= line.revision) ofRevision.clear();
+      while (saved !== undefined && saved.revision <= line.revision) {
+        if (saved.revision === line.revision) ofRevision.add(identityOf(saved));
+        yield saved;
+        saved = (await journal.next()).value;
+      }
+      if (ofRevision.size === 0 || !ofRevision.delete(identityOf(line))) yield line;
+    }
+    if (saved !== undefined) yield saved;
+    yield* journal;
+  } finally {
+    await journal.return(undefined);
+  }
+}
+
+/** Omits the lease, which may have ended since the journal's line was written. */
+function identityOf({ text }: Line): string {
+  const { revision, key_base64, value_base64 } = JSON.parse(text);
+  return `${revision} ${key_base64} ${value_base64}`;
 }

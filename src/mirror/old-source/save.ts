@@ -10,8 +10,11 @@ import type { SavedData } from '../../server/status/switchover-status.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import type { DatabaseSizes } from '../source/database-sizes.ts';
 import { saveSnapshot } from '../source/save-snapshot.ts';
+import { replicatedKeys } from './change.ts';
 import { writeChanges } from './changes.ts';
 import { compareWithPromoted } from './differences.ts';
+import { lastUnsaved } from './gaps.ts';
+import { Journal } from './journal.ts';
 
 /** The format of summary.json and changes.jsonl. */
 const FORMAT = 1;
@@ -34,10 +37,10 @@ export interface SaveOptions {
 
 /**
  * Saves the old source's data for the operator: a snapshot, the changes after the common revision,
- * and a summary. Resolves once they are durable.
+ * including those in the journal, and a summary. Resolves once they are durable.
  */
 export async function saveOldSource(options: SaveOptions): Promise<SavedData> {
-  const { from, promoted, folder, commonRevision, signal } = options;
+  const { config, from, promoted, folder, commonRevision, signal } = options;
   await rm(folder, { recursive: true, force: true });
   await mkdir(folder, { mode: 0o700 });
   const path = join(folder, 'snapshot.db');
@@ -50,14 +53,22 @@ export async function saveOldSource(options: SaveOptions): Promise<SavedData> {
     const text = `the snapshot of ${from.name} is incomplete, or older than its revision ${from.revision}`;
     throw new SyncerError('FAILBACK_FAILED', text);
   }
-  const changesPath = join(folder, 'changes.jsonl');
+  const journal = await Journal.find(config.dataDir.oldSource, await config.dataDir.clusterId());
+  const changes = await writeChanges(join(folder, 'changes.jsonl'), {
+    snapshot,
+    journal: journal?.lines(),
+    after: commonRevision,
+    isReplicated: replicatedKeys(config),
+    signal,
+  });
+  const lost = lastUnsaved({ from: commonRevision + 1, to: compactRevision }, journal?.saved);
   const compare = () => compareWithPromoted(snapshot, promoted);
   const saved: SavedData = {
     folder,
     common_revision: commonRevision,
     revision,
-    changes: await writeChanges(changesPath, snapshot, commonRevision, signal),
-    ...(compactRevision > commonRevision && { compacted_revision: compactRevision }),
+    changes,
+    ...(lost !== undefined && { compacted_revision: lost }),
     ...(await orAborted(tryEachEndpoint(promoted.endpoints, compare), signal)),
   };
   const summary = JSON.stringify({ format: FORMAT, ...saved }, null, 2);

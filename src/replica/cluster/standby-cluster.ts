@@ -74,7 +74,7 @@ export async function fetchStandbyMembers(http: PeerHttp, url: string): Promise<
 }
 
 /** Returns true if a member has the name of a virtual member. */
-export function isVirtual({ name }: Member): boolean {
+export function isVirtual({ name }: Pick<Member, 'name'>): boolean {
   return VIRTUAL_NAME.test(name);
 }
 

@@ -237,7 +237,7 @@ function renderPositions(status) {
 /** @param {Status} status */
 function renderSource(status) {
   const { source, phase } = status;
-  setRows('source', sourceRows(status));
+  setRows('source', status.old_source ? oldSourceRows(status.old_source) : sourceRows(status));
   const hasLearner = source.kind === 'raft';
   const isPromoted = phase === 'promoted';
   byId('peers').replaceChildren(
@@ -256,6 +256,21 @@ function renderSource(status) {
       return item;
     }),
   );
+}
+
+/**
+ * @param {NonNullable<Status['old_source']>} oldSource
+ * @returns {[string, string][]}
+ */
+function oldSourceRows({ state, last_client_write_at, saved }) {
+  if (saved === undefined) return [['old source', state]];
+  const unsaved = saved.gaps.reduce((sum, { from, to }) => sum + to - from + 1, 0);
+  return [
+    ['old source', state],
+    ['last client write', last_client_write_at ?? 'none seen'],
+    ['changes saved', exact(saved.changes)],
+    ['revisions not saved', exact(unsaved)],
+  ];
 }
 
 /**

@@ -5,6 +5,7 @@ import { hasOutcome } from './failback-text.ts';
 import { figureFilter, isConnected, POSITIONS } from './figures.ts';
 import type { HaStatus } from './ha-status.ts';
 import { ROLES } from './ha-status.ts';
+import { OLD_SOURCE_STATES, type OldSourceStatus } from './old-source-status.ts';
 import { PHASES } from './phase.ts';
 import type { Status } from './status.ts';
 import type { SwitchoverStatus } from './switchover-status.ts';
@@ -34,6 +35,7 @@ function exportStatus(metrics: Metrics, current: Status): void {
   }
   metrics.set('etcd_syncer_bootstrap_writes', current.bootstrap?.writes ?? 0);
   exportHa(metrics, current.ha);
+  exportOldSource(metrics, current.old_source);
   metrics.set(
     'etcd_syncer_zookeeper_digest_differs',
     Number(current.zookeeper?.digest_differs === true),
@@ -107,6 +109,23 @@ function exportHa(metrics: Metrics, ha: HaStatus | undefined): void {
   metrics.set('etcd_syncer_standby_warm', ha && Number(ha.standby?.warm === true));
   metrics.set('etcd_syncer_standby_lag_entries', ha && (ha.standby?.lag_entries ?? 0));
   metrics.set('etcd_syncer_standbys', ha && (ha.standbys ?? 0));
+}
+
+function exportOldSource(metrics: Metrics, status: OldSourceStatus | undefined): void {
+  const { saved, last_client_write_at: writtenAt } = status ?? {};
+  for (const state of Object.keys(OLD_SOURCE_STATES))
+    metrics.set('etcd_syncer_old_source_state', status && Number(status.state === state), {
+      state,
+    });
+  metrics.set(
+    'etcd_syncer_old_source_write_timestamp_seconds',
+    writtenAt === undefined ? undefined : Date.parse(writtenAt) / 1_000,
+  );
+  metrics.set('etcd_syncer_old_source_saved_changes', saved?.changes);
+  metrics.set(
+    'etcd_syncer_old_source_unsaved_revisions',
+    saved?.gaps.reduce((sum, { from, to }) => sum + to - from + 1, 0),
+  );
 }
 
 function exportSwitchover(metrics: Metrics, status: SwitchoverStatus): void {

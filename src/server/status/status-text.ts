@@ -2,6 +2,7 @@ import { formatBytes, formatCount, formatEntries } from '../../base/util/units.t
 import { describeStep, describeStepProgress, type PromotionStatus } from '../promotion/types.ts';
 import { figureFilter, hasLearner, isConnected, isSilent, POSITIONS } from './figures.ts';
 import type { HaStatus } from './ha-status.ts';
+import { describeOldSource } from './old-source-status.ts';
 import { describeProgress } from './phase.ts';
 import type { PublishStatus, WatchStatus, ZooKeeperStatus } from './source-status.ts';
 import type { CheckStatus, Status } from './status.ts';
@@ -78,6 +79,7 @@ function formatTable(status: Status, { columns }: Terminal): string {
     ['instance', ha && describeInstance(ha)],
     ['bootstrap', bootstrap && describeProgress(bootstrap)],
     ['promotion', promotion && describePromotion(promotion)],
+    ['old source', status.old_source && describeOldSource(status.old_source)],
     ['switchover', status.switchover && describeSwitchovers(status.switchover)],
     ['lag', available('lag', describeLag(status))],
     ['throughput', available('throughput', describeThroughput(status))],

@@ -2,6 +2,7 @@ import type { ModeName } from '../../base/model/configuration.ts';
 import type { PromotionStatus } from '../promotion/types.ts';
 import type { HaStatus } from './ha-status.ts';
 import type { Throughput } from './history.ts';
+import type { OldSourceStatus } from './old-source-status.ts';
 import type { Phase, Progress } from './phase.ts';
 import type { SourceSections, SourceStatus } from './source-status.ts';
 import type { Stall } from './stall.ts';
@@ -137,6 +138,8 @@ export interface Status extends SourceSections {
   readonly switchover?: SwitchoverStatus;
   /** The most recently requested promotion. */
   readonly promotion?: PromotionStatus;
+  /** Present after a promotion, once the old source has been probed. */
+  readonly old_source?: OldSourceStatus | undefined;
   /** Present while a snapshot is being copied to the destination. */
   readonly bootstrap?: Progress;
   /** Present while the phase is `stalled`. */

@@ -98,7 +98,7 @@ export interface SavedData {
   readonly revision: number;
   /** The number of lines in changes.jsonl. */
   readonly changes: number;
-  /** Present if the old source had compacted past the common revision, which loses changes. */
+  /** The last revision after the common one that was compacted before it could be saved, if any. */
   readonly compacted_revision?: number | undefined;
   /** The number of leases that only the old source had. */
   readonly leases: number;

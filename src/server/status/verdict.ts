@@ -10,6 +10,7 @@ import { describeStep, describeStepProgress } from '../promotion/types.ts';
 import { describeFailbackStep, hasOutcome } from './failback-text.ts';
 import { configurationIn, isConnected, isSilent } from './figures.ts';
 import type { TakeoverBlocker } from './ha-status.ts';
+import { describeOldSource, findOldSourceProblem } from './old-source-status.ts';
 import type { Phase } from './phase.ts';
 import { describeStall } from './stall.ts';
 import type { SnapshotProgress, Status, Verdict } from './status.ts';
@@ -129,10 +130,10 @@ function assess(status: Status, isConnecting: boolean, nowMs: number): Assessmen
   if (phase === 'stopped') return STOPPED;
   const independent = assessIndependent(status, nowMs);
   if (independent !== undefined) return independent;
-  if (phase === 'standby') return assessPassive(status);
+  if (phase === 'standby') return assessOldSource(status, nowMs) ?? assessPassive(status);
   const failback = status.switchover?.failback;
   if (failback !== undefined && !hasOutcome(failback)) return assessFailback(failback);
-  if (phase === 'promoted') return assessPromoted(status);
+  if (phase === 'promoted') return assessOldSource(status, nowMs) ?? assessPromoted(status);
   if (phase === 'promoting') return assessPromoting(status);
   const switchover = activeSwitchover(status.switchover);
   if (switchover !== undefined) return assessSwitchover(switchover);
@@ -477,11 +478,35 @@ function assessPromoting({ promotion, replica }: Status): Assessment {
   };
 }
 
+/** Returns undefined if there is nothing to add to the news of the promotion. */
+function assessOldSource(status: Status, nowMs: number): Assessment | undefined {
+  const { old_source } = status;
+  if (old_source === undefined) return undefined;
+  if (old_source.state === 'standby') return FAILED_BACK;
+  const problem = findOldSourceProblem(old_source, nowMs);
+  if (problem === undefined) return undefined;
+  return {
+    ...problem,
+    kind: problem.text,
+    side: 'source',
+    detail: `It ${describeOldSource(old_source)}.`,
+    action: actionOf(problem.code, configurationIn(status)),
+  };
+}
+
+const FAILED_BACK: Assessment = {
+  kind: 'failed back',
+  state: 'good',
+  text: 'Promotion complete, and the old source has become a standby',
+  detail: 'This process replicates nothing, and no longer watches the old source.',
+};
+
 /**
  * A process that was started to replicate may instead have found the record of an old promotion,
  * which deserves a warning.
  */
-function assessPromoted({ promotion, switchover }: Status): Assessment {
+function assessPromoted(status: Status): Assessment {
+  const { promotion, switchover } = status;
   if (promotion?.promoted_before === true && promotion.step === 'done') {
     return {
       kind: 'promoted before',
@@ -493,9 +518,9 @@ function assessPromoted({ promotion, switchover }: Status): Assessment {
   }
   const isSettling = promotion?.step === 'settling leases';
   const next =
-    switchover === undefined
-      ? 'Stop etcd-syncer and disable it, so that it does not restart.'
-      : 'When the old source is back, run `etcd-syncer failback`. If it is gone for good, stop and disable etcd-syncer.';
+    configurationIn(status) === 'zookeeper'
+      ? 'Leave etcd-syncer running until the ensemble is shut down for good: it reports if the ensemble returns.'
+      : 'Leave etcd-syncer running: when the old source returns, it saves the writes that only that cluster has. Then run `etcd-syncer failback`.';
   return {
     kind: 'promoted',
     state: 'good',

@@ -178,6 +178,15 @@ export class DataDir {
     return join(this.#root, `failback-${startedAt.toISOString().replaceAll(/[-:.]/g, '')}`);
   }
 
+  /**
+   * The changes that only the old source has, saved after a promotion. The folder outlives its
+   * direction, because a failback on another instance may lack them. Only the operator deletes it.
+   */
+  get oldSource(): string {
+    const suffix = this.path === this.#root ? '' : `-${basename(this.path)}`;
+    return join(this.#root, `old-source${suffix}`);
+  }
+
   /** The raft log: received entries and the hard state. */
   get log(): string {
     return this.#pathOf('log');

@@ -225,7 +225,7 @@ describe('the verdict', () => {
         state: 'good',
         text: 'Promotion complete: switch clients to the destination',
         detail: 'Replication has ended permanently.',
-        action: 'Stop etcd-syncer and disable it, so that it does not restart.',
+        action: expect.stringContaining('Leave etcd-syncer running'),
       });
     });
   });

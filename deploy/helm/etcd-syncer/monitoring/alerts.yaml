@@ -84,13 +84,31 @@ groups:
           runbook: docs/runbooks.md#etcdsyncernotreplicating
 
       - alert: EtcdSyncerPromoted
-        # Allows a day to stop the service after a promotion. Also catches an old promotion record that blocks replication.
+        # Allows a day for a failback after a promotion. Also catches an old promotion record that blocks replication.
         expr: etcd_syncer_phase{job="etcd-syncer",phase="promoted"} == 1
         for: 1d
         labels: { severity: warning }
         annotations:
           summary: The destination is promoted, so nothing is being replicated
           runbook: docs/runbooks.md#etcdsyncerpromoted
+
+      - alert: EtcdSyncerOldSourceWritable
+        # The delay allows for a failback, which needs the old source to have a leader.
+        expr: etcd_syncer_old_source_state{job="etcd-syncer",state="writable"} == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The old source accepts writes although the destination is promoted
+          runbook: docs/runbooks.md#etcdsynceroldsourcewritable
+
+      - alert: EtcdSyncerOldSourceWritten
+        expr: >-
+          time() - etcd_syncer_old_source_write_timestamp_seconds{job="etcd-syncer"} < 300
+          unless on (job, instance) etcd_syncer_old_source_state{job="etcd-syncer",state="writable"} == 0
+        labels: { severity: critical }
+        annotations:
+          summary: Clients are writing to the old source, so there are two primaries
+          runbook: docs/runbooks.md#etcdsynceroldsourcewritten
 
       - alert: EtcdSyncerNoWriter
         expr: max by (job) (etcd_syncer_role{job="etcd-syncer",role="writer"}) == 0

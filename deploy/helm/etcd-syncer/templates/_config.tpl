@@ -65,7 +65,7 @@ peer-cert-file: /tls/peer/tls.crt
 peer-key-file: /tls/peer/tls.key
 {{- end }}
 {{- end }}
-# Kubernetes restarts a pod whatever its exit code. After a promotion, the pod finishes the remaining steps and waits.
+# Kubernetes restarts a pod whatever its exit code. After a promotion, the pod stays up to watch the old source.
 after-promote: true
 {{- if $isMirror }}
 {{- $endpoints := ternary (get $given "source-endpoints") .Values.source (hasKey $given "source-endpoints") }}

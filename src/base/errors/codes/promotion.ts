@@ -99,4 +99,28 @@ export const PROMOTION_ERRORS = {
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
+  OLD_SOURCE_WRITABLE: {
+    what: 'The destination has been promoted, but the old source still accepts writes.',
+    why: 'The old source has returned, or was never stopped. The promoted cluster does not get what clients write there, and a lock can have a holder in each cluster.',
+    action:
+      'Switch all clients to the promoted cluster, and block their access to the old source. Leave etcd-syncer running, and run `etcd-syncer failback` to make the old source the standby. If you no longer need the old source, stop it.',
+    actionIn: {
+      zookeeper:
+        'Switch all clients to the promoted cluster, and then stop the ZooKeeper ensemble.',
+    },
+    effect: 'reported',
+    appliesTo: APPLIES.always,
+  },
+  OLD_SOURCE_UNSAVED: {
+    what: 'After a promotion, etcd-syncer cannot check the old source, or cannot save the writes that only it has.',
+    why: 'The old source rejects the login or certificate, has compacted those revisions, or was restored from a backup. Or --source-endpoints is not set, the disk is full, or the saved changes have reached --log-max-size.',
+    action:
+      'Keep clients away from the old source, and turn off its automatic compaction: `etcd-syncer failback` saves every write that is not compacted. Then fix the cause that `etcd-syncer status` shows. If you restart etcd-syncer to change an option, add --after-promote.',
+    actionIn: {
+      zookeeper:
+        'Check yourself that the ZooKeeper ensemble is stopped, and fix the cause that `etcd-syncer status` shows.',
+    },
+    effect: 'reported',
+    appliesTo: APPLIES.always,
+  },
 } as const satisfies ErrorSection;

@@ -3821,6 +3821,9 @@ export namespace etcdserverpb {
         /** WatchCreateRequest filters. */
         filters: etcdserverpb.WatchCreateRequest.FilterType[];
 
+        /** WatchCreateRequest prev_kv. */
+        prev_kv: boolean;
+
         /** WatchCreateRequest fragment. */
         fragment: boolean;
 
@@ -3869,6 +3872,9 @@ export namespace etcdserverpb {
 
             /** WatchCreateRequest filters */
             filters?: (etcdserverpb.WatchCreateRequest.FilterType[]|null);
+
+            /** WatchCreateRequest prev_kv */
+            prev_kv?: (boolean|null);
 
             /** WatchCreateRequest fragment */
             fragment?: (boolean|null);
@@ -4056,6 +4062,9 @@ export namespace etcdserverpb {
         /** Event kv. */
         kv?: (etcdserverpb.KeyValue.$Properties|null);
 
+        /** Event prev_kv. */
+        prev_kv?: (etcdserverpb.KeyValue.$Properties|null);
+
         /**
          * Encodes the specified Event message. Does not implicitly {@link etcdserverpb.Event.verify|verify} messages.
          * @param message Event message or plain object to encode
@@ -4092,6 +4101,9 @@ export namespace etcdserverpb {
 
             /** Event kv */
             kv?: (etcdserverpb.KeyValue.$Properties|null);
+
+            /** Event prev_kv */
+            prev_kv?: (etcdserverpb.KeyValue.$Properties|null);
 
             /** Unknown fields preserved while decoding when enabled */
             $unknowns?: Uint8Array[];

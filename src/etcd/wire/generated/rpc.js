@@ -9190,6 +9190,7 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
          * @property {Long|null} [start_revision] WatchCreateRequest start_revision
          * @property {boolean|null} [progress_notify] WatchCreateRequest progress_notify
          * @property {Array.<etcdserverpb.WatchCreateRequest.FilterType>|null} [filters] WatchCreateRequest filters
+         * @property {boolean|null} [prev_kv] WatchCreateRequest prev_kv
          * @property {boolean|null} [fragment] WatchCreateRequest fragment
          * @property {Array.<Uint8Array>} [$unknowns] Unknown fields preserved while decoding when enabled
          */
@@ -9264,6 +9265,14 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
         WatchCreateRequest.prototype.filters = $util.emptyArray;
 
         /**
+         * WatchCreateRequest prev_kv.
+         * @member {boolean} prev_kv
+         * @memberof etcdserverpb.WatchCreateRequest
+         * @instance
+         */
+        WatchCreateRequest.prototype.prev_kv = false;
+
+        /**
          * WatchCreateRequest fragment.
          * @member {boolean} fragment
          * @memberof etcdserverpb.WatchCreateRequest
@@ -9297,6 +9306,8 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
                 writer.uint32(/* id 4, wireType 0 =*/32).bool(message.progress_notify);
             if (message.filters != null && message.filters.length)
                 writer.uint32(/* id 5, wireType 2 =*/42).int32s(message.filters);
+            if (message.prev_kv != null && $Object.hasOwnProperty.call(message, "prev_kv") && message.prev_kv !== false)
+                writer.uint32(/* id 6, wireType 0 =*/48).bool(message.prev_kv);
             if (message.fragment != null && $Object.hasOwnProperty.call(message, "fragment") && message.fragment !== false)
                 writer.uint32(/* id 8, wireType 0 =*/64).bool(message.fragment);
             if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
@@ -9391,6 +9402,15 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
                         if (!(message.filters && message.filters.length))
                             message.filters = [];
                         message.filters.push(reader.int32());
+                        continue;
+                    }
+                case 6: {
+                        if (wireType !== 0)
+                            break;
+                        if (value = reader.bool())
+                            message.prev_kv = value;
+                        else
+                            delete message.prev_kv;
                         continue;
                     }
                 case 8: {
@@ -9771,6 +9791,7 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
          * @typedef {Object} etcdserverpb.Event.$Properties
          * @property {etcdserverpb.Event.EventType|null} [type] Event type
          * @property {etcdserverpb.KeyValue.$Properties|null} [kv] Event kv
+         * @property {etcdserverpb.KeyValue.$Properties|null} [prev_kv] Event prev_kv
          * @property {Array.<Uint8Array>} [$unknowns] Unknown fields preserved while decoding when enabled
          */
 
@@ -9819,6 +9840,14 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
         Event.prototype.kv = null;
 
         /**
+         * Event prev_kv.
+         * @member {etcdserverpb.KeyValue.$Properties|null|undefined} prev_kv
+         * @memberof etcdserverpb.Event
+         * @instance
+         */
+        Event.prototype.prev_kv = null;
+
+        /**
          * Encodes the specified Event message. Does not implicitly {@link etcdserverpb.Event.verify|verify} messages.
          * @function encode
          * @memberof etcdserverpb.Event
@@ -9838,6 +9867,8 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
                 writer.uint32(/* id 1, wireType 0 =*/8).int32(message.type);
             if (message.kv != null && $Object.hasOwnProperty.call(message, "kv"))
                 $root.etcdserverpb.KeyValue.encode(message.kv, writer.uint32(/* id 2, wireType 2 =*/18).fork(), _depth + 1).ldelim();
+            if (message.prev_kv != null && $Object.hasOwnProperty.call(message, "prev_kv"))
+                $root.etcdserverpb.KeyValue.encode(message.prev_kv, writer.uint32(/* id 3, wireType 2 =*/26).fork(), _depth + 1).ldelim();
             if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                 for (let i = 0; i < message.$unknowns.length; ++i)
                     writer.raw(message.$unknowns[i]);
@@ -9895,6 +9926,12 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
                         if (wireType !== 2)
                             break;
                         message.kv = $root.etcdserverpb.KeyValue.decode(reader, reader.size(), $undefined, _depth + 1, message.kv);
+                        continue;
+                    }
+                case 3: {
+                        if (wireType !== 2)
+                            break;
+                        message.prev_kv = $root.etcdserverpb.KeyValue.decode(reader, reader.size(), $undefined, _depth + 1, message.prev_kv);
                         continue;
                     }
                 }

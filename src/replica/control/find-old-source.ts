@@ -1,0 +1,46 @@
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { toId } from '../../etcd/client/int64.ts';
+import { EtcdObserver } from '../../mirror/old-source/etcd-observer.ts';
+import { unlessDenied } from '../../mirror/old-source/probe.ts';
+import { isVirtual } from '../cluster/standby-cluster.ts';
+import { roleOf } from '../core/role.ts';
+import { isMarkedPromoted } from '../records/end-markers.ts';
+import { readRecordedClusters, readRecordSummary } from '../records/leader-record.ts';
+import { readPromotionFacts } from '../records/promotion-facts.ts';
+import type { Controller } from './controller.ts';
+
+/** Returns undefined unless a promotion has ended the current direction. */
+export async function findOldSource(controller: Controller): Promise<EtcdObserver | undefined> {
+  const isIdle = (): boolean => roleOf(controller.state) === 'promoted';
+  if (!isIdle()) return undefined;
+  const { store } = controller;
+  const { current: context, record } = store;
+  const { dataDir } = context.config;
+  const clusterId =
+    (await readRecordedClusters(dataDir.standby))?.source ?? (await dataDir.clusterId());
+  if (clusterId === undefined || !(await isMarkedPromoted(dataDir))) return undefined;
+  const { commonRevision = 0 } = await readPromotionFacts(dataDir);
+  const learnerId =
+    (await readRecordSummary(dataDir.standby))?.learner ??
+    (await dataDir.identity.read())?.memberId;
+  const isCurrent = (): boolean => store.record.count === record.count;
+  return await EtcdObserver.open(context, {
+    clusterId,
+    promotionId: record.count,
+    commonRevision,
+    isCurrent,
+    isStandby: hasVirtualLeader,
+    // A failback, and the switchover that a failover has overtaken, plan with the member list.
+    staleLearner: () =>
+      isCurrent() && isIdle() && store.record.pending === undefined ? learnerId : undefined,
+  });
+}
+
+async function hasVirtualLeader(client: EtcdClient): Promise<boolean> {
+  const [status, list] = await Promise.all([
+    unlessDenied(client.status()),
+    unlessDenied(client.memberList()),
+  ]);
+  const leader = list?.members.find(({ ID }) => toId(ID) === toId(status?.leader));
+  return leader !== undefined && isVirtual({ name: leader.name ?? '' });
+}

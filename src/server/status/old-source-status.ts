@@ -1,0 +1,97 @@
+import { formatCountOf } from '../../base/util/units.ts';
+
+/** Each completes the sentence "The old source ...". */
+export const OLD_SOURCE_STATES = {
+  unreachable: 'is not responding',
+  fenced: 'refuses writes',
+  writable: 'accepts writes',
+  standby: 'has become a standby',
+  replaced: 'has been replaced by another cluster',
+  unknown: 'cannot be checked',
+} as const;
+
+/** Both ends are included. */
+export interface RevisionRange {
+  readonly from: number;
+  readonly to: number;
+}
+
+/** What is known of the source after a promotion. */
+export interface OldSourceStatus {
+  readonly state: keyof typeof OLD_SOURCE_STATES;
+  readonly reason?: string | undefined;
+  /** When a client's write to a replicated key was last noticed (ISO 8601). Expiry does not count. */
+  readonly last_client_write_at?: string | undefined;
+  /** Absent until the old source has responded, and with ZooKeeper. */
+  readonly saved?: SavedChanges | undefined;
+  /** Why changes are not being saved. */
+  readonly save_error?: string | undefined;
+  /** The ID of etcd-syncer's learner, if the old source has refused to remove it. */
+  readonly stale_learner?: string | undefined;
+}
+
+export interface SavedChanges {
+  /** On this instance's host. */
+  readonly file: string;
+  /** The file covers the revisions after this one. It is 0 if the promotion did not store it. */
+  readonly common_revision: number;
+  readonly revision: number;
+  readonly changes: number;
+  /** How many of the changes are deletions that the end of a lease has caused. */
+  readonly expired: number;
+  /** The revisions whose changes may be missing. */
+  readonly gaps: readonly RevisionRange[];
+}
+
+/** As in the alert EtcdSyncerOldSourceWritten. */
+const RECENT_WRITE_MS = 300_000;
+const GAPS_SHOWN = 3;
+
+interface OldSourceProblem {
+  readonly state: 'warning' | 'bad';
+  readonly text: string;
+  readonly code: 'OLD_SOURCE_WRITABLE' | 'OLD_SOURCE_UNSAVED';
+}
+
+/** Returns undefined unless the old source needs the operator's attention. */
+export function findOldSourceProblem(
+  { state, last_client_write_at: writtenAt, save_error }: OldSourceStatus,
+  nowMs: number,
+): OldSourceProblem | undefined {
+  if (state === 'writable') {
+    const code = 'OLD_SOURCE_WRITABLE';
+    return writtenAt !== undefined && nowMs - Date.parse(writtenAt) < RECENT_WRITE_MS
+      ? { state: 'bad', text: 'Two primaries: clients are writing to the old source', code }
+      : { state: 'warning', text: 'Promotion complete, but the old source accepts writes', code };
+  }
+  if (state !== 'unknown' && save_error === undefined) return undefined;
+  const text = "Promotion complete, but the old source's writes are not being saved";
+  return { state: 'warning', text, code: 'OLD_SOURCE_UNSAVED' };
+}
+
+/** Completes the sentence "The old source ...". */
+export function describeOldSource(status: OldSourceStatus): string {
+  const { state, reason, last_client_write_at, saved, save_error, stale_learner } = status;
+  return [
+    `${OLD_SOURCE_STATES[state]}${reason === undefined ? '' : ` (${reason})`}`,
+    last_client_write_at && `a client's write was last seen at ${last_client_write_at}`,
+    saved && describeSaved(saved),
+    saved && describeGaps(saved.gaps),
+    save_error && `not saving: ${save_error}`,
+    stale_learner && `run \`etcdctl member remove ${stale_learner}\` there to remove the learner`,
+  ]
+    .filter(Boolean)
+    .join('; ');
+}
+
+function describeSaved({ file, common_revision, changes, expired }: SavedChanges): string {
+  const count = `${formatCountOf(changes, 'change')} after revision ${common_revision} saved`;
+  if (changes === 0) return count;
+  return `${count} in ${file}${expired === 0 ? '' : `, including ${expired} by lease expiry`}`;
+}
+
+function describeGaps(gaps: readonly RevisionRange[]): string | undefined {
+  if (gaps.length === 0) return undefined;
+  const shown = gaps.slice(0, GAPS_SHOWN).map(({ from, to }) => `${from} to ${to}`);
+  return `revisions ${shown.join(', ')}${gaps.length > GAPS_SHOWN ? ' and others' : ''} could not be saved`;
+}
