@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { printable } from '../base/util/printable.ts';
 import { formatCountOf } from '../base/util/units.ts';
+import type { MirrorFailbackPlan } from '../mirror/failback/failback.ts';
 import type {
   FailbackCheck,
   FailbackStatus,
@@ -9,11 +10,9 @@ import type {
 import { initialClusterAdvice } from './switchover-report.ts';
 
 export function planText(plan: FailbackCheck): string {
-  const { old_source: old, promoted, common_revision, revision, blockers, warnings = [] } = plan;
+  const { old_source: old } = plan;
   return textOf([
-    `Old source: cluster ${old.cluster_id} (${old.client_urls.join(', ')}), at revision ${revision ?? 'unknown'}`,
-    `Promoted:   cluster ${promoted.cluster_id} (${promoted.client_urls.join(', ')}), at revision ${plan.promoted_revision ?? 'unknown'}`,
-    `Last common revision: ${common_revision ?? 'unknown'}`,
+    ...clusterLines(plan),
     '',
     'A failback will:',
     `  1. Fence the old source, with virtual members at ${old.virtual_peer_urls.join(', ')}.`,
@@ -22,11 +21,7 @@ export function planText(plan: FailbackCheck): string {
     '',
     'Stop the clients that still use the old source: their revisions, leases and locks become invalid.',
     'Unless etcd-syncer runs with --forward-writes=false, it will forward writes from the old source, whose CAs and peer ports then grant root at the promoted cluster.',
-    ...warnings.map(text => `Warning: ${text}.`),
-    '',
-    ...(blockers.length === 0
-      ? ['Ready.']
-      : ['Not ready:', ...blockers.map(each => `  - ${each}`)]),
+    ...verdictLines(plan),
   ]);
 }
 
@@ -41,13 +36,86 @@ export function endText(
     ]);
   return textOf([
     `Failback complete. Cluster ${from} is now the standby of cluster ${to}.`,
-    `Saved ${formatCountOf(saved.changes, 'change')} after revision ${saved.common_revision}: ${join(saved.folder, 'changes.jsonl')}`,
-    `Saved its full snapshot at revision ${saved.revision}: ${join(saved.folder, 'snapshot.db')}`,
-    ...warningsOf(saved).map(text => `Warning: ${text}`),
+    ...savedLines(saved),
+    ...(saved.cancels_watches
+      ? []
+      : [
+          'Warning: watches that were open at the old source are not cancelled, and may miss events without an error.',
+        ]),
     `Restart every client that stayed at cluster ${from}: its cached revisions, leases and locks may be invalid.`,
     ...initialClusterAdvice(from, plan?.old_source.initial_cluster),
     'To move the primary back, run `etcd-syncer switchover`.',
   ]);
+}
+
+export function mirrorPlanText(plan: MirrorFailbackPlan): string {
+  const steps = [
+    "Save the old source's snapshot, and its changes after the common revision, in the data directory.",
+    ...plan.stale_learners.map(id => `Remove etcd-syncer's learner ${id} from it.`),
+    "Allow etcd-syncer to overwrite it with the promoted cluster's data.",
+    'Write the configuration for that direction, which you then start.',
+  ];
+  const intent = plan.already_prepared
+    ? ['An earlier failback has already saved and prepared the old source.']
+    : [
+        'A failback will:',
+        ...numbered(steps),
+        '',
+        'Keep clients away from the old source: in mirror mode, it continues to accept writes.',
+      ];
+  return textOf([
+    ...clusterLines(plan),
+    ...(plan.promoted_at === undefined ? [] : [`Promoted at: ${plan.promoted_at}`]),
+    ...(plan.blockers.length === 0 ? ['', ...intent] : []),
+    ...verdictLines(plan),
+  ]);
+}
+
+export function mirrorEndText(
+  { old_source: old, promoted }: MirrorFailbackPlan,
+  saved: SavedData | undefined,
+  nextSteps: readonly string[],
+): string {
+  return textOf([
+    ...(saved ? savedLines(saved) : []),
+    '',
+    `To make cluster ${old.cluster_id} the standby of cluster ${promoted.cluster_id}:`,
+    ...numbered(nextSteps),
+  ]);
+}
+
+function numbered(steps: readonly string[]): readonly string[] {
+  return steps.flatMap((step, i) => `  ${i + 1}. ${step.replaceAll('\n', '\n     ')}`.split('\n'));
+}
+
+function clusterLines(plan: FailbackCheck | MirrorFailbackPlan): readonly string[] {
+  const { old_source: old, promoted, common_revision, revision } = plan;
+  return [
+    `Old source: cluster ${old.cluster_id} (${old.client_urls.join(', ')}), at revision ${revision ?? 'unknown'}`,
+    `Promoted:   cluster ${promoted.cluster_id} (${promoted.client_urls.join(', ')}), at revision ${plan.promoted_revision ?? 'unknown'}`,
+    `Last common revision: ${common_revision ?? 'unknown'}`,
+  ];
+}
+
+function verdictLines({
+  blockers,
+  warnings = [],
+}: FailbackCheck | MirrorFailbackPlan): readonly string[] {
+  return [
+    ...warnings.map(text => `Warning: ${text}.`),
+    '',
+    ...(blockers.length === 0
+      ? ['Ready.']
+      : ['Not ready:', ...blockers.map(each => `  - ${each}`)]),
+  ];
+}
+
+function savedLines(saved: SavedData): readonly string[] {
+  return [
+    `Saved ${formatCountOf(saved.changes, 'change')} after revision ${saved.common_revision}: ${join(saved.folder, 'changes.jsonl')}`,
+    `Saved its full snapshot at revision ${saved.revision}: ${join(saved.folder, 'snapshot.db')}`,
+    ...warningsOf(saved).map(text => `Warning: ${text}`),
+  ];
 }
 
 function warningsOf(saved: SavedData): readonly string[] {
@@ -60,8 +128,6 @@ function warningsOf(saved: SavedData): readonly string[] {
     leases > 0 && `${formatCountOf(leases, 'lease')} existed only at the old source.`,
     users + roles > 0 &&
       `${formatCountOf(users, 'user')} and ${formatCountOf(roles, 'role')} differed between the clusters. The old source's versions are only in the snapshot.`,
-    !saved.cancels_watches &&
-      'watches that were open at the old source are not cancelled, and may miss events without an error.',
   ].filter(text => text !== false);
 }
 

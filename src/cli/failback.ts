@@ -6,15 +6,17 @@ import { hasOutcome } from '../server/status/failback-text.ts';
 import type { Status } from '../server/status/status.ts';
 import type { FailbackCheck, FailbackStatus } from '../server/status/switchover-status.ts';
 import { printResult, stderrLogger } from './command-io.ts';
-import { addOptions, configOf, parseCount } from './command-options.ts';
+import { addOptions, configOf, parseCount, settingsOf } from './command-options.ts';
 import { confirm } from './confirm.ts';
 import { followFailback } from './failback-follow.ts';
+import { type FailbackFlags, failBackMirror } from './failback-mirror.ts';
 import { endText, planText } from './failback-report.ts';
+import { fetchStatus } from './status.ts';
 import { describeActiveInstance, givenOptions, openTarget, verifyTarget } from './target.ts';
 
 /*
- * The `failback` command. The running etcd-syncer does the work, so a failback continues if this
- * command is killed.
+ * The `failback` command. In replica mode, the running etcd-syncer does the work, so a failback
+ * continues if this command is killed. Mirror mode is in failback-mirror.ts.
  */
 
 /** Planning contacts every member of both clusters, each with a timeout of its own. */
@@ -27,19 +29,15 @@ Examples:
   etcd-syncer failback --config=/etc/etcd-syncer/config.yaml
   etcd-syncer failback --abort --config=/etc/etcd-syncer/config.yaml      # roll back the one in progress
 
-Needs the etcd-syncer that promoted the standby. If it has stopped since, start it with --after-promote. If a
-failback is in progress, this command follows it instead of starting another. Ctrl-C does not stop the failback.
+In mirror mode, give it the options of the direction that the promotion ended, on any host. It saves the old source
+in --data-dir, writes the configuration for the reverse direction there, and prints how to start it. The learner
+options that you give are used for that direction. The command can be repeated at any point.
 
-Exit code 0: completed, ready in a dry run, or rolled back by --abort; 3: not ready, refused or rolled back, with
+In replica mode, it needs the etcd-syncer that promoted the standby. If that has stopped since, start it with
+--after-promote. If a failback is in progress, this command follows it. Ctrl-C does not stop the failback.
+
+Exit code 0: done, ready in a dry run, or rolled back by --abort; 3: not ready, refused or rolled back, with
 the reason in the output.`;
-
-interface FailbackFlags {
-  readonly dryRun?: boolean;
-  readonly yes?: boolean;
-  readonly abort?: boolean;
-  readonly commonRevision?: number;
-  readonly json?: boolean;
-}
 
 /** The output of --json. */
 interface Result {
@@ -49,8 +47,8 @@ interface Result {
 }
 
 export function failbackCommand(parent: Command): void {
-  addOptions(parent.command('failback'), 'switchover')
-    .description('after a promotion, save the old source and make it the standby (replica mode)')
+  addOptions(parent.command('failback'), 'run')
+    .description('after a promotion, save the old source and make it the standby')
     .option('--dry-run', 'check both clusters and print the plan, without changing anything')
     .option('--yes', 'do not ask for confirmation')
     .option(
@@ -59,7 +57,7 @@ export function failbackCommand(parent: Command): void {
       parseCount,
     )
     .addOption(
-      new Option('--abort', 'roll back the failback that is in progress').conflicts([
+      new Option('--abort', 'roll back the failback that is in progress (replica mode)').conflicts([
         'dryRun',
         'commonRevision',
       ]),
@@ -67,31 +65,53 @@ export function failbackCommand(parent: Command): void {
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (flags: Record<string, unknown> & FailbackFlags) => {
-      const config = configOf(flags);
-      const logger = stderrLogger(config);
-      const given = givenOptions(flags);
-      using running = await openTarget(config, given, logger);
-      const status = await verifyTarget(running, config, given, logger).catch(adviseStart);
-      const result = await carryOut(running, requireSupported(status), flags);
-      const { outcome, failback } = result;
-      printResult(flags, { url: running.url, ...result }, () =>
-        failback ? endText(failback, result.plan) : '',
-      );
-      const wanted = flags.abort === true ? ['rolled-back'] : ['ready', 'completed'];
-      if (!wanted.includes(outcome)) process.exitCode = EXIT_NOT_DONE;
+      const isDone = (await isMirror(flags))
+        ? await failBackMirror(settingsOf(flags), flags)
+        : await failBackReplica(flags);
+      if (!isDone) process.exitCode = EXIT_NOT_DONE;
     });
+}
+
+/** A command for replica mode needs no --mode, so without one the running process decides. */
+async function isMirror(flags: Record<string, unknown>): Promise<boolean> {
+  const config = configOf(flags);
+  const given = givenOptions(flags);
+  if (given.has('mode') || config.source !== 'raft') return config.mode === 'mirror';
+  const logger = stderrLogger(config);
+  try {
+    using running = await openTarget(config, given, logger);
+    return (await fetchStatus(running)).mode !== 'replica';
+  } catch (error) {
+    logger.debug({ reason: errorText(error) }, 'no running etcd-syncer has reported its mode');
+    return given.has('destEndpoints');
+  }
+}
+
+async function failBackReplica(flags: Record<string, unknown> & FailbackFlags): Promise<boolean> {
+  const config = configOf(flags);
+  const logger = stderrLogger(config);
+  const given = givenOptions(flags);
+  using running = await openTarget(config, given, logger);
+  const status = await verifyTarget(running, config, given, logger).catch(adviseStart);
+  const result = await carryOut(running, requireSupported(status), flags);
+  const { outcome, failback } = result;
+  printResult(flags, { url: running.url, ...result }, () =>
+    failback ? endText(failback, result.plan) : '',
+  );
+  const wanted = flags.abort === true ? ['rolled-back'] : ['ready', 'completed'];
+  return wanted.includes(outcome);
 }
 
 function adviseStart(error: unknown): never {
   if (toSyncerError(error).code !== 'STATUS_UNREACHABLE') throw error;
-  const text = `${errorText(error)}. After a promotion, start etcd-syncer with its usual options and --after-promote, then repeat this command`;
+  const text = `${errorText(error)}. After a promotion, start etcd-syncer with its usual options and --after-promote, then repeat this command. In mirror mode, give this command those options instead`;
   throw new SyncerError('STATUS_UNREACHABLE', text, {}, { cause: error });
 }
 
 /** Returns the process's latest failback, if it has had one. */
 function requireSupported({ mode, switchover, ha, version }: Status): FailbackStatus | undefined {
   if (mode !== 'replica')
-    throw refused('this command needs --mode=replica: for mirror mode, see docs/failover.md');
+    throw refused('the running etcd-syncer is in mirror mode: give this command the same options');
   if (ha?.role === 'standby') throw refused(describeActiveInstance(ha));
   if (switchover === undefined)
     throw refused(

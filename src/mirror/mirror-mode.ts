@@ -10,6 +10,7 @@ import { readDivergence } from '../storage/data-dir/divergence.ts';
 import { emptyDataDir } from '../storage/data-dir/former-state.ts';
 import { repairRoute } from './check/repair-route.ts';
 import type { ScheduledCheck } from './check/scheduled-check.ts';
+import { discardFormerDirection } from './failback/former-direction.ts';
 import { LeaseHold } from './guards/lease-hold.ts';
 import { readCheckpointEarly } from './guards/read-checkpoint.ts';
 import { refuseReversed } from './guards/refuse-reversed.ts';
@@ -120,6 +121,7 @@ export class MirrorMode implements Mode {
   async run(): Promise<void> {
     const { config, errors, logger, signal } = this.#context;
     const promoter = this.#promoter;
+    if (promoter.mayDiscardData) await discardFormerDirection(this.#context);
     if ((await this.#source.canResume?.(config)) === false) await this.#discardIncompatibleData();
     const sourceFailures = new SourceFailures(this.#context, {
       isPromotionWaiting: () => promoter.isAwaitingSource,

@@ -1,156 +1,175 @@
-import { Etcd3, type IKeyValue } from 'etcd3';
+import { readFileSync, rmSync, statSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import type { PromotionStatus } from '../../src/server/promotion/types.ts';
-import { closeWatch, openWatch } from '../drills/open-watch.ts';
+import type { MirrorFailbackResult } from '../../src/cli/failback-mirror.ts';
+import { Authority, CertificateFolder } from '../kit/certs.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
-import { differences, readContents } from '../kit/compare.ts';
 import { Program } from '../kit/program.ts';
-import { reportOf } from '../kit/promote-pair.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
 import { OperatorToken } from '../mirror/check/operator-token.ts';
-import { runCheck } from '../mirror/check/run-check.ts';
 
 // Use the newest release: etcd 3.4 does not accept a hash when a password is changed.
 const release = (await releasesForLongSuites(1)).at(-1);
 if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
 const programs = release;
 
-const ROOT = { username: 'root', password: 'pw' };
-const USERS = ['--source-user=root:pw', '--dest-user=root:pw'];
-const TIMEOUT_MS = 60_000;
+const PROMOTE = ['promote', '--leases-in-background', '--bump-limit=0'];
 
-/**
- * Replicates one cluster into another with its own data directory, using the commands from
- * `docs/failover.md`.
- */
-class Direction {
-  readonly syncer: Syncer;
-  readonly #flags: readonly string[];
-
-  private constructor(syncer: Syncer, flags: readonly string[]) {
-    this.syncer = syncer;
-    this.#flags = flags;
-  }
-
-  static async create(from: EtcdCluster, to: EtcdCluster, token: OperatorToken) {
-    const flags = [...clustersOf(from, to), token.flag];
-    return new Direction(await Syncer.create([...flags, '--join']), flags);
-  }
-
-  async promote(args: readonly string[]): Promise<PromotionStatus> {
-    const { syncer } = this;
-    const own = [`--data-dir=${syncer.dataDir}`, `--listen-peer-urls=${syncer.peerUrl}`];
-    const http = `--http-listen=${syncer.httpAddress}`;
-    const program = new Program(['promote', '--json', ...this.#flags, ...own, http, ...args]);
-    const code = await program.exited();
-    expect(code, program.stderr.slice(-2_000)).toBe(0);
-    return reportOf(program, code);
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.syncer[Symbol.asyncDispose]();
-  }
-}
-
-function clustersOf(from: EtcdCluster, to: EtcdCluster): string[] {
-  const source = `--source-endpoints=${from.endpoints.join(',')}`;
-  return [source, `--dest-endpoints=${to.endpoints.join(',')}`, ...USERS];
-}
-
-async function clusterWithAuth(): Promise<EtcdCluster> {
-  const cluster = await EtcdCluster.start({ programs });
-  await cluster.etcdctl(['user', 'add', 'root:pw']);
+/** Starts a cluster with its own CA and root password. `as` returns the options to reach it. */
+async function secureCluster(name: string, certs: CertificateFolder) {
+  const authority = await Authority.create(`the CA of ${name}`);
+  const ca = certs.write(`${name}-ca.crt`, authority.pem);
+  const { cert, key } = await certs.issue(authority, name, { name });
+  const files = [`cacert=${ca}`, `cert=${cert}`, `key=${key}`];
+  const login = `root:secret-of-${name}`;
+  const cluster = await EtcdCluster.start({
+    programs,
+    tls: { client: [`--trusted-ca-file=${ca}`, `--cert-file=${cert}`, `--key-file=${key}`] },
+    ctlFlags: files.map(file => `--${file}`),
+  });
+  await cluster.etcdctl(['user', 'add', login]);
   await cluster.etcdctl(['user', 'grant-role', 'root', 'root']);
   await cluster.etcdctl(['auth', 'enable']);
-  cluster.ctlFlags = ['--user=root:pw'];
-  return cluster;
+  cluster.ctlFlags = [...cluster.ctlFlags, `--user=${login}`];
+  const options = [`endpoints=${cluster.endpoints}`, `user=${login}`, ...files];
+  return Object.assign(cluster, { as: (side: string) => options.map(each => `--${side}-${each}`) });
 }
 
-/**
- * Starts replication, and waits until both an independent client and `check` find the two sides
- * equal.
- */
-async function replicate(
-  { syncer }: Direction,
-  from: EtcdCluster,
-  to: EtcdCluster,
-  args: string[] = [],
-) {
-  syncer.start(args);
-  await syncer.caughtUp(TIMEOUT_MS);
-  const differ = async (): Promise<string[]> =>
-    differences(await readContents(from.endpoints, ROOT), await readContents(to.endpoints, ROOT));
-  await until(async () => (await differ()).length === 0, 'equality');
-  const http = `--http-listen=${syncer.httpAddress}`;
-  const { code, stdout, stderr } = await runCheck([...clustersOf(from, to), http]);
-  expect(code, stdout + stderr).toBe(0);
+/** Runs a command on the host of `syncer`. */
+async function command(syncer: Syncer, args: readonly string[], exitCode = 0): Promise<Program> {
+  const program = new Program([
+    ...args,
+    `--data-dir=${syncer.dataDir}`,
+    `--listen-peer-urls=${syncer.peerUrl}`,
+    `--http-listen=${syncer.httpAddress}`,
+  ]);
+  const code = await program.exited();
+  const output = program.stdout + program.stderr;
+  expect(code, output).toBe(exitCode);
+  expect(output).not.toContain('secret-of');
+  return program;
 }
 
-/** Removes the learner that a dead cluster was left with, as an operator would. */
-async function removeLearner(cluster: EtcdCluster): Promise<void> {
-  const members = await cluster.etcdctl(['member', 'list']);
-  const learnerId = /^([0-9a-f]+),.* true$/m.exec(members)?.[1];
-  if (learnerId === undefined) throw new Error(`no learner: ${members}`);
-  await cluster.etcdctl(['member', 'remove', learnerId]);
+async function failBack(syncer: Syncer, options: readonly string[], exitCode = 0) {
+  const { stdout } = await command(syncer, ['failback', '--yes', '--json', ...options], exitCode);
+  return JSON.parse(stdout) as MirrorFailbackResult;
 }
 
-test('failback seeds the old source from the promoted standby, and the roles can be reversed twice', async () => {
+function savedKeys({ saved }: MirrorFailbackResult): readonly string[] {
+  const lines = readFileSync(join(saved?.folder ?? '', 'changes.jsonl'), 'utf8').split('\n');
+  return lines.filter(line => line !== '').map(line => JSON.parse(line).key);
+}
+
+async function keysOf(cluster: EtcdCluster): Promise<readonly string[]> {
+  const keys = (await cluster.etcdctl(['get', '--prefix', '', '--keys-only'])).split('\n');
+  return keys.filter(key => key !== '' && !key.startsWith('__etcd_syncer__/'));
+}
+
+async function untilKeys(cluster: EtcdCluster, keys: readonly string[]): Promise<void> {
+  await until(async () => `${await keysOf(cluster)}` === `${keys}`, `the keys ${keys}`);
+}
+
+test('reverses a raft mirror with TLS and auth after a failover, and again after the next promotion', async () => {
+  using certs = new CertificateFolder();
+  await using a = await secureCluster('a', certs);
+  await using b = await secureCluster('b', certs);
+  await using syncer = await Syncer.create([]);
+  const forward = [...a.as('source'), ...b.as('dest'), '--join'];
+  const [, lease = ''] = (await a.etcdctl(['lease', 'grant', '400'])).split(' ');
+  await a.etcdctl(['put', 'leased', 'a', `--lease=${lease}`]);
+  await a.etcdctl(['user', 'add', 'alice:old']);
+  syncer.start(forward);
+  await syncer.caughtUp();
+  expect((await failBack(syncer, forward, 3)).plan.blockers[0]).toContain('has not been promoted');
+
+  await syncer.kill();
+  await a.etcdctl(['put', 'lost', 'a']);
+  await a.etcdctl(['user', 'add', 'bob:pw']);
+  await a.members[0]?.stop('SIGKILL');
+  await command(syncer, [...PROMOTE, '--accept-loss', ...forward]);
+  await b.etcdctl(['put', 'new', 'b']);
+  await b.etcdctl(['user', 'delete', 'alice']);
+  await b.etcdctl(['user', 'add', 'alice:new']);
+  a.members[0]?.start();
+  await a.ready();
+
+  // Nothing changes without confirmation.
+  const unconfirmed = await command(syncer, ['failback', ...forward], 2);
+  expect(unconfirmed.stdout).toContain('can still log in: bob');
+  const { outcome, plan } = await failBack(syncer, [...forward, '--dry-run']);
+  expect(outcome).toBe('ready');
+  expect(await a.etcdctl(['member', 'list'])).toContain(`${plan.stale_learners[0]},`);
+  await a.etcdctl(['user', 'delete', 'bob']);
+
+  const first = await failBack(syncer, forward);
+  expect(savedKeys(first)).toEqual(['lost']);
+  expect(await a.etcdctl(['member', 'list'])).not.toContain(`${plan.stale_learners[0]},`);
+  expect(statSync(first.files?.config ?? '').mode & 0o777).toBe(0o600);
+
+  // A late write holds up replication until it is saved too.
+  const reverse = [`--config=${first.files?.config}`];
+  await a.etcdctl(['put', 'late', 'a']);
+  syncer.start(reverse);
+  await syncer.untilLogged('FAILBACK_UNSAVED_WRITES');
+  expect(savedKeys(await failBack(syncer, reverse))).toEqual(['lost', 'late']);
+  await syncer.caughtUp();
+  expect(await keysOf(a)).toEqual(['leased', 'new']);
+  expect(await a.etcdctl(['lease', 'timetolive', lease])).toContain('TTL(600s)');
+  expect(await a.etcdctl(['get', '--prefix', '__etcd_syncer__/'])).not.toContain('saved_revision');
+  await expect(a.etcdctl(['get', 'x', '--user=alice:new'])).rejects.toThrow(/permission denied/);
+  await command(syncer, ['check', ...reverse]);
+
+  await using oldInstance = await Syncer.create([...forward, '--on-nonempty=prune']);
+  oldInstance.start();
+  expect(await oldInstance.exited()).toBe(3);
+  expect(oldInstance.output).toContain('DEST_PROMOTED');
+
+  // Both clusters now have a promotion record, and only the later one counts.
+  await command(syncer, [...PROMOTE, ...reverse]);
+  await a.etcdctl(['put', 'back', 'a']);
+  expect((await failBack(syncer, forward, 3)).plan.blockers[0]).toContain('was promoted last');
+  const second = await failBack(syncer, reverse);
+  expect(savedKeys(second)).toEqual([]);
+  await syncer.kill('SIGTERM');
+  syncer.start([`--config=${second.files?.config}`]);
+  await syncer.caughtUp();
+  await untilKeys(b, ['back', 'leased', 'new']);
+  expect(savedKeys(first)).toEqual(['lost']);
+}, 300_000);
+
+test('reverses a watch mirror with renamed keys under --ha, from a host without a data directory', async () => {
   using token = new OperatorToken();
-  await using a = await clusterWithAuth();
-  await using b = await clusterWithAuth();
-  const toA = new Etcd3({ hosts: a.endpoints, auth: ROOT });
-  const toB = new Etcd3({ hosts: b.endpoints, auth: ROOT });
-  await using forward = await Direction.create(a, b, token);
-  await using reverse = await Direction.create(b, a, token);
-  await using forwardAgain = await Direction.create(a, b, token);
-  try {
-    // A replicates to B, and dies with a write that it never sent. B is promoted.
-    for (let i = 0; i < 40; i += 1) await toA.put(`key/${i}`).value(`of a ${i}`);
-    await toA.lease(3_600).put('leased').value('a');
-    await a.etcdctl(['user', 'add', 'alice:alice']);
-    await replicate(forward, a, b);
-    const { source } = await forward.syncer.status();
-    await forward.syncer.kill('SIGKILL');
-    await toA.put('never sent').value('x');
-    await a.members[0]?.stop('SIGKILL');
-    const { revision } = await forward.promote(['--accept-loss', '--leases-in-background']);
-    for (let i = 0; i < 20; i += 1) await toB.delete().key(`key/${i}`);
-    for (let i = 30; i < 50; i += 1) await toB.put(`key/${i}`).value(`of b ${i}`);
-    await toB.user('alice').setPassword('bob');
-    await b.etcdctl(['user', 'add', 'carol:carol']);
+  await using a = await EtcdCluster.start({ programs });
+  await using b = await EtcdCluster.start({ programs });
+  await using syncer = await Syncer.create([]);
+  await using otherHost = await Syncer.create([]);
+  rmSync(otherHost.dataDir, { recursive: true });
+  const clusters = [`--source-endpoints=${a.endpoints}`, `--dest-endpoints=${b.endpoints}`];
+  const common = [...clusters, '--source=watch', '--ha', token.flag];
+  const forward = [...common, '--prefix=app/', '--exclude-prefix=app/tmp', '--dest-prefix=copy/'];
+  for (const key of ['app/kept', 'app/tmp', 'own-a']) await a.etcdctl(['put', key, 'a']);
+  syncer.start(forward);
+  await syncer.caughtUp();
+  await command(syncer, [...PROMOTE, ...forward]);
+  await a.etcdctl(['put', 'app/lost', 'a']);
+  for (const key of ['copy/new', 'own-b']) await b.etcdctl(['put', key, 'b']);
 
-    // A comes back. The write that only A has is listed, then deleted when A is seeded from B.
-    a.members[0]?.start();
-    await a.ready();
-    await removeLearner(a);
-    const late = await openWatch(a.endpoints, ROOT, watch =>
-      watch.prefix('').startRevision(`${revision + 1}`),
-    );
-    const found = await new Promise<IKeyValue>(resolve => late.watcher.once('put', resolve));
-    await closeWatch(late);
-    expect(found.key.toString()).toBe('never sent');
-    await replicate(reverse, b, a, ['--on-nonempty=prune']);
-    expect(await toA.get('never sent').string()).toBeNull();
-    await reverse.promote(['--leases-in-background']);
-    await reverse.syncer.kill('SIGTERM');
+  expect((await failBack(otherHost, common, 3)).plan.blockers[0]).toContain('another --prefix');
+  expect(savedKeys(await failBack(otherHost, forward))).toEqual(['app/lost']);
+  // Keys that are not replicated may still be written.
+  await a.etcdctl(['put', 'app/tmp', 'again']);
+  const repeated = await failBack(syncer, forward);
+  expect(repeated.plan.already_prepared).toBe(true);
+  expect(repeated.saved).toBeUndefined();
 
-    // A is the source again. B's promotion record blocks replication into B until it is deleted.
-    for (let i = 45; i < 60; i += 1) await toA.put(`key/${i}`).value(`of a again ${i}`);
-    forwardAgain.syncer.start(['--on-nonempty=prune']);
-    expect(await forwardAgain.syncer.exited()).toBe(3);
-    expect(forwardAgain.syncer.output).toContain('DEST_PROMOTED');
-    await b.etcdctl(['del', `__etcd_syncer__/${source.cluster_id}`]);
-    await replicate(forwardAgain, a, b, ['--on-nonempty=prune']);
-    expect(await toB.get('key/59').string()).toBe('of a again 59');
-    for (const { endpoints } of [a, b]) {
-      const alice = new Etcd3({ hosts: endpoints, auth: { username: 'alice', password: 'bob' } });
-      await expect(alice.get('x').string()).rejects.toThrow(/permission denied/);
-      alice.close();
-    }
-  } finally {
-    toA.close();
-    toB.close();
-  }
+  await a.etcdctl(['put', 'app/late', 'a']);
+  await syncer.kill('SIGTERM');
+  syncer.start([`--config=${repeated.files?.config}`]);
+  await syncer.untilLogged('FAILBACK_UNSAVED_WRITES');
+  expect(savedKeys(await failBack(otherHost, forward))).toEqual(['app/lost', 'app/late']);
+  await syncer.caughtUp();
+  await untilKeys(a, ['app/kept', 'app/new', 'app/tmp', 'own-a']);
+  expect(await keysOf(b)).toEqual(['copy/kept', 'copy/new', 'own-b']);
 }, 300_000);

@@ -1,9 +1,9 @@
 import { open, rm } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { errorText, SyncerError, systemCode, toSyncerError } from '../../base/errors/errors.ts';
-import { type Finding, notice, ok, unknown, warning } from '../../base/errors/finding.ts';
+import { type Finding, failed, notice, ok, unknown, warning } from '../../base/errors/finding.ts';
 import { createLogger } from '../../base/logger.ts';
-import { freeBytes } from '../../base/util/files.ts';
+import { diskSpaceShortage, freeBytes } from '../../base/util/files.ts';
 import { formatBytes } from '../../base/util/units.ts';
 import { appliesIn } from '../../config/applicability.ts';
 import type { HttpConfig } from '../../config/options/http.ts';
@@ -80,6 +80,15 @@ export async function checkSnapshotSpace(
   const free = await inNearestExisting(resolve(dataDir.path), freeBytes);
   const text = `${formatBytes(free)} free; a snapshot of the source and the state built from it need ${formatBytes(2 * bytes)}`;
   return free < 2 * bytes ? warning(check, 'DISK_SPACE', text) : ok(check, text);
+}
+
+/** Checks that a database of this size can be saved in the data directory. */
+export async function checkSaveSpace({ dataDir }: ProgramConfig, bytes: number): Promise<Finding> {
+  const dir = resolve(dataDir.path);
+  const shortage = await inNearestExisting(dir, existing => diskSpaceShortage(existing, bytes));
+  return shortage === undefined
+    ? ok('disk space', `${dir} has room for ${formatBytes(bytes)}`)
+    : failed('disk space', 'SNAPSHOT_WRITE', `${dir}: ${shortage}`);
 }
 
 /** Runs `work` on the directory, or on its nearest ancestor that exists. */

@@ -35,6 +35,11 @@ const HISTORIES_FORMAT_VERSION = 3;
  */
 const SOURCE_KIND_FORMAT_VERSION = 4;
 /**
+ * Format from a failback until the destination is seeded. Releases that ignore `saved_revision` would
+ * otherwise overwrite writes that were not saved.
+ */
+const FAILBACK_FORMAT_VERSION = 5;
+/**
  * Limits the list of clusters that are replicated into the source, which serves to detect loops.
  * Every transaction carries the checkpoint, so it must stay small.
  */
@@ -90,6 +95,7 @@ export function encodeCheckpoint(checkpoint: Checkpoint): Uint8Array {
       ...seeding,
       reached: Buffer.from(seeding.reached, 'latin1').toString('base64'),
     },
+    saved_revision: checkpoint.savedRevision,
     promoted: promoted && encodePromoted(promoted),
     filter: checkpoint.filter,
     skips_auth: checkpoint.skipsAuth || undefined,
@@ -106,8 +112,10 @@ export function encodeCheckpoint(checkpoint: Checkpoint): Uint8Array {
   return Buffer.from(JSON.stringify(fields));
 }
 
-function formatOf({ source, promoted, history, diverged, successor }: Checkpoint): number {
+function formatOf(checkpoint: Checkpoint): number {
+  const { source, promoted, savedRevision, history, diverged, successor } = checkpoint;
   if (promoted !== undefined) return PROMOTED_FORMAT_VERSION;
+  if (savedRevision !== undefined) return FAILBACK_FORMAT_VERSION;
   if (source !== undefined) return SOURCE_KIND_FORMAT_VERSION;
   const isFirstHistory = [history, diverged, successor].every(value => value === undefined);
   return isFirstHistory ? FORMAT_VERSION : HISTORIES_FORMAT_VERSION;
@@ -227,6 +235,7 @@ const STORED = z.discriminatedUnion('format', [
   COMMON_FIELDS.extend({
     format: z.literal([FORMAT_VERSION, HISTORIES_FORMAT_VERSION, SOURCE_KIND_FORMAT_VERSION]),
   }),
+  COMMON_FIELDS.extend({ format: z.literal(FAILBACK_FORMAT_VERSION), saved_revision: NATURAL }),
   // `promoted` is required in this format, so that replication cannot continue from a checkpoint
   // that lacks it.
   COMMON_FIELDS.extend({ format: z.literal(PROMOTED_FORMAT_VERSION), promoted: PROMOTED }),
@@ -246,6 +255,7 @@ export function decodeCheckpoint(bytes: Uint8Array): Checkpoint {
     known: fields.known,
     isChangingAuth: fields.changing_auth,
     seeding: fields.seeding,
+    savedRevision: fields.format === FAILBACK_FORMAT_VERSION ? fields.saved_revision : undefined,
     promoted: fields.format === PROMOTED_FORMAT_VERSION ? fields.promoted : undefined,
     filter: fields.filter,
     skipsAuth: fields.skips_auth,

@@ -86,6 +86,11 @@ export interface Checkpoint {
    * missing and everything must be compared.
    */
   readonly seeding?: SeedingMark | undefined;
+  /**
+   * The destination revision up to which `failback` has saved the destination's own data, which may
+   * therefore be overwritten. Present until the destination has been seeded.
+   */
+  readonly savedRevision?: number | undefined;
   /** Set once the destination is promoted. Nothing is replicated to it afterwards. */
   readonly promoted?: Promoted | undefined;
   /** Hash of the filter that the destination was written with; see filterHash. */

@@ -24,10 +24,17 @@ export class Instance implements AsyncDisposable {
   };
   /** The options of the next start. */
   options: readonly string[] = [];
+  readonly #logins: Readonly<Record<string, string>>;
   readonly #commands: Program[] = [];
   #stopMonitoring: () => void = () => undefined;
 
-  private constructor(name: string, syncer: Syncer, learnerUrl: string) {
+  private constructor(
+    name: string,
+    syncer: Syncer,
+    learnerUrl: string,
+    logins: Readonly<Record<string, string>>,
+  ) {
+    this.#logins = logins;
     this.name = name;
     this.syncer = syncer;
     this.learnerUrl = learnerUrl;
@@ -45,7 +52,7 @@ export class Instance implements AsyncDisposable {
       ]),
     );
     const syncer = await Syncer.create([], { env });
-    return new Instance(name, syncer, await network.exposeInstance(syncer.peerUrl));
+    return new Instance(name, syncer, await network.exposeInstance(syncer.peerUrl), env);
   }
 
   get isRunning(): boolean {
@@ -90,9 +97,19 @@ export class Instance implements AsyncDisposable {
     return this.isRunning ? await this.syncer.status().catch(() => undefined) : undefined;
   }
 
-  command(args: readonly string[]): Program {
+  /** For a command that connects to the clusters itself, and so needs the service's options. */
+  commandWithOptions(args: readonly string[]): Program {
+    const learner = [
+      `--listen-peer-urls=${this.syncer.peerUrl}`,
+      `--initial-advertise-peer-urls=${this.learnerUrl}`,
+    ];
+    return this.command([...args, ...learner, ...this.options], this.#logins);
+  }
+
+  command(args: readonly string[], env: Readonly<Record<string, string>> = {}): Program {
     const { dataDir, httpAddress } = this.syncer;
     const command = new Program([...args, '--json', `--data-dir=${dataDir}`], {
+      ...env,
       ETCD_SYNCER_HTTP_LISTEN: httpAddress,
     });
     this.#commands.push(command);

@@ -146,19 +146,22 @@ export async function replaceInstanceDisk(world: World, instance: Instance): Pro
   await world.eventually(`${instance.name} to start`, () => instance.syncer.status());
 }
 
-/** failover.md, "Failback", "In mirror mode", steps 1 to 3. */
+/** failback.md, "In mirror mode". The instances keep their data directories. */
 export async function reverseMirror(world: World): Promise<void> {
-  for (const instance of world.instances) await instance.loseDisk();
-  await removeLearner(world, world.standby);
-  const records = {
-    key: Buffer.from('__etcd_syncer__/'),
-    range_end: Buffer.from('__etcd_syncer__0'),
-  };
-  await ensure(world, world.standby, 'KV/DeleteRange', records);
+  const { instances } = world;
+  const [first] = instances;
+  ok(first);
+  await world.eventually('failback to succeed', async () => {
+    const command = first.commandWithOptions(['failback', '--yes']);
+    ok((await command.exited()) === 0, command.stderr.slice(-600));
+  });
+  for (const instance of instances) await instance.kill();
   world.resetDirection();
   world.isPromoted = false;
-  for (const instance of world.instances) {
+  for (const instance of instances) {
     world.configure(instance);
     instance.start();
+    // An instance recognizes the failback only if it reaches the old source when it starts.
+    await instance.syncer.until(({ phase }) => phase !== 'starting');
   }
 }

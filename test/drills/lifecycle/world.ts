@@ -101,7 +101,7 @@ export class World implements AsyncDisposable {
     return this.instances.flatMap(({ virtual }) => virtual[name].advertise);
   }
 
-  /** For instances with empty data directories: their options will name the primary as the source. */
+  /** From now on, the instances' options will name the primary as the source. */
   resetDirection(): void {
     this.#configuredSource = this.primary;
     this.#switchovers = 0;
@@ -120,7 +120,7 @@ export class World implements AsyncDisposable {
       `--switchover-advertise-peer-urls=${instance.virtual[source.name].advertise}`,
       ...(forwarding ? ['--forward-writes'] : []),
     ];
-    const mirror = [`--dest-endpoints=${standby.clientUrls}`, '--on-nonempty=prune'];
+    const mirror = [`--dest-endpoints=${standby.clientUrls}`];
     instance.options = [
       `--mode=${mode}`,
       '--join',

@@ -149,6 +149,15 @@ export const DESTINATION_ERRORS = {
       'the command exits with code 3. `run --after-promote` stays up, but replicates nothing',
     appliesTo: APPLIES.mirror,
   },
+  FAILBACK_UNSAVED_WRITES: {
+    what: 'A client wrote to the old source after `failback` had saved its data, so etcd-syncer does not overwrite it.',
+    why: 'A client still uses the old source. The message names a key that it wrote.',
+    action:
+      'Move that client to the promoted cluster, or stop it. Then run `etcd-syncer failback` again, which saves the new writes too. A running etcd-syncer continues without a restart.',
+    effect: 'retried',
+    exception: '`failback` exits with code 3. So does `run`, if it finds the key while seeding.',
+    appliesTo: APPLIES.etcdMirror,
+  },
   DEST_ENTRY_SPLIT: {
     what: 'One source transaction was too large for the destination, and was written in parts.',
     why: "The transaction exceeds etcd-syncer's --max-txn-ops or --max-request-bytes. No data is lost, but readers at the destination may have seen it partly applied.",

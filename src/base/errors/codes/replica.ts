@@ -1,3 +1,4 @@
+import { APPLIES } from '../../model/configuration.ts';
 import { COMPARE_DATA, EMPTY_STANDBY } from './common-advice.ts';
 import type { ErrorSection } from './description.ts';
 
@@ -198,19 +199,19 @@ export const REPLICA_ERRORS = {
   },
   FAILBACK_REFUSED: {
     what: 'etcd-syncer refused a `failback` command, and changed nothing.',
-    why: 'A failback needs a finished promotion, every member of both clusters, root access to their client ports, and free ports for the virtual members that it adds to the old source. `--abort` applies only until the data is saved.',
+    why: 'A failback needs an etcd source, a finished promotion, and root access to both clusters. In replica mode, it also needs all their members, and free ports for the virtual members that it adds to the old source. `--abort` applies only in replica mode, until the data is saved.',
     action:
       'Do what the message says for each reason, and repeat the command. `etcd-syncer failback --dry-run` lists the reasons without changing anything. If you restart etcd-syncer to change an option, add --after-promote.',
     effect: 'reported',
-    appliesTo: ['replica'],
+    appliesTo: APPLIES.always,
   },
   FAILBACK_FAILED: {
-    what: 'A failback was rolled back. The old source has all its data, and accepts writes again.',
-    why: "A member failed, the old source's members could not connect to --switchover-advertise-peer-urls, the disk of --data-dir is too small, the promoted cluster has lost data, or an operator aborted it. The message says which.",
+    what: 'A failback failed, or was rolled back. The old source has all its data, and accepts writes.',
+    why: "A member failed, the disk of --data-dir is too small, or another command interfered. In replica mode, the old source's members may also be unable to connect to --switchover-advertise-peer-urls, or the promoted cluster may have lost data. The message says which.",
     action:
       'Keep clients away from the old source, fix the cause in the message, and run `etcd-syncer failback` again. If you restart etcd-syncer to change an option, add --after-promote.',
     effect: 'reported',
-    appliesTo: ['replica'],
+    appliesTo: APPLIES.etcdSource,
   },
   FAILBACK_UNDER_WAY: {
     what: 'The command was refused because a failback is in progress.',

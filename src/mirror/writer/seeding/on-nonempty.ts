@@ -8,6 +8,7 @@ import { targetPages } from '../paging/key-pages.ts';
 import type { DestinationParts } from '../parts.ts';
 import type { Checkpoint, SeedingMark } from '../types.ts';
 import { fullComparisonMark } from '../validate-checkpoint.ts';
+import { UnsavedWrites } from './unsaved-writes.ts';
 
 /*
  * Applies --on-nonempty at startup, just before the writer claims the checkpoint. Keys that
@@ -84,7 +85,7 @@ export function keepsForeign(found: Checkpoint | undefined, mode: OnNonempty): b
 /**
  * Checks that the replicated ranges may be written, and returns a seeding mark if the destination
  * must be compared first. Throws DEST_NOT_EMPTY if existing keys are in the way and the mode is
- * `refuse`.
+ * `refuse`, and FAILBACK_UNSAVED_WRITES in any mode.
  *
  * @param found the destination's checkpoint
  */
@@ -94,9 +95,9 @@ export async function neededSeeding(
   filter: KeyFilter,
   mode: OnNonempty,
 ): Promise<SeedingMark | undefined> {
-  return found === undefined
-    ? await seedingWithoutCheckpoint(client, filter, mode)
-    : seedingWithCheckpoint(found, filter, mode);
+  if (found === undefined) return await seedingWithoutCheckpoint(client, filter, mode);
+  await new UnsavedWrites(client, filter, found).refuse();
+  return seedingWithCheckpoint(found, filter, mode);
 }
 
 /**

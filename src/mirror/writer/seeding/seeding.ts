@@ -22,6 +22,7 @@ import { PipelinedBatches } from './pipelined-batches.ts';
 import { revisionsAfterState } from './recent-writes.ts';
 import { RowFill, type Rows } from './row-fill.ts';
 import { chooseBase, NO_KEY } from './seeding-base.ts';
+import { UnsavedWrites, unsavedWriteError } from './unsaved-writes.ts';
 
 const GRANTS_AT_ONCE = 1_000;
 /** The state file's mapped memory is released after this many chunks, of up to 1 MiB each. */
@@ -232,6 +233,8 @@ export class Seeding {
     leases.markInUse(id);
     const before = this.#destinationState?.getLease(id);
     if (before !== undefined && !leases.isSameTtl(before.ttl, ttl)) this.#changedLeases.add(id);
+    // In a failback, the destination's own clients granted the lease, without --lease-ttl-floor.
+    if (this.#options.commits.checkpoint?.savedRevision !== undefined) this.#changedLeases.add(id);
   }
 
   /**
@@ -392,7 +395,10 @@ export class Seeding {
         revisionsAfterState(client, checkpointKey, ownedIndex),
       );
     }
+    const unsaved = new UnsavedWrites(client, filter, this.#checkpoint(this.#mark));
     for await (const page of targetPages({ client, filter, after, keysOnly: false, retry })) {
+      const key = await retry('check for unsaved writes', () => unsaved.find(page));
+      if (key !== undefined) throw unsavedWriteError(key);
       for (const [, { lease, revision = 0 }] of page) {
         if (this.#recentRevisions.has(revision)) this.#recentLeases.add(lease);
       }

@@ -1,0 +1,88 @@
+import { isSourceAccessDenied } from '../../base/errors/error-codes.ts';
+import { toSyncerError } from '../../base/errors/errors.ts';
+import { collectFindings, type Finding } from '../../base/errors/finding.ts';
+import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
+import { requireListenerCertificates, requireMirrorOptions } from '../../config/required.ts';
+import { toNumber } from '../../etcd/client/int64.ts';
+import { DataDir } from '../../storage/data-dir/data-dir.ts';
+import {
+  checkDestinationHealth,
+  checkDestinationRevision,
+  checkRequestLimits,
+} from '../preflight/destination.ts';
+import { checkDisk, checkSaveSpace } from '../preflight/local.ts';
+import type { SourcePreflight } from '../source/source.ts';
+import type { Pair } from './pair.ts';
+
+/** Returns a blocker for each cluster at which the user lacks the root role. */
+export async function checkRoot({ old, promoted }: Pair): Promise<readonly string[]> {
+  const blockers: string[] = [];
+  for (const { client, clusterId } of [old, promoted]) {
+    try {
+      await client.requireRoot();
+    } catch (error) {
+      const { code } = toSyncerError(error);
+      if (!isSourceAccessDenied(code) && code !== 'DEST_PERMISSION') throw error;
+      const flag = code === 'DEST_PERMISSION' ? '--dest-user' : '--source-user';
+      blockers.push(`${flag} needs the root role at cluster ${clusterId.toString(16)}`);
+    }
+  }
+  return blockers;
+}
+
+/** Checks that the old source can be saved, and then written. */
+export async function checkOldSource(pair: Pair): Promise<readonly Finding[]> {
+  const { old, promoted, reverse } = pair;
+  const { config } = reverse;
+  return await collectFindings('old source', async () => [
+    ...(await checkDisk(config)),
+    await checkSaveSpace(config, toNumber((await old.client.status()).dbSize)),
+    await checkDestinationHealth(config, old.client, undefined),
+    await checkDestinationRevision(config, promoted.client, old.client),
+    ...(await checkRequestLimits(config, promoted.client, old.client)),
+  ]);
+}
+
+/** Checks that the promoted cluster can be the source of an instance with an empty data directory. */
+export async function checkNewSource(
+  { reverse }: Pair,
+  preflight: SourcePreflight,
+  signal: AbortSignal,
+): Promise<readonly Finding[]> {
+  return await collectFindings('promoted cluster', async () => {
+    const unused = new DataDir(reverse.config.dataDir.failbackFolder(new Date()));
+    const config = { ...reverse.config, dataDir: unused };
+    requireMirrorOptions(config);
+    requireListenerCertificates(config);
+    const findings: Finding[] = [];
+    for await (const finding of preflight({ ...reverse, config, signal, isStandalone: false }))
+      findings.push(finding);
+    return findings;
+  });
+}
+
+/** Describes what the reverse direction does to the old source's own users and roles. */
+export async function authWarnings({ old, promoted, reverse }: Pair): Promise<readonly string[]> {
+  const { auth, destKeepUsers } = reverse.config;
+  if (auth === 'skip') return [];
+  const oldUsers = await old.client.userNames();
+  const users = namesOnlyIn(oldUsers, await promoted.client.userNames());
+  const roles = namesOnlyIn(await old.client.roleNames(), await promoted.client.roleNames());
+  // Replication left this user alone, so the two clusters may have different passwords for it.
+  const { user } = promoted.client;
+  const isOverwritten =
+    user !== undefined &&
+    oldUsers.includes(utf8ToByteString(user)) &&
+    ![old.client.user, ...destKeepUsers].includes(user);
+  return [
+    users !== '' && `users that only the old source has are kept, and can still log in: ${users}`,
+    roles !== '' && `roles that only the old source has are kept: ${roles}`,
+    isOverwritten &&
+      `the promoted cluster's user ${user} replaces the old source's, unless you add it to --dest-keep-users`,
+  ].filter(text => text !== false);
+}
+
+function namesOnlyIn(names: readonly ByteString[], others: readonly ByteString[]): string {
+  const known = new Set(others);
+  return Buffer.from(names.filter(name => !known.has(name)).join(', '), 'latin1').toString('utf8');
+}

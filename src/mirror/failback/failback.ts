@@ -1,0 +1,179 @@
+import { mkdir } from 'node:fs/promises';
+import { resolve } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { SyncerError } from '../../base/errors/errors.ts';
+import type { Finding } from '../../base/errors/finding.ts';
+import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
+import { keyFilterOf } from '../../config/key-filter.ts';
+import { Writer } from '../../etcd/wire/cursor.ts';
+import { writeDeleteOp, writePutOp, writeVersionCompare } from '../../etcd/wire/txn-encode.ts';
+import type { SavedData } from '../../server/status/switchover-status.ts';
+import { learnerRecordKey } from '../ha/leader-key.ts';
+import { saveOldSource } from '../old-source/save.ts';
+import { DatabaseSizes } from '../source/database-sizes.ts';
+import type { SourcePreflight } from '../source/source.ts';
+import { checkpointKey, encodeCheckpoint, readCheckpoint } from '../writer/checkpoint.ts';
+import { UnsavedWrites } from '../writer/seeding/unsaved-writes.ts';
+import { authWarnings, checkNewSource, checkOldSource, checkRoot } from './checks.ts';
+import { findLearners, removeStaleLearners } from './learners.ts';
+import type { Pair } from './pair.ts';
+import {
+  checkpointBetween,
+  checkpointWarnings,
+  findRefusal,
+  findReversal,
+  reverseCheckpoint,
+} from './plan.ts';
+
+export interface FailbackOptions {
+  readonly preflight: SourcePreflight;
+  /** Overrides the revision in the promotion record. */
+  readonly commonRevision: number | undefined;
+  readonly signal: AbortSignal;
+}
+
+/** `plan` in the output of --json. Fields that replica mode has too mean the same there. */
+export interface MirrorFailbackPlan {
+  readonly old_source: { readonly cluster_id: string; readonly client_urls: readonly string[] };
+  readonly promoted: MirrorFailbackPlan['old_source'];
+  readonly revision: number;
+  readonly promoted_revision: number;
+  readonly promoted_at: string | undefined;
+  readonly common_revision: number | undefined;
+  /** True if an earlier failback has left nothing to save or change. */
+  readonly already_prepared: boolean;
+  readonly stale_learners: readonly string[];
+  readonly blockers: readonly string[];
+  readonly warnings: readonly string[];
+}
+
+/** Checks everything that the failback and the reverse direction need, and changes nothing. */
+export async function planFailback(
+  pair: Pair,
+  options: FailbackOptions,
+): Promise<MirrorFailbackPlan> {
+  const plan = describePair(pair, options);
+  const reversal = findReversal(pair);
+  const refusal = findRefusal(pair, pair.forward.config);
+  if (refusal !== undefined) return { ...plan, blockers: [refusal] };
+  if (reversal && (await unsavedWrites(pair, reversal.savedRevision).find()) === undefined)
+    return { ...plan, already_prepared: true };
+  const blockers = await checkRoot(pair);
+  if (blockers.length > 0) return { ...plan, blockers };
+  // Throws if the checkpoint to be replaced is unreadable, as after a manual promotion.
+  await readCheckpoint(pair.old.client, reverseKeys(pair).checkpoint);
+  const { stale, others } = await findLearners(pair);
+  const findings = [
+    ...(await checkOldSource(pair)),
+    // After an earlier failback, the reverse direction may already occupy the learner slot.
+    ...(reversal ? [] : await checkNewSource(pair, options.preflight, options.signal)),
+  ];
+  return {
+    ...plan,
+    stale_learners: stale.map(id => id.toString(16)),
+    blockers: findings.filter(({ state }) => state === 'error').map(describeFinding),
+    warnings: [
+      ...checkpointWarnings(pair),
+      ...(await authWarnings(pair)),
+      ...others.map(
+        id => `the old source keeps learner ${id.toString(16)}, whose owner is unknown`,
+      ),
+      ...findings
+        .filter(({ state, code }) => state === 'warning' || code === 'DEST_REVISION_LOW')
+        .map(describeFinding),
+    ],
+  };
+}
+
+/**
+ * Saves the old source, and then permits the reverse direction to overwrite it. Safe to repeat after
+ * a failure at any point.
+ */
+export async function prepareOldSource(
+  pair: Pair,
+  plan: MirrorFailbackPlan,
+  signal: AbortSignal,
+): Promise<SavedData> {
+  const saved = await save(pair, plan.common_revision ?? 0, signal);
+  await unsavedWrites(pair, saved.revision).refuse();
+  signal.throwIfAborted();
+  await removeStaleLearners(pair);
+  await permitOverwrite(pair, saved.revision);
+  return saved;
+}
+
+async function save(pair: Pair, commonRevision: number, signal: AbortSignal): Promise<SavedData> {
+  const { old, promoted, forward } = pair;
+  const { config } = forward;
+  await mkdir(config.dataDir.path, { recursive: true, mode: 0o700 });
+  const sizes = await DatabaseSizes.open(forward);
+  try {
+    return await saveOldSource({
+      config,
+      from: { client: old.client, name: 'the old source', revision: old.revision },
+      sizes,
+      promoted: promoted.client,
+      folder: resolve(config.dataDir.failbackFolder(new Date())),
+      commonRevision,
+      signal,
+    });
+  } finally {
+    sizes.close();
+  }
+}
+
+/** Atomically replaces the old source's records, unless a later decision has changed them. */
+async function permitOverwrite(pair: Pair, savedRevision: number): Promise<void> {
+  const { old, promoted, reverse } = pair;
+  const keys = reverseKeys(pair);
+  const { checkpoint, version, answeredBy } = await readCheckpoint(old.client, keys.checkpoint);
+  const next = reverseCheckpoint(pair, reverse.config, { savedRevision, nowMs: Date.now() });
+  const txn = new Writer(1024);
+  writeVersionCompare(txn, keys.checkpoint, version);
+  writePutOp(txn, keys.checkpoint, encodeCheckpoint(next), 0n);
+  // After an earlier failback, this record is the reverse direction's own.
+  if (findReversal(pair) === undefined) writeDeleteOp(txn, keys.learnerRecord, '' as ByteString);
+  const isAsPlanned =
+    answeredBy === old.clusterId && isDeepStrictEqual(checkpoint, checkpointBetween(promoted, old));
+  if (isAsPlanned && (await old.client.txn(txn.finish())).succeeded) return;
+  const text = `another etcd-syncer has changed the old source's checkpoint since the plan was made: see \`etcd-syncer failback --dry-run\``;
+  throw new SyncerError('FAILBACK_FAILED', text);
+}
+
+function describePair(pair: Pair, { commonRevision }: FailbackOptions): MirrorFailbackPlan {
+  const { old, promoted } = pair;
+  const record = checkpointBetween(old, promoted);
+  const describe = ({ clusterId, client }: Pair['old']) => ({
+    cluster_id: clusterId.toString(16),
+    client_urls: client.endpoints,
+  });
+  return {
+    old_source: describe(old),
+    promoted: describe(promoted),
+    revision: old.revision,
+    promoted_revision: promoted.revision,
+    promoted_at: record?.promoted && new Date(record.promoted.atMs).toISOString(),
+    common_revision: commonRevision ?? record?.revision,
+    already_prepared: false,
+    stale_learners: [],
+    blockers: [],
+    warnings: [],
+  };
+}
+
+function describeFinding({ code, text }: Finding): string {
+  return `in the reverse direction, ${code}: ${text}`;
+}
+
+function unsavedWrites({ old, promoted, reverse }: Pair, savedRevision: number | undefined) {
+  const { clusterId } = promoted;
+  return new UnsavedWrites(old.client, keyFilterOf(reverse.config), { clusterId, savedRevision });
+}
+
+function reverseKeys({ promoted, reverse }: Pair) {
+  const prefix = utf8ToByteString(reverse.config.checkpointPrefix);
+  return {
+    checkpoint: checkpointKey(prefix, promoted.clusterId),
+    learnerRecord: learnerRecordKey(prefix, promoted.clusterId),
+  };
+}

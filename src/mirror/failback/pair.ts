@@ -1,0 +1,44 @@
+import type { Context } from '../../config/context.ts';
+import { openDestinationClient } from '../../config/destination-client.ts';
+import { openSourceClient } from '../../config/source-client.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
+import { type ClusterCheckpoints, readClusterCheckpoints } from '../guards/refuse-reversed.ts';
+import { findReversal } from './plan.ts';
+import { reverseContext } from './reverse-options.ts';
+
+interface Cluster extends ClusterCheckpoints {
+  readonly client: EtcdClient;
+}
+
+/** The two clusters of a failback, as they were when the command started. */
+export interface Pair {
+  readonly old: Cluster;
+  readonly promoted: Cluster;
+  /** The direction that the promotion ended. */
+  readonly forward: Context;
+  readonly reverse: Context;
+  /** True if the command was given the options of the reverse direction. */
+  readonly hasReverseOptions: boolean;
+}
+
+/**
+ * Connects to both clusters. The old source is --source-endpoints, unless an earlier failback waits
+ * to overwrite the destination: the operator has then installed the reverse configuration already.
+ */
+export async function withPair<T>(context: Context, work: (pair: Pair) => Promise<T>): Promise<T> {
+  using sourceClient = await openSourceClient(context);
+  using destinationClient = await openDestinationClient(context);
+  const source = await readCluster(sourceClient, context);
+  const destination = await readCluster(destinationClient, context);
+  const opposite = reverseContext(context);
+  const asGiven = { old: source, promoted: destination, forward: context, reverse: opposite };
+  const swapped = { old: destination, promoted: source, forward: opposite, reverse: context };
+  const hasReverseOptions = findReversal(swapped)?.savedRevision !== undefined;
+  return await work({ ...(hasReverseOptions ? swapped : asGiven), hasReverseOptions });
+}
+
+async function readCluster(client: EtcdClient, { config }: Context): Promise<Cluster> {
+  const read = () => readClusterCheckpoints(client, config.checkpointPrefix);
+  return { ...(await tryEachEndpoint(client.endpoints, read)), client };
+}

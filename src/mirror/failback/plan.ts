@@ -1,0 +1,124 @@
+import { keyFilterOf } from '../../config/key-filter.ts';
+import type { Config } from '../../config/options.ts';
+import type { ClusterCheckpoints } from '../guards/refuse-reversed.ts';
+import { isActive } from '../guards/upstream.ts';
+import { filterHash } from '../writer/checkpoint.ts';
+import type { Checkpoint } from '../writer/types.ts';
+import { fullComparisonMark } from '../writer/validate-checkpoint.ts';
+import { reverseOptions } from './reverse-options.ts';
+
+/* Decides from the checkpoints of both clusters whether the old source may be overwritten. Pure. */
+
+export interface Clusters {
+  readonly old: ClusterCheckpoints;
+  readonly promoted: ClusterCheckpoints;
+}
+
+/** Returns the checkpoint of replication from `source` to `destination`. */
+export function checkpointBetween(
+  source: ClusterCheckpoints,
+  destination: ClusterCheckpoints,
+): Checkpoint | undefined {
+  return destination.checkpoints.find(({ clusterId }) => clusterId === source.clusterId);
+}
+
+/** Returns the reverse direction's checkpoint, if a failback has written it since the promotion. */
+export function findReversal({ old, promoted }: Clusters): Checkpoint | undefined {
+  const record = checkpointBetween(old, promoted);
+  const reverse = checkpointBetween(promoted, old);
+  if (record?.promoted === undefined || reverse === undefined) return undefined;
+  return isActive(reverse) && timeOf(reverse) > timeOf(record) ? reverse : undefined;
+}
+
+/**
+ * Returns why these clusters are not a former primary and its successor, if they are not.
+ *
+ * @param config of the direction that the promotion ended
+ */
+export function findRefusal({ old, promoted }: Clusters, config: Config): string | undefined {
+  const [oldName, newName] = [old, promoted].map(nameOf);
+  const record = checkpointBetween(old, promoted);
+  const filter = filterHash(keyFilterOf(config));
+  const isPrimary = old.checkpoints.some(
+    each =>
+      each.promoted !== undefined &&
+      (each.clusterId === promoted.clusterId || each.filter === filter) &&
+      timeOf(each) >= timeOf(record),
+  );
+  if (record !== undefined && record.promoted === undefined)
+    return `${newName} has not been promoted, and is still the standby of ${oldName}`;
+  if (isPrimary)
+    return `--source-endpoints names ${oldName}, which was promoted last and must not be overwritten: use the options of the etcd-syncer that promoted it, without swapping them`;
+  if (record?.promoted === undefined)
+    return `${newName} has no record of a promotion from ${oldName}: check --source-endpoints, --dest-endpoints and --checkpoint-prefix. After a manual promotion, or if the old source was rebuilt, set it up as a new standby instead`;
+  if (record.promoted.openMs === undefined)
+    return `the promotion of ${newName} was interrupted: run \`etcd-syncer promote\` again to finish it`;
+  if (!hasSameFilter({ old, promoted }, config))
+    return `${newName} was replicated with another --prefix, --exclude-prefix or --dest-prefix: use the same values, or keys that it never received would be deleted`;
+  if (record.skipsAuth === true && config.auth !== 'skip')
+    return `users and roles were not replicated to ${newName}: add --auth=skip`;
+  return undefined;
+}
+
+/** Reversing drops exclusions that match no key, so an earlier failback's filter takes precedence. */
+function hasSameFilter(clusters: Clusters, config: Config): boolean {
+  const reversal = findReversal(clusters);
+  const { filter } = reversal ?? checkpointBetween(clusters.old, clusters.promoted) ?? {};
+  const options = reversal ? { ...config, ...reverseOptions(config) } : config;
+  return filter === undefined || filter === filterHash(keyFilterOf(options));
+}
+
+export function checkpointWarnings({ old, promoted }: Clusters): readonly string[] {
+  const record = checkpointBetween(old, promoted);
+  return [
+    record?.promoted?.areLeasesSettled === false &&
+      'the promotion has not finished revoking unused leases: if etcd-syncer is restarted now, they expire only after --lease-ttl-floor',
+    (record?.seeding !== undefined || (record?.partsDone ?? 0) > 0) &&
+      'the standby was promoted with incomplete data: keys that it never received are deleted at the old source, and remain only in the saved snapshot',
+    record?.keepsForeign === true &&
+      'the promoted cluster was filled with --on-nonempty=merge: the keys of its other writers are copied to the old source too',
+    ...old.checkpoints
+      .filter(each => isActive(each) && each.clusterId !== promoted.clusterId)
+      .map(
+        each => `${nameOf(each)} is replicated to the old source: stop that if the keys overlap`,
+      ),
+  ].filter(text => text !== false);
+}
+
+/**
+ * Builds the first checkpoint of the reverse direction. As after `resync`, it starts a new history
+ * with a full comparison, so no data directory from before can continue from it.
+ *
+ * @param config of the reverse direction
+ */
+export function reverseCheckpoint(
+  { old, promoted }: Clusters,
+  config: Config,
+  { savedRevision, nowMs }: { readonly savedRevision: number; readonly nowMs: number },
+): Checkpoint {
+  const earlier = [checkpointBetween(old, promoted), checkpointBetween(promoted, old)];
+  return {
+    clusterId: promoted.clusterId,
+    index: 0,
+    term: 0,
+    revision: 1,
+    partsDone: 0,
+    writer: 'failback',
+    history: Math.max(nowMs, ...earlier.map(each => timeOf(each) + 1)),
+    seeding: fullComparisonMark(undefined),
+    filter: filterHash(keyFilterOf(config)),
+    savedRevision,
+  };
+}
+
+/**
+ * Orders the checkpoints of a pair. A failback's history exceeds all earlier times, and the next
+ * promotion keeps that history, so the order is right even if the hosts' clocks are not.
+ */
+function timeOf(checkpoint: Checkpoint | undefined): number {
+  return Math.max(checkpoint?.history ?? 0, checkpoint?.promoted?.atMs ?? 0);
+}
+
+function nameOf({ clusterId }: { readonly clusterId: bigint }): string {
+  return `cluster ${clusterId.toString(16)}`;
+}

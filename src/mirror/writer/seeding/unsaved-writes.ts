@@ -1,0 +1,79 @@
+import { SyncerError } from '../../../base/errors/errors.ts';
+import { type ByteString, fromByteString } from '../../../base/model/bytes.ts';
+import type { KeyFilter } from '../../../base/model/key-filter.ts';
+import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
+import { isEtcdError } from '../../../etcd/client/grpc-errors.ts';
+import { toNumber } from '../../../etcd/client/int64.ts';
+import { checkpointKey } from '../checkpoint.ts';
+import { targetPages } from '../paging/key-pages.ts';
+import type { KeyPage } from '../planner/page-cursor.ts';
+import type { Checkpoint } from '../types.ts';
+
+/**
+ * Finds keys that clients have put at the destination since `failback` saved it. Seeding must not
+ * overwrite them. Deletions do not count: they hold no data, and expiring leases cause them too.
+ */
+export class UnsavedWrites {
+  readonly #client: Pick<EtcdClient, 'range'>;
+  readonly #filter: KeyFilter;
+  readonly #checkpointKey: Uint8Array;
+  readonly #savedRevision: number | undefined;
+  readonly #replicatedRevisions = new Set<number>();
+
+  constructor(
+    client: Pick<EtcdClient, 'range'>,
+    filter: KeyFilter,
+    { clusterId, savedRevision }: Pick<Checkpoint, 'clusterId' | 'savedRevision'>,
+  ) {
+    this.#client = client;
+    this.#filter = filter;
+    this.#checkpointKey = fromByteString(checkpointKey(filter.checkpointPrefix, clusterId));
+    this.#savedRevision = savedRevision;
+  }
+
+  /** Returns the first such key in `page`, or by default in all replicated ranges. */
+  async find(page?: KeyPage): Promise<ByteString | undefined> {
+    if (this.#savedRevision === undefined) return undefined;
+    for await (const keys of page === undefined ? this.#allPages() : [page]) {
+      for (const [key, { revision = 0 }] of keys)
+        if (revision > this.#savedRevision && !(await this.#isReplicated(revision))) return key;
+    }
+    return undefined;
+  }
+
+  /** Throws FAILBACK_UNSAVED_WRITES if `find` returns a key. */
+  async refuse(): Promise<void> {
+    const key = await this.find();
+    if (key !== undefined) throw unsavedWriteError(key);
+  }
+
+  #allPages(): AsyncGenerator<KeyPage> {
+    return targetPages({
+      client: this.#client,
+      filter: this.#filter,
+      after: '' as ByteString,
+      keysOnly: true,
+      // The caller retries the whole search.
+      retry: (_, attempt) => attempt(),
+    });
+  }
+
+  /** Recognizes the writes of an interrupted seeding, whose transactions also put the checkpoint. */
+  async #isReplicated(revision: number): Promise<boolean> {
+    if (this.#replicatedRevisions.has(revision)) return true;
+    try {
+      const { kvs } = await this.#client.range({ key: this.#checkpointKey, revision });
+      if (toNumber(kvs?.[0]?.mod_revision) !== revision) return false;
+    } catch (error) {
+      if (isEtcdError(error, 'required revision has been compacted')) return false;
+      throw error;
+    }
+    this.#replicatedRevisions.add(revision);
+    return true;
+  }
+}
+
+export function unsavedWriteError(key: ByteString): SyncerError {
+  const text = `${JSON.stringify(key)} was written at the old source after its data was saved: stop its clients, then run \`etcd-syncer failback\` again`;
+  return new SyncerError('FAILBACK_UNSAVED_WRITES', text);
+}

@@ -1,0 +1,62 @@
+import { expect, test } from 'vitest';
+import { loadConfig } from '../../../src/config/load.ts';
+import { findRefusal, findReversal, reverseCheckpoint } from '../../../src/mirror/failback/plan.ts';
+import { decodeCheckpoint, encodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
+import type { Checkpoint, Promoted } from '../../../src/mirror/writer/types.ts';
+
+const config = loadConfig({}, {});
+const [A, B, C] = [0xan, 0xbn, 0xcn];
+
+function from(clusterId: bigint, more: Partial<Checkpoint> = {}): Checkpoint {
+  return { clusterId, index: 9, term: 2, revision: 5, writer: 'w', partsDone: 0, ...more };
+}
+
+function promotedAt(atMs: number, more: Partial<Promoted> = {}): { promoted: Promoted } {
+  const rest = { isComplete: true, highestRevision: 5, leaseGrace: 0, areLeasesSettled: true };
+  return { promoted: { atMs, openMs: atMs, bumpTo: undefined, ...rest, ...more } };
+}
+
+function clusters(atA: readonly Checkpoint[], atB: readonly Checkpoint[]) {
+  return {
+    old: { clusterId: A, revision: 7, checkpoints: atA },
+    promoted: { clusterId: B, revision: 7, checkpoints: atB },
+  };
+}
+
+const RECORD = from(A, promotedAt(100));
+const REVERSE = reverseCheckpoint(clusters([], [RECORD]), config, { savedRevision: 7, nowMs: 1 });
+
+test.each([
+  ['an unpromoted standby', [], [from(A)], 'has not been promoted'],
+  ['a foreign cluster', [], [from(C, promotedAt(100))], 'no record of a promotion'],
+  ['swapped clusters', [from(B, promotedAt(100))], [], 'was promoted last'],
+  ['an outdated promotion', [from(B, promotedAt(200))], [RECORD], 'was promoted last'],
+  ['a primary that came back through a third cluster', [from(C, { ...promotedAt(200), filter: REVERSE.filter })], [RECORD], 'was promoted last'],
+  ['an unfinished promotion', [], [from(A, promotedAt(100, { openMs: undefined }))], 'interrupted'],
+  ['other prefixes', [], [{ ...RECORD, filter: 'other' }], 'another --prefix'],
+  ['users that were never replicated', [], [{ ...RECORD, skipsAuth: true }], '--auth=skip'],
+])('refuses %s', (_, atA, atB, text) => {
+  expect(findRefusal(clusters(atA, atB), config)).toContain(text);
+});
+
+test('refuses the same cluster on both sides', () => {
+  const { old } = clusters([RECORD], []);
+  expect(findRefusal({ old, promoted: old }, config)).toContain('was promoted last');
+});
+
+test('orders two promotions correctly although the clock was set back', () => {
+  const { old, promoted } = clusters([{ ...REVERSE, ...promotedAt(2) }], [RECORD]);
+  expect(findRefusal({ old, promoted }, config)).toContain('was promoted last');
+  expect(findRefusal({ old: promoted, promoted: old }, config)).toBeUndefined();
+});
+
+test('a checkpoint from before the promotion does not count as a failback', () => {
+  expect(findReversal(clusters([REVERSE], [RECORD]))).toBe(REVERSE);
+  expect(findReversal(clusters([from(B, { history: 50 })], [RECORD]))).toBeUndefined();
+});
+
+test('stores the saved revision in a format that earlier releases refuse', () => {
+  const bytes = encodeCheckpoint({ ...REVERSE, source: 'watch' });
+  expect(JSON.parse(Buffer.from(bytes).toString())).toMatchObject({ format: 5, saved_revision: 7 });
+  expect(decodeCheckpoint(bytes)).toEqual({ ...REVERSE, source: 'watch' });
+});
