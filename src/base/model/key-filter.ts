@@ -174,6 +174,8 @@ export class KeyFilter {
     const { destPrefix } = this.#options;
     if (destPrefix !== undefined && !destinationKey.startsWith(destPrefix)) return false;
     const key = this.unmap(destinationKey);
+    // etcd has no empty key, so no source key maps to the bare destination prefix.
+    if (key === '') return false;
     // If the whole tree is mapped to /zk, the key /zk2/a is not a target: 2/a is not a path.
     if (this.sharesKeys && destPrefix !== undefined && !key.startsWith('/')) return false;
     return this.map(key) !== undefined;
