@@ -31,7 +31,12 @@ test.each([
   ['a foreign cluster', [], [from(C, promotedAt(100))], 'no record of a promotion'],
   ['swapped clusters', [from(B, promotedAt(100))], [], 'was promoted last'],
   ['an outdated promotion', [from(B, promotedAt(200))], [RECORD], 'was promoted last'],
-  ['a primary that came back through a third cluster', [from(C, { ...promotedAt(200), filter: REVERSE.filter })], [RECORD], 'was promoted last'],
+  [
+    'a primary that came back through a third cluster',
+    [from(C, { ...promotedAt(200), filter: REVERSE.filter })],
+    [RECORD],
+    'was promoted last',
+  ],
   ['an unfinished promotion', [], [from(A, promotedAt(100, { openMs: undefined }))], 'interrupted'],
   ['other prefixes', [], [{ ...RECORD, filter: 'other' }], 'another --prefix'],
   ['users that were never replicated', [], [{ ...RECORD, skipsAuth: true }], '--auth=skip'],
