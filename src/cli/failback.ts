@@ -11,6 +11,7 @@ import { confirm } from './confirm.ts';
 import { followFailback } from './failback-follow.ts';
 import { type FailbackFlags, failBackMirror } from './failback-mirror.ts';
 import { endText, planText } from './failback-report.ts';
+import { findSimultaneous } from './simultaneous.ts';
 import { fetchStatus } from './status.ts';
 import { describeActiveInstance, givenOptions, openTarget, verifyTarget } from './target.ts';
 
@@ -125,28 +126,55 @@ async function carryOut(
   latest: FailbackStatus | undefined,
   flags: FailbackFlags,
 ): Promise<Result> {
-  const post = (path: string, body: unknown): Promise<unknown> =>
-    running.call({ method: 'POST', path, body, asOperator: true, timeoutMs: PLAN_TIMEOUT_MS });
   if (flags.abort === true)
-    return await resultOf(running, (await post(FAILBACK_PATHS.abort, {})) as FailbackStatus);
-  if (latest !== undefined && !hasOutcome(latest) && flags.dryRun !== true) {
-    process.stderr.write('A failback is already in progress: following it.\n');
-    return await resultOf(running, latest);
+    return await resultOf(
+      running,
+      (await post(running, FAILBACK_PATHS.abort, {})) as FailbackStatus,
+    );
+  if (flags.dryRun === true) return await start(running, flags);
+  if (latest !== undefined && !hasOutcome(latest)) return await join(running, latest);
+  try {
+    return await start(running, flags);
+  } catch (error) {
+    const { code } = toSyncerError(error);
+    if (code !== 'FAILBACK_UNDER_WAY' && code !== 'FAILBACK_REFUSED') throw error;
+    const other = await findSimultaneous(running, error, {
+      busyCode: 'FAILBACK_UNDER_WAY',
+      check: () => post(running, FAILBACK_PATHS.check, {}),
+      attemptOf: status => status.switchover?.failback,
+      known: latest,
+    });
+    return await join(running, other);
   }
+}
+
+async function join(running: RunningSyncer, failback: FailbackStatus): Promise<Result> {
+  process.stderr.write('A failback is already in progress: following it.\n');
+  return await resultOf(running, failback);
+}
+
+async function start(running: RunningSyncer, flags: FailbackFlags): Promise<Result> {
   const request = { common_revision: flags.commonRevision };
-  const plan = (await post(FAILBACK_PATHS.check, request)) as FailbackCheck;
+  const plan = (await post(running, FAILBACK_PATHS.check, request)) as FailbackCheck;
   (flags.json === true ? process.stderr : process.stdout).write(planText(plan));
   if (plan.blockers.length > 0) return { outcome: 'not-ready', plan };
   if (flags.dryRun === true) return { outcome: 'ready', plan };
   const overwrite = plan.old_source.cluster_id;
   await confirm(`Overwrite cluster ${overwrite}?`, flags);
-  const begun = (await post(FAILBACK_PATHS.begin, { ...request, overwrite })) as FailbackStatus;
+  const begun = (await post(running, FAILBACK_PATHS.begin, {
+    ...request,
+    overwrite,
+  })) as FailbackStatus;
   return { ...(await resultOf(running, begun)), plan };
 }
 
 async function resultOf(running: RunningSyncer, first: FailbackStatus): Promise<Result> {
   const failback = await followFailback(running, first);
   return { outcome: failback.step, failback };
+}
+
+function post(running: RunningSyncer, path: string, body: unknown): Promise<unknown> {
+  return running.call({ method: 'POST', path, body, asOperator: true, timeoutMs: PLAN_TIMEOUT_MS });
 }
 
 function refused(reason: string): SyncerError {

@@ -30,7 +30,7 @@ export interface Followed {
 
 /**
  * Polls /status and prints each step until the switchover ends. Once `interrupted` aborts, it rolls
- * the switchover back, or throws INTERRUPTED if that is no longer possible.
+ * the switchover back, or throws INTERRUPTED if that is no longer possible or already happening.
  */
 export async function followSwitchover(
   running: Pick<RunningSyncer, 'call'>,
@@ -49,6 +49,11 @@ export async function followSwitchover(
       if (active !== undefined) show(describeSwitchoverStep(active));
     }
     if (interrupted.aborted && !hasAborted) {
+      if (status?.switchover?.attempt?.step === 'rolling-back')
+        throw new SyncerError(
+          'INTERRUPTED',
+          `the rollback continues in the background: ${STATUS_HINT}`,
+        );
       await abort(running);
       hasAborted = true;
     }

@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import { SyncerError } from '../base/errors/errors.ts';
+import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import { SWITCHOVER_PATHS } from '../replica/switchover/routes.ts';
 import type { RunningSyncer } from '../server/admin-client.ts';
 import type { Status } from '../server/status/status.ts';
@@ -8,6 +8,7 @@ import { type ActiveSwitchover, activeSwitchover } from '../server/status/switch
 import { interruptSignal, printResult, stderrLogger } from './command-io.ts';
 import { addOptions, configOf } from './command-options.ts';
 import { confirm } from './confirm.ts';
+import { findSimultaneous } from './simultaneous.ts';
 import { type Followed, followSwitchover } from './switchover-follow.ts';
 import { endText, planText, type SwitchoverEnd } from './switchover-report.ts';
 import { describeActiveInstance, givenOptions, openTarget, verifyTarget } from './target.ts';
@@ -20,6 +21,7 @@ import { describeActiveInstance, givenOptions, openTarget, verifyTarget } from '
 /** Planning contacts every member of both clusters, and has them hash all their keys. */
 const PLAN_TIMEOUT_MS = 300_000;
 const EXIT_NOT_DONE = 3;
+const FOLLOWING = 'A switchover is already in progress: following it.\n';
 
 const EXAMPLES = `
 Examples:
@@ -70,7 +72,7 @@ export function switchoverCommand(parent: Command): void {
       const status = requireSupported(await verifyTarget(running, config, given, logger));
       const active = activeSwitchover(status);
       const result = await (active === undefined || flags.dryRun === true
-        ? start(running, status.count, flags)
+        ? startOrFollow(running, status, flags)
         : join(running, { ...active, count: status.count }, flags));
       printResult(flags, { url: running.url, ...result }, () =>
         'from' in result ? endText(result) : '',
@@ -91,12 +93,41 @@ function requireSupported({ mode, switchover, ha, version }: Status): Switchover
   return switchover;
 }
 
+/** Starts a switchover, or follows the one that a simultaneous command starts first. */
+async function startOrFollow(
+  running: RunningSyncer,
+  { count, attempt: known }: SwitchoverStatus,
+  flags: SwitchoverFlags,
+): Promise<Result> {
+  if (flags.abort === true || flags.force === true) throw refused('no switchover is in progress');
+  try {
+    return await start(running, count, flags);
+  } catch (error) {
+    const { code } = toSyncerError(error);
+    const busyCode = 'SWITCHOVER_UNDER_WAY';
+    if (flags.dryRun === true || (code !== busyCode && code !== 'SWITCHOVER_REFUSED')) throw error;
+    const interrupted = interruptSignal('the command was interrupted');
+    const { from, to } = await findSimultaneous(
+      running,
+      error,
+      {
+        busyCode,
+        check: () => post(running, SWITCHOVER_PATHS.check),
+        attemptOf: status => status.switchover?.attempt,
+        known,
+      },
+      interrupted,
+    );
+    process.stderr.write(FOLLOWING);
+    return await followSwitchover(running, { from, to, count }, interrupted);
+  }
+}
+
 async function start(
   running: RunningSyncer,
   count: number,
   flags: SwitchoverFlags,
 ): Promise<Result> {
-  if (flags.abort === true || flags.force === true) throw refused('no switchover is in progress');
   const plan = (await post(running, SWITCHOVER_PATHS.check)) as SwitchoverCheck;
   (flags.json === true ? process.stderr : process.stdout).write(planText(plan));
   if (plan.blockers.length > 0) return { outcome: 'not-ready', plan };
@@ -122,7 +153,7 @@ async function join(
       flags,
     );
     await post(running, SWITCHOVER_PATHS.force);
-  } else process.stderr.write('A switchover is already in progress: following it.\n');
+  } else process.stderr.write(FOLLOWING);
   const interrupted = interruptSignal('the command was interrupted');
   return await followSwitchover(running, { from, to, count }, interrupted);
 }

@@ -48,6 +48,12 @@ test('an interruption aborts once, and waits for the rollback', async () => {
   });
 });
 
+test('an interruption ends the wait for a rollback, as in `switchover --abort`', async () => {
+  await expect(follow([at('rolling-back')], AbortSignal.abort())).rejects.toThrow(
+    'rollback continues',
+  );
+});
+
 test('an interruption after the point of no return is reported', async () => {
   const responses = [at('claiming'), new SyncerError('SWITCHOVER_REFUSED', 'too late')];
   await expect(follow(responses, AbortSignal.abort())).rejects.toThrow(/could not abort.*too late/);
