@@ -1,4 +1,5 @@
 import type { Logger } from '../base/logger.ts';
+import { printable } from '../base/util/printable.ts';
 import { formatSeconds } from '../base/util/units.ts';
 import type { LeaseCounts, PromotionStatus } from '../server/promotion/types.ts';
 import { describeStepProgress, type StepProgress } from '../server/promotion/types.ts';
@@ -26,6 +27,7 @@ export class PromotionPrinter implements Disposable {
   #loggedMs = 0;
   #wasOpenToClients: boolean | undefined;
   #hasInterimReport = false;
+  #hasExplainedWait = false;
 
   constructor(screen: Screen, logger: Logger) {
     this.#screen = screen;
@@ -54,6 +56,7 @@ export class PromotionPrinter implements Disposable {
       this.#logger.info({ step, confirmed, committed, ...progress }, text);
       this.#loggedMs = nowMs;
     }
+    this.#explainWait(promotion);
     const isLong = step === 'settling leases' && nowMs - this.#stepStartedMs > SETTLING_MS;
     if (isLong && !this.#hasInterimReport) {
       this.#hasInterimReport = true;
@@ -64,6 +67,13 @@ export class PromotionPrinter implements Disposable {
   /** Clears the current line for the next output. */
   [Symbol.dispose](): void {
     if (this.#screen.isTTY === true) drawLine(this.#screen, '');
+  }
+
+  /** A promotion that cannot start yet has no cluster ID, and gives the reason as a warning. */
+  #explainWait({ cluster_id, step, warnings }: PromotionStatus): void {
+    if (cluster_id !== '0' || step !== 'asking the source' || this.#hasExplainedWait) return;
+    for (const { text } of warnings) this.#printLine(printable(text));
+    this.#hasExplainedWait = warnings.length > 0;
   }
 
   /** Prints the step that has just ended, with its outcome and duration. */

@@ -64,11 +64,13 @@ export class Direction {
   #standbyPeers: PeerClient | undefined;
   #parts: DirectionParts | undefined;
   #instance: Instance | undefined;
+  /** True while a data directory that has never led the standby waits for its first session. */
+  #needsSource = false;
 
   constructor(context: ModeContext, options: DirectionOptions) {
     this.context = context;
     this.purpose = options.purpose;
-    this.promoter = new Promoter(context);
+    this.promoter = new Promoter(context, () => this.#needsSource);
     this.role = firstRole(options.purpose);
     this.#options = options;
     this.#source = options.start.source;
@@ -138,6 +140,7 @@ export class Direction {
   /** Combines what the instance has prepared with what the role needs. */
   sessionOptions(role: LeadingRole, { ha, ...start }: SessionStart): ReplicaSessionOptions {
     const { source, storage, standbyPeers } = this.parts;
+    this.#needsSource = false;
     const handover = role === 'claiming' ? this.#options.start.handover : undefined;
     return {
       ...start,
@@ -170,9 +173,11 @@ export class Direction {
     this.#standbyPeers = await openPeerClient(standbyFilesOf(config), logger, noteError);
     const { tls } = this.#standbyPeers;
 
+    const summary = await readRecordSummary(config.dataDir.standby);
+    // Under --ha, the record may still arrive from another instance.
+    this.#needsSource = summary === undefined && !config.ha;
     const sourceId =
       planned?.learner.clusterId ?? (await findClusterId(context, identifyRaftSource, signal));
-    const summary = await readRecordSummary(config.dataDir.standby);
     const hasEndedReplication = summary?.hasEndedReplication === true;
     const cluster =
       planned?.cluster ??

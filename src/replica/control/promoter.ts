@@ -11,6 +11,8 @@ import { WaitingPromotion } from './waiting-promotion.ts';
 
 /** How long a promotion waits for a session. After a restart, an unreachable source delays the session by some seconds. */
 const SESSION_WAIT_MS = 60_000;
+/** After this long, the operator is told what the promotion is waiting for. */
+const EXPLAIN_AFTER_MS = 5_000;
 /** These end the process. It stays up this long first, so that `promote` can read the error. */
 const DISK_ERRORS: ReadonlySet<string> = new Set<ErrorCode>([
   'DATA_DIR',
@@ -29,8 +31,11 @@ type PromoterContext = Pick<ModeContext, 'promotions' | 'logger' | 'signal'> & {
  */
 export class Promoter {
   readonly #context: PromoterContext;
+  readonly #needsSource: () => boolean;
 
-  constructor(context: PromoterContext) {
+  /** @param needsSource returns true if no session can be opened while the source is down */
+  constructor(context: PromoterContext, needsSource = (): boolean => false) {
+    this.#needsSource = needsSource;
     this.#context = context;
   }
 
@@ -91,6 +96,15 @@ export class Promoter {
     const waiting = new WaitingPromotion(request);
     promotions.add(waiting);
     setTimeout(() => waiting.refuse(notConnected(errors.recent.at(-1))), SESSION_WAIT_MS).unref();
+    setTimeout(() => this.#explain(waiting), EXPLAIN_AFTER_MS).unref();
+  }
+
+  #explain(waiting: WaitingPromotion): void {
+    const last = this.#context.errors.recent.at(-1);
+    waiting.reason = `waiting up to ${SESSION_WAIT_MS / 1_000} s for a session with the standby${causeOf(last)}`;
+    if (last === undefined || !this.#needsSource()) return;
+    const text = `this data directory has never replicated to the standby, and cannot begin to${causeOf(last)}. If another one has, stop this etcd-syncer and run \`etcd-syncer promote --accept-loss --standby-only\`. Otherwise the standby has no data to promote`;
+    waiting.refuse(new SyncerError('PROMOTE_INCONSISTENT', text));
   }
 }
 
@@ -106,9 +120,12 @@ export function isFailoverRequested({ current }: PromotionQueue): boolean {
   return current?.isFinished === false && current.request.acceptLoss && !current.request.dryRun;
 }
 
+function causeOf(last: RecordedError | undefined): string {
+  return last === undefined ? '' : ` (last error: ${last.code}: ${last.message})`;
+}
+
 function notConnected(last: RecordedError | undefined): SyncerError {
-  const cause = last === undefined ? '' : ` (last error: ${last.code}: ${last.message})`;
-  const text = `could not open a session with the standby within ${SESSION_WAIT_MS / 1_000} s${cause}. If the standby is down, start it and try again. If the source is dead and this data directory has never replicated, see "Without etcd-syncer" in docs/replica-mode.md`;
+  const text = `could not open a session with the standby within ${SESSION_WAIT_MS / 1_000} s${causeOf(last)}. If the standby is down, start it and try again. If the source is dead and this data directory has never replicated, see "Without etcd-syncer" in docs/promotion.md`;
   return new SyncerError('PROMOTE_INCONSISTENT', text);
 }
 

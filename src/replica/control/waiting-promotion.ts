@@ -11,6 +11,8 @@ export class WaitingPromotion implements Promotion {
   readonly phase = undefined;
   readonly isRecorded = false;
   readonly request: PromotionRequest;
+  /** Why the promotion has not started, once it has been waiting for a while. */
+  reason: string | undefined;
   #error: SyncerError | undefined;
 
   constructor(request: PromotionRequest) {
@@ -31,7 +33,7 @@ export class WaitingPromotion implements Promotion {
       destination: '',
       ready: false,
       hindrances: error === undefined ? [] : [{ code: error.code, text: error.message }],
-      warnings: [],
+      warnings: error === undefined && this.reason !== undefined ? [{ text: this.reason }] : [],
       source_answers: false,
       received: 0,
       committed: 0,
