@@ -15,6 +15,7 @@ test('`switchover` asks first, and other commands follow the new direction', asy
   await using pair = await ReplicaPair.start({ programs });
   const { syncer, source, members } = pair;
   await source.etcdctl(['put', 'a', '1']);
+  await source.etcdctl(['compact', '2']);
   syncer.start();
   await syncer.caughtUp();
   const dataDir = `--data-dir=${syncer.dataDir}`;
@@ -22,6 +23,7 @@ test('`switchover` asks first, and other commands follow the new direction', asy
 
   const dryRun = await run('switchover', dataDir, '--dry-run');
   expect(dryRun).toMatchObject({ code: 0, stdout: expect.stringContaining('Add 2 virtual') });
+  expect(dryRun.stdout).toContain('--auto-compaction-retention');
   const unconfirmed = await run('switchover', dataDir);
   expect(unconfirmed).toMatchObject({ code: 2, output: expect.stringContaining('add --yes') });
   expect((await syncer.status()).switchover).toEqual({ count: 0, reversed: false });
@@ -48,6 +50,7 @@ test('`switchover` asks first, and other commands follow the new direction', asy
   const promoted = await run('promote', dataDir, destination);
   expect(promoted.code, promoted.output).toBe(0);
   expect(promoted.stdout).toContain(`cluster ${to}`);
+  expect(promoted.stdout).toContain('--auto-compaction-retention');
   expect((await run('status', dataDir)).stdout).not.toMatch(/^lag|away|NOT accepting/m);
   await syncer.kill('SIGTERM');
   const dump = await run('log', 'dump', dataDir);

@@ -61,6 +61,7 @@ class CaughtUpStandby implements Promotable {
 
   problems: Problem[] = [];
   isSourceRunning = async () => false;
+  checkCompaction = async (): Promise<string[]> => [];
   proveReady = async () => this.problems;
   lastDirectWrite = async () => this.directWrite;
   clientStreams = async () => this.streams;
@@ -140,6 +141,11 @@ test.each([
   };
   await promote(standby, !row.isPlanned);
   expect(waits).toEqual(row.waits);
+});
+
+test('a standby that is still waiting for its first snapshot is refused at once', async () => {
+  const standby = Object.assign(new CaughtUpStandby(0), { confirmed: 0, hasCompleteLog: false });
+  expect((await promote(standby, true)).error?.message).toContain('waiting for a snapshot');
 });
 
 test('a refusal without a leader does not report the whole log as not applied', async () => {
@@ -257,14 +263,17 @@ test('members that never fully catch up under steady writes do not block a promo
 });
 
 /** @param standby undefined if no session is open */
-function promoterOf(standby: Promotable | undefined) {
+function promoterOf(standby: Promotable | undefined, needsSource = false) {
   const queue: PromotionQueue = new PromotionQueue(request => promoter.start(request, standby));
-  const promoter = new Promoter({
-    promotions: queue,
-    logger: pino({ enabled: false }),
-    signal: new AbortController().signal,
-    errors: { recent: [{ at: '', code: 'STANDBY_UNREACHABLE', message: 'refused' }] },
-  });
+  const promoter = new Promoter(
+    {
+      promotions: queue,
+      logger: pino({ enabled: false }),
+      signal: new AbortController().signal,
+      errors: { recent: [{ at: '', code: 'STANDBY_UNREACHABLE', message: 'refused' }] },
+    },
+    () => needsSource,
+  );
   return { queue, promoter };
 }
 
@@ -275,6 +284,26 @@ test('a promotion that is requested before a session is open waits for it', asyn
   promoter.onSession(new CaughtUpStandby(0));
   await queue.idle();
   expect(queue.current?.status).toMatchObject({ step: 'done', complete: false });
+});
+
+test.each([
+  [false, { warnings: [{ text: expect.stringMatching(/waiting.*STANDBY_UNREACHABLE/) }] }],
+  [true, { step: 'refused', error: { message: expect.stringContaining('never replicated') } }],
+])('a waiting promotion soon explains itself (new data directory: %s)', (isNew, expected) => {
+  const { queue } = promoterOf(undefined, isNew);
+  useFakeClock();
+  queue.begin({ ...FINISH_REQUEST });
+  vi.advanceTimersByTime(5_000);
+  expect(queue.current?.status).toMatchObject(expected);
+});
+
+test('a failover does not wait for the compaction check, but reports it', async () => {
+  const standby = new CaughtUpStandby(0);
+  standby.checkCompaction = async () => {
+    await vi.waitUntil(() => standby.done.includes('give away'));
+    return ['compact it'];
+  };
+  expect((await promote(standby, true)).warnings).toEqual([{ text: 'compact it' }]);
 });
 
 test('a waiting promotion reports why it was refused', () => {

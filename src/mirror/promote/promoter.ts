@@ -9,6 +9,7 @@ import type { HaStatus } from '../../server/status/ha-status.ts';
 import type { State } from '../../storage/state/state.ts';
 import type { Pipeline } from '../pipeline/pipeline.ts';
 import type { Source } from '../source/source.ts';
+import { checkDestinationCompaction } from './compaction-check.ts';
 import { type OfflinePromotionTarget, promoteOffline } from './promote-offline.ts';
 import { MirrorPromotion, type PromotionOptions } from './promotion.ts';
 import { countDifferences } from './promotion-check.ts';
@@ -95,6 +96,7 @@ export class Promoter {
    * source is not connected, and DEST_UNREACHABLE while the destination cannot be written.
    */
   start(request: PromotionRequest): void {
+    rejectReplicaOptions(request);
     const { pipeline, ha } = this.#options;
     const status = ha();
     // A diverged source history halts the election. No instance is active until an operator
@@ -130,6 +132,7 @@ export class Promoter {
    * the source after a timeout.
    */
   beginAtStart(request: PromotionRequest): void {
+    rejectReplicaOptions(request);
     this.#enqueue(request);
     this.#isPromoteCommand = true;
     if (request.dryRun) this.#abortConnect('a dry run does not start replication');
@@ -349,6 +352,8 @@ export class Promoter {
       clusterId,
       compare: signal =>
         countDifferences(this.#context, this.#options.source, confirmedIndex, signal),
+      checkCompaction: (isSourceCompacted, signal) =>
+        checkDestinationCompaction(this.#context, isSourceCompacted, signal),
     });
     promotions.add(promotion);
     // Replication may continue after this promotion, and have to connect to the source again.
@@ -406,4 +411,11 @@ function describeActiveInstance({ writer, halted }: HaStatus): string {
   return halted === undefined
     ? 'no instance is active'
     : `no instance is active, because the source's history has diverged (${halted}): --accept-loss promotes the destination as it is`;
+}
+
+export function rejectReplicaOptions({ keepWatches }: PromotionRequest): void {
+  if (keepWatches !== true) return;
+  const text =
+    '--keep-watches: not supported with --mode=mirror, where a promotion sends no snapshot to cancel watches';
+  throw new SyncerError('CONFIG_INVALID', text);
 }

@@ -70,6 +70,11 @@ export interface PromotionOptions {
   readonly isResumed?: boolean;
   /** Compares the source with the destination, and returns the number of differences. */
   readonly compare: (signal: AbortSignal) => Promise<number>;
+  /** See `checkDestinationCompaction`. */
+  readonly checkCompaction?: (
+    isSourceCompacted: boolean,
+    signal: AbortSignal,
+  ) => Promise<readonly string[]>;
 }
 
 /**
@@ -102,6 +107,8 @@ export class MirrorPromotion {
   #leaseCounts: PromotionStatus['leases'];
   #restoredLeases: ReadonlyMap<bigint, number> = new Map();
   #keepaliveDelays: ReadonlyMap<bigint, number> = new Map();
+  #compactionCheck: Promise<void> | undefined;
+  #compactionWarnings: readonly PromotionIssue[] = [];
   #error: SyncerError | undefined;
 
   constructor(context: PromotionContext, options: PromotionOptions) {
@@ -160,6 +167,7 @@ export class MirrorPromotion {
       cluster_id: clusterId.toString(16),
       destination: config.destEndpoints.join(),
       ...verdict,
+      warnings: [...verdict.warnings, ...this.#compactionWarnings],
       source_answers: facts.isSourceAnswering,
       source_silent_seconds:
         facts.silentMs === undefined ? undefined : Math.round(facts.silentMs) / 1_000,
@@ -235,8 +243,10 @@ export class MirrorPromotion {
    * promotion record was written.
    */
   async run(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
+    this.#compactionCheck = this.#checkCompaction(replication, signal);
     await this.#assess(replication, signal);
     if (this.request.dryRun) {
+      await this.#compactionCheck;
       this.#enter('done');
       return;
     }
@@ -314,7 +324,18 @@ export class MirrorPromotion {
         signal,
       });
     }
+    await this.#compactionCheck;
     this.#enter('done');
+  }
+
+  /** Runs beside the other steps, so that clients do not wait for it. */
+  async #checkCompaction({ storage }: PromotionPipeline, signal: AbortSignal): Promise<void> {
+    const { checkCompaction } = this.#options;
+    const texts = await checkCompaction?.(
+      storage.state.confirmedReader.compactRevision > 0,
+      signal,
+    );
+    this.#compactionWarnings = (texts ?? []).map(text => ({ text }));
   }
 
   /**

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
-import { openStream } from '../../base/http/client.ts';
+import { call, openStream } from '../../base/http/client.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
 import type { Context } from '../../config/context.ts';
@@ -25,6 +25,7 @@ export interface ClientPortsOptions {
 export interface ClientPort {
   readonly metrics: () => Promise<MemberMetrics>;
   readonly get: (path: string, signal: AbortSignal) => Promise<IncomingMessage>;
+  readonly json: (path: string, signal: AbortSignal) => Promise<unknown>;
   /**
    * Creates a client with the source's credentials, so it has root access if those do. The caller
    * must close it.
@@ -113,6 +114,7 @@ export class ClientPorts implements Disposable {
     return {
       metrics,
       get: (path, signal) => openStream(url, { path, tls, signal }),
+      json: (path, signal) => call(url, { path, tls, signal }),
       connect: () => this.#connect(url, tls),
     };
   }

@@ -28,6 +28,7 @@ import { CLIENT_WRITES, type DirectWrite } from '../session/direct-writes.ts';
 import type { TransferOptions } from '../session/leader-steps.ts';
 import type { ReplicaSession } from '../session/session.ts';
 import type { Promotable } from './promotion.ts';
+import { checkStandbyCompaction } from './standby-compaction.ts';
 import { readRevisionAfter } from './standby-revision.ts';
 
 const FAILURE_CHECK_MS = 250;
@@ -141,6 +142,10 @@ export class PromotableStandby implements Promotable {
 
   async proveReady(signal: AbortSignal): Promise<readonly Problem[]> {
     return await this.#session.readiness.prove('majority', signal);
+  }
+
+  async checkCompaction(signal: AbortSignal): Promise<readonly string[]> {
+    return await checkStandbyCompaction(this.#context, this.#session.clientPorts, signal);
   }
 
   async prepareFailback(): Promise<void> {

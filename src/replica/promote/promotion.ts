@@ -84,6 +84,8 @@ export interface Promotable {
   readonly watchResetFailure: string | undefined;
   /** The result of the latest readiness check. */
   readonly problems: readonly Problem[];
+  /** See `checkStandbyCompaction`. */
+  checkCompaction(signal: AbortSignal): Promise<readonly string[]>;
   /** Stores what a later failback needs, as far as it is known already. Never rejects. */
   prepareFailback(): Promise<void>;
   readIndex(timeoutMs: number, signal: AbortSignal): Promise<number | undefined>;
@@ -256,6 +258,7 @@ export class ReplicaPromotion implements Promotion {
   async run(until: AbortSignal): Promise<void> {
     const { standby, logger } = this.#options;
     const signal = AbortSignal.any([until, this.#cancellation.signal]);
+    const compactionWarnings = standby.checkCompaction(signal);
     try {
       let removalTimeoutMs = REMOVAL_TIMEOUT_MS;
       if (!standby.hasEndedReplication) {
@@ -269,6 +272,7 @@ export class ReplicaPromotion implements Promotion {
           const read = (): Promise<number> => orAborted(standby.standbyRevision(), signal);
           if (!this.#isSourceReachable) await this.#readRevision(read);
           await this.#checkAlarm(signal);
+          this.#extraWarnings.push(...(await compactionWarnings));
           this.#step = 'done';
           return;
         }
@@ -298,6 +302,7 @@ export class ReplicaPromotion implements Promotion {
       this.#learnerOutcome = await this.#removeLearner(removalTimeoutMs, until);
       await this.#countMissed();
       await checking;
+      this.#extraWarnings.push(...(await compactionWarnings));
       this.#step = 'done';
     } catch (error) {
       standby.releaseWrites();
@@ -521,6 +526,10 @@ export class ReplicaPromotion implements Promotion {
     if (this.request.dryRun && !standby.hasQuorum) {
       const text =
         "most of the standby's members are not connected, so a failover cannot complete until they are started";
+      throw this.#recordBlocker(new SyncerError('PROMOTE_INCONSISTENT', text));
+    }
+    if (standby.isLeading && standby.confirmed === 0 && !standby.hasCompleteLog) {
+      const text = 'the source was lost while the standby was waiting for a snapshot of it';
       throw this.#recordBlocker(new SyncerError('PROMOTE_INCONSISTENT', text));
     }
     const isDone = (isStragglerWaitOver: boolean): boolean =>

@@ -22,6 +22,7 @@ import { oldestMinorVersion } from '../cluster/versions.ts';
 import { termLimitAfter } from '../core/claim.ts';
 import { describeProblems } from '../core/readiness.ts';
 import { openPeerClient } from '../peer/peer-client.ts';
+import { checkStandbyCompaction } from '../promote/standby-compaction.ts';
 import type { SwitchoverPlan } from '../records/switchover-record.ts';
 import { findWeakerPort } from '../requests/preflight.ts';
 import type { ReplicaSession } from '../session/session.ts';
@@ -102,13 +103,15 @@ export async function planSwitchover(
   }
   // The comparison of hashes loads both clusters, so it runs only if nothing else is wrong.
   if (blockers.length > 0) return { plan, blockers, warnings: [] };
+  const compactionWarnings = checkStandbyCompaction(context, session.clientPorts, signal);
   const found = [...(await session.readiness.prove('all', signal))];
   const text =
     config.forwardsAfterSwitchover && findWeakerPort(plan.standby.real, plan.source.real);
   if (text) found.push({ code: 'STANDBY_FORWARDS', text, isBlocker: false });
   if (await hasV2Keys(config, logger, signal))
     found.push({ code: 'V2_KEYS_LEFT_OUT', text: V2_KEYS_STAY, isBlocker: false });
-  return { plan, ...describeProblems(found) };
+  const described = describeProblems(found);
+  return { plan, ...described, warnings: [...described.warnings, ...(await compactionWarnings)] };
 }
 
 /** The URLs at which the source's members will dial their virtual members, from each instance in turn. */

@@ -25,6 +25,7 @@ const request = {
   leaseLimit: 30,
 };
 
+const storage = { state: { confirmedReader: { compactRevision: -1 } } };
 const logger = createLogger({ level: 'fatal', format: 'json' });
 
 function promotionsOf(
@@ -43,6 +44,12 @@ function promotionsOf(
   });
   return Object.assign(promoter, { queue });
 }
+
+test('--keep-watches is refused', () => {
+  const keeping = { ...request, keepWatches: true };
+  expect(() => promotionsOf().start(keeping)).toThrow('not supported with --mode=mirror');
+  expect(() => promotionsOf().beginAtStart(keeping)).toThrow('not supported with --mode=mirror');
+});
 
 test('names the data directory when a promotion has neither a learner nor data', async () => {
   const promotions = promotionsOf();
@@ -109,7 +116,12 @@ test('can connect to the source again after a promotion requested before the fir
   promotions.queue.begin({ ...request, dryRun: false });
   const { signal } = new AbortController();
   const readIndex = () => Promise.reject(new SyncerError('DEST_PERMISSION', 'refused'));
-  const replication = { source: { identity: { clusterId: 1n } }, endSignal: signal, readIndex };
+  const replication = {
+    source: { identity: { clusterId: 1n } },
+    endSignal: signal,
+    readIndex,
+    storage,
+  };
   promotions.onWriting(replication as unknown as Pipeline);
   await promotions.idle();
   expect(promotions.queue.current?.status?.step).toBe('refused');
@@ -139,6 +151,7 @@ test('a failed dry run does not stop a pipeline that another promotion has froze
   const replication = {
     isWriting: true,
     isFrozen: true,
+    storage,
     source: { identity: { clusterId: 1n } },
     endSignal: new AbortController().signal,
     readIndex: () => Promise.reject(new SyncerError('DATA_DIR', 'full')),

@@ -1,0 +1,102 @@
+import { z } from 'zod';
+import { errorText } from '../../base/errors/errors.ts';
+import { call } from '../../base/http/client.ts';
+import type { Logger } from '../../base/logger.ts';
+import { TlsSource } from '../../base/tls/tls.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
+import { withTimeout } from '../../base/util/pause.ts';
+import type { Context } from '../../config/context.ts';
+import { loadLogin, tlsFilesOf } from '../../config/load.ts';
+import { urlOf } from '../../etcd/client/endpoints.ts';
+import { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { toNumber } from '../../etcd/client/int64.ts';
+import {
+  type CompactionFacts,
+  compactionWarnings,
+  enablesAutoCompaction,
+} from '../../server/promotion/compaction.ts';
+import { MemberMetrics } from '../source/member-metrics.ts';
+
+/*
+ * Collects the facts for server/promotion/compaction.ts. Start a check before the promotion raises
+ * the revision, which ends with a compaction.
+ */
+
+const TIMEOUT_MS = 2_000;
+/** kube-apiserver's compactor keeps this key, outside its prefix. */
+const KUBERNETES_KEY = Buffer.from('compact_rev_key');
+const DEBUG_VARS = z.object({ cmdline: z.array(z.string()) });
+
+/** A member's client port. */
+interface Port {
+  readonly metrics: () => Promise<MemberMetrics>;
+  readonly json: (path: string, signal: AbortSignal) => Promise<unknown>;
+  readonly connect: () => EtcdClient;
+}
+
+/** Returns what the members reveal within TIMEOUT_MS. Needs no leader, and never rejects. */
+export async function readCompactionFacts(
+  ports: readonly Promise<Port>[],
+  logger: Logger,
+  until: AbortSignal,
+): Promise<Omit<CompactionFacts, 'isReplicated'>> {
+  const signal = withTimeout(until, TIMEOUT_MS);
+  const ask = (answer: Promise<boolean | undefined>): Promise<boolean | undefined> =>
+    orAborted(answer, signal).catch((error: unknown) => {
+      logger.debug({ reason: errorText(error) }, 'could not check how the standby is compacted');
+      return undefined;
+    });
+  const first = Promise.any(ports);
+  const [isCompacted, hasKubernetes, ...flags] = await Promise.all([
+    ask(first.then(readIsCompacted)),
+    ask(first.then(port => readHasKubernetes(port, signal))),
+    ...ports.map(each => ask(each.then(port => readAutoCompacts(port, signal)))),
+  ]);
+  return { isCompacted, hasKubernetes, autoCompacts: flags.filter(flag => flag !== undefined) };
+}
+
+/**
+ * Returns the warnings for a promotion in mirror mode. Never rejects.
+ *
+ * @param isSourceCompacted undefined if unknown
+ */
+export async function checkDestinationCompaction(
+  { config, environment, logger }: Context,
+  isSourceCompacted: boolean | undefined,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const isReplicated = config.source === 'raft';
+  if (isReplicated && isSourceCompacted === false) return [];
+  const opening = TlsSource.open(tlsFilesOf('dest', config), logger);
+  const open = async (endpoint: string): Promise<Port> => {
+    const [url, tls] = [urlOf(endpoint), await opening];
+    const login = loadLogin('dest', config, environment);
+    const metrics = await MemberMetrics.fetch(url, tls);
+    return {
+      metrics: async () => metrics,
+      json: (path, deadline) => call(url, { path, tls, signal: deadline }),
+      connect: () => new EtcdClient({ endpoints: [endpoint], tls, sharesTls: true, ...login }),
+    };
+  };
+  const facts = await readCompactionFacts(config.destEndpoints.map(open), logger, signal);
+  const [tls] = await Promise.allSettled([opening]);
+  if (tls.status === 'fulfilled') tls.value.close();
+  const isCompacted = (isReplicated && isSourceCompacted) || facts.isCompacted;
+  return compactionWarnings({ ...facts, isReplicated, isCompacted });
+}
+
+async function readIsCompacted(port: Port): Promise<boolean | undefined> {
+  const revision = (await port.metrics()).value('etcd_debugging_mvcc_compact_revision');
+  return revision === undefined ? undefined : revision > 0;
+}
+
+async function readHasKubernetes(port: Port, signal: AbortSignal): Promise<boolean> {
+  using client = port.connect();
+  client.requiresLeader = false;
+  const reading = client.range({ key: KUBERNETES_KEY, serializable: true, count_only: true });
+  return toNumber((await orAborted(reading, signal)).count) > 0;
+}
+
+async function readAutoCompacts(port: Port, signal: AbortSignal): Promise<boolean> {
+  return enablesAutoCompaction(DEBUG_VARS.parse(await port.json('/debug/vars', signal)).cmdline);
+}
