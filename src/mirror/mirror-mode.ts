@@ -16,6 +16,8 @@ import { readCheckpointEarly } from './guards/read-checkpoint.ts';
 import { refuseReversed } from './guards/refuse-reversed.ts';
 import { Contender } from './ha/contender.ts';
 import { stepDownRoute } from './ha/step-down-requester.ts';
+import { oldSourceOfMirror } from './old-source/mirror-source.ts';
+import { OldSourceMonitor } from './old-source/monitor.ts';
 import type { Pipeline } from './pipeline/pipeline.ts';
 import { Promoter } from './promote/promoter.ts';
 import { Replication } from './replicate.ts';
@@ -47,6 +49,7 @@ export class MirrorMode implements Mode {
   readonly #source: Source;
   readonly #driver: SourceDriver;
   readonly #promoter: Promoter;
+  readonly #oldSource: OldSourceMonitor;
   /**
    * The phase to report. Two released names mislead: `standby` means a passive instance, and
    * `seating` means connecting to the source. While this is `seating`, the phase of the pipeline is
@@ -68,6 +71,10 @@ export class MirrorMode implements Mode {
       pipeline: () => this.#pipeline,
       ha: () => this.#contender?.status,
     });
+    this.#oldSource = new OldSourceMonitor(
+      context.logger,
+      oldSourceOfMirror(context, source.isAnswering, () => this.#contender?.status),
+    );
     const haRoutes = [...this.#driver.routes, stepDownRoute(() => this.#stepDown())];
     this.routes = [repairRoute(() => this.#pipeline), ...(context.config.ha ? haRoutes : [])];
   }
@@ -93,6 +100,7 @@ export class MirrorMode implements Mode {
       ...(this.#pipeline && pipelineStatus(this.#pipeline)),
       ...(ha && { ha: standbys === undefined ? ha : { ...ha, standbys } }),
       ...(check && { check }),
+      old_source: this.#oldSource.status,
       // Once a promotion has opened the destination to clients, writes at the source are not lag.
       ...(this.#promoter.isOpen && { lag: { entries: 0, bytes: 0, seconds: 0 } }),
     };
@@ -133,6 +141,7 @@ export class MirrorMode implements Mode {
         this.#contender = undefined;
       },
     });
+    await using _ = this.#oldSource.start();
     for (;;) {
       try {
         await (config.ha ? this.#runAsInstance() : this.#replicate(undefined));

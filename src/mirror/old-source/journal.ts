@@ -90,11 +90,9 @@ export class Journal {
   }
 
   /** Opens a journal for reading. Returns undefined if there is none for this cluster. */
-  static async find(folder: string, clusterId: bigint | undefined): Promise<Journal | undefined> {
+  static async find(folder: string, clusterId: bigint): Promise<Journal | undefined> {
     const stored = await progressFile(folder).read();
-    if (stored === undefined) return undefined;
-    const isOther = clusterId !== undefined && stored.clusterId !== clusterId.toString(16);
-    return isOther ? undefined : new Journal(folder, stored);
+    return stored?.clusterId === clusterId.toString(16) ? new Journal(folder, stored) : undefined;
   }
 
   get progress(): Progress {

@@ -5,6 +5,7 @@ import { replaceFile, syncDirectory } from '../../base/util/files.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { toId } from '../../etcd/client/int64.ts';
 import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import type { SavedData } from '../../server/status/switchover-status.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
@@ -53,7 +54,8 @@ export async function saveOldSource(options: SaveOptions): Promise<SavedData> {
     const text = `the snapshot of ${from.name} is incomplete, or older than its revision ${from.revision}`;
     throw new SyncerError('FAILBACK_FAILED', text);
   }
-  const journal = await Journal.find(config.dataDir.oldSource, await config.dataDir.clusterId());
+  const { header } = await orAborted(from.client.status(), signal);
+  const journal = await Journal.find(config.dataDir.oldSource, toId(header?.cluster_id));
   const changes = await writeChanges(join(folder, 'changes.jsonl'), {
     snapshot,
     journal: journal?.lines(),

@@ -143,7 +143,7 @@ test.concurrent('each instance of a mirror watches, until the direction is rever
   await using pair = await HaPair.start({
     source: programs,
     destination: programs,
-    syncerArgs: ['--after-promote'],
+    syncerArgs: ['--after-promote', '--ha-lease-ttl=30'],
   });
   const { source, destination, syncers } = pair;
   const active = await pair.startActive();
@@ -153,10 +153,11 @@ test.concurrent('each instance of a mirror watches, until the direction is rever
   await using promote = new Program([
     'promote',
     '--accept-loss',
+    '--bump-limit=0',
     `--data-dir=${active.dataDir}`,
     `--http-listen=${active.httpAddress}`,
   ]);
-  expect(await promote.exited(), promote.stderr).toBe(0);
+  expect(await promote.exited(), promote.stdout + promote.stderr).toBe(0);
   await bringBack(source);
   for (const syncer of syncers) await untilState(syncer, 'writable');
   await run(source, 'put late v');

@@ -143,10 +143,10 @@ export const DESTINATION_ERRORS = {
   DEST_PROMOTED: {
     what: 'The destination has been promoted (made the primary by `etcd-syncer promote`), so replication to it has ended.',
     why: 'A failover or switchover took place; the message says when. The promotion record, a key at the destination, blocks replication from then on, even if clients have since moved back to the source.',
-    action: `If the promotion is complete, stop and disable the etcd-syncer service. If \`promote\` was interrupted, first run it again to finish. If clients are back on the source and you want to replicate again, ${BACK_UP_DESTINATION} and follow "Failback" in docs/failover.md, which overwrites what clients wrote to the destination.`,
+    action: `Run etcd-syncer with --after-promote, so that it watches the old source. To make an etcd source the standby, run \`etcd-syncer failback\`. If \`promote\` was interrupted, first run it again to finish. If clients are back on the source and you want to replicate again, ${BACK_UP_DESTINATION} and follow "Failback" in docs/failover.md, which overwrites what clients wrote to the destination.`,
     effect: 'stops',
     effectText:
-      'the command exits with code 3. `run --after-promote` stays up, but replicates nothing',
+      'the command exits with code 3. `run --after-promote` stays up and watches the old source',
     appliesTo: APPLIES.mirror,
   },
   FAILBACK_UNSAVED_WRITES: {

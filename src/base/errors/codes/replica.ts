@@ -266,7 +266,7 @@ export const REPLICA_ERRORS = {
     what: 'The standby cluster no longer has etcd-syncer among its members, so replication to it has ended.',
     why: 'A failover or switchover made the standby independent (`etcd-syncer promote` or `etcd --force-new-cluster`), or etcd-syncer was removed there with `etcdctl member remove`.',
     action:
-      'Do not erase the standby: clients may be using it. After `etcd-syncer promote`, start etcd-syncer with --after-promote, and run `etcd-syncer failback` once the old source is back. Otherwise disable the etcd-syncer service, so that it is not restarted. If the source still needs a standby, create a new one as in "Set up the standby" in docs/replica-mode.md.',
+      'Do not erase the standby: clients may be using it. After `etcd-syncer promote`, start etcd-syncer with --after-promote, so that it watches the old source, and run `etcd-syncer failback` once that is back. If the standby was made independent in another way, disable the etcd-syncer service, so that it is not restarted. If the source still needs a standby, create a new one as in "Set up the standby" in docs/replica-mode.md.',
     effect: 'stops',
     appliesTo: ['replica'],
   },
