@@ -40,7 +40,8 @@ import { describeActiveInstance, givenOptions, openTarget, verifyTarget } from '
  * role 'standby' is a passive one.
  */
 
-const POLL_MS = 200;
+/** Short, because clients are switched only when this command says so. */
+const POLL_MS = 50;
 /**
  * How long the etcd-syncer that is promoting may stay unresponsive. The promotion continues
  * meanwhile, and may be past the point of no return.
