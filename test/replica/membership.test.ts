@@ -152,6 +152,7 @@ test('erased client URLs are restored from any list that has them, and otherwise
     source: 1n,
     isFollowing: () => true,
     isConnected: () => true,
+    removeLearner: id => injected.push(id),
     inject: data => injected.push(decodePayload(data, { v2Requests: false })),
   });
   expect(await members.forSnapshot()).toContainEqual(server(1));

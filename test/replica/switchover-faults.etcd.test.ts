@@ -64,7 +64,8 @@ test.concurrent('a switchover is forced after the fenced source has died', {
   source.start();
   await untilAllEqual(pair);
   await clients.assertKeptAt(source);
-  // The old source may still list the learner, which the next switchover reuses.
+  const listMembers = () => pair.ctl(['member', 'list', '-w', 'json'], source);
+  await until(async () => !(await listMembers()).includes('isLearner'), "the learner's removal");
   await switchOver(pair);
   await untilRoles(pair, 'configured');
 });

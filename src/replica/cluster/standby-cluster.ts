@@ -68,9 +68,11 @@ export async function discoverStandby(
  */
 export async function fetchStandbyMembers(http: PeerHttp, url: string): Promise<ClusterView> {
   const { clusterId, members } = await fetchMembers(http, url);
-  const isOwnLearner = ({ isLearner, clientUrls }: Member): boolean =>
-    isLearner && clientUrls.length === 0;
   return { clusterId, members: members.filter(member => !isOwnLearner(member)) };
+}
+
+export function isOwnLearner({ isLearner, clientUrls }: Member): boolean {
+  return isLearner && clientUrls.length === 0;
 }
 
 /** Returns true if a member has the name of a virtual member. */

@@ -3,14 +3,14 @@ import type { Member } from '../../base/model/changes.ts';
 import type { RunContext } from '../../config/context.ts';
 import { areEncodable, encodeMemberAttrSet } from '../../etcd/wire/member-attributes.ts';
 import { requestId } from '../../sources/raft/request-id.ts';
-import type { ClusterView } from '../../transport/discovery.ts';
+import { type ClusterView, fetchMembers } from '../../transport/discovery.ts';
 import { formatId, type PeerHttp } from '../../transport/peer-http.ts';
 import { hasPublished, withAttributes } from '../cluster/attributes.ts';
 import {
   classifyMembers,
-  fetchStandbyMembers,
   hasSameMembers,
   initialCluster,
+  isOwnLearner,
   requireMajority,
   type StandbyCluster,
   snapshotMembers,
@@ -33,17 +33,21 @@ export interface StandbyMembersOptions {
   readonly isConnected: (member: bigint) => boolean;
   /** Appends an entry to the standby's log. */
   readonly inject: (data: Uint8Array) => void;
+  /** Appends the removal of a learner. The members ignore it if they do not list that learner. */
+  readonly removeLearner: (id: bigint) => void;
 }
 
 /** The list that one real member serves. */
 interface MemberView extends ClusterView {
   readonly at: Member;
+  /** Left by a forced switchover, whose claim would have removed it. It is not in `members`. */
+  readonly learner: Member | undefined;
 }
 
 /**
  * Compares a session's membership with the lists that the standby's members serve. It detects a
- * membership change and a standby that was created again, and keeps the members' names and client
- * URLs intact.
+ * membership change and a standby that was created again, keeps the members' names and client
+ * URLs intact, and removes the learner from a former source.
  */
 export class StandbyMembers {
   readonly #context: RunContext;
@@ -109,9 +113,12 @@ export class StandbyMembers {
   /** Returns the views of the members that respond, and learns their attributes. */
   async #read(members: readonly Member[]): Promise<readonly MemberView[]> {
     const { http, cluster } = this.#options;
-    const results = await Promise.allSettled(
-      members.map(async at => ({ at, ...(await fetchStandbyMembers(http, await http.urlOf(at))) })),
-    );
+    const read = async (at: Member): Promise<MemberView> => {
+      const { clusterId, members: listed } = await fetchMembers(http, await http.urlOf(at));
+      const others = listed.filter(member => !isOwnLearner(member));
+      return { at, clusterId, members: others, learner: listed.find(isOwnLearner) };
+    };
+    const results = await Promise.allSettled(members.map(read));
     const views = results.flatMap(result => (result.status === 'fulfilled' ? [result.value] : []));
     const same = views.filter(({ clusterId }) => clusterId === cluster.clusterId);
     const own = same.flatMap(view => view.members.filter(({ id }) => id === view.at.id));
@@ -139,6 +146,9 @@ export class StandbyMembers {
     const isErased = ({ id }: Member): boolean =>
       current.some(({ members }) => members.some(each => each.id === id && !hasPublished(each)));
     const erased = this.#real.filter(member => isErased(member) && hasLasted('erased', member));
+    const learner = current.find(view => view.learner !== undefined)?.learner;
+    if (learner !== undefined && 2 * current.length > cluster.real.length)
+      this.#options.removeLearner(learner.id);
     const lost = await this.#restore(erased);
     this.#setProblems([
       ...rejecting.filter(view => this.#isIndependent(view)).map(({ at }) => independent(at)),

@@ -508,6 +508,7 @@ export class ReplicaSession {
       isFollowing: member => this.node.leader.isFollowing(member),
       isConnected: member => this.standby.links.get(member)?.isConnected === true,
       inject: data => (this.hasEndedReplication ? undefined : this.node.add(data)),
+      removeLearner: id => this.node.removeLearner(id),
     });
   }
 

@@ -1,8 +1,8 @@
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { Condition } from '../../base/util/condition.ts';
-import { type Message, MessageType } from '../../etcd/wire/types.ts';
+import { EntryType, type Message, MessageType } from '../../etcd/wire/types.ts';
 import { Leader } from '../core/leader.ts';
-import { FIRST_RETRY_MS, LeadershipTransfer } from '../core/leadership-transfer.ts';
+import { encodeRemoval, FIRST_RETRY_MS, LeadershipTransfer } from '../core/leadership-transfer.ts';
 import { ReadResponses } from '../core/read-responses.ts';
 import type {
   Claim,
@@ -200,6 +200,14 @@ export class StandbyNode {
    */
   add(...data: readonly Uint8Array[]): void {
     if (!this.isWithholdingHeartbeats) this.#handleReady(this.leader.add(data));
+  }
+
+  /** Does nothing once replication has ended, because a switchover then adds its next learner. */
+  removeLearner(id: bigint): void {
+    if (this.leader.hasEndedReplication || this.isWithholdingHeartbeats) return;
+    const { logger, requestId } = this.#options;
+    logger.info({ member_id: id.toString(16) }, 'removing the former learner from the standby');
+    this.#handleReady(this.leader.add([encodeRemoval(id, requestId())], EntryType.ConfChange));
   }
 
   /** See `Leader.omit`. */

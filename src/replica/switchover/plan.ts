@@ -9,12 +9,13 @@ import { isWildcard } from '../../config/values.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { hasV2Keys } from '../../mirror/source/v2-keys.ts';
-import { hasUrl, newMemberId, ownMember } from '../../sources/raft/source-members.ts';
+import { hasUrl, newMemberId } from '../../sources/raft/source-members.ts';
 import { fetchMembers } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { hasPublished, withAttributes } from '../cluster/attributes.ts';
 import {
   hasSameMembers,
+  isOwnLearner,
   requireDistinctIdSuffixes,
   virtualName,
 } from '../cluster/standby-cluster.ts';
@@ -79,6 +80,8 @@ export async function planSwitchover(
       'the source has no leader: if it is down, use `etcd-syncer promote --accept-loss`',
     ...source.problems,
     ...standby.problems,
+    standby.members.some(isOwnLearner) &&
+      'the former learner is still being removed from the standby: try again in a few seconds',
     ...replicationProblems(session),
     ...planProblems(instances, plan, source.members),
     await problemOf(() => requireDistinctIdSuffixes(plan.standby, plan.source.real)),
@@ -129,11 +132,6 @@ function planOf(
   const { learner, cluster, link } = session;
   const real = sourceMembers.filter(({ isLearner }) => !isLearner);
   const virtual = newVirtualMembers(instances, cluster.clusterId, real);
-  // A forced switchover may have left the learner in what is now the standby.
-  const leftover = ownMember(
-    standbyMembers.filter(({ isLearner }) => isLearner),
-    learner.peerUrls,
-  );
   const asLearner = { name: '', peerUrls: learner.peerUrls, clientUrls: [], isLearner: true };
   return {
     source: {
@@ -146,7 +144,7 @@ function planOf(
       ...cluster,
       // The session's list dates from before the members published their client URLs.
       real: cluster.real.map(known => standbyMembers.find(({ id }) => id === known.id) ?? known),
-      learner: { ...asLearner, id: leftover?.id ?? newMemberId() },
+      learner: { ...asLearner, id: newMemberId() },
     },
     termLimit: termLimitAfter(link.learner.term),
   };
