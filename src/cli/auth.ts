@@ -1,7 +1,11 @@
 import type { Command } from 'commander';
 import { SyncerError } from '../base/errors/errors.ts';
 import { printable } from '../base/util/printable.ts';
+import { HELD_AUTH_PATHS } from '../mirror/ha/held-auth-routes.ts';
 import { HeldAuthFiles, type HeldAuthRecord } from '../mirror/writer/auth/held-auth.ts';
+import { openSocket, type RunningSyncer } from '../server/admin-client.ts';
+import { ActiveInstance } from './active-instance.ts';
+import { stderrLogger } from './command-io.ts';
 import { addOptions, configOf } from './command-options.ts';
 
 const EXAMPLES = `
@@ -9,6 +13,12 @@ Examples:
   etcd-syncer auth held --data-dir=/var/lib/etcd-syncer
   etcdctl --endpoints=10.1.0.1:2379 user passwd alice
   etcd-syncer auth settle alice --data-dir=/var/lib/etcd-syncer`;
+
+interface HeldChanges {
+  readonly items: readonly HeldAuthRecord[];
+  /** Returns the number of changes that were settled. */
+  settle(subject: string): number | Promise<number>;
+}
 
 /**
  * Adds the `auth` command. A change to users or roles that cannot be applied at the destination is
@@ -34,7 +44,7 @@ export function authCommand(parent: Command): void {
       const held = await openHeld(options);
       // `auth held` prints names escaped. An exact match takes precedence over an escaped one.
       const subjects = held.items.map(item => item.subject);
-      const count = held.settle(
+      const count = await held.settle(
         subjects.includes(subject)
           ? subject
           : (subjects.find(raw => printable(raw) === subject) ?? subject),
@@ -53,8 +63,16 @@ export function authCommand(parent: Command): void {
  * Throws DATA_DIR if etcd-syncer has never used the directory, so that a wrong --data-dir does not
  * look like an empty list.
  */
-async function openHeld(options: Record<string, unknown>): Promise<HeldAuthFiles> {
-  const { dataDir } = configOf(options);
+async function openHeld(options: Record<string, unknown>): Promise<HeldChanges> {
+  const config = configOf(options);
+  const { dataDir } = config;
+  const socket = await openSocket(dataDir);
+  if (socket !== undefined) {
+    // A passive instance has at most a copy, which the active one overwrites.
+    const active = new ActiveInstance(socket, stderrLogger(config));
+    const { mode } = await active.findActive();
+    if (active.isForwarded && mode !== 'replica') return await heldAt(active);
+  }
   if ((await dataDir.clusterId()) === undefined) {
     throw new SyncerError(
       'DATA_DIR',
@@ -62,6 +80,15 @@ async function openHeld(options: Record<string, unknown>): Promise<HeldAuthFiles
     );
   }
   return new HeldAuthFiles(dataDir.heldAuth);
+}
+
+async function heldAt(active: RunningSyncer): Promise<HeldChanges> {
+  const { items } = (await active.call({ path: HELD_AUTH_PATHS.list })) as HeldChanges;
+  const settle = async (subject: string): Promise<number> => {
+    const request = { method: 'POST', path: HELD_AUTH_PATHS.settle, body: { subject } } as const;
+    return ((await active.call(request)) as { settled: number }).settled;
+  };
+  return { items, settle };
 }
 
 function describe({ subject, code, what, since }: HeldAuthRecord): string {

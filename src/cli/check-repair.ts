@@ -9,7 +9,7 @@ import {
   type RepairResponse,
 } from '../mirror/check/repair-route.ts';
 import type { RunningSyncer } from '../server/admin-client.ts';
-import { fetchStatus } from './status.ts';
+import type { ActiveInstance } from './active-instance.ts';
 
 /*
  * Applies the plan of `check --repair --yes`. The command does not write to the destination itself:
@@ -36,8 +36,8 @@ const TIMEOUT_MS = 60_000;
  * accept the real one. Throws STATUS_UNREACHABLE, REPAIR_NOT_NOW, HTTP_FORBIDDEN or
  * HTTP_UNAUTHORISED.
  */
-export async function requireRepairAccess(running: RunningSyncer): Promise<void> {
-  const { ha, source } = await fetchStatus(running);
+export async function requireRepairAccess(running: ActiveInstance): Promise<void> {
+  const { ha, source } = await running.findActive();
   if (ha !== undefined && ha.role !== 'writer') {
     const active =
       ha.writer === undefined

@@ -8,6 +8,7 @@ import { scopeOf } from '../mirror/check/scope.ts';
 import { compareWithSnapshot } from '../mirror/check/snapshot-check.ts';
 import { alignEqualRevisions } from '../replica/equal-revisions.ts';
 import { openRunning } from '../server/admin-client.ts';
+import { ActiveInstance } from './active-instance.ts';
 import {
   type CheckFlags,
   checkOptionsFromFlags,
@@ -161,7 +162,7 @@ async function checkAndRepair(
   flags: CheckFlags,
   common: CommonCheckOptions,
 ): Promise<CheckOutcome> {
-  using running = await openRunning(config, common.logger);
+  using running = new ActiveInstance(await openRunning(config, common.logger), common.logger);
   // Fail now rather than after reading both clusters.
   if (flags.yes === true) await requireRepairAccess(running);
   const logins = flags.logins === undefined ? [] : await readLogins(flags.logins);

@@ -1,6 +1,8 @@
 import { SyncerError } from '../base/errors/errors.ts';
 import { required } from '../base/util/required.ts';
 import type { Context } from '../config/context.ts';
+import { requireEndpoints } from '../config/required.ts';
+import { StandbyOnlyPromotion } from '../mirror/promote/standby-only/promotion.ts';
 import type { Promotion } from '../server/promotion/queue.ts';
 import type { PromotionRequest, PromotionStatus } from '../server/promotion/types.ts';
 import type { PromotionMethod } from './promote-fence.ts';
@@ -59,7 +61,10 @@ function createPromotion(
     throw new SyncerError('CONFIG_INVALID', '--standby-only does not support --mode=replica');
   }
 
-  throw new SyncerError('CONFIG_INVALID', '--standby-only does not support --mode=mirror');
+  requireEndpoints('dest', context.config);
+  if (request.keepWatches)
+    throw new SyncerError('CONFIG_INVALID', '--keep-watches applies only to --mode=replica');
+  return new StandbyOnlyPromotion(context, request, flags);
 }
 
 /** An interrupt cancels the promotion or, if it is too late for that, leaves it to be resumed. */

@@ -7,11 +7,11 @@ import type { Config } from '../config/options.ts';
 import { toId } from '../etcd/client/int64.ts';
 import { tryEachEndpoint } from '../etcd/client/try-each-endpoint.ts';
 import { withStoredDirection } from '../replica/records/direction.ts';
-import { openRunning, type RunningSyncer } from '../server/admin-client.ts';
+import { openRunning } from '../server/admin-client.ts';
 import type { Status } from '../server/status/status.ts';
 import { activeSwitchover } from '../server/status/switchover-text.ts';
+import { ActiveInstance } from './active-instance.ts';
 import { settingsOf } from './command-options.ts';
-import { fetchStatus } from './status.ts';
 
 /*
  * Finds the running etcd-syncer for a command that changes the roles of the clusters, and verifies
@@ -31,21 +31,22 @@ export async function openTarget(
   config: Config,
   given: ReadonlySet<string>,
   logger: Logger,
-): Promise<RunningSyncer> {
-  return await openRunning({ ...config, isListenGiven: given.has('httpListen') }, logger);
+): Promise<ActiveInstance> {
+  const isListenGiven = given.has('httpListen');
+  return new ActiveInstance(await openRunning({ ...config, isListenGiven }, logger), logger);
 }
 
 /**
- * Returns the status of the running process. Throws CONFIG_INVALID if it replicates other clusters
+ * Returns the status of the active instance. Throws CONFIG_INVALID if it replicates other clusters
  * than the options name, and STATUS_UNREACHABLE if it does not respond.
  */
 export async function verifyTarget(
-  running: RunningSyncer,
+  running: ActiveInstance,
   config: Config,
   given: ReadonlySet<string>,
   logger: Logger,
 ): Promise<Status> {
-  const status = await fetchStatus(running);
+  const status = await running.findActive();
   const isChosenByDataDir =
     given.has('dataDir') && !given.has('httpListen') && config.httpUrl === undefined;
   if (isChosenByDataDir) await requireSameSource(config, running.url, status);

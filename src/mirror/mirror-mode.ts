@@ -3,6 +3,7 @@ import { openDestinationClient } from '../config/destination-client.ts';
 import type { Route } from '../server/http/routes.ts';
 import type { Mode, ModeContext } from '../server/mode.ts';
 import type { PromotionRequest } from '../server/promotion/types.ts';
+import type { ClusterIds } from '../server/same-clusters.ts';
 import type { ModeStatus } from '../server/status/build-status.ts';
 import { NO_TRAFFIC, type Traffic } from '../server/status/history.ts';
 import type { Phase } from '../server/status/phase.ts';
@@ -14,7 +15,9 @@ import { discardFormerDirection } from './failback/former-direction.ts';
 import { LeaseHold } from './guards/lease-hold.ts';
 import { readCheckpointEarly } from './guards/read-checkpoint.ts';
 import { refuseReversed } from './guards/refuse-reversed.ts';
+import { answerRollCalls } from './guards/roll-call.ts';
 import { Contender } from './ha/contender.ts';
+import { heldAuthRoutes } from './ha/held-auth-routes.ts';
 import { stepDownRoute } from './ha/step-down-requester.ts';
 import { oldSourceOfMirror } from './old-source/mirror-source.ts';
 import { OldSourceMonitor } from './old-source/monitor.ts';
@@ -75,7 +78,11 @@ export class MirrorMode implements Mode {
       context.logger,
       oldSourceOfMirror(context, source.isAnswering, () => this.#contender?.status),
     );
-    const haRoutes = [...this.#driver.routes, stepDownRoute(() => this.#stepDown())];
+    const haRoutes = [
+      ...this.#driver.routes,
+      ...heldAuthRoutes(context.config.dataDir),
+      stepDownRoute(() => this.#stepDown()),
+    ];
     this.routes = [repairRoute(() => this.#pipeline), ...(context.config.ha ? haRoutes : [])];
   }
 
@@ -88,6 +95,10 @@ export class MirrorMode implements Mode {
 
   get traffic(): Traffic {
     return this.#pipeline === undefined ? NO_TRAFFIC : trafficOf(this.#pipeline);
+  }
+
+  get haClusters(): ClusterIds | undefined {
+    return this.#contender?.clusters;
   }
 
   status(): ModeStatus {
@@ -143,6 +154,7 @@ export class MirrorMode implements Mode {
     });
     await using _ = this.#oldSource.start();
     for (;;) {
+      await using _rollCalls = answerRollCalls(this.#context);
       try {
         await (config.ha ? this.#runAsInstance() : this.#replicate(undefined));
         return;

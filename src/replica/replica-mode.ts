@@ -3,6 +3,7 @@ import { OldSourceMonitor } from '../mirror/old-source/monitor.ts';
 import type { Route } from '../server/http/routes.ts';
 import type { Mode, ModeContext } from '../server/mode.ts';
 import type { PromotionRequest } from '../server/promotion/types.ts';
+import type { ClusterIds } from '../server/same-clusters.ts';
 import type { ModeStatus } from '../server/status/build-status.ts';
 import { NO_TRAFFIC, type Traffic } from '../server/status/history.ts';
 import { Controller } from './control/controller.ts';
@@ -48,6 +49,10 @@ export class ReplicaMode implements Mode {
 
   get traffic(): Traffic {
     return this.#session?.monitor.traffic ?? NO_TRAFFIC;
+  }
+
+  get haClusters(): ClusterIds | undefined {
+    return this.#controller.direction?.ha?.clusters;
   }
 
   status(): ModeStatus {

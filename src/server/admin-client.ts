@@ -33,7 +33,7 @@ export function httpOptionsOf(config: HttpConfig): HttpOptions {
   };
 }
 
-type AdminRequest = Omit<CallOptions, 'token' | 'tls' | 'socketPath'> & {
+export type AdminRequest = Omit<CallOptions, 'token' | 'tls' | 'socketPath'> & {
   /** Sends the admin token, if one is configured. Other requests never carry it. */
   readonly asOperator?: boolean;
 };
@@ -56,6 +56,17 @@ type Send<T> = (url: string, call: CallOptions) => Promise<T>;
 export async function openRunning(config: AdminConfig, logger: Logger): Promise<RunningSyncer> {
   if (config.httpUrl === undefined) return new LocalSyncer(config, logger);
   return await openRemote(config, logger, urlOf(config, config.httpUrl));
+}
+
+/** Returns a client for the admin socket, or undefined if it is unavailable. */
+export async function openSocket(dataDir: DataDir): Promise<RunningSyncer | undefined> {
+  if ((await httpListenOf(dataDir)) === undefined) return undefined;
+  return {
+    url: socketUrl(dataDir),
+    call: request => sendToSocket(dataDir, call, request),
+    stream: request => sendToSocket(dataDir, openStream, request),
+    [Symbol.dispose]: () => undefined,
+  };
 }
 
 /** Returns a client for the HTTP port at `url`. */

@@ -3,6 +3,7 @@ import type { Config } from '../config/options.ts';
 import type { Route } from './http/routes.ts';
 import type { PromotionQueue } from './promotion/queue.ts';
 import type { PromotionRequest } from './promotion/types.ts';
+import type { ClusterIds } from './same-clusters.ts';
 import type { ModeStatus } from './status/build-status.ts';
 import type { Traffic } from './status/history.ts';
 
@@ -24,6 +25,8 @@ export interface Mode {
   readonly isReady: boolean;
   /** Running totals, from which the server derives throughput. */
   readonly traffic: Traffic;
+  /** The clusters for which this instance takes part in an election under --ha, if it does. */
+  readonly haClusters?: ClusterIds | undefined;
   status(): ModeStatus;
   /** For a mode that can reverse its direction: the configuration of the current one. */
   currentConfig?(): Promise<Config>;

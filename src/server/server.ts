@@ -4,6 +4,7 @@ import { Metrics } from '../base/metrics.ts';
 import { configurationOf } from '../base/model/configuration.ts';
 import type { Context } from '../config/context.ts';
 import { httpOptionsOf } from './admin-client.ts';
+import { Forwarder } from './forward/forwarder.ts';
 import { healthRoutes } from './http/health-routes.ts';
 import { logLevelRoutes } from './http/log-level-routes.ts';
 import { pageRoutes } from './http/page-routes.ts';
@@ -27,6 +28,7 @@ export class Server<M extends Mode = Mode> {
   readonly mode: M;
   readonly #context: ModeContext;
   readonly #http: HttpServer;
+  readonly #forwarder: Forwarder;
   readonly #recorder: Recorder;
   readonly #certificates: CertificateWatch;
   readonly #verdicts = new VerdictTracker();
@@ -41,6 +43,7 @@ export class Server<M extends Mode = Mode> {
     const { signal } = this.#abort;
     this.#context = { config, environment, logger, errors, metrics, promotions, signal };
     this.mode = createMode(this.#context);
+    this.#forwarder = new Forwarder(this.#context, this.mode);
 
     const status = (): Status => this.status();
     exportMetrics(metrics, status);
@@ -68,6 +71,7 @@ export class Server<M extends Mode = Mode> {
         },
         reason: () => status().verdict?.text ?? status().phase,
       }),
+      ...(config.ha ? this.#forwarder.routes : []),
       ...this.mode.routes,
     );
   }
@@ -82,7 +86,8 @@ export class Server<M extends Mode = Mode> {
       const lock = await config.dataDir.lock();
       try {
         await using _ = await this.#http.listenOnAdminSocket(config.dataDir);
-        await this.mode.run();
+        // A promotion ends a passive instance, through which `promote` may be following it.
+        await this.mode.run().finally(() => this.#forwarder.idle(signal));
       } finally {
         await lock.release();
       }

@@ -19,12 +19,10 @@ test.concurrent('all instances follow a switchover, and take over in either dire
   const members = [...pair.source.members, ...pair.members];
   using clients = await ClientsOnBothSides.start(members);
   const seeded = ha.snapshotsSent;
-  const refused = await ha.run(passive, ['switchover', '--yes']);
-  expect(refused.output).toContain('SWITCHOVER_REFUSED');
-  expect(refused.output).toContain(active.httpAddress);
 
   for (const roles of ['reversed', 'configured'] as const) {
-    await switchOver({ syncer: active });
+    if (roles === 'configured') await switchOver({ syncer: active });
+    else expect(await ha.run(passive, ['switchover', '--yes'])).toMatchObject({ code: 0 });
     await passive.until(({ switchover }) => switchover?.reversed === (roles === 'reversed'));
     expect((await ha.settle()).active).toBe(active);
     await active.kill();

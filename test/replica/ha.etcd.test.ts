@@ -38,9 +38,6 @@ test('instances take over from each other without a snapshot, and both see the p
   expect(await passive.status()).toMatchObject({ phase: 'standby', ha: { role: 'standby' } });
   expect(await passive.code('/readyz')).toBe(200);
   expect(await passive.get('/metrics')).toContain('etcd_syncer_standby_warm 1');
-  const refused = await ha.run(passive, ['promote']);
-  expect(refused.output).toContain('PROMOTE_STANDBY');
-  expect(refused.output).toContain(active.httpAddress);
 
   for (const value of ['1', '2']) {
     // This request goes through the log as an injected entry, which only the record describes.
@@ -64,7 +61,7 @@ test('instances take over from each other without a snapshot, and both see the p
   expect(ha.snapshotsSent).toBe(seeded);
   expect(await learnerCount(ha)).toBe(1);
 
-  expect(await ha.run(active, ['promote'])).toMatchObject({ code: 0 });
+  expect(await ha.run(passive, ['promote'])).toMatchObject({ code: 0 });
   await expectPromoted(ha);
   await passive.until(({ phase }) => phase === 'promoted');
   expect(existsSync(join(passive.dataDir, 'standby-promoted'))).toBe(true);
@@ -160,6 +157,23 @@ test('the surviving instance fails over when the source dies together with the a
   expect((await ha.pair.hashOf(ha.pair.members[0]?.clientUrl ?? '')).revision).toBeGreaterThan(
     1_000,
   );
+  await expectPromoted(ha);
+});
+
+test('a failover at a cold instance is carried out by the warm one', async () => {
+  await using ha = await HaInstances.create({ programs });
+  const { active: warm, passive: cold } = await ha.settle();
+  await cold.kill();
+  await untilWritable(ha, '1');
+  await ha.pair.source.members[0]?.stop('SIGKILL');
+  await warm.kill('SIGTERM');
+  for (const instance of ha.instances) ha.start(instance);
+  await cold.until(status => status.ha?.preferred !== undefined);
+
+  const { code, output } = await ha.run(cold, ['promote', '--accept-loss', '--fence-command=true']);
+  expect(code, output).toBe(0);
+  expect(output).toContain('the source is fenced');
+  expect((await warm.status()).promotion).toMatchObject({ step: 'done', dry_run: false });
   await expectPromoted(ha);
 });
 

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
 import { describe, expect, test } from 'vitest';
+import { HeldAuthFiles } from '../../src/mirror/writer/auth/held-auth.ts';
 import { availableReleases } from '../kit/binaries.ts';
 import { fill } from '../kit/bulk.ts';
 import { HaPair, isWarm } from '../kit/ha-pair.ts';
@@ -458,14 +459,23 @@ describe.concurrent('promote', () => {
     passive.start();
     await passive.until(({ ha }) => ha?.role === 'standby');
     await source.etcdctl(['put', 'key', 'v']);
-    const promoteAt = async ({ httpAddress }: { httpAddress: string }): Promise<Program> => {
-      const to = [`--http-url=${httpAddress}`, `--http-token-file=${haPair.tokenFile}`];
-      const program = new Program(['promote', ...to]);
-      await program.exited();
+    // Through the admin socket, without a token.
+    const atPassive = async (...args: string[]): Promise<Program> => {
+      const program = new Program([...args, `--data-dir=${passive.dataDir}`]);
+      expect(await program.exited(), program.stdout + program.stderr).toBe(0);
       return program;
     };
-    expect((await promoteAt(passive)).stderr).toContain(`PROMOTE_STANDBY`);
-    const { stdout, stderr } = await promoteAt(active);
+    const held = new HeldAuthFiles(`${active.dataDir}/auth-held`);
+    held.hold({ code: 'AUTH_HELD', subject: 'alice', what: 'a change' });
+    await atPassive('auth', 'settle', 'alice');
+    expect(held.items).toEqual([]);
+    await destination.etcdctl(['put', 'key', 'wrong']);
+    const clusters = [
+      `--source-endpoints=${source.endpoints}`,
+      `--dest-endpoints=${destination.endpoints}`,
+    ];
+    await atPassive('check', '--repair', '--yes', ...clusters);
+    const { stdout, stderr } = await atPassive('promote', '--fence-command=true');
     expect(stdout, stderr).toContain('no writes were lost');
     expect(await destination.etcdctl(['get', 'key', '--print-value-only'])).toBe('v\n');
     expect(await passive.exited()).toBe(3);

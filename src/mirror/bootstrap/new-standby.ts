@@ -1,4 +1,3 @@
-import { randomBytes } from 'node:crypto';
 import type { FileHandle } from 'node:fs/promises';
 import bcrypt from 'bcryptjs';
 import { SyncerError } from '../../base/errors/errors.ts';
@@ -14,6 +13,7 @@ import { requireCreatable, writeNewFile } from '../../storage/snapshot/new-file.
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { appendTrailer } from '../../storage/snapshot/trailer.ts';
 import { firstRevision } from '../guards/revisions.ts';
+import { newWriterName } from '../guards/roll-call.ts';
 import { BootstrapProgress } from '../pipeline/bootstrap-progress.ts';
 import { DatabaseSizes } from '../source/database-sizes.ts';
 import { saveSnapshot } from '../source/save-snapshot.ts';
@@ -167,7 +167,7 @@ export class NewStandby {
       clusterId,
       ...position,
       revision: meta.revision,
-      writer: randomBytes(8).toString('hex'),
+      writer: newWriterName(),
       partsDone: 0,
       filter: filterHash(filter),
       skipsAuth: initialAuth === undefined,

@@ -8,6 +8,7 @@ import { pause } from '../../base/util/pause.ts';
 import type { Config } from '../../config/options.ts';
 import { instanceUrl } from '../../config/own-urls.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import type { ClusterIds } from '../../server/same-clusters.ts';
 import {
   blockerAt,
   type HaStatus,
@@ -200,6 +201,10 @@ export class Contender<Data> {
 
   get role(): Role {
     return this.#role;
+  }
+
+  get clusters(): ClusterIds {
+    return { source: this.#options.clusterId, destination: this.#options.client.clusterId };
   }
 
   get status(): HaStatus {

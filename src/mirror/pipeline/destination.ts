@@ -1,4 +1,3 @@
-import { randomBytes } from 'node:crypto';
 import type { SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
@@ -7,6 +6,7 @@ import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { ProgramConfig } from '../../config/options/program.ts';
 import { txnLimits } from '../../config/txn-limits.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { newWriterName } from '../guards/roll-call.ts';
 import { AuthWriter } from '../writer/auth/auth-writer.ts';
 import { HeldAuthFiles } from '../writer/auth/held-auth.ts';
 import { checkpointKey } from '../writer/checkpoint.ts';
@@ -70,7 +70,7 @@ export function buildDestination(
     clusterId,
     checkpointKey: checkpointKey(checkpointPrefix, clusterId),
     onNonempty: config.onNonempty,
-    writerName: randomBytes(8).toString('hex'),
+    writerName: newWriterName(),
     logger,
     onError,
     ...events,

@@ -1,6 +1,6 @@
 import { isAboutSource } from '../../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
-import type { ByteString } from '../../base/model/bytes.ts';
+import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { countEntriesBetween } from '../../base/model/position.ts';
 import { repeat } from '../../base/util/pause.ts';
 import type { RunContext } from '../../config/context.ts';
@@ -20,6 +20,7 @@ import type { OpenedSource } from '../source/driver.ts';
 import type { ReplicationEnd, RetireResult, SourceStream } from '../source/stream.ts';
 import { logUnmatchedPrefixes } from '../source/unmatched-prefixes.ts';
 import { settleAtStart } from '../writer/auth/settle-held.ts';
+import { checkpointKey, readCheckpoint } from '../writer/checkpoint.ts';
 import { KeyRestorer } from '../writer/key-restorer.ts';
 import { LeaseSweep } from '../writer/leases/lease-sweep.ts';
 import { ownershipOf } from '../writer/ownership.ts';
@@ -460,14 +461,21 @@ export class Pipeline {
 
   /**
    * Makes an idle writer rewrite the checkpoint if the destination looks unhealthy. That write
-   * reports the fault, and is retried until the destination has recovered.
+   * reports the fault, and is retried until the destination has recovered. It also ends a process
+   * that was cut off during `promote --standby-only`, which must stop renewing and sweeping leases.
    */
   async #probeDestination(): Promise<void> {
     const { client, writer } = this.destination;
     if (!this.isDrained || this.#isBlocked || this.#isFrozen) return;
-    await requireWritable(client, this.#context.config.checkpointPrefix).catch(() =>
-      writer.refreshCheckpoint(),
-    );
+    const { checkpointPrefix } = this.#context.config;
+    const key = checkpointKey(utf8ToByteString(checkpointPrefix), this.source.identity.clusterId);
+    try {
+      await requireWritable(client, checkpointPrefix);
+      const { checkpoint } = await readCheckpoint(client, key);
+      if (checkpoint?.promoted !== undefined) writer.refreshCheckpoint();
+    } catch {
+      writer.refreshCheckpoint();
+    }
   }
 
   async #sweepLeases(): Promise<void> {

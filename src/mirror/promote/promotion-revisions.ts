@@ -1,5 +1,7 @@
 import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
+import type { KeyFilter } from '../../base/model/key-filter.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
@@ -17,8 +19,13 @@ const KEYS_PER_WRITE = 10;
 /** Called with the amount done so far, and the total. */
 export type OnProgress = (done: number, total: number) => void;
 
+/** What is known about the keys at the source. */
+type SourceKeys = Pick<StaleKeysOptions, 'sourceRevision' | 'sourceRevisionOf' | 'bytesOf'>;
+
 interface PromotionRevisionsOptions {
-  readonly replication: PromotionPipeline;
+  readonly client: EtcdClient;
+  readonly filter: KeyFilter;
+  readonly sourceKeys: SourceKeys;
   readonly config: DestinationConfig;
   readonly checkpointKey: ByteString;
   readonly mayCompact: boolean;
@@ -42,7 +49,7 @@ export class PromotionRevisions {
 
   constructor(options: PromotionRevisionsOptions) {
     this.#options = options;
-    const { bulk: client } = options.replication.destination.client;
+    const { bulk: client } = options.client;
     this.#bump = new RevisionBump({ ...options, client });
   }
 
@@ -103,29 +110,13 @@ export class PromotionRevisions {
   }
 
   #keyOptions(): StaleKeysOptions {
-    const { replication, config, retry, signal } = this.#options;
-    const { client, filter, writer } = replication.destination;
-    const { confirmed, confirmedReader: state } = replication.storage.state;
-    // A local state that is behind the destination does not know the latest source revisions of its
-    // keys.
-    const isStateCurrent =
-      confirmed.index >= (writer.checkpoint?.index ?? Number.POSITIVE_INFINITY);
-    return {
-      client,
-      filter,
-      maxTxnOps: config.maxTxnOps,
-      sourceRevision: state.revision,
-      sourceRevisionOf: key => (isStateCurrent ? state.getKeyHead(key)?.modRevision : undefined),
-      bytesOf: key => key.length + (state.getKey(filter.unmap(key))?.value.length ?? 0),
-      retry,
-      signal,
-    };
+    const { client, filter, config, sourceKeys, retry, signal } = this.#options;
+    return { client, filter, maxTxnOps: config.maxTxnOps, ...sourceKeys, retry, signal };
   }
 
   /** Returns the create revision of the checkpoint key, and the destination's current revision. */
   async #readCheckpoint(): Promise<{ readonly createRevision: number; readonly revision: number }> {
-    const { replication, checkpointKey, retry } = this.#options;
-    const { client } = replication.destination;
+    const { client, checkpointKey, retry } = this.#options;
     const request = { key: fromByteString(checkpointKey) };
     const { kvs, header } = await retry('read the checkpoint', () => client.range(request));
     return {
@@ -136,8 +127,7 @@ export class PromotionRevisions {
 
   /** Returns true if a client can still read at this revision, or watch from it. */
   async #hasRevision(revision: number): Promise<boolean> {
-    const { replication, checkpointKey, retry } = this.#options;
-    const { client } = replication.destination;
+    const { client, checkpointKey, retry } = this.#options;
     const request = {
       key: fromByteString(checkpointKey),
       revision,
@@ -156,12 +146,24 @@ export class PromotionRevisions {
 
   /** Counts all keys under the destination prefixes, including those of other writers. */
   async #countKeys(): Promise<number> {
-    const { replication, retry } = this.#options;
-    const { client, filter } = replication.destination;
+    const { client, filter, retry } = this.#options;
     let keys = 0;
     for (const prefix of filter.destinationPrefixes) {
       keys += await retry('count the keys', () => countKeys(client, prefix));
     }
     return keys;
   }
+}
+
+export function sourceKeysOf({ destination, storage }: PromotionPipeline): SourceKeys {
+  const { filter, writer } = destination;
+  const { confirmed, confirmedReader: state } = storage.state;
+  // A local state that is behind the destination does not know the latest source revisions of its
+  // keys.
+  const isStateCurrent = confirmed.index >= (writer.checkpoint?.index ?? Number.POSITIVE_INFINITY);
+  return {
+    sourceRevision: state.revision,
+    sourceRevisionOf: key => (isStateCurrent ? state.getKeyHead(key)?.modRevision : undefined),
+    bytesOf: key => key.length + (state.getKey(filter.unmap(key))?.value.length ?? 0),
+  };
 }

@@ -27,7 +27,7 @@ import type { Checkpoint } from '../writer/types.ts';
 import { leasesCutShort, PromotionLeases, raisedLeases } from './promotion-leases.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
 import { type PromotedCheckpoint, PromotionRecordStore } from './promotion-record-store.ts';
-import { PromotionRevisions } from './promotion-revisions.ts';
+import { PromotionRevisions, sourceKeysOf } from './promotion-revisions.ts';
 import { PromotionReadiness } from './readiness.ts';
 import { highestRevision, revisionTarget, shouldRaiseRevision, unapplied } from './revisions.ts';
 import { settlePromoted } from './settle-promoted.ts';
@@ -595,9 +595,11 @@ export class MirrorPromotion {
   #revisions(replication: PromotionPipeline, signal: AbortSignal): PromotionRevisions {
     const { config } = this.#context;
     const { clusterId } = this.#options;
-    const { client } = replication.destination;
+    const { client, filter } = replication.destination;
     return new PromotionRevisions({
-      replication,
+      client,
+      filter,
+      sourceKeys: sourceKeysOf(replication),
       config,
       checkpointKey: new PromotionRecordStore(client, config.checkpointPrefix, clusterId).key,
       mayCompact: this.#readiness.facts.mayCompact !== false,

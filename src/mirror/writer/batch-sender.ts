@@ -12,7 +12,7 @@ import type { Checkpoint } from './types.ts';
  * them or this much time.
  */
 const REFRESH_ENTRIES = 1_000;
-const REFRESH_MS = 60_000;
+export const REFRESH_MS = 60_000;
 
 interface BatchSenderOptions {
   readonly commits: GuardedCommits;

@@ -39,6 +39,8 @@ const SOURCE_KIND_FORMAT_VERSION = 4;
  * otherwise overwrite writes that were not saved.
  */
 const FAILBACK_FORMAT_VERSION = 5;
+/** Format during `promote --standby-only`. Only that command reads it. */
+export const STANDBY_ONLY_FORMAT_VERSION = 6;
 /**
  * Limits the list of clusters that are replicated into the source, which serves to detect loops.
  * Every transaction carries the checkpoint, so it must stay small.
@@ -287,6 +289,8 @@ function parseStored(bytes: Uint8Array): z.output<typeof STORED> {
   // A newer release may have written these two fields, so the message includes their values.
   if (field === 'format' && typeof json?.format === 'number')
     problem = `has an unsupported format: ${json.format}`;
+  if (json?.format === STANDBY_ONLY_FORMAT_VERSION)
+    problem = 'records an unfinished `promote --standby-only`: let it finish, or run it again';
   if (field === 'source')
     problem = `is for an unsupported kind of source: ${JSON.stringify(json?.source)}`;
   throw new SyncerError('DEST_CHECKPOINT_FORMAT', `the checkpoint ${problem}`);

@@ -17,6 +17,8 @@ export const INSTANCE_INFO = z.object({
   learnerUrls: z.array(URL_TEXT).max(16),
   /** Higher for a newer leader record. */
   rank: NATURAL,
+  /** The last committed entry in its log. Present while it is passive, and could fail over. */
+  failoverIndex: NATURAL.optional(),
   /** Present while it is active. It is impaired if it has lost the source or the standby. */
   active: z.object({ term: NATURAL, isImpaired: z.boolean() }).optional(),
 });
@@ -32,6 +34,22 @@ const EQUAL_RECORD_MS = 500;
 export function activeAmong(instances: readonly InstanceInfo[]): InstanceInfo | undefined {
   const termOf = ({ active }: InstanceInfo): number => active?.term ?? 0;
   return instances.filter(({ active }) => active).toSorted((a, b) => termOf(b) - termOf(a))[0];
+}
+
+/**
+ * Returns the instance that should fail over instead of this one. An instance that lacks entries
+ * cannot tell which revisions to skip.
+ *
+ * @param own this instance's rank, and the last committed entry in its log
+ */
+export function preferredForFailover(
+  own: { readonly rank: number; readonly index: number },
+  others: readonly InstanceInfo[],
+): InstanceInfo | undefined {
+  const indexOf = ({ failoverIndex = 0 }: InstanceInfo): number => failoverIndex;
+  return others
+    .filter(other => other.rank >= own.rank && indexOf(other) > own.index)
+    .toSorted((a, b) => indexOf(b) - indexOf(a))[0];
 }
 
 /**

@@ -6,11 +6,12 @@ import { required } from '../../base/util/required.ts';
 import { retry } from '../../base/util/retry.ts';
 import { advertiseUrls, instanceUrl, standbyAdvertiseUrls } from '../../config/own-urls.ts';
 import type { ModeContext } from '../../server/mode.ts';
+import type { ClusterIds } from '../../server/same-clusters.ts';
 import type { HaStatus } from '../../server/status/ha-status.ts';
 import type { LearnerMembership } from '../../sources/raft/learner-member.ts';
 import { followUnlessDiverged } from '../../storage/data-dir/divergence.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
-import { activeAmong, type InstanceInfo } from '../cluster/instance-info.ts';
+import { activeAmong, type InstanceInfo, preferredForFailover } from '../cluster/instance-info.ts';
 import { firstOwnMember, isOwn, ledBy, otherMembers } from '../cluster/own-members.ts';
 import { isBeingPromoted, isUnmarked, requireNoPromotion } from '../cluster/promotion-mark.ts';
 import { requireMajority, type StandbyCluster } from '../cluster/standby-cluster.ts';
@@ -79,6 +80,10 @@ export class HaInstance implements Instance {
     return this.#active ? undefined : activeAmong(this.#finder.others);
   }
 
+  get clusters(): ClusterIds {
+    return { source: this.#parts.sourceId, destination: this.#parts.cluster.clusterId };
+  }
+
   get status(): HaStatus {
     const own = this.#info;
     const active = this.#active ? own : this.otherActive;
@@ -90,9 +95,11 @@ export class HaInstance implements Instance {
     if (this.#active)
       return { role: 'writer', ...common, standbys: this.#feed?.followerCount ?? 0 };
     const blocker = this.#passive?.blocker;
+    const preferred = active ? undefined : this.#preferred;
     return {
       role: active ? 'standby' : 'candidate',
       ...common,
+      ...(preferred && { preferred: { name: preferred.name, url: preferred.url } }),
       standby: this.#follower.status,
       ...(blocker && { blocker }),
     };
@@ -120,6 +127,7 @@ export class HaInstance implements Instance {
       },
       own: () => this.#info,
       others: () => this.#finder.others,
+      preferred: () => this.#preferred,
       backoffMs: backoffMs(this.#failedTakeovers, BACKOFF),
     });
     return await this.#passive.run();
@@ -179,14 +187,29 @@ export class HaInstance implements Instance {
     await this.#round?.finding;
   }
 
+  get #preferred(): InstanceInfo | undefined {
+    return preferredForFailover(
+      { rank: this.#info.rank, index: this.#failoverIndex },
+      this.#finder.others,
+    );
+  }
+
+  /** 0 if this instance's log does not continue the standby's. */
+  get #failoverIndex(): number {
+    const { confirmed, lacks_entries } = this.#follower.status;
+    return lacks_entries || this.#summary?.learner === undefined ? 0 : confirmed;
+  }
+
   get #info(): InstanceInfo {
     const { config } = this.#context;
     const { lastTerm = 0, hasEndedReplication = false } = this.#summary ?? {};
+    const canFailOver = !this.#active && this.#passive?.blocker?.side !== 'destination';
     return {
       name: config.instanceName ?? hostname(),
       url: instanceUrl(config),
       learnerUrls: [...advertiseUrls(config)],
       rank: 2 * lastTerm + Number(hasEndedReplication),
+      ...(canFailOver && { failoverIndex: this.#failoverIndex }),
       ...(this.#active && { active: this.#active.info }),
     };
   }

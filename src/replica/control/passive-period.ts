@@ -1,5 +1,5 @@
 import { isSourceAccessDenied } from '../../base/errors/error-codes.ts';
-import { type SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { pause, repeat } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { LOGIN_RETRY_MS } from '../../config/source-client.ts';
@@ -54,6 +54,8 @@ interface PassivePeriodOptions {
   readonly onRecord: (summary: RecordSummary | undefined) => void;
   readonly own: () => InstanceInfo;
   readonly others: () => readonly InstanceInfo[];
+  /** Returns an instance with newer data, if there is one that could fail over. */
+  readonly preferred: () => InstanceInfo | undefined;
   /** How long to refrain from campaigning, after takeovers that failed. */
   readonly backoffMs: number;
 }
@@ -116,6 +118,8 @@ export class PassivePeriod {
     const { takeover, promoter, others, state } = this.#options;
     const active = activeAmong(others());
     if (active !== undefined) promoter.refuseWaiting(() => notActive(active));
+    const preferred = this.#source === 'unreachable' && this.#options.preferred();
+    if (preferred) promoter.refuseWaiting(() => hasOlderData(preferred));
     this.#neededSinceMs ??= nowMs;
     const [current, view] = [state(), this.#view(active, nowMs - this.#neededSinceMs)];
     const decision = decidePassive(current, view);
@@ -231,4 +235,9 @@ export class PassivePeriod {
     if (error.message !== this.#lastError) this.#context.errors.report(error);
     this.#lastError = error.message;
   }
+}
+
+function hasOlderData({ name, url }: InstanceInfo): SyncerError {
+  const text = `the instance ${name} at ${url} has newer data: fail over there, or stop it to use this one`;
+  return new SyncerError('PROMOTE_STANDBY', text);
 }

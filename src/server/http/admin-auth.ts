@@ -94,7 +94,7 @@ function hasTrustedCertificate({ socket }: IncomingMessage): boolean {
  * Compares digests, so that the time taken reveals neither the length of the secret nor where the
  * strings differ.
  */
-function constantTimeEqual(given: string, expected: string): boolean {
+export function constantTimeEqual(given: string, expected: string): boolean {
   return timingSafeEqual(digest(given), digest(expected));
 }
 

@@ -17,6 +17,8 @@ export interface HaStatus {
   readonly replica: string;
   /** undefined = no instance is known to be active. */
   readonly writer?: { readonly name: string; readonly url: string };
+  /** Replica mode, while no instance is active: one with newer data, which should fail over. */
+  readonly preferred?: { readonly name: string; readonly url: string };
   /** How many times this process has become active. */
   readonly takeovers: number;
   /**

@@ -134,8 +134,8 @@ test('the active instance performs the promotion, and the passive one exits', as
     return program;
   };
   await pair.source.etcdctl(['put', 'last', 'x']);
-  expect((await promoteVia(passive)).stderr).toContain('PROMOTE_STANDBY');
-  const program = await promoteVia(active);
+  const program = await promoteVia(passive);
+  expect(program.stdout).toContain(active.httpAddress);
   expect(await program.exited(), program.stderr).toBe(0);
   expect(await passive.exited()).toBe(3);
   expect(passive.output).toContain('DEST_PROMOTED');

@@ -1,0 +1,94 @@
+import { randomBytes } from 'node:crypto';
+import { hostname } from 'node:os';
+import { toSyncerError } from '../../base/errors/errors.ts';
+import { type ByteString, fromByteString, utf8ToByteString } from '../../base/model/bytes.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
+import { pause } from '../../base/util/pause.ts';
+import type { Context } from '../../config/context.ts';
+import { openDestinationClient } from '../../config/destination-client.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { toBigInt } from '../../etcd/client/int64.ts';
+import { keysUnder } from '../../etcd/client/prefix.ts';
+import { checkpointKey } from '../writer/checkpoint.ts';
+
+/*
+ * The roll call finds running instances through the destination alone. The caller puts an empty,
+ * leased key, and an instance overwrites it with its name. Unlike a heartbeat, this writes nothing
+ * to the destination during normal operation.
+ */
+
+const POLL_MS = 1_000;
+/** A failed login costs the destination a password hash. */
+const LOGIN_RETRY_MS = 30_000;
+const MAX_CALLS = 16;
+/** Allows for one poll that fails over to another endpoint. */
+export const ROLL_CALL_MS = 3 * POLL_MS;
+/** Starts the name of a writer that answers. The names of older releases are all hex digits. */
+const ANSWERING = 'w';
+
+/** Returns a unique name for `Checkpoint.writer`. */
+export function newWriterName(): string {
+  return ANSWERING + randomBytes(8).toString('hex').slice(1);
+}
+
+export function answersRollCalls(writerName: string): boolean {
+  return writerName.startsWith(ANSWERING);
+}
+
+/** Starts a roll call that lasts as long as `lease`, and returns its key. */
+export async function startRollCall(
+  client: EtcdClient,
+  checkpoint: ByteString,
+  lease: bigint,
+): Promise<Uint8Array> {
+  const key = fromByteString((callsOf(checkpoint) + lease.toString(16)) as ByteString);
+  await client.put({ key, lease });
+  return key;
+}
+
+/** Answers the roll calls for this instance's source until the result is disposed of. */
+export function answerRollCalls(context: Context): AsyncDisposable {
+  const stopped = new AbortController();
+  const polling = poll(context, stopped.signal);
+  return {
+    [Symbol.asyncDispose]: async () => {
+      stopped.abort();
+      await polling;
+    },
+  };
+}
+
+/** Failures are only logged, because replication reports the destination's faults. */
+async function poll(context: Context, signal: AbortSignal): Promise<void> {
+  let client: EtcdClient | undefined;
+  let clusterId: bigint | undefined;
+  let delayMs = POLL_MS;
+  while (!signal.aborted) {
+    try {
+      await pause(delayMs, signal);
+      clusterId ??= await context.config.dataDir.clusterId();
+      if (clusterId === undefined) continue;
+      client ??= await openDestinationClient(context);
+      await orAborted(answer(client, clusterId, context), signal);
+      delayMs = POLL_MS;
+    } catch (error) {
+      const { code, message: reason } = toSyncerError(error);
+      if (!signal.aborted) context.logger.debug({ code, reason }, 'could not poll for a roll call');
+      if (code === 'DEST_UNAUTHORISED') delayMs = LOGIN_RETRY_MS;
+    }
+  }
+  client?.close();
+}
+
+async function answer(client: EtcdClient, clusterId: bigint, { config }: Context): Promise<void> {
+  const calls = callsOf(checkpointKey(utf8ToByteString(config.checkpointPrefix), clusterId));
+  const { kvs } = await client.range({ ...keysUnder(calls), limit: MAX_CALLS });
+  const name = Buffer.from(config.instanceName ?? hostname());
+  for (const { key, value, lease } of kvs ?? []) {
+    if (key && !value?.length) await client.put({ key, value: name, lease: toBigInt(lease) });
+  }
+}
+
+function callsOf(checkpoint: ByteString): ByteString {
+  return `${checkpoint}/roll-call/` as ByteString;
+}

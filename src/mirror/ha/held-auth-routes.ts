@@ -1,0 +1,32 @@
+import { z } from 'zod';
+import { RequestError, readJson, replyJson } from '../../base/http/reply.ts';
+import type { Route } from '../../server/http/routes.ts';
+import type { DataDir } from '../../storage/data-dir/data-dir.ts';
+import { HeldAuthFiles } from '../writer/auth/held-auth.ts';
+
+export const HELD_AUTH_PATHS = { list: '/v1/auth/held', settle: '/v1/auth/settle' } as const;
+
+const SETTLE = z.strictObject({ subject: z.string() });
+
+/** The routes through which `auth held` and `auth settle` at a passive instance reach this one. */
+export function heldAuthRoutes(dataDir: DataDir): readonly Route[] {
+  const held = new HeldAuthFiles(dataDir.heldAuth);
+  return [
+    {
+      method: 'GET',
+      path: HELD_AUTH_PATHS.list,
+      access: 'operator',
+      handle: (_, response) => replyJson(response, { items: held.items }),
+    },
+    {
+      method: 'POST',
+      path: HELD_AUTH_PATHS.settle,
+      access: 'operator',
+      handle: async (request, response) => {
+        const parsed = SETTLE.safeParse(await readJson(request));
+        if (!parsed.success) throw new RequestError(400, z.prettifyError(parsed.error));
+        replyJson(response, { settled: held.settle(parsed.data.subject) });
+      },
+    },
+  ];
+}

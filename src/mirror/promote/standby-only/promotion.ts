@@ -1,0 +1,345 @@
+import { SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
+import { type ByteString, utf8ToByteString } from '../../../base/model/bytes.ts';
+import { pause } from '../../../base/util/pause.ts';
+import { required } from '../../../base/util/required.ts';
+import { retry } from '../../../base/util/retry.ts';
+import type { Context } from '../../../config/context.ts';
+import { openDestinationClient } from '../../../config/destination-client.ts';
+import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
+import { tryEachEndpoint } from '../../../etcd/client/try-each-endpoint.ts';
+import {
+  type PromotionRequest,
+  type PromotionStatus,
+  type PromotionStep,
+  type StepProgress,
+  stepProgress,
+} from '../../../server/promotion/types.ts';
+import { hasRevisions } from '../../guards/revisions.ts';
+import { newWriterName } from '../../guards/roll-call.ts';
+import { leaderKey } from '../../ha/leader-key.ts';
+import { LeaseScope } from '../../writer/leases/lease-scope.ts';
+import type { PromotionRevisions } from '../promotion-revisions.ts';
+import { PromotionReadiness } from '../readiness.ts';
+import { highestRevision, revisionTarget, shouldRaiseRevision } from '../revisions.ts';
+import { findInstance } from './find-instance.ts';
+import { type PromotionLock, tryLock } from './lock.ts';
+import { findOnlyRecord, readRecord, replaceRecord, type StoredRecord } from './record.ts';
+import { StandbyData } from './standby-data.ts';
+import { evaluateStandby } from './verdict.ts';
+
+/*
+ * `promote --standby-only` in mirror mode, which knows only what the destination holds.
+ *
+ * It verifies that no instance is running, and replaces the checkpoint with a promotion record.
+ * That is the point of no return: the next transaction of any instance fails. It then takes a lock,
+ * renews the leases, raises the revision, and opens the destination. Those steps are idempotent, so
+ * a later command simply repeats them.
+ */
+
+const LOCK_POLL_MS = 200;
+
+export interface StandbyOnlyOptions {
+  /** The source. It may be omitted if the destination has only one. */
+  readonly clusterId?: bigint;
+  readonly acceptIncomplete?: boolean;
+}
+
+export class StandbyOnlyPromotion {
+  readonly #context: Context;
+  readonly #request: PromotionRequest;
+  readonly #options: StandbyOnlyOptions;
+  readonly #prefix: ByteString;
+  readonly #readiness: PromotionReadiness;
+  readonly #cancelled = new AbortController();
+  readonly #startedMs = performance.now();
+  #step: PromotionStep = 'checking';
+  #stepStartedMs = 0;
+  #progress: StepProgress | undefined;
+  /** The checkpoint key as last read. */
+  #stored: StoredRecord | undefined;
+  #found = { knowsKeys: true, leases: 0 };
+  /** True while it is unknown whether the promotion record has been written. */
+  #isRecording = false;
+  #wasOpen = false;
+  #seconds: number | undefined;
+  #error: SyncerError | undefined;
+
+  constructor(context: Context, request: PromotionRequest, options: StandbyOnlyOptions) {
+    this.#context = context;
+    this.#request = request;
+    this.#options = options;
+    this.#prefix = utf8ToByteString(context.config.checkpointPrefix);
+    const { clusterId = 0n } = options;
+    this.#readiness = new PromotionReadiness(context, { request, clusterId, retry: this.#retry });
+  }
+
+  get status(): PromotionStatus | undefined {
+    if (this.#stored === undefined) return undefined;
+    const { clusterId, checkpoint } = this.#stored;
+    const { promoted, learnerId, index = 0 } = checkpoint ?? {};
+    const { facts } = this.#readiness;
+    const error = this.#error;
+    const { acceptIncomplete = false } = this.#options;
+    const verdict = evaluateStandby(
+      { ...this.#found, checkpoint, acceptIncomplete },
+      facts,
+      this.#request,
+    );
+    const refusal = error &&
+      !promoted && {
+        ready: false,
+        hindrances: [{ code: error.code, text: error.message }],
+        warnings: [],
+      };
+    return {
+      step: this.#step,
+      progress: this.#progress,
+      dry_run: this.#request.dryRun,
+      cluster_id: clusterId.toString(16),
+      destination: this.#context.config.destEndpoints.join(),
+      ...(refusal || verdict),
+      ...(this.#wasOpen && { warnings: [] }),
+      source_answers: false,
+      received: index,
+      committed: index,
+      confirmed: index,
+      unapplied: 0,
+      revision: facts.revision,
+      highest_revision: highestRevision(facts),
+      destination_revision: facts.destinationRevision,
+      promoted_at: promoted && new Date(promoted.atMs).toISOString(),
+      ...(this.#isOpen && { complete: promoted?.isComplete, promoted_before: this.#wasOpen }),
+      seat:
+        learnerId === undefined || this.#wasOpen
+          ? undefined
+          : `${learnerId.toString(16)} stays a member of the source until \`etcd-syncer failback\``,
+      seconds: this.#seconds,
+      error: error && { code: error.code, message: error.message },
+    };
+  }
+
+  /** Returns false if the promotion record may already exist. */
+  cancel(): boolean {
+    if (this.#isRecording || this.#isRecorded) return false;
+    const text = 'cancelled before the promotion record was written';
+    this.#cancelled.abort(new SyncerError('PROMOTE_CALLED_OFF', text));
+    return true;
+  }
+
+  /** Rejects if the source cannot be identified. Later failures are reported in `status`. */
+  async run(stopped: AbortSignal): Promise<void> {
+    using client = await openDestinationClient(this.#context);
+    const { clusterId } = this.#options;
+    const find = (): Promise<StoredRecord> =>
+      clusterId === undefined
+        ? findOnlyRecord(client, this.#prefix)
+        : readRecord(client, this.#prefix, clusterId);
+    this.#observe(await tryEachEndpoint(this.#context.config.destEndpoints, find));
+    this.#wasOpen = this.#isOpen;
+    try {
+      if (!this.#wasOpen)
+        await this.#promote(client, AbortSignal.any([stopped, this.#cancelled.signal]));
+      this.#enter('done');
+    } catch (thrown) {
+      const error = toSyncerError(thrown);
+      const text = `the promotion record may or may not have been written (${error.message})`;
+      this.#error = this.#isRecording ? new SyncerError('INTERRUPTED', text) : error;
+      if (!this.#isRecorded) this.#enter('refused');
+    }
+  }
+
+  async #promote(client: EtcdClient, signal: AbortSignal): Promise<void> {
+    if (!this.#hasEndedReplication) await this.#requireNoInstance(client, signal);
+    await this.#assess(client, signal);
+    if (this.#request.dryRun) return;
+    const [blocker] = this.status?.hindrances ?? [];
+    if (blocker !== undefined) throw new SyncerError(blocker.code ?? 'INTERNAL', blocker.text);
+    this.#enter('ending replication');
+    if (!this.#hasEndedReplication) await this.#endReplication(client, signal);
+    const key = leaderKey(this.#prefix, this.#record.clusterId);
+    while (!this.#isOpen) {
+      await using lock = await this.#retry(
+        'lock the promotion',
+        () => tryLock(this.#context, client, key),
+        signal,
+      );
+      if (lock === undefined) await pause(LOCK_POLL_MS, signal);
+      await this.#reread(client, signal);
+      if (lock !== undefined && !this.#isOpen)
+        await this.#openToClients(lock, AbortSignal.any([signal, lock.lost]));
+    }
+    this.#seconds = Math.round(performance.now() - this.#startedMs) / 1_000;
+    await this.#readiness.readRevision(client, signal);
+  }
+
+  async #requireNoInstance(client: EtcdClient, signal: AbortSignal): Promise<void> {
+    const search = { client, prefix: this.#prefix, logger: this.#context.logger, signal };
+    const find = (): Promise<string | undefined> => findInstance(this.#record, search);
+    const name = await this.#retry('look for a running etcd-syncer', find, signal);
+    if (name !== undefined)
+      throw served(`the instance ${JSON.stringify(name)} serves this standby`);
+    await this.#reread(client, signal);
+  }
+
+  async #assess(client: EtcdClient, signal: AbortSignal): Promise<void> {
+    const readiness = this.#readiness;
+    const { bumpMargin, bumpLimit } = this.#request;
+    this.#enter('measuring');
+    using data = this.#data(client, signal);
+    this.#found = { knowsKeys: data.knowsKeys, leases: (await data.listLeases()).length };
+    await readiness.readRevision(client, signal);
+    await readiness.readPermissions(client, signal);
+    const mayRaise = bumpMargin !== undefined || (bumpLimit > 0 && readiness.facts.hasRevisions);
+    if (this.#isRecorded || !mayRaise) return;
+    const revisions = await this.#revisions(data);
+    const work = await revisions.estimate(
+      revisionTarget(readiness.facts, this.#request),
+      bumpLimit,
+    );
+    readiness.record({ work: data.knowsKeys ? work : { ...work, keys: 0 } });
+  }
+
+  async #endReplication(client: EtcdClient, signal: AbortSignal): Promise<void> {
+    const { facts } = this.#readiness;
+    const { clusterId, checkpoint } = this.#record;
+    const isRaised = shouldRaiseRevision(facts, this.#request);
+    // An interrupted ordinary promotion knew more about the source, so its decisions stand.
+    const promoted = checkpoint?.promoted ?? {
+      atMs: Date.now(),
+      isComplete: false,
+      highestRevision: highestRevision(facts),
+      bumpTo: isRaised ? revisionTarget(facts, this.#request) : undefined,
+      openMs: undefined,
+      leaseGrace: 0,
+      areLeasesSettled: false,
+    };
+    const position = checkpoint ?? { clusterId, index: 0, term: 0, revision: 0, partsDone: 0 };
+    const next = { ...position, writer: newWriterName(), promoted };
+    signal.throwIfAborted();
+    this.#isRecording = true;
+    await this.#retry(
+      'write the promotion record',
+      () => replaceRecord(client, this.#record, next),
+      signal,
+    );
+    await this.#reread(client, signal);
+  }
+
+  async #openToClients({ client, leaseId }: PromotionLock, signal: AbortSignal): Promise<void> {
+    const checkpoint = required(this.#record.checkpoint, 'the checkpoint');
+    const promoted = required(checkpoint.promoted, 'the promotion record');
+    using data = this.#data(client, signal);
+    await data.restorer.recover();
+    const leases = (await data.listLeases()).filter(id => id !== leaseId);
+    if (promoted.bumpTo !== undefined) {
+      this.#enter('raising the revision');
+      await data.renewLeases(leases);
+      const revisions = await this.#revisions(data);
+      await revisions.raise(promoted.bumpTo);
+      this.#enter('writing keys once more');
+      if (data.knowsKeys) await revisions.rewriteKeys(promoted.bumpTo);
+    }
+    this.#enter('ending our keepalives');
+    await data.renewLeases(leases);
+    // Wrapping the record has already invalidated the delayed transactions that these guard against.
+    await data.restorer.clear();
+    const { selection: keys } = new LeaseScope(data.filter, checkpoint);
+    // With the leases marked as settled, an instance that returns has nothing left to do.
+    const open = {
+      ...checkpoint,
+      promoted: { ...promoted, keys, openMs: Date.now(), areLeasesSettled: true },
+    };
+    await this.#retry(
+      'open the destination to clients',
+      () => replaceRecord(client, this.#record, open),
+      signal,
+    );
+    await this.#reread(client, signal);
+  }
+
+  /** Throws PROMOTE_STANDBY_SERVED if anything but a promotion has changed the checkpoint. */
+  async #reread(client: EtcdClient, signal: AbortSignal): Promise<void> {
+    const { clusterId, version } = this.#record;
+    const read = (): Promise<StoredRecord> => readRecord(client, this.#prefix, clusterId);
+    this.#observe(await this.#retry('read the checkpoint', read, signal));
+    this.#isRecording = false;
+    if (this.#record.version !== version && !this.#hasEndedReplication)
+      throw served('an instance is writing to this standby');
+  }
+
+  #observe(record: StoredRecord): void {
+    const {
+      source = 'raft',
+      index = 0,
+      revision = 0,
+      diverged,
+      promoted,
+    } = record.checkpoint ?? {};
+    this.#stored = record;
+    this.#readiness.record({
+      hasRevisions: hasRevisions(source),
+      received: index,
+      committed: index,
+      confirmed: index,
+      revision,
+      diverged,
+      endedAt: promoted && index,
+      recordedHighestRevision: promoted?.highestRevision,
+      isRaised: promoted?.bumpTo !== undefined,
+    });
+  }
+
+  get #record(): StoredRecord {
+    return required(this.#stored, 'the checkpoint key');
+  }
+
+  get #isRecorded(): boolean {
+    return this.#stored?.checkpoint?.promoted !== undefined;
+  }
+
+  /** False for an unfinished ordinary promotion, which an instance may still be carrying out. */
+  get #hasEndedReplication(): boolean {
+    return this.#record.isWrapped || this.#isOpen;
+  }
+
+  get #isOpen(): boolean {
+    return this.#record.checkpoint?.promoted?.openMs !== undefined;
+  }
+
+  #data(client: EtcdClient, signal: AbortSignal): StandbyData {
+    return new StandbyData(this.#context, {
+      client,
+      record: this.#record,
+      retry: (what, attempt) => this.#retry(what, attempt, signal),
+      signal,
+    });
+  }
+
+  #revisions(data: StandbyData): Promise<PromotionRevisions> {
+    return data.revisions(this.#readiness.facts.mayCompact === true, (done, total) => {
+      this.#progress = stepProgress(done, total, (performance.now() - this.#stepStartedMs) / 1_000);
+    });
+  }
+
+  #enter(step: PromotionStep): void {
+    this.#step = step;
+    this.#stepStartedMs = performance.now();
+    this.#progress = undefined;
+  }
+
+  /** A promotion waits for a destination that is down or full. A dry run reports that instead. */
+  readonly #retry = <T>(
+    what: string,
+    attempt: () => Promise<T>,
+    signal: AbortSignal,
+  ): Promise<T> => {
+    const { config, logger } = this.#context;
+    if (this.#request.dryRun) return tryEachEndpoint(config.destEndpoints, attempt);
+    return retry(attempt, { logger, signal, what, maxDelayMs: 2_000 });
+  };
+}
+
+function served(reason: string): SyncerError {
+  const text = `${reason}: promote through it, without --standby-only, or stop it first`;
+  return new SyncerError('PROMOTE_STANDBY_SERVED', text);
+}

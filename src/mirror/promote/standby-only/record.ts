@@ -1,0 +1,106 @@
+import { z } from 'zod';
+import { SyncerError } from '../../../base/errors/errors.ts';
+import {
+  type ByteString,
+  EMPTY_BYTES,
+  fromByteString,
+  toByteString,
+} from '../../../base/model/bytes.ts';
+import { decodeJson } from '../../../base/util/stored-json.ts';
+import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
+import { toNumber } from '../../../etcd/client/int64.ts';
+import { keysUnder } from '../../../etcd/client/prefix.ts';
+import { Writer } from '../../../etcd/wire/cursor.ts';
+import { writePutOp, writeVersionCompare } from '../../../etcd/wire/txn-encode.ts';
+import {
+  checkpointKey,
+  encodeCheckpoint,
+  STANDBY_ONLY_FORMAT_VERSION,
+  tryDecodeCheckpoint,
+} from '../../writer/checkpoint.ts';
+import type { Checkpoint } from '../../writer/types.ts';
+import type { PromotedCheckpoint } from '../promotion-record-store.ts';
+
+/*
+ * The checkpoint key, as --standby-only reads and writes it. Until the destination opens to clients,
+ * the promotion record is wrapped in a format that every instance refuses. One that returns would
+ * otherwise resume the promotion from its own data, and recreate leases while clients arrive.
+ */
+
+const MAX_KEYS = 10_000;
+const WRAPPED = z.object({
+  format: z.literal(STANDBY_ONLY_FORMAT_VERSION),
+  checkpoint: z.string(),
+});
+
+export interface StoredRecord {
+  readonly clusterId: bigint;
+  readonly key: ByteString;
+  /** The key's version; 0 if it does not exist. */
+  readonly version: number;
+  /** undefined if the key is missing or unreadable. */
+  readonly checkpoint: Checkpoint | undefined;
+  /** True while a standby-only promotion is unfinished. */
+  readonly isWrapped: boolean;
+}
+
+export async function readRecord(
+  client: EtcdClient,
+  prefix: ByteString,
+  clusterId: bigint,
+): Promise<StoredRecord> {
+  const key = checkpointKey(prefix, clusterId);
+  const [found] = (await client.range({ key: fromByteString(key) })).kvs ?? [];
+  const value = found?.value ?? EMPTY_BYTES;
+  const wrapped = decodeJson(WRAPPED, value);
+  const checkpoint = tryDecodeCheckpoint(wrapped ? Buffer.from(wrapped.checkpoint) : value);
+  const isWrapped = wrapped !== undefined && checkpoint?.promoted !== undefined;
+  return { clusterId, key, version: toNumber(found?.version), checkpoint, isWrapped };
+}
+
+/** Has no effect if the key has changed since it was read. */
+export async function replaceRecord(
+  client: EtcdClient,
+  { key, version }: StoredRecord,
+  next: PromotedCheckpoint,
+): Promise<void> {
+  const checkpoint = Buffer.from(encodeCheckpoint(next)).toString();
+  const isOpen = next.promoted.openMs !== undefined;
+  const value = isOpen
+    ? checkpoint
+    : JSON.stringify({ format: STANDBY_ONLY_FORMAT_VERSION, checkpoint });
+  const writer = new Writer(1024);
+  writeVersionCompare(writer, key, version);
+  writePutOp(writer, key, Buffer.from(value), 0n);
+  await client.txn(writer.finish());
+}
+
+/**
+ * Returns the record of the destination's only source, or throws CONFIG_INVALID. Promoted sources
+ * count, so that repeating a command never promotes the next one.
+ */
+export async function findOnlyRecord(
+  client: EtcdClient,
+  prefix: ByteString,
+): Promise<StoredRecord> {
+  const { kvs } = await client.range({ ...keysUnder(prefix), keys_only: true, limit: MAX_KEYS });
+  const records: StoredRecord[] = [];
+  for (const { key } of kvs ?? []) {
+    const id = toByteString(key ?? EMPTY_BYTES).slice(prefix.length);
+    if (!/^[0-9a-f]{1,16}$/.test(id)) continue;
+    const record = await readRecord(client, prefix, BigInt(`0x${id}`));
+    if (record.checkpoint?.successor === undefined) records.push(record);
+  }
+  const [only] = records;
+  if (only !== undefined && records.length === 1) return only;
+  const text =
+    only === undefined
+      ? `the destination has no checkpoint directly under ${JSON.stringify(prefix)}: check --dest-endpoints, --checkpoint-prefix and --mode. If the checkpoint was deleted, pass the source's --cluster-id and --accept-incomplete`
+      : `the destination has several sources: choose one with ${records.map(describe).join(' or ')}`;
+  throw new SyncerError('CONFIG_INVALID', text);
+}
+
+function describe({ clusterId, checkpoint }: StoredRecord): string {
+  const position = checkpoint ? `revision ${checkpoint.revision}` : 'unreadable';
+  return `--cluster-id=${clusterId.toString(16)} (${checkpoint?.promoted ? 'promoted' : position})`;
+}

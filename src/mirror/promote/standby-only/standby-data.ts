@@ -1,0 +1,114 @@
+import type { ByteString } from '../../../base/model/bytes.ts';
+import type { KeyFilter } from '../../../base/model/key-filter.ts';
+import type { Context } from '../../../config/context.ts';
+import { keyFilterOf } from '../../../config/key-filter.ts';
+import { txnLimits } from '../../../config/txn-limits.ts';
+import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
+import { toNumber } from '../../../etcd/client/int64.ts';
+import { visibleLeaseIds } from '../../../etcd/client/leases.ts';
+import { countKeys } from '../../../etcd/client/prefix.ts';
+import { statusIfAllowed } from '../../guards/destination-health.ts';
+import { filterHash } from '../../writer/checkpoint.ts';
+import { LeaseKeeper } from '../../writer/leases/lease-keeper.ts';
+import { keyPages } from '../../writer/paging/key-pages.ts';
+import { LeaseTtlRestorer } from '../lease-ttl-restorer.ts';
+import { type OnProgress, PromotionRevisions } from '../promotion-revisions.ts';
+import type { StoredRecord } from './record.ts';
+
+interface StandbyDataOptions {
+  readonly client: EtcdClient;
+  readonly record: StoredRecord;
+  readonly retry: <T>(what: string, attempt: () => Promise<T>) => Promise<T>;
+  readonly signal: AbortSignal;
+}
+
+/** One source's keys and leases, as far as they can be identified without a local state. */
+export class StandbyData implements Disposable {
+  readonly filter: KeyFilter;
+  /** False if the destination was written with other prefixes, of which it stores only a hash. */
+  readonly knowsKeys: boolean;
+  /** Repairs the leases that an interrupted ordinary promotion was recreating. */
+  readonly restorer: LeaseTtlRestorer;
+  readonly #context: Context;
+  readonly #options: StandbyDataOptions;
+  readonly #keeper: LeaseKeeper;
+
+  constructor(context: Context, options: StandbyDataOptions) {
+    const { config, logger } = context;
+    const { key: checkpointKey, checkpoint } = options.record;
+    this.#context = context;
+    this.#options = options;
+    this.filter = keyFilterOf({ ...config, source: checkpoint?.source ?? 'raft' });
+    this.knowsKeys = [undefined, filterHash(this.filter)].includes(checkpoint?.filter);
+    this.#keeper = new LeaseKeeper(options.client, 0, logger, id =>
+      logger.debug({ lease: id.toString(16) }, 'a lease ended before it could be renewed'),
+    );
+    const limits = txnLimits(config.maxTxnOps, config.maxRequestBytes, this.filter.sharesKeys);
+    this.restorer = new LeaseTtlRestorer({
+      ...options,
+      leases: this.#keeper,
+      checkpointKey,
+      limits,
+    });
+  }
+
+  /** With prefixes, returns only the leases of their keys. */
+  async listLeases(): Promise<readonly bigint[]> {
+    const { client, retry } = this.#options;
+    const scan = (): Promise<Set<bigint>> => this.#leasesOfKeys();
+    if (this.knowsKeys && !this.filter.isIdentity) return [...(await scan())];
+    return [...(await retry('list the leases', () => visibleLeaseIds(client, scan)))];
+  }
+
+  /** Restarts the TTLs of leases, and keeps them alive until this object is disposed of. */
+  async renewLeases(ids: readonly bigint[]): Promise<void> {
+    for (const id of ids) if (!this.#keeper.has(id)) this.#keeper.adopt(id, 0);
+    await this.#keeper.renew(ids, this.#options.signal);
+  }
+
+  async revisions(mayCompact: boolean, onProgress: OnProgress): Promise<PromotionRevisions> {
+    const { record, retry } = this.#options;
+    const meanBytes = await retry('measure the keys', () => this.#meanKeyBytes());
+    return new PromotionRevisions({
+      ...this.#options,
+      config: this.#context.config,
+      filter: this.filter,
+      checkpointKey: record.key,
+      mayCompact,
+      onProgress,
+      sourceKeys: {
+        sourceRevision: record.checkpoint?.revision ?? 0,
+        sourceRevisionOf: () => undefined,
+        bytesOf: () => meanBytes,
+      },
+    });
+  }
+
+  [Symbol.dispose](): void {
+    this.#keeper.stop();
+  }
+
+  /** Overestimates, which only makes the rewriting of keys compact more often. */
+  async #meanKeyBytes(): Promise<number> {
+    const { client } = this.#options;
+    let keys = 1;
+    for (const prefix of this.filter.destinationPrefixes) keys += await countKeys(client, prefix);
+    return toNumber((await statusIfAllowed(client))?.dbSize) / keys;
+  }
+
+  async #leasesOfKeys(): Promise<Set<bigint>> {
+    const { client, retry } = this.#options;
+    const pages = keyPages({
+      prefixes: this.filter.destinationPrefixes,
+      after: '' as ByteString,
+      keysOnly: false,
+      range: request => client.range(request),
+      retry: attempt => retry('read keys', attempt),
+      nameOf: key => (this.filter.isTarget(key) ? key : undefined),
+    });
+    const ids = new Set<bigint>();
+    for await (const page of pages) for (const [, { lease }] of page) ids.add(lease);
+    ids.delete(0n);
+    return ids;
+  }
+}

@@ -1,0 +1,86 @@
+import { formatCountOf } from '../../../base/util/units.ts';
+import type {
+  PromotionFacts,
+  PromotionIssue,
+  PromotionRequest,
+  PromotionVerdict,
+} from '../../../server/promotion/types.ts';
+import type { Checkpoint } from '../../writer/types.ts';
+import { evaluatePromotion } from '../verdict.ts';
+
+/** What --standby-only finds in addition to the facts of any promotion. */
+export interface StandbyFacts {
+  readonly checkpoint: Checkpoint | undefined;
+  readonly acceptIncomplete: boolean;
+  /** True if the prefix options are those that the destination was written with. */
+  readonly knowsKeys: boolean;
+  readonly leases: number;
+}
+
+function isWholeCopy(checkpoint: Checkpoint | undefined): boolean {
+  if (checkpoint === undefined) return false;
+  return checkpoint.index > 0 && checkpoint.partsDone === 0 && checkpoint.seeding === undefined;
+}
+
+export function evaluateStandby(
+  standby: StandbyFacts,
+  facts: PromotionFacts,
+  request: PromotionRequest,
+): PromotionVerdict {
+  const common = evaluatePromotion(facts, request);
+  const isRecorded = standby.checkpoint?.promoted !== undefined;
+  const hindrances = isRecorded ? [] : [...blockers(standby), ...common.hindrances];
+  const warnings = [...common.warnings, ...unknowns(standby, facts)];
+  return { ready: hindrances.length === 0, hindrances, warnings };
+}
+
+function* blockers({ checkpoint, acceptIncomplete }: StandbyFacts): Generator<PromotionIssue> {
+  if (checkpoint?.successor !== undefined) {
+    const text = `\`resync\` has replaced this source: pass --cluster-id=${checkpoint.successor.toString(16)}`;
+    yield { code: 'HISTORY_SUPERSEDED', text };
+  } else if (!isWholeCopy(checkpoint) && !acceptIncomplete) {
+    const problem = checkpoint
+      ? 'only part of a snapshot or a large entry, or no data'
+      : 'no readable checkpoint of this source';
+    const text = `the destination has ${problem}: restore a backup of the source instead, or add --accept-incomplete`;
+    yield { code: 'PROMOTE_INCONSISTENT', text };
+  }
+}
+
+/** Yields what only the source or etcd-syncer's data directory could tell. */
+function* unknowns(
+  standby: StandbyFacts,
+  { hasRevisions }: PromotionFacts,
+): Generator<PromotionIssue> {
+  const { checkpoint, acceptIncomplete, knowsKeys, leases } = standby;
+  yield {
+    text: 'the source was not contacted, and may still be running: keep clients away from it',
+  };
+  if (!isWholeCopy(checkpoint) && (acceptIncomplete || checkpoint?.promoted)) {
+    const text =
+      'the copy is incomplete: any key may be missing or outdated, and clients that cache revisions must be restarted';
+    yield { code: 'PROMOTE_INCONSISTENT', text };
+  } else if (hasRevisions) {
+    yield {
+      text: "the source's last revision is not known: if replication was lagging, or stopped before the source did, restart all clients that cache revisions",
+    };
+  }
+  if (hasRevisions && !knowsKeys) {
+    const text =
+      'without the --prefix, --exclude-prefix and --dest-prefix of this pair, its keys are not rewritten, so a compare on `mod_revision` may accept stale data: promote with those options, or restart all clients that cache revisions';
+    yield { code: 'DEST_REVISION_LOW', text };
+  }
+  yield {
+    text: 'if etcd-syncer has been down for more than two thirds of --lease-ttl-floor, leases may have expired with their keys',
+  };
+  if (leases > 0) {
+    yield {
+      text: `${formatCountOf(leases, 'lease')} may keep a longer TTL than at the source (--lease-ttl-floor): an owner's failure is detected that much later, so have clients take new leases`,
+    };
+  }
+  if (checkpoint?.skipsAuth) return;
+  const half = checkpoint?.isChangingAuth ? ', and the last one may be half applied' : '';
+  yield {
+    text: `held changes to users and roles are not known${half}: if clients log in, test their logins`,
+  };
+}
