@@ -39,5 +39,5 @@ export async function countRestoredLeases(client: RawClient, count: number): Pro
 }
 
 function keyOf(id: number): ByteString {
-  return `leased/${id}` as ByteString;
+  return `leased/key-${id}` as ByteString;
 }

@@ -2,7 +2,6 @@ import { toSyncerError } from '../base/errors/errors.ts';
 import { type TlsErrorHandler, TlsSource } from '../base/tls/tls.ts';
 import type { EtcdClientOptions } from '../etcd/client/connection.ts';
 import { EtcdClient } from '../etcd/client/etcd-client.ts';
-import { tryEachEndpoint } from '../etcd/client/try-each-endpoint.ts';
 import type { Context } from './context.ts';
 import { loadLogin, tlsFilesOf } from './load.ts';
 
@@ -33,17 +32,21 @@ export async function openSourceClient(
   });
 }
 
-/** True if a member responds at one of --source-endpoints. */
+/** True as soon as a member responds at one of --source-endpoints, which are all asked at once. */
 export async function isEtcdReachable(context: Context): Promise<boolean> {
   const { config, logger } = context;
-  if (config.sourceEndpoints.length === 0) return false;
-  using client = await openSourceClient(context);
+  const ask = async (endpoint: string): Promise<void> => {
+    using client = await openSourceClient(context, { endpoints: [endpoint] });
+    await client.memberList();
+  };
   try {
-    await tryEachEndpoint(client.endpoints, () => client.memberList());
+    await Promise.any(config.sourceEndpoints.map(ask));
     return true;
-  } catch (error) {
-    const { code, message } = toSyncerError(error);
-    logger.info({ code, reason: message }, 'the source does not respond');
+  } catch (failures) {
+    for (const error of (failures as AggregateError).errors) {
+      const { code, message } = toSyncerError(error);
+      logger.info({ code, reason: message }, 'the source does not respond');
+    }
     return false;
   }
 }

@@ -210,6 +210,25 @@ describe.concurrent('promote', () => {
     expect(syncer.output).toContain('DEST_PROMOTED');
   });
 
+  test('a failover from a frozen source warns about locks, and leaves the learner to the operator', async () => {
+    await using setup = await PromotePair.start(common);
+    const { source, syncer } = setup.pair;
+    const post = (path: string, body: object) =>
+      fetch(`${source.endpoints[0]}/v3/${path}`, { method: 'POST', body: JSON.stringify(body) });
+    await post('lease/grant', { ID: 0xabc, TTL: 3_600 });
+    await post('lock/lock', { name: btoa('jobs'), lease: 0xabc });
+    syncer.start();
+    await syncer.caughtUp();
+    const warning = { text: expect.stringMatching(/1 key named like a lock.*jobs\/abc/) };
+    expect((await setup.promote(['--dry-run'])).status.warnings).toContainEqual(warning);
+    source.members[0]?.signal('SIGSTOP');
+    const { status } = await setup.promote(['--accept-loss']);
+    await source.members[0]?.stop('SIGKILL');
+    expect(status).toMatchObject({ step: 'done', source_answers: false, complete: false });
+    expect(status.warnings).toContainEqual(warning);
+    expect(status.seat).toContain('etcdctl member remove');
+  });
+
   test('a failover from a recreated source is reported as incomplete', async () => {
     await using setup = await PromotePair.start(common);
     const { source, syncer } = setup.pair;

@@ -7,6 +7,7 @@ import {
   toByteString,
   utf8ToByteString,
 } from '../../base/model/bytes.ts';
+import { Condition } from '../../base/util/condition.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { TxnLimits } from '../../config/txn-limits.ts';
@@ -26,14 +27,17 @@ import {
 import type { LeaseKeeper } from '../writer/leases/lease-keeper.ts';
 import type { PromotedPairs } from './promoted-pairs.ts';
 
-/** Requests in flight. Enough for the server to batch its fsyncs. */
-const IN_FLIGHT = 128;
-/** Lease groups that are recreated concurrently. They share the IN_FLIGHT requests. */
-const GROUPS_IN_FLIGHT = 8;
-/** Leases that are recreated between two checks of the deadline. */
-const LEASES_PER_ROUND = 2_048;
 /** Maximum keys in a group of leases, unless a single lease has more. */
-const GROUP_KEYS = 100;
+const GROUP_KEYS = 64;
+/**
+ * etcd commits its database after every revoke, which limits the whole step. It works on one group
+ * while the next is being sent. A longer queue would make requests time out on a slow disk.
+ */
+const REVOKES_IN_FLIGHT = 2 * GROUP_KEYS;
+/** Enough that a group is always ready to be revoked, while the others are at their other steps. */
+const GROUPS_IN_FLIGHT = 12;
+/** Leases that are looked up at once, between two checks of the deadline. */
+const LEASES_PER_ROUND = 256;
 /**
  * Keepalive budget for the restored leases until the destination opens to clients. A server easily
  * handles about 10,000 per second.
@@ -100,6 +104,8 @@ export class LeaseTtlRestorer {
   readonly #options: LeaseTtlRestorerOptions;
   /** Key prefix of the intents. */
   readonly #intentPrefix: ByteString;
+  readonly #revokesFinished = new Condition();
+  #revokesInFlight = 0;
   #checkpointVersion: number | undefined;
   #promotedPairs: PromotedPairs | undefined;
 
@@ -117,7 +123,7 @@ export class LeaseTtlRestorer {
     for (const { key, value, version } of kvs ?? []) {
       if (toNumber(version) !== DETACHED) continue;
       const leases = decodeIntent(value ?? EMPTY_BYTES);
-      await inParallel(leases, IN_FLIGHT, lease => this.#grant(lease));
+      await inParallel(leases, GROUP_KEYS, lease => this.#grant(lease));
       await this.#reattach(leases, toByteString(key ?? EMPTY_BYTES));
     }
   }
@@ -150,6 +156,23 @@ export class LeaseTtlRestorer {
     const { findPromotedPairs, retry } = this.#options;
     this.#promotedPairs =
       findPromotedPairs && (await retry('find promoted pairs', findPromotedPairs));
+    const groups = this.#groups(raised, untilMs);
+    let done = 0;
+    const work = async (): Promise<void> => {
+      for await (const group of groups) {
+        await this.#recreate(group);
+        done += group.length;
+        onProgress(done, raised.length);
+      }
+    };
+    await Promise.all(Array.from({ length: GROUPS_IN_FLIGHT }, work));
+  }
+
+  /** Looks up the leases' keys on demand, and yields the leases that can be restored. */
+  async *#groups(
+    raised: readonly (readonly [bigint, number])[],
+    untilMs: number,
+  ): AsyncGenerator<readonly Lease[]> {
     const queue = raised.toSorted(([, a], [, b]) => a - b);
     let keepalivesPerSecond = 0;
     for (let from = 0; from < queue.length; from += LEASES_PER_ROUND) {
@@ -157,7 +180,7 @@ export class LeaseTtlRestorer {
       for (const [, ttl] of slice) keepalivesPerSecond += KEEPALIVES_PER_TTL / Math.max(1, ttl);
       if (performance.now() > untilMs || keepalivesPerSecond > KEEPALIVES_PER_SECOND) return;
       const leases: Lease[] = [];
-      await inParallel(slice, IN_FLIGHT, async ([id, ttl]) => {
+      await inParallel(slice, LEASES_PER_ROUND, async ([id, ttl]) => {
         const keys = await this.#keysOf(id);
         if (keys === undefined) return;
         const others = keys.filter(key => this.#promotedPairs?.covers(key) !== true);
@@ -165,8 +188,7 @@ export class LeaseTtlRestorer {
         const lease = { id, ttl, keys, isShared: others.length < keys.length };
         if (this.#fitsOneTxn(lease)) leases.push(lease);
       });
-      await inParallel(inGroups(leases), GROUPS_IN_FLIGHT, group => this.#recreate(group));
-      onProgress(from + slice.length, queue.length);
+      yield* inGroups(leases);
     }
   }
 
@@ -187,24 +209,41 @@ export class LeaseTtlRestorer {
     return keys.length < maxKeys && bytes < batchBytes;
   }
 
+  /** Sends each step's requests together, so that they share a write to the server's raft log. */
   async #recreate(group: readonly Lease[]): Promise<void> {
-    const { leases, ownsKeys, signal } = this.#options;
-    signal.throwIfAborted();
+    this.#options.signal.throwIfAborted();
     // The name is unique, so a transaction that finds the intent already present is a retry of one
     // that was applied.
     const name = randomBytes(16).toString('hex');
     const intentKey = (this.#intentPrefix + utf8ToByteString(name)) as ByteString;
     if (!(await this.#detach(group, intentKey))) return;
-    await inParallel(group, IN_FLIGHT / GROUPS_IN_FLIGHT, async lease => {
-      if (lease.isShared) await this.#noteKeepaliveDelay(lease);
-      // Another writer may have attached a key since the first lookup, which can be seconds old.
-      // Revoking the lease would delete that key.
-      if (ownsKeys !== undefined && (await this.#keysOf(lease.id))?.length !== 0) return;
-      leases.forget(lease.id);
-      await this.#revoke(lease.id);
-      await this.#grant(lease);
-    });
+    const revoked = await this.#revokeDetached(group);
+    await inParallel(revoked, GROUP_KEYS, lease => this.#grant(lease));
     await this.#reattach(group, intentKey);
+  }
+
+  /** Returns the leases that were revoked. */
+  async #revokeDetached(group: readonly Lease[]): Promise<readonly Lease[]> {
+    const { leases, ownsKeys } = this.#options;
+    const hasRoom = (): boolean => this.#revokesInFlight + group.length <= REVOKES_IN_FLIGHT;
+    while (!hasRoom()) await this.#revokesFinished.until(hasRoom);
+    this.#revokesInFlight += group.length;
+    const revoked: Lease[] = [];
+    try {
+      await inParallel(group, GROUP_KEYS, async lease => {
+        if (lease.isShared) await this.#noteKeepaliveDelay(lease);
+        // Another writer may have attached a key since the first lookup, which can be seconds old.
+        // Revoking the lease would delete that key.
+        if (ownsKeys !== undefined && (await this.#keysOf(lease.id))?.length !== 0) return;
+        leases.forget(lease.id);
+        await this.#revoke(lease.id);
+        revoked.push(lease);
+      });
+    } finally {
+      this.#revokesInFlight -= group.length;
+      this.#revokesFinished.notify();
+    }
+    return revoked;
   }
 
   /**

@@ -1,5 +1,5 @@
 import { ERROR_CODES, type ErrorCode, isAboutSource } from '../../base/errors/error-codes.ts';
-import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { untilAborted } from '../../base/util/pause.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { ModeContext } from '../../server/mode.ts';
@@ -76,6 +76,8 @@ export class Promoter {
    * refused promotion.
    */
   #isPromoteCommand = false;
+  /** When the process or its current pipeline started. Earlier silence was not observed. */
+  #listeningSinceMs = performance.now();
 
   constructor(context: PromoterContext, options: PromoterOptions) {
     this.#context = context;
@@ -179,6 +181,7 @@ export class Promoter {
 
   /** Starts the waiting promotion, if any, now that a pipeline is writing. */
   onWriting(pipeline: Pipeline): void {
+    this.#listeningSinceMs = performance.now();
     const waiting = this.#waiting;
     if (waiting === undefined) return;
     // A request to `run` has waited for the source, which may have come back since the operator
@@ -350,6 +353,11 @@ export class Promoter {
       ...more,
       request,
       clusterId,
+      probe: {
+        listeningSinceMs: this.#listeningSinceMs,
+        heartbeatMs: pipeline()?.source.contact.heartbeatMs,
+        isAnswering: signal => this.#isSourceAnswering(signal),
+      },
       compare: signal =>
         countDifferences(this.#context, this.#options.source, confirmedIndex, signal),
       checkCompaction: (isSourceCompacted, signal) =>
@@ -359,6 +367,15 @@ export class Promoter {
     // Replication may continue after this promotion, and have to connect to the source again.
     this.#connectAbort = new AbortController();
     return promotion;
+  }
+
+  async #isSourceAnswering(signal: AbortSignal): Promise<boolean> {
+    try {
+      return await this.#options.source.isAnswering({ ...this.#context, signal });
+    } catch (error) {
+      this.#context.logger.info({ reason: errorText(error) }, 'could not probe the source');
+      return false;
+    }
   }
 
   #runWith(request: PromotionRequest, pipeline: Pipeline, hasWaitedForSource: boolean): void {

@@ -20,7 +20,7 @@ import { LeaseTtlRestorer } from './lease-ttl-restorer.ts';
 import { PromotedPairs } from './promoted-pairs.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
 import type { OnProgress } from './promotion-revisions.ts';
-import { QUIET_MS } from './settle-leases.ts';
+import { LONG_TTL, QUIET_MS } from './settle-leases.ts';
 
 /*
  * During replication, etcd-syncer renews the destination's leases itself, and "raises" their TTLs
@@ -176,20 +176,25 @@ export class PromotionLeases {
   }
 
   async #stopKeepalives(needsRenewal: NeedsRenewal): Promise<void> {
-    const { replication, signal } = this.#options;
+    const { replication, scope, signal } = this.#options;
     const { leases } = replication.destination;
     await this.#renew(needsRenewal);
     this.#pausedAtMs = performance.now();
-    const raised = [...replication.storage.state.confirmedReader.leases()].filter(
+    const others = [...replication.storage.state.confirmedReader.leases()].filter(
       ([id]) => !this.restored.has(id),
     );
-    if (raised.length > 0) {
-      for (const [id] of raised) leases.forget(id);
-      await pause(QUIET_MS, signal);
-    }
+    // It only matters who renewed a lease if the lease is raised, or if another pair may settle it.
+    const needsQuiet = others.some(
+      ([id, { ttl }]) => scope.isShared || leases.ttlOf(id, ttl) > ttl,
+    );
+    for (const [id] of others) leases.forget(id);
+    if (needsQuiet) await pause(QUIET_MS, signal);
     // A restored lease expires by itself, regardless of who renewed it last, so restart its TTL as
     // late as possible.
-    const last = [...this.restored].toSorted(([, a], [, b]) => a - b).slice(0, LAST_KEEPALIVES);
+    const last = [...this.restored]
+      .filter(([, ttl]) => ttl < LONG_TTL)
+      .toSorted(([, a], [, b]) => a - b)
+      .slice(0, LAST_KEEPALIVES);
     for (const [id, ttl] of this.restored) if (!leases.has(id)) leases.trackGranted(id, ttl);
     const ids = last.map(([id]) => id);
     if (ids.length > 0) await leases.renew(ids, signal);

@@ -1,4 +1,4 @@
-import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { AuthState } from '../../base/model/changes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { retry } from '../../base/util/retry.ts';
@@ -24,6 +24,7 @@ import { settleHeld } from '../writer/auth/settle-held.ts';
 import { LeaseScope } from '../writer/leases/lease-scope.ts';
 import { renamedAuth } from '../writer/planner/renamed-auth.ts';
 import type { Checkpoint } from '../writer/types.ts';
+import { findLockKeys } from './lock-keys.ts';
 import { leasesCutShort, PromotionLeases, raisedLeases } from './promotion-leases.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
 import { type PromotedCheckpoint, PromotionRecordStore } from './promotion-record-store.ts';
@@ -31,6 +32,7 @@ import { PromotionRevisions, sourceKeysOf } from './promotion-revisions.ts';
 import { PromotionReadiness } from './readiness.ts';
 import { highestRevision, revisionTarget, shouldRaiseRevision, unapplied } from './revisions.ts';
 import { settlePromoted } from './settle-promoted.ts';
+import type { SourceProbe } from './source-deadline.ts';
 import { grantWitness } from './witness.ts';
 
 /*
@@ -57,6 +59,7 @@ type PromotionContext = Pick<RunContext, 'config' | 'logger' | 'errors'>;
 export interface PromotionOptions {
   readonly request: PromotionRequest;
   readonly clusterId: bigint;
+  readonly probe: SourceProbe;
   /** The reason why no learner could be added, although the source is up. */
   readonly noLearnerReason?: PromotionIssue | undefined;
   /** The evidence, if any, that the source's history has diverged from the destination's. */
@@ -119,6 +122,7 @@ export class MirrorPromotion {
       request: options.request,
       isLate: options.isLate === true,
       clusterId: options.clusterId,
+      probe: options.probe,
       retry: (what, attempt, signal) => this.#retry(what, attempt, signal),
     });
     this.#readiness.record({
@@ -247,6 +251,7 @@ export class MirrorPromotion {
     await this.#assess(replication, signal);
     if (this.request.dryRun) {
       await this.#compactionCheck;
+      await this.#findLockKeys(replication);
       this.#enter('done');
       return;
     }
@@ -491,19 +496,19 @@ export class MirrorPromotion {
    * Runs the steps from the promotion record until the destination is open to clients. Idempotent.
    */
   async #openToClients(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
+    const searching = this.#findLockKeys(replication);
+    try {
+      await this.#prepareAndOpen(replication, signal);
+    } finally {
+      await searching;
+    }
+  }
+
+  async #prepareAndOpen(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
     const { config, logger } = this.#context;
     const { clusterId } = this.#options;
     const { client } = replication.destination;
-    const { confirmed: index, revision } = this.#readiness.facts;
-    // Remove the learner from the source. That also counts the writes that the source has accepted
-    // since replication ended (`missed`).
-    const retiring = replication.retire({ index, revision }, signal);
-    // If the source's history has diverged, its writes after the last replicated entry cannot be
-    // counted.
-    const isDiverged = this.#readiness.facts.diverged !== undefined;
-    const retired = retiring.then(result =>
-      isDiverged ? { ...result, missed: undefined } : result,
-    );
+    const retired = this.#retire(replication, signal);
     const store = new PromotionRecordStore(client, config.checkpointPrefix, clusterId);
     const leases = new PromotionLeases({
       replication,
@@ -515,8 +520,8 @@ export class MirrorPromotion {
       retry: (what, attempt) => this.#retry(what, attempt, signal),
       signal,
     });
-    const preparing = this.#prepareForClients(replication, leases, retired, signal);
-    const [{ text, missed }] = await Promise.all([retired, preparing]);
+    await this.#prepareForClients(replication, leases, retired, signal);
+    const { text, missed } = await retired();
     this.#retireText = text;
     this.#readiness.record({ missed });
     await this.#readiness.readRevision(client, signal);
@@ -551,11 +556,42 @@ export class MirrorPromotion {
     await leases.clear();
   }
 
+  /**
+   * Starts removing the learner from the source, which also counts the writes that the source has
+   * accepted since replication ended (`missed`). Returns a function that waits for the result, but
+   * does not keep clients waiting for a source that is down.
+   */
+  #retire(replication: PromotionPipeline, signal: AbortSignal): () => Promise<RetireResult> {
+    const { confirmed: index, revision, diverged } = this.#readiness.facts;
+    const deadline = this.#readiness.sourceDeadline(replication, signal);
+    const request = new AbortController();
+    const until = AbortSignal.any([signal, request.signal]);
+    const retiring = replication.retire({ index, revision }, until);
+    // A failure is thrown when the result is awaited.
+    retiring.catch(() => undefined);
+    return async () => {
+      const result = await (deadline?.limit(retiring, request) ?? retiring);
+      // The writes of a diverged source cannot be counted.
+      return diverged === undefined ? result : { ...result, missed: undefined };
+    };
+  }
+
+  /** The result is only a warning, so a failure must not fail the promotion. */
+  async #findLockKeys(replication: PromotionPipeline): Promise<void> {
+    try {
+      const { confirmedReader } = replication.storage.state;
+      const lockKeys = await findLockKeys(confirmedReader, replication.destination.filter);
+      this.#readiness.record({ lockKeys });
+    } catch (error) {
+      this.#context.logger.warn({ reason: errorText(error) }, 'could not search for lock keys');
+    }
+  }
+
   /** Does the work on revisions and leases that must finish before clients arrive. */
   async #prepareForClients(
     replication: PromotionPipeline,
     leases: PromotionLeases,
-    retired: Promise<RetireResult>,
+    retired: () => Promise<RetireResult>,
     signal: AbortSignal,
   ): Promise<void> {
     const bumpTo = this.#promotedCheckpoint?.promoted?.bumpTo;
@@ -564,7 +600,7 @@ export class MirrorPromotion {
       this.#enter('raising the revision');
       const revisions = this.#revisions(replication, signal);
       await revisions.raise(bumpTo);
-      const { missed = 0 } = await retired;
+      const { missed = 0 } = await retired();
       // The source accepted `missed` writes after replication ended, and clients hold those
       // revisions too.
       const isRaised = await revisions.canWriteWithin(missed, EXPLICIT_BUMP_LIMIT_SECONDS);
@@ -578,9 +614,9 @@ export class MirrorPromotion {
       this.#enter('writing keys once more');
       await revisions.rewriteKeys(bumpTo + missed);
     }
-    // Wait for the learner's removal before shortening any TTL. With an unresponsive source it can
+    // Wait for the learner's removal before shortening any TTL. With a slow source it can
     // take long, and short leases would expire in the meantime.
-    await retired;
+    await retired();
     this.#enter('giving leases their own lifetimes');
     const leaseLimit = this.#promotedCheckpoint?.promoted?.leaseLimit ?? this.request.leaseLimit;
     await leases.restoreTtls(leaseLimit, this.#onProgress);

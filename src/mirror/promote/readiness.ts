@@ -6,6 +6,7 @@ import { pause } from '../../base/util/pause.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
+import { SOURCE_TIMEOUT_MS } from '../../server/promotion/source-wait.ts';
 import type {
   PromotionFacts,
   PromotionRequest,
@@ -17,10 +18,9 @@ import { mayCompact } from '../writer/may-compact.ts';
 import { neededSeeding } from '../writer/seeding/on-nonempty.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
 import { PromotionRecordStore } from './promotion-record-store.ts';
+import { SourceDeadline, type SourceProbe } from './source-deadline.ts';
 import { evaluatePromotion } from './verdict.ts';
 
-/** Timeout for reading the source's commit index. */
-const QUERY_TIMEOUT_MS = 5_000;
 /** How long the source is observed for client writes. */
 const OBSERVE_MS = 1_000;
 /**
@@ -29,8 +29,6 @@ const OBSERVE_MS = 1_000;
  */
 const MAX_RESPONSE_AGE_MS = 10_000;
 const POLL_MS = 20;
-/** A source that has been silent for this long is assumed to send nothing more. */
-const SILENT_MS = 5_000;
 
 const INITIAL_FACTS: PromotionFacts = {
   isSourceAnswering: false,
@@ -66,6 +64,8 @@ interface PromotionReadinessOptions {
    */
   readonly isLate?: boolean;
   readonly clusterId: bigint;
+  /** Without it, requests to the source always get their full timeouts. */
+  readonly probe?: SourceProbe;
   /** Retries a request while the destination is down. */
   readonly retry: <T>(what: string, attempt: () => Promise<T>, signal: AbortSignal) => Promise<T>;
 }
@@ -90,6 +90,8 @@ export class PromotionReadiness {
   #lastQuery = { atMs: 0, index: 0 };
   /** Whether the source responded to the first query. Undefined until it is queried. */
   #answeredFirstQuery: boolean | undefined;
+  /** The deadline of the last query, with --accept-loss. */
+  #deadline: SourceDeadline | undefined;
 
   constructor(context: PromotionReadinessContext, options: PromotionReadinessOptions) {
     this.#context = context;
@@ -164,15 +166,27 @@ export class PromotionReadiness {
     signal: AbortSignal,
   ): Promise<number | undefined> {
     const { logger } = this.#context;
-    const { request } = this.#options;
+    const { request, probe } = this.#options;
+    if (!request.acceptLoss) return await replication.readIndex(SOURCE_TIMEOUT_MS, signal);
+    const query = new AbortController();
+    const until = AbortSignal.any([signal, query.signal]);
+    this.#deadline = probe && new SourceDeadline(replication, probe, signal);
     try {
-      return await replication.readIndex(QUERY_TIMEOUT_MS, signal);
+      const response = replication.readIndex(SOURCE_TIMEOUT_MS, until);
+      return await (this.#deadline?.limit(response, query) ?? response);
     } catch (error) {
       const { code, message } = toSyncerError(error);
-      if (!request.acceptLoss || !isSourceFailure(code)) throw error;
+      if (!isSourceFailure(code)) throw error;
       logger.warn({ code, reason: message }, 'promoting without a response from the source');
       return undefined;
     }
+  }
+
+  /** Returns the deadline for further requests, or undefined if the source answered the last query. */
+  sourceDeadline(replication: PromotionPipeline, signal: AbortSignal): SourceDeadline | undefined {
+    const { probe } = this.#options;
+    if (probe === undefined || this.#facts.isSourceAnswering) return undefined;
+    return this.#deadline ?? new SourceDeadline(replication, probe, signal);
   }
 
   /**
@@ -246,7 +260,7 @@ export class PromotionReadiness {
       Math.max(state.confirmed.index, replication.destination.writer.checkpoint?.index ?? 0);
     const hasArrived = (): boolean => destinationIndex() >= target && replication.isReady;
     const isSourceGone = (): boolean =>
-      replication.isDrained && (replication.silentMs ?? SILENT_MS) >= SILENT_MS;
+      replication.isDrained && (replication.silentMs ?? SOURCE_TIMEOUT_MS) >= SOURCE_TIMEOUT_MS;
     const arrivals = new ArrivalMonitor(replication, performance.now());
     const isMissing = (): boolean => arrivals.hasStalled(replication, target, performance.now());
     while (!hasArrived() && !isSourceGone() && !isMissing() && performance.now() < untilMs) {

@@ -10,7 +10,7 @@ import { writeCreateCompare, writePutOp, writeVersionCompare } from '../../etcd/
  * Limits on the number and size of writes in flight. They are high enough for the server to batch
  * its fsyncs.
  */
-const IN_FLIGHT = 128;
+const IN_FLIGHT = 256;
 const BYTES_IN_FLIGHT = 1024 * 1024;
 const MEASURE_MS = 500;
 /**
@@ -92,7 +92,7 @@ export class RevisionBump {
     this.#target = target;
     while (this.#revision <= target) {
       await this.#write(request, Math.min(target, this.#revision + writesPerCompaction));
-      await this.#compact();
+      if (this.#revision <= target) await this.#compact();
     }
     await this.#deleteScratchKey();
     await this.#compact();
@@ -148,10 +148,12 @@ export class RevisionBump {
 
   async #write(request: Uint8Array, target: number): Promise<void> {
     const { client, onProgress, retry } = this.#options;
+    let unsent = target + 1 - this.#revision;
     await this.#runConcurrently(
       request,
-      () => this.#revision <= target,
+      () => unsent > 0 && this.#revision <= target,
       async () => {
+        unsent -= 1;
         const { succeeded, header } = await retry('raise the revision', () => client.txn(request));
         if (!succeeded) {
           throw new SyncerError('DEST_CHECKPOINT_LOST', 'the checkpoint was deleted or recreated');

@@ -26,7 +26,14 @@ const WAIT_MS = 500;
  * may still be in flight.
  */
 const SLACK_MS = 1_000;
+/** A further delay for each restored lease, since `keepThroughGrace` needs time to renew them all. */
+const SLACK_PER_RESTORED_MS = 0.5;
 const ATTEMPTS = 5;
+/**
+ * A restored lease with at least this TTL in seconds gets its last keepalive just after the
+ * destination has opened, so that clients need not wait for it. It has half of its TTL left, or more.
+ */
+export const LONG_TTL = 30;
 
 export interface SettleOptions {
   readonly client: Pick<EtcdClient, 'leaseTimeToLive' | 'leaseRevoke'>;
@@ -69,11 +76,12 @@ interface TrackedLease {
  * expires by itself. Can be run again at any time.
  */
 export async function settleLeases(options: SettleOptions): Promise<LeaseCounts> {
-  const { leases, floorSeconds, graceSeconds, openMs } = options;
+  const { leases, restored, floorSeconds, graceSeconds, openMs } = options;
   const raised: TrackedLease[] = [];
   const atOrAboveFloor: TrackedLease[] = [];
   for (const [id, { ttl }] of leases) {
-    const dueMs = openMs + (ttl + graceSeconds) * 1_000 + SLACK_MS;
+    const slackMs = SLACK_MS + (restored.has(id) ? restored.size * SLACK_PER_RESTORED_MS : 0);
+    const dueMs = openMs + (ttl + graceSeconds) * 1_000 + slackMs;
     (ttl < floorSeconds ? raised : atOrAboveFloor).push({ id, ttl, dueMs });
   }
   const counts = { watched: 0, alive: 0, revoked: 0, gone: 0, unknown: 0 };
@@ -264,18 +272,19 @@ export function classifyLease(
 
 /**
  * Keeps leases alive for the --lease-grace that their owners have to find the destination. Each
- * then has its full TTL left. If the process exits earlier, each has at least two thirds of it.
+ * then has its full TTL left. If the process exits earlier, each keeps what its last keepalive gave it.
  *
- * @param leases ID to TTL in seconds, as granted by the destination
+ * @param restored ID to TTL in seconds, as granted by the destination
  */
 export async function keepThroughGrace(
-  leases: ReadonlyMap<bigint, number>,
+  restored: ReadonlyMap<bigint, number>,
   graceSeconds: number,
   client: EtcdClient,
   logger: Logger,
   signal: AbortSignal,
 ): Promise<void> {
-  if (graceSeconds === 0 || leases.size === 0) return;
+  const leases = new Map([...restored].filter(([, ttl]) => graceSeconds > 0 || ttl >= LONG_TTL));
+  if (leases.size === 0) return;
   // A lease that is gone was revoked by its owner.
   const keeper = new LeaseKeeper(client, 0, logger, () => undefined);
   try {

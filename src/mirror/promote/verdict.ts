@@ -7,6 +7,7 @@ import type {
   PromotionRequest,
   PromotionVerdict,
 } from '../../server/promotion/types.ts';
+import { lockWarnings } from './lock-keys.ts';
 import { revisionWarnings, unapplied } from './revisions.ts';
 
 /** Restoring a lease's TTL takes three requests: a lookup, a revoke and a grant. */
@@ -41,6 +42,7 @@ export function evaluatePromotion(
       ...lossWarnings(facts, request),
       ...missedWriteWarnings(facts),
       ...revisionWarnings(facts, request),
+      ...lockWarnings(facts.lockKeys),
       ...unappliedAuthWarnings(facts),
       ...raisedTtlWarnings(facts, request),
       ...graceWarnings(facts),

@@ -189,7 +189,7 @@ export interface SourceStream {
   writesAfter(index: number): Promise<number | undefined>;
   /**
    * After a promotion, releases whatever the source keeps for etcd-syncer, such as its learner, if
-   * the source is reachable.
+   * the source is reachable. If `signal` is aborted, resolves at once with what is known.
    */
   retire(end: ReplicationEnd, signal: AbortSignal): Promise<RetireResult>;
 }

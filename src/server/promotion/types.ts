@@ -218,6 +218,13 @@ export interface PromotionFacts {
   readonly rates?: WriteRates | undefined;
   /** The number of leases that will expire at the destination before --lease-grace has elapsed. */
   readonly leasesCutShort: number;
+  readonly lockKeys?: LockKeys | undefined;
+}
+
+/** The destination's keys that are named like those of etcd's locks and elections. */
+export interface LockKeys {
+  readonly count: number;
+  readonly example: string;
 }
 
 /** What happened to leases after the promotion. */

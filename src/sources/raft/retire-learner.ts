@@ -1,4 +1,5 @@
 import { toSyncerError } from '../../base/errors/errors.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
 import type { Context } from '../../config/context.ts';
 import type { ReplicationEnd, RetireResult, SourceStream } from '../../mirror/source/stream.ts';
 import { removeLearner } from './remove-learner.ts';
@@ -43,13 +44,16 @@ export async function retireLearner(
   options: RetireOptions,
 ): Promise<RetireResult> {
   const { config, logger } = context;
-  const { memberId } = options;
+  const { memberId, signal } = options;
   if (memberId === undefined) return { text: 'nothing to remove', missed: undefined };
   const id = memberId.toString(16);
   if (config.sourceEndpoints.length === 0) return await removeByProposal(id, options);
   try {
-    return { text: `${id} was removed`, missed: await removeByClient(context, memberId, options) };
+    const missed = await orAborted(removeByClient(context, memberId, options), signal);
+    return { text: `${id} was removed`, missed };
   } catch (error) {
+    // The request continues in the background.
+    if (signal.aborted) return { text: manualRemovalAdvice(id), missed: undefined };
     const { code, message } = toSyncerError(error);
     logger.warn(
       { code, reason: message, member_id: id },

@@ -1,4 +1,5 @@
 import { FROM_KEY } from '../../base/model/ranges.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { openSourceClient } from '../../config/source-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
@@ -56,7 +57,8 @@ export const openOfflineWatch: OpenOfflineSource = async options => {
     sourceCommitted: record?.hasGap === true ? committed + 1 : committed,
     onCheckpoint: () => undefined,
     // If the source is down, the number of missed writes stays unknown.
-    retire: async end => retireResultOf(end, await fetchRevision(options).catch(() => undefined)),
+    retire: async (end, signal) =>
+      retireResultOf(end, await orAborted(fetchRevision(options), signal).catch(() => undefined)),
     close: async () => {
       await closeLocalState(local);
       await log.close();

@@ -1,7 +1,8 @@
 import { pino } from 'pino';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
 import { KeyFilter } from '../../../src/base/model/key-filter.ts';
+import { inParallel } from '../../../src/base/util/in-parallel.ts';
 import { keyFilterOf } from '../../../src/config/key-filter.ts';
 import { loadConfig } from '../../../src/config/load.ts';
 import { txnLimits } from '../../../src/config/txn-limits.ts';
@@ -9,6 +10,7 @@ import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { toNumber } from '../../../src/etcd/client/int64.ts';
 import { LeaseTtlRestorer } from '../../../src/mirror/promote/lease-ttl-restorer.ts';
 import { PromotedPairs } from '../../../src/mirror/promote/promoted-pairs.ts';
+import { keepThroughGrace, LONG_TTL } from '../../../src/mirror/promote/settle-leases.ts';
 import { rewriteStaleKeys } from '../../../src/mirror/promote/stale-keys.ts';
 import { LeaseKeeper } from '../../../src/mirror/writer/leases/lease-keeper.ts';
 import { availableReleases } from '../../kit/binaries.ts';
@@ -231,4 +233,36 @@ test.each([
   await lifetimes({ txn }, isOwn).restore([[id, 30]], Number.POSITIVE_INFINITY);
   expect(await leaseInfo(id)).toEqual({ ttl, keys: 1 });
   expect((await leaseInfo(newId)).keys).toBe(1);
+});
+
+test('restores several rounds of leases, with a bounded number of revokes in flight', async () => {
+  const ids = Array.from({ length: 300 }, (_, i) => BigInt(1_000 + i));
+  await inParallel(ids, 32, id => leaseWith(id, 1));
+  let [inFlight, peak] = [0, 0];
+  const leaseRevoke: EtcdClient['leaseRevoke'] = async id => {
+    inFlight += 1;
+    peak = Math.max(peak, inFlight);
+    const response = await client.leaseRevoke(id);
+    inFlight -= 1;
+    return response;
+  };
+  await lifetimes({ leaseRevoke }).restore(
+    ids.map(id => [id, 300]),
+    Number.POSITIVE_INFINITY,
+  );
+  expect(peak).toBeLessThanOrEqual(128);
+  for (const id of ids) expect(await leaseInfo(id)).toEqual({ ttl: 300, keys: 1 });
+});
+
+test('without a grace period, only restored leases with a long TTL are renewed after the opening', async () => {
+  const restored = new Map([
+    [61n, LONG_TTL - 1],
+    [62n, LONG_TTL],
+  ]);
+  for (const [id, ttl] of restored) await client.leaseGrant(id, ttl);
+  const stream = await client.keepAlive();
+  const write = vi.spyOn(stream, 'write');
+  vi.spyOn(client, 'keepAlive').mockResolvedValueOnce(stream);
+  await keepThroughGrace(restored, 0, client, pino({ level: 'silent' }), signal);
+  expect(write.mock.calls).toEqual([[62n]]);
 });

@@ -117,7 +117,7 @@ test('can connect to the source again after a promotion requested before the fir
   const { signal } = new AbortController();
   const readIndex = () => Promise.reject(new SyncerError('DEST_PERMISSION', 'refused'));
   const replication = {
-    source: { identity: { clusterId: 1n } },
+    source: { identity: { clusterId: 1n }, contact: {} },
     endSignal: signal,
     readIndex,
     storage,
@@ -152,7 +152,7 @@ test('a failed dry run does not stop a pipeline that another promotion has froze
     isWriting: true,
     isFrozen: true,
     storage,
-    source: { identity: { clusterId: 1n } },
+    source: { identity: { clusterId: 1n }, contact: {} },
     endSignal: new AbortController().signal,
     readIndex: () => Promise.reject(new SyncerError('DATA_DIR', 'full')),
     abandon: (error: unknown) => ended.push(error),

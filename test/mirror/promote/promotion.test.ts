@@ -39,6 +39,7 @@ function promotionOf(request: Partial<PromotionRequest>, flags: GivenFlags = {})
       ...request,
     },
     clusterId: 1n,
+    probe: { listeningSinceMs: 0, isAnswering: async () => false },
     compare: async () => 0,
   });
 }
@@ -113,6 +114,7 @@ test('never promotes an empty destination if the source died before sending anyt
     destination: {
       writer: { checkpoint, consistent: true },
       client: highClient(checkpoint),
+      filter,
     },
   };
   const { signal } = new AbortController();
@@ -150,6 +152,7 @@ function replicationOf(hooks: {
     destination: {
       writer: { checkpoint, consistent: true, promote: hooks.promote },
       client: highClient(checkpoint),
+      filter,
     },
   };
   return replication as unknown as PromotionPipeline;
@@ -179,7 +182,7 @@ test('rechecks users that a delayed request may have changed before writing the 
     client: { ...client, userNames: none, roleNames: none },
     writer: { ...writer, unansweredAuth: late.subjects },
     auth: { held: [], reapply: async (subject: string) => done.push(subject) },
-    filter: { renames: false },
+    filter,
   };
   const running = promotionOf({}).run(
     { ...replication, destination } as unknown as PromotionPipeline,
@@ -251,6 +254,7 @@ test('requires --accept-loss if the source dies before sending entries that it r
     destination: {
       writer: { checkpoint, consistent: true },
       client: highClient(checkpoint),
+      filter,
     },
   };
   const { signal } = new AbortController();

@@ -1,0 +1,51 @@
+import type { ByteString } from '../../base/model/bytes.ts';
+import type { KeyFilter } from '../../base/model/key-filter.ts';
+import { formatCountOf } from '../../base/util/units.ts';
+import { yieldTurn } from '../../base/util/yield-turn.ts';
+import { quote } from '../../etcd/wire/describe.ts';
+import type { LockKeys, PromotionIssue } from '../../server/promotion/types.ts';
+import type { ConfirmedState } from '../writer/leases/lease-recovery.ts';
+
+/** A session holds a few locks. A lease with more keys than this expires data, such as events. */
+const MAX_KEYS_PER_LEASE = 1_000;
+/** The search lets the promotion's other work run after this long. */
+const SLICE_MS = 2;
+const KEY_CHARACTERS = 80;
+
+/** etcd's locks and elections name each holder's or waiter's key after its lease: NAME/HEX_ID. */
+export function isLockKey(key: ByteString, lease: bigint): boolean {
+  return key.endsWith(`/${lease.toString(16)}`);
+}
+
+/** Searches the replicated keys, without reading their values. Returns undefined if none is found. */
+export async function findLockKeys(
+  state: Pick<ConfirmedState, 'leases' | 'scanAttachments'>,
+  filter: Pick<KeyFilter, 'map'>,
+): Promise<LockKeys | undefined> {
+  let count = 0;
+  let example: ByteString | undefined;
+  let sliceStartedMs = performance.now();
+  // Copied, because a store cursor must not stay open while other work runs.
+  for (const [id] of [...state.leases()]) {
+    let scanned = 0;
+    for (const key of state.scanAttachments(id)) {
+      const mapped = isLockKey(key, id) ? filter.map(key) : undefined;
+      if (mapped !== undefined) count += 1;
+      example ??= mapped;
+      scanned += 1;
+      if (scanned === MAX_KEYS_PER_LEASE) break;
+    }
+    if (performance.now() - sliceStartedMs < SLICE_MS) continue;
+    await yieldTurn();
+    sliceStartedMs = performance.now();
+  }
+  return example === undefined ? undefined : { count, example };
+}
+
+/** Locks order their waiters by create revision, which keys written in one batch have in common. */
+export function lockWarnings(found: LockKeys | undefined): PromotionIssue[] {
+  if (found === undefined) return [];
+  const example = quote(found.example.slice(0, KEY_CHARACTERS));
+  const text = `found ${formatCountOf(found.count, 'key')} named like a lock or an election, such as ${example}. Mirror mode does not preserve the order of waiters, so two clients could hold one lock: stop all holders and waiters before switching them, then start them with new sessions`;
+  return [{ text }];
+}
