@@ -18,7 +18,7 @@ import {
 type Row = readonly [name: string, value: string | undefined];
 
 const REPLICATION_ENDED =
-  'replication to the destination has ended; to restart it, see "Failback" in docs/failover.md';
+  'replication to the destination has ended; to get a standby again, see docs/failback.md';
 
 /**
  * Returns the status to report, flagged if the destination had been promoted before this command.

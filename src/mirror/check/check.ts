@@ -296,8 +296,8 @@ export class Check {
       if (atSource.checkpoint?.writer === atDestination.checkpoint?.writer)
         throw sameClusterError(clusterId);
     } catch (error) {
-      // The source's checkpoint was overwritten by hand (docs/failover.md). The destination's is
-      // readable, so the clusters differ.
+      // The source's checkpoint was overwritten by hand. The destination's is readable, so the
+      // clusters differ.
       if (!(error instanceof SyncerError) || error.code !== 'DEST_CHECKPOINT_FORMAT') throw error;
     }
     return atDestination;

@@ -538,7 +538,7 @@ export class ReplicaPromotion implements Promotion {
       await this.#waitForIndex(standby.committed, STRAGGLER_MS, signal, isDone);
     if (!(standby.isLeading || standby.hasCompleteLog)) {
       const text =
-        'the data directory is missing entries that the standby may have: restart one standby member as a new cluster with `etcd --force-new-cluster`';
+        'the data directory is missing entries that the standby may have: stop etcd-syncer, and run `etcd-syncer promote --accept-loss --standby-only`';
       throw this.#recordBlocker(new SyncerError('PROMOTE_INCONSISTENT', text));
     }
   }

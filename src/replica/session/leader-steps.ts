@@ -206,12 +206,12 @@ export class LeaderSteps {
     const { suppliesReset, suppliesStored, resetFailure } = this.#host.snapshots;
     if (suppliesReset || suppliesStored) return;
     if (resetFailure !== undefined) {
-      const text = `the standby members could not install the snapshot that cancels their watches (${resetFailure.message}): fix the cause and restart etcd-syncer to resume the promotion, or start one member with \`etcd --force-new-cluster\``;
+      const text = `the standby members could not install the snapshot that cancels their watches (${resetFailure.message}): fix the cause and restart etcd-syncer to resume the promotion, or stop it and run \`etcd-syncer promote --accept-loss --standby-only\``;
       throw new SyncerError('PROMOTE_INCONSISTENT', text);
     }
     if (members.filter(({ state }) => state === 'behind').length < members.length / 2) return;
     const text =
-      'too many standby members are missing entries that can no longer be sent: find the member with the highest revision (`etcdctl endpoint status`) and restart it as a new cluster with `etcd --force-new-cluster`';
+      'too many standby members are missing entries that can no longer be sent: stop etcd-syncer, and run `etcd-syncer promote --accept-loss --standby-only`';
     throw new SyncerError('PROMOTE_INCONSISTENT', text);
   }
 }

@@ -104,14 +104,14 @@ export const DESTINATION_ERRORS = {
   DEST_CHECKPOINT_FOREIGN: {
     what: "The checkpoint (etcd-syncer's progress record at the destination) does not match the source's log or cluster ID.",
     why: 'The source was restored from a backup or recreated, so the destination may hold writes that the source no longer has.',
-    action: `If the message names --source, restart with the value that the destination was written with. Otherwise, ${BACK_UP_DESTINATION}, because it may be the only copy. If the source is down, fail over as in "Manual promotion" in docs/failover.md. If it is up, ${COMPARE_DATA}. To keep the destination's data, follow "Manual promotion" too. To overwrite it with the source's, run \`etcd-syncer resync --force\` with the same options as \`run\`, then start etcd-syncer.`,
+    action: `If the message names --source, restart with the value that the destination was written with. Otherwise, ${BACK_UP_DESTINATION}, because it may be the only copy. If the source is down, fail over as in "The standby's copy is incomplete" in docs/last-resorts.md. If it is up, ${COMPARE_DATA}. To keep the destination's data, fail over in the same way. To overwrite it with the source's, run \`etcd-syncer resync --force\` with the same options as \`run\`, then start etcd-syncer.`,
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
   DEST_CHECKPOINT_OLDER: {
     what: "The checkpoint (etcd-syncer's progress record at the destination) is older than the last write that the destination confirmed.",
     why: 'The destination was restored from a backup, and has lost writes that were already replicated.',
-    action: `Check whether the source is up. If it is down, delete nothing, because the destination may be the only copy; to fail over, follow "Manual promotion" in docs/failover.md. If the source is up, it has the writes that the destination lost. In case the restored data is needed, ${BACK_UP_DESTINATION}. Then run \`etcd-syncer resync --force\` with the same options as \`run\`, and start etcd-syncer. You do not need to empty the destination.`,
+    action: `Check whether the source is up. If it is down, delete nothing, because the destination may be the only copy; to fail over, run \`etcd-syncer promote --accept-loss --standby-only\`. If the source is up, it has the writes that the destination lost. In case the restored data is needed, ${BACK_UP_DESTINATION}. Then run \`etcd-syncer resync --force\` with the same options as \`run\`, and start etcd-syncer. You do not need to empty the destination.`,
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
@@ -143,7 +143,7 @@ export const DESTINATION_ERRORS = {
   DEST_PROMOTED: {
     what: 'The destination has been promoted (made the primary by `etcd-syncer promote`), so replication to it has ended.',
     why: 'A failover or switchover took place; the message says when. The promotion record, a key at the destination, blocks replication from then on, even if clients have since moved back to the source.',
-    action: `Run etcd-syncer with --after-promote, so that it watches the old source. To make an etcd source the standby, run \`etcd-syncer failback\`. If \`promote\` was interrupted, first run it again to finish. If clients are back on the source and you want to replicate again, ${BACK_UP_DESTINATION} and follow "Failback" in docs/failover.md, which overwrites what clients wrote to the destination.`,
+    action: `Run etcd-syncer with --after-promote, so that it watches the old source. To make an etcd source the standby, run \`etcd-syncer failback\`. If \`promote\` was interrupted, first run it again to finish. If clients use the source, do not fail back. To replicate from it again, ${BACK_UP_DESTINATION} and follow "The promotion was a mistake" in docs/last-resorts.md, which overwrites what clients wrote to the destination.`,
     effect: 'stops',
     effectText:
       'the command exits with code 3. `run --after-promote` stays up and watches the old source',

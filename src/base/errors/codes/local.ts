@@ -7,7 +7,7 @@ const FIX_DISK =
 const REBUILD =
   'Check whether the source is up. If it is down, keep --data-dir; to fail over, follow docs/failover.md. If it is up, stop the service, check the disk (`dmesg`), move the contents of --data-dir aside, and start etcd-syncer. With --source=raft (the default), start it with --join, which can stay set afterwards. The destination keeps its data, and only differences are written. See "The disk is lost" in docs/maintenance.md.';
 const REBUILD_REPLICA =
-  'Check whether the source is up. If it is down, keep --data-dir, and fail over as in "Without etcd-syncer" in docs/replica-mode.md. If it is up, stop the service, check the disk (`dmesg`), run `etcd-syncer leave`, move the contents of --data-dir aside, and start etcd-syncer with --join. Every member of the standby then receives a new snapshot.';
+  'Check whether the source is up. If it is down, keep --data-dir, stop the service, and fail over with `etcd-syncer promote --accept-loss --standby-only`. If it is up, stop the service, check the disk (`dmesg`), run `etcd-syncer leave`, move the contents of --data-dir aside, and start etcd-syncer with --join. Every member of the standby then receives a new snapshot.';
 
 /**
  * Errors of this process, its host, data directory and ports, and of other instances under --ha.
@@ -24,7 +24,7 @@ export const LOCAL_ERRORS = {
     what: "etcd-syncer's data directory (--data-dir) cannot be used.",
     why: 'The directory cannot be created, read or written, contains files that etcd-syncer did not write, or lacks data that the command needs. The message says which.',
     action:
-      'If the message quotes a system error, fix the directory\'s owner, permissions (`ls -ld`) or free space (`df -h`). If it reports unrelated files, choose an empty directory; `run` may then fetch a full snapshot of the source. If it reports missing data, pass the --data-dir that `run` used. Then repeat the command. If that directory is lost and you must fail over, follow "Manual promotion" in docs/failover.md.',
+      "If the message quotes a system error, fix the directory's owner, permissions (`ls -ld`) or free space (`df -h`). If it reports unrelated files, choose an empty directory; `run` may then fetch a full snapshot of the source. If it reports missing data, pass the --data-dir that `run` used. Then repeat the command. If that directory is lost and you must fail over, use `etcd-syncer promote --accept-loss --standby-only`.",
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
@@ -118,7 +118,7 @@ export const LOCAL_ERRORS = {
     what: "etcd-syncer's data directory is older than the destination's data, and the log entries in between are gone.",
     why: '--data-dir, or part of it, was restored from an older copy.',
     action:
-      'Check whether the source is up. If it is down, keep --data-dir; to fail over, follow "Manual promotion" in docs/failover.md. If it is up, stop the service, move the contents of --data-dir aside, and start etcd-syncer with --join. The destination keeps its data. If you cannot use --join, first remove etcd-syncer from the source (`etcdctl member remove ID`), and add it again with --learner and the same peer URL.',
+      'Check whether the source is up. If it is down, keep --data-dir; to fail over, use `etcd-syncer promote --accept-loss --standby-only`. If it is up, stop the service, move the contents of --data-dir aside, and start etcd-syncer with --join. The destination keeps its data. If you cannot use --join, first remove etcd-syncer from the source (`etcdctl member remove ID`), and add it again with --learner and the same peer URL.',
     effect: 'stops',
     appliesTo: ['raft'],
   },
@@ -126,7 +126,7 @@ export const LOCAL_ERRORS = {
     what: "etcd-syncer's data directory is out of date, because `etcd-syncer resync` was run.",
     why: "An operator chose to overwrite the destination with the source's current data, typically after the source was restored from a backup. The directory still holds the data from before.",
     action:
-      'If `run` reported this, no action is needed: it empties its directory and resynchronizes by itself. If `promote` or `bootstrap` failed with it and the source is up, start `run` and wait until `etcd-syncer status` shows `replicating`; then repeat `promote` (`bootstrap` is no longer needed). If the source is lost, do not start `run`: follow "Manual promotion" in docs/failover.md.',
+      'If `run` reported this, no action is needed: it empties its directory and resynchronizes by itself. If `promote` or `bootstrap` failed with it and the source is up, start `run` and wait until `etcd-syncer status` shows `replicating`; then repeat `promote` (`bootstrap` is no longer needed). If the source is lost, do not start `run`: use `etcd-syncer promote --accept-loss --standby-only`.',
     effect: 'reported',
     effectText: '`run` reports it and continues',
     exception:

@@ -65,7 +65,7 @@ export const REPLICA_ERRORS = {
   STANDBY_AHEAD: {
     what: 'The standby cluster has revisions that the source does not have, so etcd-syncer does not overwrite it.',
     why: 'The source was restored from a backup or has lost its latest writes, and the standby may hold the only copy. Less often, a member of the standby applied an entry that it should not have.',
-    action: `Ask the source's operators whether it was restored or lost data; if so, the standby has writes that the source lacks. To see them, ${COMPARE_DATA}. To keep the standby's data, disable etcd-syncer and use the standby in place of the source, as in "Without etcd-syncer" in docs/replica-mode.md. To keep the source's, ${EMPTY_STANDBY}. Then start etcd-syncer again.`,
+    action: `Ask the source's operators whether it was restored or lost data; if so, the standby has writes that the source lacks. To see them, ${COMPARE_DATA}. To keep the standby's data, disable etcd-syncer and run \`etcd-syncer promote --accept-loss --standby-only\`. To keep the source's, ${EMPTY_STANDBY}. Then start etcd-syncer again.`,
     effect: 'stops',
     appliesTo: ['replica'],
   },
@@ -217,7 +217,7 @@ export const REPLICA_ERRORS = {
     what: 'The command was refused because a failback is in progress.',
     why: "The old source is being saved or overwritten, so it does not have the promoted cluster's data yet.",
     action:
-      'Run `etcd-syncer failback` to follow it and see what it is waiting for, and start the members that are down. Until the data is saved, `etcd-syncer failback --abort` rolls it back. If the promoted cluster is lost for good after that, stop etcd-syncer. Then start a member of the old source that has not been seeded with `etcd --force-new-cluster`, or restore snapshot.db from the failback folder in --data-dir: see "If NEW is lost during seeding" in docs/failover.md.',
+      'Run `etcd-syncer failback` to follow it and see what it is waiting for, and start the members that are down. Until the data is saved, `etcd-syncer failback --abort` rolls it back. If the promoted cluster is lost for good after that, stop etcd-syncer. Then run `etcd-syncer release` at the old source: see "If a failback is interrupted" in docs/failback.md.',
     effect: 'reported',
     appliesTo: ['replica'],
   },

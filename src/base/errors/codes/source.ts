@@ -84,7 +84,7 @@ export const SOURCE_ERRORS = {
     why: 'The source was restored from a backup, recreated with the same URLs and token, or started with --force-new-cluster, or it lost acknowledged data. The destination is unchanged, and may hold newer data than the source.',
     action: `Compare the keys that matter at the destination (\`etcdctl get --prefix KEY\`) with the source, and decide which side's data to keep. For the destination's, run \`etcd-syncer promote --accept-loss\` and move clients there. For the source's, ${BACK_UP_DESTINATION}, then run \`etcd-syncer resync\` with the same options as \`run\`, which overwrites the destination. While you decide, leave the service enabled, even if it keeps restarting, unless the message says not to restart: it renews the destination's leases, which expire after --lease-ttl-floor (10 minutes by default).`,
     actionIn: {
-      replica: `To decide which side's data to keep, ${COMPARE_DATA}. For the standby's, disable etcd-syncer and use the standby in place of the source, as in "Without etcd-syncer" in docs/replica-mode.md. For the source's, set up a new standby and start etcd-syncer with an empty --data-dir ("Empty the data directory" in docs/maintenance.md).`,
+      replica: `To decide which side's data to keep, ${COMPARE_DATA}. For the standby's, disable etcd-syncer and run \`etcd-syncer promote --accept-loss --standby-only\`. For the source's, set up a new standby and start etcd-syncer with an empty --data-dir ("Empty the data directory" in docs/maintenance.md).`,
     },
     effect: 'stops',
     effectText:
@@ -191,7 +191,7 @@ export const SOURCE_ERRORS = {
     what: "The source's log has a transaction that crashes every etcd member.",
     why: 'A client triggered a bug in etcd, for example with a transaction that deletes a range and then puts a key in that range with ignore_value or ignore_lease. The members crash again at every restart. The destination has not applied the transaction.',
     action:
-      'Stop the client that sent the transaction, if you know it. Then fail over with `etcd-syncer promote --accept-loss`; if that stops at the same entry, follow "Manual promotion" in docs/failover.md. If you cannot fail over, copy the members\' etcd data directories, and restore the source from a backup, which loses later writes. To see the transaction, stop the service and run `etcd-syncer log dump --data-dir=DIR --from=N --to=N`, where N is the entry number in the message.',
+      "Stop the client that sent the transaction, if you know it. Then fail over with `etcd-syncer promote --accept-loss`; if that stops at the same entry, stop the service and add --standby-only. If you cannot fail over, copy the members' etcd data directories, and restore the source from a backup, which loses later writes. To see the transaction, stop the service and run `etcd-syncer log dump --data-dir=DIR --from=N --to=N`, where N is the entry number in the message.",
     effect: 'stops',
     appliesTo: ['raft'],
   },
