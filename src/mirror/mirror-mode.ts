@@ -152,7 +152,7 @@ export class MirrorMode implements Mode {
         this.#contender = undefined;
       },
     });
-    await using _ = this.#oldSource.start();
+    await using _ = promoter.isPromoteCommand ? undefined : this.#oldSource.start();
     for (;;) {
       await using _rollCalls = answerRollCalls(this.#context);
       try {

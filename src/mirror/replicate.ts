@@ -40,6 +40,8 @@ export class Replication {
   readonly #signal: AbortSignal;
   readonly #session: SourceSession;
   #hasWarnedOfPermission = false;
+  /** The source of a finished promotion. Watching it needs nothing from the data directory. */
+  #oldSourceId: bigint | undefined;
 
   constructor(context: RunContext, options: ReplicationOptions) {
     const { driver, period, stopping } = options;
@@ -75,7 +77,7 @@ export class Replication {
       }
       if (promoter.shouldReconnect(error)) return true;
       // On a first run, the cluster ID may have been stored since the attempt started.
-      const clusterId = storedId ?? (await this.#storedClusterId());
+      const clusterId = storedId ?? (await this.#storedClusterId()) ?? this.#oldSourceId;
       if (clusterId === undefined) throw promoter.explainEmptyDataDir(error);
       const promotion = promoter.beginOffline(error, clusterId);
       if (promotion !== undefined) return !(await this.#promoteOffline(promotion, clusterId));
@@ -102,6 +104,7 @@ export class Replication {
     const { promoter, period } = this.#options;
     const checkpoint = await readCheckpointEarly(this.#context, clusterId);
     if (checkpoint !== undefined) {
+      if (checkpoint.promoted?.areLeasesSettled) this.#oldSourceId = clusterId;
       refusePromoted(checkpoint);
       validateHistory(checkpoint, { history: (await config.dataDir.history.read()) ?? 0 });
     }

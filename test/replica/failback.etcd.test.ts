@@ -167,8 +167,12 @@ test.concurrent('overwrites an A that is ahead, then fails back in the other dir
   await replicate(pair);
   await succeed(pair, 'promote');
   await pair.ctl(['put', 'only-b', 'b']);
+  // A running process would save these writes before the compaction.
+  await pair.syncer.kill();
   for (const value of ['1', '2', '3', '4']) await pair.source.etcdctl(['put', 'only-a', value]);
   await pair.source.etcdctl(['compact', '5', '--physical']);
+  pair.syncer.start(['--after-promote']);
+  await pair.syncer.until(({ phase }) => phase === 'promoted');
   const output = await succeed(pair, 'failback', '--yes');
   expect(output).toMatch(/Saved 3 changes after revision 3.*compacted revision 5.*not cancelled/s);
   await expectFollowing(pair);

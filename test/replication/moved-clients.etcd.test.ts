@@ -126,6 +126,7 @@ test.each(cases)(
       moved.close();
     }
     old.push(Number(header.revision));
+    await syncer.kill();
     if (!isPlanned) await restartSource(status.seat);
   },
   180_000,

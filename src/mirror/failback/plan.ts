@@ -85,6 +85,9 @@ export function checkpointWarnings({ old, promoted }: Clusters): readonly string
   ].filter(text => text !== false);
 }
 
+/** The writer of the reverse direction's checkpoint, until that direction has started. */
+export const FAILBACK_WRITER = 'failback';
+
 /**
  * Builds the first checkpoint of the reverse direction. As after `resync`, it starts a new history
  * with a full comparison, so no data directory from before can continue from it.
@@ -103,7 +106,7 @@ export function reverseCheckpoint(
     term: 0,
     revision: 1,
     partsDone: 0,
-    writer: 'failback',
+    writer: FAILBACK_WRITER,
     history: Math.max(nowMs, ...earlier.map(each => timeOf(each) + 1)),
     seeding: fullComparisonMark(undefined),
     filter: filterHash(keyFilterOf(config)),

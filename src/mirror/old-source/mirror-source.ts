@@ -7,6 +7,7 @@ import { toNumber } from '../../etcd/client/int64.ts';
 import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import type { HaStatus } from '../../server/status/ha-status.ts';
+import { FAILBACK_WRITER } from '../failback/plan.ts';
 import { isActive } from '../guards/upstream.ts';
 import type { IsAnswering } from '../source/source.ts';
 import { checkpointKey, readCheckpoint, tryDecodeCheckpoint } from '../writer/checkpoint.ts';
@@ -70,7 +71,7 @@ async function hasReverseCheckpoint(
 ): Promise<boolean> {
   const [row] = (await unlessDenied(client.range({ key })))?.kvs ?? [];
   const checkpoint = row && tryDecodeCheckpoint(row.value ?? EMPTY_BYTES);
-  if (checkpoint === undefined) return false;
+  if (checkpoint === undefined || checkpoint.writer === FAILBACK_WRITER) return false;
   return isActive(checkpoint) || toNumber(row?.create_revision) > commonRevision;
 }
 

@@ -169,6 +169,10 @@ export class Promoter {
     promotion.failed(new SyncerError('PROMOTE_STANDBY', text));
   }
 
+  get isPromoteCommand(): boolean {
+    return this.#isPromoteCommand;
+  }
+
   /** True while a promotion waits for the connection to the source to succeed or time out. */
   get isAwaitingSource(): boolean {
     return this.#waiting !== undefined;
@@ -273,7 +277,8 @@ export class Promoter {
     const { logger } = this.#context;
     // A standalone `promote` needs no such hint: the command aborts `signal` itself once it sees
     // that the promotion has ended.
-    if (!this.#isPromoteCommand) logger.info('promotion complete: this process can now be stopped');
+    if (!this.#isPromoteCommand)
+      logger.info('promotion complete: leave this process running, to watch the old source');
     await untilAborted(signal);
   }
 

@@ -6,6 +6,7 @@ import { formatStatus } from '../../../src/server/status/status-text.ts';
 import { binariesFor } from '../../kit/binaries.ts';
 import type { EtcdCluster } from '../../kit/cluster.ts';
 import { HaPair, isWarm } from '../../kit/ha-pair.ts';
+import { Pair } from '../../kit/pair.ts';
 import { Program } from '../../kit/program.ts';
 import { PromotePair } from '../../kit/promote-pair.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
@@ -181,4 +182,38 @@ test.concurrent('each instance of a mirror watches, until the direction is rever
     expect((await syncer.status()).verdict?.state).toBe('good');
     expect(changesIn(syncer.dataDir, 'old-source')).toEqual(['2 put late']);
   }
+});
+
+test.concurrent('after --standby-only, a mirror watches with or without its data directory, and sees a fence', async () => {
+  const programs = await binariesFor('3.6');
+  await using pair = await Pair.start({ source: programs, destination: programs });
+  const { source, destination, syncer } = pair;
+  syncer.start();
+  await syncer.caughtUp();
+  await syncer.kill();
+  await run(source, 'put lost v');
+  const standby = `--dest-endpoints=${destination.endpoints.join()}`;
+  await using promote = new Program([
+    'promote',
+    '--accept-loss',
+    '--standby-only',
+    '--bump-limit=0',
+    standby,
+  ]);
+  expect(await promote.exited(), promote.stdout + promote.stderr).toBe(0);
+  await using fresh = await Syncer.create([
+    `--source-endpoints=${source.endpoints.join()}`,
+    standby,
+  ]);
+  for (const instance of [fresh, syncer]) {
+    instance.start(['--after-promote']);
+    await untilSaved(instance, 2);
+    expect(changesIn(instance.dataDir, 'old-source')).toEqual(['2 put lost']);
+    expect((await instance.status()).verdict?.state).toBe('warning');
+  }
+
+  // A second voter that never starts takes the quorum away.
+  await run(source, `member add absent --peer-urls=${fresh.peerUrl}`);
+  await untilState(syncer, 'fenced');
+  expect((await syncer.status()).verdict?.code).toBeUndefined();
 });

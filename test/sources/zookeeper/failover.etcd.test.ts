@@ -82,6 +82,9 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)(
       syncer.start();
       expect(await syncer.exited()).not.toBe(0);
       expect(syncer.output).toContain('DEST_PROMOTED');
+      syncer.start(['--after-promote']);
+      await syncer.until(({ verdict }) => verdict?.code === 'OLD_SOURCE_WRITABLE');
+      expect((await syncer.status()).verdict?.detail).toContain('neither detected nor saved');
     });
   },
 );
