@@ -1,12 +1,9 @@
-import { existsSync } from 'node:fs';
 import { type Command, Option } from 'commander';
 import type { ErrorCode } from '../base/errors/error-codes.ts';
 import { errorText, SyncerError, systemCode } from '../base/errors/errors.ts';
 import type { Logger } from '../base/logger.ts';
-import { type Context, contextOf } from '../config/context.ts';
+import { contextOf } from '../config/context.ts';
 import type { Config } from '../config/options.ts';
-import { requireMirrorConfig } from '../config/required.ts';
-import { MirrorMode } from '../mirror/mirror-mode.ts';
 import type { RunningSyncer } from '../server/admin-client.ts';
 import { CANCEL_PROMOTION_PATH, PROMOTE_PATH, promotionBody } from '../server/promotion/routes.ts';
 import {
@@ -14,21 +11,19 @@ import {
   defaultBumpLimit,
   describeStep,
   EXPLICIT_BUMP_LIMIT_SECONDS,
+  hasEnded,
   LEASE_LIMIT_SECONDS,
   type PromotionRequest,
   type PromotionStatus,
 } from '../server/promotion/types.ts';
-import { Server } from '../server/server.ts';
 import { interruptSignal, printResult, stderrLogger } from './command-io.ts';
 import { addOptions, configOf, parseClusterId, parseCount } from './command-options.ts';
 import { follow, type Polling } from './follow.ts';
-import { loadKeyConfig } from './load-config.ts';
 import { FENCE_TIMEOUT_SECONDS, fenceAndPromote, type PromotionMethod } from './promote-fence.ts';
 import { promotionText, standbyOnlyText, statusToReport } from './promote-report.ts';
-import { fromStandby, type StandbyOnlyFlags } from './promote-standby-only.ts';
+import type { StandbyOnlyFlags } from './promote-standby-only.ts';
 import { PromotionPrinter } from './promotion-printer.ts';
-import { sourceOf } from './sources.ts';
-import { describeActiveInstance, givenOptions, openTarget, verifyTarget } from './target.ts';
+import { givenOptions, openTarget, verifyTarget } from './target.ts';
 
 /*
  * The `promote` command, which ends replication for good and opens the destination to clients.
@@ -161,7 +156,7 @@ export function promoteCommand(parent: Command): void {
     .action(async (options: Record<string, unknown> & PromoteFlags) => {
       validateFlags(options);
       const { standbyOnly } = options;
-      const config = standbyOnly ? configOf(options) : await loadKeyConfig(options);
+      const config = configOf(options);
       const { status, url } = await promote(config, options, givenOptions(options));
       const isReady = status.ready && status.error === undefined;
       printResult(options, { url, standby_only: standbyOnly, ...status }, () =>
@@ -194,7 +189,11 @@ async function promote(
   const fence = program === undefined ? undefined : { program, timeoutSeconds, logger, signal };
   const run = (method: PromotionMethod): Promise<PromotionStatus> =>
     fenceAndPromote(method, requestOf(flags), fence);
-  if (flags.standbyOnly) return { status: await run(fromStandby(context, flags, signal)) };
+  // The methods that work in this process are imported on demand, since they are slow to load.
+  if (flags.standbyOnly) {
+    const { fromStandby } = await import('./promote-standby-only.ts');
+    return { status: await run(fromStandby(context, flags, signal)) };
+  }
   using running = await openTarget(config, given, logger);
   try {
     const { mode } = await verifyTarget(running, config, given, logger);
@@ -211,7 +210,8 @@ async function promote(
       { url: running.url },
       'no etcd-syncer is running at this address; promoting from --data-dir, which waits a few seconds if the source does not respond',
     );
-    return { status: await run(fromDataDir(context, signal)) };
+    const { fromDataDir } = await import('./promote-data-dir.ts');
+    return { status: await run(await fromDataDir(context, signal)) };
   }
 }
 
@@ -307,65 +307,6 @@ async function followPromotion(
   });
 }
 
-function fromDataDir(context: Context, signal: AbortSignal): PromotionMethod {
-  return {
-    mayCompleteCopy: true,
-    assess: request => promoteInProcess(context, request, signal),
-    promote: async request => {
-      using printer = new PromotionPrinter(process.stderr, context.logger);
-      const status = await promoteInProcess(context, request, signal, printer);
-      return statusToReport(status, {}, request.dryRun);
-    },
-  };
-}
-
-async function promoteInProcess(
-  { config: given, logger }: Context,
-  request: PromotionRequest,
-  signal: AbortSignal,
-  printer?: PromotionPrinter,
-): Promise<PromotionStatus> {
-  // No scheduled checks run here, so their requirements must not block the promotion.
-  const config = { ...given, checkInterval: 0 };
-  if (config.mode === 'replica' || existsSync(config.dataDir.standby)) {
-    const text = `no etcd-syncer is running in ${config.dataDir}, and replica mode needs one to promote: start \`etcd-syncer run\`, even if the source is dead, and repeat this command. If it does not start, or its data is lost, add --accept-loss --standby-only`;
-    throw new SyncerError('CONFIG_INVALID', text);
-  }
-  await requireMirrorConfig(config, process.env);
-  // On a terminal, replication log lines would garble the list of steps.
-  if (process.stderr.isTTY === true && config.logLevel === 'info') logger.level = 'error';
-  signal.throwIfAborted();
-  const context = contextOf(config, logger);
-  const server = new Server(context, run => new MirrorMode(run, sourceOf(config)));
-  server.mode.promoteAtStart(request);
-  signal.addEventListener('abort', () => server.stop());
-  let activeHint: string | undefined;
-  const timer = setInterval(() => {
-    const { promotion, ha } = server.status();
-    printer?.show(promotion);
-    if (ha?.role === 'standby') activeHint = describeActiveInstance(ha);
-    if (activeHint !== undefined || (promotion !== undefined && hasEnded(promotion))) server.stop();
-  }, POLL_MS);
-  try {
-    await server.run();
-  } catch (error) {
-    // A refused promotion is reported through its status, as it is when a running etcd-syncer
-    // promotes.
-    if (server.status().promotion?.error === undefined) throw error;
-  } finally {
-    clearInterval(timer);
-  }
-  if (activeHint !== undefined) throw new SyncerError('PROMOTE_STANDBY', activeHint);
-  const { promotion } = server.status();
-  if (promotion === undefined || !hasEnded(promotion)) {
-    throw new SyncerError(
-      'INTERRUPTED',
-      'interrupted before the promotion had finished: run the same command again',
-    );
-  }
-  return promotion;
-}
-
 function requestOf(flags: PromoteFlags): PromotionRequest {
   const { bumpRevision } = flags;
   const bumpMargin = bumpRevision === true ? 0 : bumpRevision === false ? undefined : bumpRevision;
@@ -384,10 +325,6 @@ function requestOf(flags: PromoteFlags): PromotionRequest {
 /** The promotion routes respond with an empty object when there is no status to report. */
 function isStatus(answer: Partial<PromotionStatus>): answer is PromotionStatus {
   return answer.step !== undefined;
-}
-
-function hasEnded({ step, error }: PromotionStatus): boolean {
-  return step === 'done' || step === 'refused' || error !== undefined;
 }
 
 /**

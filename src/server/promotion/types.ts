@@ -329,3 +329,7 @@ export function promoteCommandLine(request: PromotionRequest): string {
     ...(request.keepWatches ? ['--keep-watches'] : []),
   ].join(' ');
 }
+
+export function hasEnded({ step, error }: PromotionStatus): boolean {
+  return step === 'done' || step === 'refused' || error !== undefined;
+}
