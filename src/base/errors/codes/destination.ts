@@ -124,15 +124,15 @@ export const DESTINATION_ERRORS = {
   },
   DEST_CHECKPOINT_FORMAT: {
     what: "The checkpoint (etcd-syncer's progress record at the destination) cannot be read.",
-    why: 'An operator overwrote it to block replication, as a manual failover requires, a newer version of etcd-syncer wrote it, or it was edited by accident.',
+    why: '`promote --standby-only` has not finished, an operator overwrote it to block replication, a newer version of etcd-syncer wrote it, or it was edited by accident.',
     action:
-      'Read it at the destination: `etcdctl get --prefix __etcd_syncer__/` (or your --checkpoint-prefix). If it says `promoted manually`, or clients use the destination, disable the etcd-syncer service and leave the key in place. If the message says "unsupported", etcd-syncer was downgraded: go back to the version that ran before. If the key was edited by accident, delete it and follow `etcd-syncer explain DEST_CHECKPOINT_LOST`.',
+      'If the message names --standby-only or format 6, repeat that promotion. Otherwise, read it at the destination: `etcdctl get --prefix __etcd_syncer__/` (or your --checkpoint-prefix). If it says `promoted manually`, or clients use the destination, disable the etcd-syncer service and leave the key in place. If the message says "unsupported", etcd-syncer was downgraded: go back to the version that ran before. If the key was edited by accident, delete it and follow `etcd-syncer explain DEST_CHECKPOINT_LOST`.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
   DEST_FENCED: {
     what: 'This etcd-syncer stopped writing, because another one has taken over replication to the destination.',
-    why: 'Two processes replicate the same source to this destination. With --ha, that is a normal takeover, and this process stays up as a spare. Less often, the destination was restored from a backup; the message says so if that is possible.',
+    why: 'Two processes replicate the same source to this destination. With --ha, that is a normal takeover, and this process stays up as a spare. Or `promote --standby-only` ran while this process was cut off; a restart then reports DEST_PROMOTED. Less often, the destination was restored from a backup; the message says so if that is possible.',
     action:
       'If every etcd-syncer for this destination runs with --ha, no action is needed. Otherwise, look for a second process (`pgrep -af etcd-syncer` on each host where it is installed). If there is one, it is replicating now: leave it running, and disable the service that reported this error. If both must run, give both --ha, or, if they replicate different keys, each its own --checkpoint-prefix. If there is none, start this one again: it resumes, or reports DEST_CHECKPOINT_OLDER if the destination was restored from a backup.',
     effect: 'stops',

@@ -93,7 +93,7 @@ export const PROMOTION_ERRORS = {
   },
   PROMOTE_STANDBY: {
     what: '`promote` reached a passive instance (a spare etcd-syncer process under --ha), which cannot promote the destination.',
-    why: 'With --ha, only the active instance can promote.',
+    why: 'With --ha, only the active instance can promote or, if none is active in replica mode, the one with the newest data. A passive instance forwards the command, unless it cannot reach or identify that one, or either runs an older release.',
     action:
       'Repeat the command on the host of the active instance, which the message and `etcd-syncer status` name. From another host, point --http-url to that instance and pass its --http-token-file.',
     effect: 'stops',
