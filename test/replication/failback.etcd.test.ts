@@ -88,7 +88,10 @@ test('reverses a raft mirror with TLS and auth after a failover, and again after
   await a.etcdctl(['put', 'lost', 'a']);
   await a.etcdctl(['user', 'add', 'bob:pw']);
   await a.members[0]?.stop('SIGKILL');
+  syncer.start(forward);
+  await syncer.until(({ phase }) => phase === 'seating');
   await command(syncer, [...PROMOTE, '--accept-loss', ...forward]);
+  await syncer.kill();
   await b.etcdctl(['put', 'new', 'b']);
   await b.etcdctl(['user', 'delete', 'alice']);
   await b.etcdctl(['user', 'add', 'alice:new']);

@@ -1,4 +1,4 @@
-import { mkdir } from 'node:fs/promises';
+import { mkdir, rm } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { SyncerError } from '../../base/errors/errors.ts';
@@ -106,6 +106,7 @@ async function save(pair: Pair, commonRevision: number, signal: AbortSignal): Pr
   const { old, promoted, forward } = pair;
   const { config } = forward;
   await mkdir(config.dataDir.path, { recursive: true, mode: 0o700 });
+  const folder = resolve(config.dataDir.failbackFolder(new Date()));
   const sizes = await DatabaseSizes.open(forward);
   try {
     return await saveOldSource({
@@ -113,10 +114,14 @@ async function save(pair: Pair, commonRevision: number, signal: AbortSignal): Pr
       from: { client: old.client, name: 'the old source', revision: old.revision },
       sizes,
       promoted: promoted.client,
-      folder: resolve(config.dataDir.failbackFolder(new Date())),
+      folder,
       commonRevision,
       signal,
     });
+  } catch (error) {
+    // An incomplete copy would take the space that the next attempt needs.
+    await rm(folder, { recursive: true, force: true });
+    throw error;
   } finally {
     sizes.close();
   }

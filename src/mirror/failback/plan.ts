@@ -50,7 +50,7 @@ export function findRefusal({ old, promoted }: Clusters, config: Config): string
   if (isPrimary)
     return `--source-endpoints names ${oldName}, which was promoted last and must not be overwritten: use the options of the etcd-syncer that promoted it, without swapping them`;
   if (record?.promoted === undefined)
-    return `${newName} has no record of a promotion from ${oldName}: check --source-endpoints, --dest-endpoints and --checkpoint-prefix. After a manual promotion, or if the old source was rebuilt, set it up as a new standby instead`;
+    return `${newName} has no record of a promotion from ${oldName}: check --source-endpoints, --dest-endpoints and --checkpoint-prefix, and finish any interrupted \`promote\`. After a manual promotion, or if the old source was rebuilt, see "The old source cannot fail back" in docs/last-resorts.md`;
   if (record.promoted.openMs === undefined)
     return `the promotion of ${newName} was interrupted: run \`etcd-syncer promote\` again to finish it`;
   if (!hasSameFilter({ old, promoted }, config))

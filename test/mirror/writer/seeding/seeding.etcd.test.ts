@@ -6,11 +6,16 @@ import {
   utf8ToByteString,
 } from '../../../../src/base/model/bytes.ts';
 import type { AuthState, Change } from '../../../../src/base/model/changes.ts';
+import { keyFilterOf } from '../../../../src/config/key-filter.ts';
+import { loadConfig } from '../../../../src/config/load.ts';
 import { toPermissions } from '../../../../src/etcd/client/read-auth.ts';
+import { encodeCheckpoint } from '../../../../src/mirror/writer/checkpoint.ts';
+import { UnsavedWrites } from '../../../../src/mirror/writer/seeding/unsaved-writes.ts';
+import { fullComparisonMark } from '../../../../src/mirror/writer/validate-checkpoint.ts';
 import { MemoryState } from '../../../apply/memory-state.ts';
 import { EtcdCluster } from '../../../kit/cluster.ts';
 import { release } from '../../../replication/bad-input-helpers.ts';
-import { CLUSTER_ID, grant, Rig, type RigOptions, revoke } from '../rig.ts';
+import { CHECKPOINT_KEY, CLUSTER_ID, grant, Rig, type RigOptions, revoke } from '../rig.ts';
 
 const cluster = await EtcdCluster.start({ programs: release });
 afterAll(() => cluster[Symbol.asyncDispose]());
@@ -527,4 +532,32 @@ test('revokes empty leases left by an earlier run and keeps foreign ones', async
     true,
     true,
   ]);
+});
+
+test('in a failback, stops at a key that a client put after the start, but not at its own', async () => {
+  const { header } = JSON.parse(await cluster.etcdctl(['put', 'saved', 'v', '-w', 'json']));
+  const checkpoint = {
+    clusterId: CLUSTER_ID,
+    index: 0,
+    term: 0,
+    revision: 1,
+    partsDone: 0,
+    writer: 'failback',
+    seeding: fullComparisonMark(undefined),
+    savedRevision: header.revision,
+  };
+  await cluster.etcdctl([
+    'put',
+    CHECKPOINT_KEY,
+    Buffer.from(encodeCheckpoint(checkpoint)).toString(),
+  ]);
+  await using rig = await openRig('reverse');
+  rig.preload([rig.put('new', 'v')]);
+  await cluster.etcdctl(['put', 'late', 'v']);
+  await expect(rig.seed()).rejects.toMatchObject({ code: 'FAILBACK_UNSAVED_WRITES' });
+  expect((await cluster.etcdctl(['del', 'late'])).trim()).toBe('1');
+
+  expect(await rig.seed()).toMatchObject({ puts: 1, deletes: 1 });
+  const unsaved = new UnsavedWrites(rig.client, keyFilterOf(loadConfig({}, {})), checkpoint);
+  expect(await unsaved.find()).toBeUndefined();
 });
