@@ -152,6 +152,23 @@ describe('documents match the code', () => {
   });
 });
 
+test('every page and section that a message, comment or deployment file cites exists', () => {
+  const citations = ['src', 'deploy']
+    .flatMap(folder => readdirSync(join(root, folder), { recursive: true, withFileTypes: true }))
+    .filter(entry => entry.isFile())
+    .flatMap(file => [...readFileSync(join(file.parentPath, file.name), 'utf8').matchAll(CITATION)]);
+  const broken = citations.filter(([, section, page = '']) => {
+    const path = join(root, page);
+    if (!existsSync(path)) return true;
+    return section !== undefined && !readFileSync(path, 'utf8').includes(`# ${section}\n`);
+  });
+  expect(citations).not.toEqual([]);
+  expect(broken.map(([text]) => text)).toEqual([]);
+});
+
+/** Matches `docs/PAGE.md` or `"SECTION" in docs/PAGE.md`, and captures the section and the path. */
+const CITATION = /(?:"([^"\n]+)" in )?(docs\/[\w/-]+\.md)/g;
+
 /** Matches a relative Markdown link, and captures its path and anchor. */
 const LINK = /\]\((?!https?:)([^)#\s]*)(?:#([^)\s]+))?\)/g;
 
