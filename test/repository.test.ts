@@ -156,7 +156,9 @@ test('every page and section that a message, comment or deployment file cites ex
   const citations = ['src', 'deploy']
     .flatMap(folder => readdirSync(join(root, folder), { recursive: true, withFileTypes: true }))
     .filter(entry => entry.isFile())
-    .flatMap(file => [...readFileSync(join(file.parentPath, file.name), 'utf8').matchAll(CITATION)]);
+    .flatMap(file => [
+      ...readFileSync(join(file.parentPath, file.name), 'utf8').matchAll(CITATION),
+    ]);
   const broken = citations.filter(([, section, page = '']) => {
     const path = join(root, page);
     if (!existsSync(path)) return true;

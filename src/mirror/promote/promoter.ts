@@ -307,7 +307,7 @@ export class Promoter {
 
   #emptyDataDir(reason: string, cause?: unknown): SyncerError {
     const { dataDir } = this.#context.config;
-    const text = `${reason}, and ${dataDir} has no data to promote from: point --http-url at the running etcd-syncer, or --data-dir at the directory of the stopped one. If that directory is lost, start \`etcd-syncer run\` first; if the source is also down, see "Manual promotion" in docs/failover.md`;
+    const text = `${reason}, and ${dataDir} has no data to promote from: point --http-url at the running etcd-syncer, or --data-dir at the directory of the stopped one. If that directory is lost, start \`etcd-syncer run\` first; if the source is also down, add --standby-only`;
     return new SyncerError('DATA_DIR', text, {}, { cause });
   }
 
