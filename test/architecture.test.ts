@@ -38,6 +38,7 @@ const REPLICA_FOLDERS = [
   'session',
   'ha',
   'promote',
+  'recovery',
   'operation',
   'switchover',
   'failback',

@@ -23,6 +23,7 @@ export const COMMANDS: Readonly<Record<string, () => Promise<(parent: Command) =
   promote: async () => (await import('./promote.ts')).promoteCommand,
   switchover: async () => (await import('./switchover.ts')).switchoverCommand,
   failback: async () => (await import('./failback.ts')).failbackCommand,
+  release: async () => (await import('./release.ts')).releaseCommand,
   completion: async () => (await import('./completion.ts')).completionCommand,
   version: async () => (await import('./version.ts')).versionCommand,
 };

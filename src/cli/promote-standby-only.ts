@@ -3,6 +3,7 @@ import { required } from '../base/util/required.ts';
 import type { Context } from '../config/context.ts';
 import { requireEndpoints } from '../config/required.ts';
 import { StandbyOnlyPromotion } from '../mirror/promote/standby-only/promotion.ts';
+import { ReplicaStandbyPromotion } from '../replica/recovery/standby-promotion.ts';
 import type { Promotion } from '../server/promotion/queue.ts';
 import type { PromotionRequest, PromotionStatus } from '../server/promotion/types.ts';
 import type { PromotionMethod } from './promote-fence.ts';
@@ -58,7 +59,7 @@ function createPromotion(
       const text = '--cluster-id and --accept-incomplete apply only to --mode=mirror';
       throw new SyncerError('CONFIG_INVALID', text);
     }
-    throw new SyncerError('CONFIG_INVALID', '--standby-only does not support --mode=replica');
+    return new ReplicaStandbyPromotion(context, request);
   }
 
   requireEndpoints('dest', context.config);

@@ -115,8 +115,9 @@ test.concurrent('a switchover does not promote next to a source that was recover
   await untilWritable(pair, source);
   pair.members[0]?.start();
   pair.syncer.start();
-  await pair.syncer.untilLogged('would create a second primary');
-  expect(await writableClusters(pair)).toEqual([pair.source.members]);
+  expect((await untilOutcome(pair)).step).toBe('rolled-back');
+  await untilRoles(pair, 'configured');
+  await untilAllEqual(pair);
 });
 
 test.concurrent('a failover completes if the source dies while a session is starting', async () => {

@@ -153,6 +153,7 @@ test('erased client URLs are restored from any list that has them, and otherwise
     isFollowing: () => true,
     isConnected: () => true,
     removeLearner: id => injected.push(id),
+    onPromoting: () => expect.unreachable(),
     inject: data => injected.push(decodePayload(data, { v2Requests: false })),
   });
   expect(await members.forSnapshot()).toContainEqual(server(1));

@@ -1,6 +1,7 @@
-import { deepStrictEqual, ok, strictEqual } from 'node:assert/strict';
+import { match, ok, strictEqual } from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { EtcdMember } from '../kit/cluster.ts';
+import { Program } from '../kit/program.ts';
 import type { ReplicaPair } from '../kit/replica-pair.ts';
 import { until } from '../kit/until.ts';
 import { ClientsOnBothSides } from './switchover-clients.ts';
@@ -14,7 +15,7 @@ import {
 } from './switchover-fixture.ts';
 import type { Interruption } from './switchover-kills.ts';
 
-/* Follows the procedure in docs/switchover.md for when etcd-syncer is lost during a switchover. */
+/* Follows the procedure in docs/last-resorts.md for when etcd-syncer is lost during a switchover. */
 
 export interface Loss extends Interruption {
   /** Delays the kill until the cluster that the step changes has got to this many virtual members. */
@@ -22,7 +23,7 @@ export interface Loss extends Interruption {
 }
 
 /**
- * Kills etcd-syncer for good during a switchover under load, and recovers by hand. Asserts that the
+ * Kills etcd-syncer for good during a switchover under load, and recovers without it. Asserts that the
  * recovered cluster accepts writes and has every acknowledged one. Returns a summary.
  */
 export async function runRecovery(loss: Loss): Promise<string> {
@@ -38,10 +39,10 @@ export async function runRecovery(loss: Loss): Promise<string> {
   const [writable] = await Promise.all([writableClusters(pair), clients.stopWriting()]);
   ok(writable.length < 2, 'both clusters accept writes');
   const left = await Promise.all(firstMembers.map(extraMembers));
-  const primary = await (writable[0] === undefined ? revive(pair) : keep(pair, writable[0]));
+  const primary = await recover(...(firstMembers as [EtcdMember, EtcdMember]));
 
   await until(async () => (await pair.ctl(['put', 'a', '1'], primary)) === 'OK\n', 'a write');
-  deepStrictEqual(await extraMembers(primary), { virtual: 0, learners: 0 });
+  strictEqual((await extraMembers(primary)).virtual, 0);
   await clients.assertKeptAt(primary);
   const action = writable.length > 0 ? 'kept' : 'revived';
   const side = pair.members.includes(primary) ? 'standby' : 'source';
@@ -59,35 +60,16 @@ async function untilVirtual(pair: ReplicaPair, { step, virtual }: Loss): Promise
   }
 }
 
-/** A cluster that accepts writes is the primary, even if it still lists virtual members. */
-async function keep(pair: ReplicaPair, members: readonly EtcdMember[]): Promise<EtcdMember> {
-  const [member] = members;
-  ok(member !== undefined);
-  const rows = (await pair.ctl(['member', 'list'], member)).trim().split('\n');
-  for (const [id = '', , name] of rows.map(row => row.split(', '))) {
-    if (members.some(real => real.name === name)) continue;
-    // etcd refuses a removal for five seconds after its members have connected.
-    const remove = () => pair.ctl(['member', 'remove', id], member);
-    await until(async () => (await remove()).includes('removed'), `the removal of ${id}`);
-  }
-  return member;
-}
-
-/** Restarts the member with the highest revision as a new cluster. The old source wins a tie. */
-async function revive(pair: ReplicaPair): Promise<EtcdMember> {
-  const members = [...pair.source.members, ...pair.members];
-  const revisions = await Promise.all(members.map(revisionOf));
-  const member = members[revisions.indexOf(Math.max(...revisions))];
-  ok(member !== undefined, `no highest revision among ${revisions}`);
-  // A clean stop writes out the commit index, beyond which --force-new-cluster discards the log.
-  await Promise.all(members.map(other => other.stop(other === member ? 'SIGTERM' : 'SIGKILL')));
-  member.start(['--force-new-cluster']);
-  return member;
-}
-
-/** Reads a metric, because a cluster without a leader accepts no login. */
-async function revisionOf({ clientUrl }: EtcdMember): Promise<number> {
-  const response = await fetch(`${clientUrl}/metrics`);
-  strictEqual(response.status, 200);
-  return Number(/^etcd_debugging_mvcc_current_revision (\S+)/m.exec(await response.text())?.[1]);
+/** Releases the source or, once that is refused, promotes the standby. Returns the primary. */
+async function recover(source: EtcdMember, standby: EtcdMember): Promise<EtcdMember> {
+  await using release = new Program(['release', '--yes', `--source-peers=${source.peerUrl}`]);
+  if ((await release.exited()) === 0) return source;
+  match(release.stderr, /RELEASE_REFUSED/);
+  if ((await extraMembers(standby)).virtual === 0) return standby;
+  await using promote = new Program([
+    ...['promote', '--accept-loss', '--standby-only', '--bump-revision=1000', '--keep-watches'],
+    ...['--mode=replica', `--standby-peers=${standby.peerUrl}`],
+  ]);
+  strictEqual(await promote.exited(), 0, promote.stdout + promote.stderr);
+  return standby;
 }

@@ -38,14 +38,14 @@ export const PROGRAM_OPTIONS = {
     default: 'info',
     placeholder: '<level>',
     help: 'trace, debug, info, warn or error; in a running process, `etcd-syncer log-level` changes it and SIGUSR2 toggles debug',
-    commands: COMMANDS_USING.source,
+    commands: [...COMMANDS_USING.source, 'release'],
     appliesTo: APPLIES.always,
   },
   logFormat: {
     schema: word('json', 'console').optional(),
     placeholder: '<format>',
     help: 'json or console (default: console on a terminal, otherwise json)',
-    commands: COMMANDS_USING.source,
+    commands: [...COMMANDS_USING.source, 'release'],
     appliesTo: APPLIES.always,
   },
 } as const satisfies OptionTable;

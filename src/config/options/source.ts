@@ -70,7 +70,7 @@ export const SOURCE_OPTIONS = {
     default: [],
     placeholder: '<urls>',
     help: 'peer URLs of the source, instead of discovering them through --source-endpoints',
-    commands: COMMANDS_USING.learner,
+    commands: [...COMMANDS_USING.learner, 'release'],
     appliesTo: APPLIES.learner,
   },
   referenceMember: {

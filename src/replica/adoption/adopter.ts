@@ -77,6 +77,12 @@ export class Adopter {
     return this.#views.summary;
   }
 
+  /** True once the neutral members would hear this member campaign. */
+  isListeningTo({ id }: Member): boolean {
+    const links = this.#plan.virtual.flatMap(virtual => this.#links.get(`${virtual} ${id}`) ?? []);
+    return links.length > 0 && links.every(({ isOpen }) => isOpen);
+  }
+
   /**
    * Resolves once every real member lists all virtual members. The neutral ones keep responding.
    * Throws SWITCHOVER_FAILED as soon as that cannot succeed, because the cluster depends on them.

@@ -51,6 +51,10 @@ export class NeutralLink {
     void this.#reader.run();
   }
 
+  get isOpen(): boolean {
+    return this.#reader.isOpen;
+  }
+
   stop(): void {
     this.#reader.stop();
     this.#unsent.clear();

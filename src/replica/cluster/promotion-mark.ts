@@ -6,6 +6,7 @@ import type { PeerHttp } from '../../transport/peer-http.ts';
 import {
   fetchStandbyMembers,
   isSeeded,
+  isVirtual,
   PROMOTING_SUFFIX,
   type StandbyCluster,
   virtualName,
@@ -13,9 +14,43 @@ import {
 
 /*
  * An instance that was not following has no record of a promotion. It must not continue to
- * replicate, or reseed the members. So under --ha, a promotion first renames the leading virtual
- * member, and waits until that is committed. Every member that has a later entry lists the new name.
+ * replicate, or reseed the members. So a failover, and under --ha any promotion, first renames the
+ * leading virtual member, and waits until that is committed. Every member that has a later entry
+ * lists the new name.
+ *
+ * The name ends in `-NUMBER-promoting`, which all releases recognize. An instance writes 0. `promote
+ * --standby-only` has no disk, and stores its progress there: a digit for the step, followed by the
+ * common revision (format 1).
  */
+
+const STEPS = ['skipping', 'resetting', 'releasing'] as const;
+const PROGRESS = /-([1-3])(\d{1,15})-promoting$/;
+
+/** How far `promote --standby-only` has got. */
+export interface StandbyOnlyMark {
+  readonly step: (typeof STEPS)[number];
+  /** The last revision that the standby received from the source; 0 if unknown. */
+  readonly commonRevision: number;
+}
+
+export function encodeStandbyOnlyMark(
+  { id }: Member,
+  source: bigint,
+  { step, commonRevision }: StandbyOnlyMark,
+): Uint8Array {
+  const name = `${virtualName(source, STEPS.indexOf(step) + 1)}${commonRevision}${PROMOTING_SUFFIX}`;
+  return encodeMemberAttrSet({ requestId: requestId(id), memberId: id, name, clientUrls: [] });
+}
+
+/** Returns the most advanced mark among the members, which may come from several lists. */
+export function standbyOnlyMarkIn(members: readonly Member[]): StandbyOnlyMark | undefined {
+  const marks = members.filter(isVirtual).flatMap(({ name }) => {
+    const [, digit, revision] = PROGRESS.exec(name) ?? [];
+    const step = STEPS[Number(digit) - 1];
+    return step === undefined ? [] : [{ step, commonRevision: Number(revision) }];
+  });
+  return marks.sort((a, b) => STEPS.indexOf(b.step) - STEPS.indexOf(a.step))[0];
+}
 
 export function encodePromotionMark(
   { virtual: [{ id }] }: StandbyCluster,
@@ -25,7 +60,7 @@ export function encodePromotionMark(
   return encodeMemberAttrSet({ requestId: requestId(id), memberId: id, name, clientUrls: [] });
 }
 
-function hasPromotionMark(members: readonly Member[]): boolean {
+export function hasPromotionMark(members: readonly Member[]): boolean {
   return members.some(({ name }) => name.endsWith(PROMOTING_SUFFIX));
 }
 
@@ -37,7 +72,7 @@ export function isBeingPromoted(cluster: StandbyCluster): boolean {
 
 export function promotedElsewhere(): SyncerError {
   const text =
-    'another instance has started to promote the standby, and this one has no record of it: start that instance to finish the promotion';
+    'the standby is being promoted, and this instance has no record of that. If the promotion was interrupted, start the instance that began it, or run `etcd-syncer promote --accept-loss --standby-only`';
   return new SyncerError('STANDBY_LED', text);
 }
 

@@ -45,10 +45,7 @@ export async function discoverStandby(
     STRAGGLER_MS,
   );
   const views = results.flatMap(result => (result.status === 'fulfilled' ? [result.value] : []));
-  // Use the most common list: a member that was disconnected may have a stale one.
-  const [view] = views.toSorted(
-    (a, b) => countMatchingViews(views, b) - countMatchingViews(views, a),
-  );
+  const [view] = byAgreement(views);
   if (view === undefined) {
     const reasons = results.map(result => ('reason' in result ? errorText(result.reason) : ''));
     throw new SyncerError(
@@ -190,8 +187,13 @@ export function initialCluster(members: readonly Member[]): string {
     .join(',');
 }
 
-function countMatchingViews(views: readonly ClusterView[], { members }: ClusterView): number {
-  return views.filter(other => hasSameMembers(other.members, members)).length;
+/** Puts the most common list first: a member that was disconnected may have a stale one. */
+export function byAgreement<View extends Pick<ClusterView, 'members'>>(
+  views: readonly View[],
+): View[] {
+  const count = ({ members }: View): number =>
+    views.filter(other => hasSameMembers(other.members, members)).length;
+  return views.toSorted((a, b) => count(b) - count(a));
 }
 
 /** Returns true if both lists have the same member IDs and peer URLs. */

@@ -1,3 +1,4 @@
+import { isRetried } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
@@ -9,15 +10,26 @@ import { removeLearner, removeStoredLearner } from '../../sources/raft/remove-le
 import { ownMember } from '../../sources/raft/source-members.ts';
 import { PeerHttp } from '../../transport/peer-http.ts';
 import { makePromotionDurable } from '../adoption/adopter.ts';
+import { hasPublished } from '../cluster/attributes.ts';
 import {
+  hasPromotionMark,
+  promotedElsewhere,
+  standbyOnlyMarkIn,
+} from '../cluster/promotion-mark.ts';
+import {
+  byAgreement,
   discoverStandby,
   fetchStandbyMembers,
   isVirtual,
   type StandbyCluster,
 } from '../cluster/standby-cluster.ts';
+import { alreadyPromoted } from '../core/role.ts';
 import { CONFIRM_MS, FAST_POLL_MS, independent } from '../membership/standby-members.ts';
+import type { ClientPortsOptions } from '../peer/client-ports.ts';
 import { markStandbyPromoted } from '../records/end-markers.ts';
 import { readRecordedClusters, readRecordSummary } from '../records/leader-record.ts';
+import { importPromotionKey } from '../recovery/promotion-key.ts';
+import { settle } from '../recovery/survey.ts';
 
 const MAX_DELAY_MS = 2_000;
 
@@ -32,8 +44,9 @@ interface FindStandbyOptions {
 }
 
 /**
- * Calls `discoverStandby`, retrying for as long as the standby is unreachable. If a promotion has
- * removed the virtual members, performs its last steps and throws STANDBY_REMOVED.
+ * Calls `discoverStandby`, retrying for as long as the standby is unreachable, or another process
+ * is promoting it. If a promotion has removed the virtual members, performs its last steps and
+ * throws STANDBY_REMOVED.
  */
 export async function findStandby(
   context: RunContext,
@@ -41,20 +54,23 @@ export async function findStandby(
 ): Promise<StandbyCluster> {
   const { config, logger, errors } = context;
   const { dataDir } = config;
-  // Under --ha, an instance may miss a promotion altogether.
-  const knownId = config.ha
-    ? (seenId ?? (await readRecordedClusters(dataDir.standby))?.standby)
-    : undefined;
+  // An instance may miss a promotion altogether.
+  const knownId = seenId ?? (await readRecordedClusters(dataDir.standby))?.standby;
   const http = new PeerHttp(tls);
   const read = (): Promise<StandbyCluster> =>
     discoverStandby(http, config.standbyPeers, sourceId, hasEndedReplication, knownId);
   const discover = async (): Promise<StandbyCluster> => {
     try {
-      return await afterReplay(read, hasEndedReplication, signal);
+      const cluster = await afterReplay(read, hasEndedReplication, signal);
+      // Under --ha, the feed may yet bring the record of another instance's promotion.
+      const isForeign = !(config.ha || hasEndedReplication) && hasPromotionMark(cluster.virtual);
+      if (isForeign || standbyOnlyMarkIn(cluster.virtual)) throw promotedElsewhere();
+      return cluster;
     } catch (error) {
       const { code } = toSyncerError(error);
-      if (!hasEndedReplication && (code === 'STANDBY_REMOVED' || code === 'STANDBY_MEMBERS'))
-        await refuseIndependent(context, http);
+      if (code !== 'STANDBY_REMOVED' && code !== 'STANDBY_MEMBERS') throw error;
+      if (await importPromotion(context, { http, peerTls: tls }, sourceId)) throw alreadyPromoted();
+      if (!hasEndedReplication) await refuseIndependent(context, http);
       throw error;
     }
   };
@@ -64,6 +80,7 @@ export async function findStandby(
       signal,
       what: "read the standby's member list",
       maxDelayMs: MAX_DELAY_MS,
+      isPermanent: ({ code }) => code !== 'STANDBY_LED' && !isRetried(code),
       onRetry: error => void errors.record(error),
     });
   } catch (error) {
@@ -97,6 +114,18 @@ async function afterReplay(
     await pause(FAST_POLL_MS, signal);
   }
   return await read();
+}
+
+/** Returns true if `promote --standby-only` has promoted the standby, and stores its facts. */
+async function importPromotion(
+  context: RunContext,
+  client: Omit<ClientPortsOptions, 'members'>,
+  sourceId: bigint,
+): Promise<boolean> {
+  const lists = context.config.standbyPeers.map(url => fetchStandbyMembers(client.http, url));
+  const members = byAgreement((await settle(lists)).values)[0]?.members ?? [];
+  if (members.some(isVirtual) || !members.some(hasPublished)) return false;
+  return await importPromotionKey(context, { ...client, members }, sourceId);
 }
 
 /**

@@ -1,5 +1,6 @@
 import { type SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { Condition } from '../../base/util/condition.ts';
+import { pause } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import { acquireLearner } from '../../sources/raft/acquire-learner.ts';
@@ -8,8 +9,10 @@ import { removeLostLearner } from '../../sources/raft/remove-learner.ts';
 import type { Identity } from '../../storage/data-dir/identity.ts';
 import type { StandbyCluster } from '../cluster/standby-cluster.ts';
 import type { LeadingRole, Outcome } from '../core/role.ts';
+import { FAST_POLL_MS } from '../membership/standby-members.ts';
 import { checkListenUrls } from '../peer/listen-check.ts';
 import type { RecordSummary } from '../records/leader-record.ts';
+import { findStandby } from './find-standby.ts';
 import { formerMembership, verifySourceHistory } from './former-membership.ts';
 import type { DirectionParts, Instance, SessionStart } from './instance.ts';
 
@@ -70,11 +73,9 @@ export class SingleInstance implements Instance {
     try {
       await runSession({ learner, cluster: this.#cluster, signal });
     } catch (error) {
-      if (
-        toSyncerError(error).code !== 'LOG_LOST' ||
-        this.#parts.opened()?.session.hasEndedReplication
-      )
-        throw error;
+      const { code } = toSyncerError(error);
+      if (code === 'STANDBY_LED' || code === 'STANDBY_REMOVED') return await this.#awaitPromotion();
+      if (code !== 'LOG_LOST' || this.#parts.opened()?.session.hasEndedReplication) throw error;
       this.#hasLostLog = true;
       this.#joining = undefined;
       return { kind: 'log-lost' };
@@ -93,6 +94,24 @@ export class SingleInstance implements Instance {
     this.#joinEnded.abort();
     // `wait` has reported its failure, unless the learner was no longer needed.
     await Promise.allSettled([this.#joining]);
+  }
+
+  /**
+   * Waits while another process promotes the standby, and then throws STANDBY_REMOVED. Returns if the
+   * member list does not show that promotion yet.
+   */
+  async #awaitPromotion(): Promise<Outcome> {
+    const { standbyPeers, sourceId } = this.#parts;
+    const { signal } = this.#context;
+    await pause(FAST_POLL_MS, signal);
+    this.#cluster = await findStandby(this.#context, {
+      tls: standbyPeers.tls,
+      sourceId,
+      hasEndedReplication: false,
+      seenId: this.#cluster.clusterId,
+      signal,
+    });
+    return { kind: 'members-changed' };
   }
 
   /** Retries indefinitely. */

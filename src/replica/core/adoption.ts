@@ -3,7 +3,7 @@ import { ConfChangeType, decodeConfChange } from '../../etcd/wire/conf-change.ts
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { message as raftMessage } from '../../etcd/wire/raft-message.ts';
 import { type Entry, EntryType, type Message, MessageType } from '../../etcd/wire/types.ts';
-import { isSyncerTerm } from './terms.ts';
+import { isCopyTerm, isSyncerTerm } from './terms.ts';
 
 /*
  * To adopt a running cluster of n members is to add n + 1 virtual members to it, after which it
@@ -60,8 +60,9 @@ export function virtualVoters(
 
 /** Selects the virtual members that must respond to a real member with this view. */
 export function neutralMembers(plan: AdoptionPlan, view: AdoptionView): readonly bigint[] {
-  const { virtual } = plan;
-  const rank = (id: bigint): number => (virtual.length - virtual.indexOf(id)) % 2;
+  const { real, virtual } = plan;
+  // Counted from the first, so that a process that knows only the remaining members agrees.
+  const rank = (id: bigint): number => (real.length + 1 + virtual.indexOf(id)) % 2;
   const count = quorumOf(view.voters.length) - quorumOf(realVoters(plan, view).length);
   return virtualVoters(plan, view)
     .toSorted((a, b) => rank(a) - rank(b))
@@ -79,6 +80,7 @@ export function neutralMembers(plan: AdoptionPlan, view: AdoptionView): readonly
 export function neutralResponse(received: Message, termLimit: number): Message | undefined {
   const { type, from: to, to: from, term, index, entries, context, logTerm } = received;
   const reply = { from, to, term };
+  if (type !== MessageType.PreVote && isCopyTerm(term)) return undefined;
   switch (type) {
     case MessageType.App:
       return raftMessage({ ...reply, type: MessageType.AppResp, index: index + entries.length });
@@ -91,7 +93,7 @@ export function neutralResponse(received: Message, termLimit: number): Message |
       });
     case MessageType.PreVote:
     case MessageType.Vote: {
-      if (logTerm >= termLimit && isSyncerTerm(logTerm)) return undefined;
+      if (logTerm >= termLimit && (isSyncerTerm(logTerm) || isCopyTerm(logTerm))) return undefined;
       const isPreVote = type === MessageType.PreVote;
       return raftMessage({
         ...reply,

@@ -11,7 +11,7 @@ import { Writer } from '../../etcd/wire/cursor.ts';
  * The minimum number of revisions to skip. A source that failed without warning may have issued
  * this many that were never replicated.
  */
-const MIN_SKIPPED_REVISIONS = 1_000;
+export const MIN_SKIPPED_REVISIONS = 1_000;
 /** The maximum number of revisions to skip. Members apply this many in a few seconds. */
 export const MAX_SKIPPED_REVISIONS = 100_000;
 /** The snapshot that cancels the standby's watches skips this many more (seeding/watch-reset.ts). */
@@ -98,6 +98,10 @@ export function clearNoSpace({ sourceMembers, requestId }: SourceAlarms): readon
     const alarm = new Writer().uintField(1, DEACTIVATE).int64Field(2, id).uintField(3, NO_SPACE);
     return asRoot(ALARM, alarm.finish(), requestId());
   });
+}
+
+export function putAsRoot(key: Uint8Array, value: string, id: bigint): Uint8Array {
+  return asRoot(PUT, new Writer().bytesField(1, key).textField(2, value).finish(), id);
 }
 
 function asRoot(field: number, body: Uint8Array, id: bigint): Uint8Array {

@@ -30,6 +30,8 @@ const LEADERSHIP_JITTER = 2 ** 12;
  * source.
  */
 const TERM_LIMIT = 2 ** 48;
+/** Far above the terms that real members reach by their elections. */
+const COPY_NUMBER = 0xc000;
 
 export function leadershipOf(term: number): number {
   return Math.floor(term / TERMS_PER_LEADERSHIP);
@@ -38,6 +40,23 @@ export function leadershipOf(term: number): number {
 /** False for the terms that real members reach by themselves after a claim or a promotion. */
 export function isSyncerTerm(term: number): boolean {
   return leadershipOf(term) % 2 === 0;
+}
+
+/**
+ * Returns the term in which a real member may copy its log to the others, after etcd-syncer has led
+ * in `term` (../recovery/take-lead.ts). Nothing is ever committed in such a term.
+ */
+export function copyTermAfter(term: number): number {
+  return lastTermOf(term) + 1 + COPY_NUMBER;
+}
+
+export function isCopyTerm(term: number): boolean {
+  return !isSyncerTerm(term) && term % TERMS_PER_LEADERSHIP === COPY_NUMBER;
+}
+
+/** False if a log that ends in this term was last written by the cluster itself. */
+export function isStandbyLog(lastTerm: number): boolean {
+  return isCopyTerm(lastTerm) || (isSyncerTerm(lastTerm) && leadershipOf(lastTerm) > 0);
 }
 
 /** Returns the last term of the leadership that `term` belongs to. */

@@ -19,6 +19,7 @@ import { isMarkedPromoted } from '../records/end-markers.ts';
 import { readRecordedClusters, readRecordSummary } from '../records/leader-record.ts';
 import { readPromotionFacts } from '../records/promotion-facts.ts';
 import type { PlannedCluster, SwitchoverPlan } from '../records/switchover-record.ts';
+import { importPromotionKey } from '../recovery/promotion-key.ts';
 import { virtualPortProblem } from '../switchover/connections.ts';
 import {
   type InstanceSurvey,
@@ -82,7 +83,6 @@ export async function planFailback(
     throw failbackRefused(
       `${dataDir.standby} is missing or corrupt, so the clusters cannot be identified`,
     );
-  const facts = await readPromotionFacts(dataDir);
   using sourcePeers = await openPeerClient(peerFilesOf(config), logger);
   using standbyPeers = await openPeerClient(standbyFilesOf(config), logger);
   const findSource = async (): Promise<ClusterView | undefined> => {
@@ -102,6 +102,11 @@ export async function planFailback(
   const standby = await survey('promoted cluster', recorded.standby, standbyPeers.http, async () =>
     (await discover(standbyPeers.http, config.standbyPeers)).at(0),
   );
+  // The promoted cluster's client ports may have been unreachable at the start.
+  const clientPorts = { members: standby.real, http: standbyPeers.http, peerTls: standbyPeers.tls };
+  if ((await readPromotionFacts(dataDir)).commonRevision === undefined)
+    await importPromotionKey(context, clientPorts, recorded.source);
+  const facts = await readPromotionFacts(dataDir);
   const sourcePorts = new PeerPorts(sourcePeers.http, recorded.source, logger);
   const leftovers = await findLeftovers(sourcePorts, source, interrupted?.source.virtual ?? []);
   const virtual = withLeftovers(
@@ -198,7 +203,7 @@ async function survey(
   return { clusterId, members, real: members.filter(isReal), problems };
 }
 
-/** @param recordedLearner under --ha, it may be at another instance's URLs */
+/** @param recordedLearner it may be at another host's URLs; 0 if its data directory is lost */
 function plannedCluster(
   config: Config,
   { clusterId, members, real }: Survey,
@@ -207,7 +212,9 @@ function plannedCluster(
 ): PlannedCluster {
   const peerUrls = advertiseUrls(config);
   const learners = members.filter(({ isLearner }) => isLearner);
-  const own = ownMember(learners, peerUrls) ?? learners.find(({ id }) => id === recordedLearner);
+  const isRecorded = ({ id, clientUrls }: Member): boolean =>
+    recordedLearner === 0n ? clientUrls.length === 0 : id === recordedLearner;
+  const own = ownMember(learners, peerUrls) ?? learners.find(isRecorded);
   const id = own?.id ?? newMemberId();
   const learner = { id, name: '', peerUrls, clientUrls: [], isLearner: true };
   return { clusterId, real, virtual, learner };

@@ -9,6 +9,7 @@ import { saveOldSource } from '../../mirror/old-source/save.ts';
 import type { SavedData } from '../../server/status/switchover-status.ts';
 import type { ClientPort } from '../peer/client-ports.ts';
 import type { PlannedCluster } from '../records/switchover-record.ts';
+import { deletePromotionKey } from '../recovery/promotion-key.ts';
 import { nextLearnerProblem } from './next-learner.ts';
 import type { FencedMember } from './old-source.ts';
 import { readPromoted, seedingProblems } from './promoted.ts';
@@ -51,5 +52,6 @@ export async function saveFencedSource(context: Context, options: SaveOptions): 
   if (problems.length > 0) throw new SyncerError('FAILBACK_FAILED', problems.join('; '));
   const problem = await nextLearnerProblem(context, { cluster, leader: state.leader, signal });
   if (problem !== undefined) throw new SyncerError('FAILBACK_FAILED', problem);
+  await orAborted(deletePromotionKey(promoted, context.config), signal);
   return saved;
 }

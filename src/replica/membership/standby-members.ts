@@ -6,6 +6,7 @@ import { requestId } from '../../sources/raft/request-id.ts';
 import { type ClusterView, fetchMembers } from '../../transport/discovery.ts';
 import { formatId, type PeerHttp } from '../../transport/peer-http.ts';
 import { hasPublished, withAttributes } from '../cluster/attributes.ts';
+import { standbyOnlyMarkIn } from '../cluster/promotion-mark.ts';
 import {
   classifyMembers,
   hasSameMembers,
@@ -35,6 +36,8 @@ export interface StandbyMembersOptions {
   readonly inject: (data: Uint8Array) => void;
   /** Appends the removal of a learner. The members ignore it if they do not list that learner. */
   readonly removeLearner: (id: bigint) => void;
+  /** Called when a member lists the mark of `promote --standby-only`. */
+  readonly onPromoting: () => void;
 }
 
 /** The list that one real member serves. */
@@ -76,8 +79,13 @@ export class StandbyMembers {
 
   /** Returns the list to store in a snapshot, with current attributes. Never rejects. */
   async forSnapshot(): Promise<readonly Member[]> {
-    await this.#read(this.#real.filter(({ id }) => this.#options.isConnected(id)));
+    await this.refresh();
     return this.#named;
+  }
+
+  /** Reads the connected members' lists now. Never rejects. */
+  async refresh(): Promise<void> {
+    await this.#read(this.#real.filter(({ id }) => this.#options.isConnected(id)));
   }
 
   /**
@@ -121,6 +129,7 @@ export class StandbyMembers {
     const results = await Promise.allSettled(members.map(read));
     const views = results.flatMap(result => (result.status === 'fulfilled' ? [result.value] : []));
     const same = views.filter(({ clusterId }) => clusterId === cluster.clusterId);
+    if (same.some(view => standbyOnlyMarkIn(view.members))) this.#options.onPromoting();
     const own = same.flatMap(view => view.members.filter(({ id }) => id === view.at.id));
     this.#real = withAttributes(this.#real, [...own, ...same.flatMap(view => view.members)]);
     return views;

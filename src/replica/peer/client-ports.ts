@@ -124,7 +124,8 @@ export class ClientPorts implements Disposable {
     // Do not send a password in clear text if TLS protects it at the source.
     const isDowngrade = !isSecure(url) && config.sourceEndpoints.some(isSecure);
     const anonymous = { user: undefined, password: undefined };
-    const login = isDowngrade ? anonymous : loadLogin('source', config, environment);
+    const side = config.sourceUser === undefined ? 'dest' : 'source';
+    const login = isDowngrade ? anonymous : loadLogin(side, config, environment);
     return new EtcdClient({ endpoints: [url], tls, sharesTls: true, ...login });
   }
 }

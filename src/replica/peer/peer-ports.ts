@@ -6,6 +6,8 @@ import { type ClusterView, fetchMembers } from '../../transport/discovery.ts';
 import { formatId, type PeerHttp, peerHeaders, peerUrl } from '../../transport/peer-http.ts';
 import { PEER_VERSION, postMessage, proposalTo } from '../../transport/post-message.ts';
 
+const HASH_TIMEOUT_MS = 120_000;
+
 /**
  * Requests to the peer ports of one cluster's members. They need neither a login nor a membership
  * in that cluster. Failures are thrown as PEER_* or TLS_*.
@@ -30,10 +32,26 @@ export class PeerPorts {
     throw new SyncerError('PEER_CLUSTER_MISMATCH', text);
   }
 
-  /** A member refuses the stream of a removed ID with 410. Without X-Raft-To, it opens none. */
   async hasRemoved(member: Member, id: bigint): Promise<boolean> {
-    const url = await this.#url(member, `/raft/stream/message/${formatId(id)}`);
-    return (await this.http.get(url, this.#headers(id))).status === 410;
+    return (await this.#probeStream(member, id)).status === 410;
+  }
+
+  /** Rejects unless the server at the member's address is of this cluster, and lists `id`. */
+  async requirePeer(member: Member, id: bigint): Promise<void> {
+    const { status, body } = await this.#probeStream(member, id);
+    if (!body.includes('to field mismatch'))
+      throw new SyncerError('PEER_UNREACHABLE', `${member.peerUrls} returned status ${status}`);
+  }
+
+  /** The member hashes all its keys to answer this. */
+  async revisionAt(member: Member, signal: AbortSignal): Promise<number> {
+    const url = await this.#url(member, '/members/hashkv');
+    const timeout = { limitMs: HASH_TIMEOUT_MS, signal };
+    const request = Buffer.from('{"revision":0}');
+    const { status, body } = await this.http.get(url, this.#headers(0n), request, timeout);
+    const revision = /"revision":(\d{1,15})\b/.exec(body.toString())?.[1];
+    if (status === 200 && revision !== undefined) return Number(revision);
+    throw new SyncerError('PEER_UNREACHABLE', `${url} returned status ${status} and no revision`);
   }
 
   /**
@@ -64,6 +82,12 @@ export class PeerPorts {
     await this.#post(member, message).catch((error: unknown) => {
       this.#logger.debug({ reason: errorText(error) }, 'could not post a raft message');
     });
+  }
+
+  /** Without X-Raft-To, a member opens no stream. It refuses a removed ID with 410. */
+  async #probeStream(member: Member, id: bigint): ReturnType<PeerHttp['get']> {
+    const url = await this.#url(member, `/raft/stream/message/${formatId(id)}`);
+    return await this.http.get(url, this.#headers(id));
   }
 
   async #post(member: Member, message: Message): Promise<void> {

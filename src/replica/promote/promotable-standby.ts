@@ -254,7 +254,8 @@ export class PromotableStandby implements Promotable {
       const what = 'skip revisions';
       const read = (): Promise<number> =>
         retry(() => this.standbyRevision(), { logger, signal: until, what });
-      if (this.#needsMark) {
+      // After a failover, the mark also shows that the revision may no longer be the source's.
+      if (this.#needsMark || node.leader.revisionsToSkip > 0) {
         await node.promotion.commitFirst(
           () => encodePromotionMark(cluster, learner.clusterId),
           until,

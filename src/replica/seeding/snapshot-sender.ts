@@ -59,7 +59,7 @@ export class SnapshotSender {
     const { members, position, clusterVersion } = identity;
     const bytes = await this.#rewriteOnce(snapshot, identity);
     const voters = members.map(({ id }) => id);
-    const store = encodeV2Store(members, clusterVersion);
+    const store = encodeV2Store(members, clusterVersion, identity.removed);
     const startedMs = performance.now();
     const onProgress = (sentBytes: number): void => {
       const seconds = (performance.now() - startedMs) / 1_000;

@@ -10,6 +10,8 @@ import type { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 /** The standby's metadata, which replaces the source's in a snapshot. */
 export interface StandbyIdentity {
   readonly members: readonly Member[];
+  /** The IDs that the standby has removed, if the snapshot is its own. */
+  readonly removed?: readonly bigint[];
   /** As major.minor.0. */
   readonly clusterVersion: string;
   /** The snapshot's position in the standby's log. */
@@ -32,10 +34,11 @@ export async function writeStandbyDatabase(
   identity: StandbyIdentity,
   signal: AbortSignal,
 ): Promise<number> {
+  const { removed = [] } = identity;
   const database = new DatabaseWriter(handle);
   const changed = new Map<ByteString, readonly Element[]>([
     [BucketName.Members, memberElements(identity.members)],
-    [BucketName.MembersRemoved, []],
+    [BucketName.MembersRemoved, sorted(removed.map(id => textElement(id.toString(16), 'removed')))],
     [BucketName.Cluster, [textElement('clusterVersion', identity.clusterVersion)]],
     [BucketName.Meta, await metaElements(snapshot, identity)],
   ]);

@@ -15,16 +15,23 @@ interface V2Node {
 
 /** Go's zero time, which means no expiry. */
 const NEVER = '0001-01-01T00:00:00Z';
+const REMOVED = '/0/removed_members';
 
 /**
  * Encodes the v2 store that accompanies every MsgSnap. etcd 3.4 and 3.5 restore the members and the
  * cluster version from it, and later versions compare it with their own. The inverse is
  * `decodeV2Members`.
  */
-export function encodeV2Store(members: readonly Member[], clusterVersion: string): string {
+export function encodeV2Store(
+  members: readonly Member[],
+  clusterVersion: string,
+  removed: readonly bigint[] = [],
+): string {
   const listed = members.map(member => [member.id.toString(16), memberNode(member)] as const);
+  const former = removed.map(id => id.toString(16)).map(id => [id, leaf(`${REMOVED}/${id}`, '')]);
   const cluster = directory('/0', {
     members: directory('/0/members', Object.fromEntries(listed)),
+    ...(former.length > 0 && { removed_members: directory(REMOVED, Object.fromEntries(former)) }),
     version: leaf('/0/version', clusterVersion),
   });
   const root = directory('/', { 0: cluster, 1: directory('/1', {}) });

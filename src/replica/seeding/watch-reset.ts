@@ -97,12 +97,18 @@ export class WatchReset {
   }
 
   /** Sends the saved snapshot to a member. `resetIndexAfter` gives the position's index. */
-  async send(to: Member, position: Position, term: number): Promise<void> {
+  async send(
+    to: Member,
+    position: Position,
+    term: number,
+    members?: readonly Member[],
+  ): Promise<void> {
     const { file, sender, clusterVersion } = this.#options;
     await using snapshot = await SnapshotFile.open(file, 'known');
     const { membership, revision } = snapshot.meta;
     const identity = {
-      members: [...membership.members.values()],
+      members: members ?? [...membership.members.values()],
+      removed: [...membership.removed],
       clusterVersion: membership.clusterVersion || clusterVersion(),
       position,
       compactedAt: revision + RESET_REVISIONS,

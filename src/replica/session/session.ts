@@ -13,6 +13,7 @@ import { SourceLink } from '../../sources/raft/source-link.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import { PeerHttp, peerHeaders } from '../../transport/peer-http.ts';
+import { promotedElsewhere } from '../cluster/promotion-mark.ts';
 import {
   isVirtual,
   requireDistinctIdSuffixes,
@@ -509,6 +510,7 @@ export class ReplicaSession {
       isConnected: member => this.standby.links.get(member)?.isConnected === true,
       inject: data => (this.hasEndedReplication ? undefined : this.node.add(data)),
       removeLearner: id => this.node.removeLearner(id),
+      onPromoting: () => this.#fail(promotedElsewhere()),
     });
   }
 
@@ -563,7 +565,8 @@ export class ReplicaSession {
         isAwaited: request => this.forwarders.some(member => isRequestOf(request, member)),
       }),
       isSourceLost: () => this.isSourceLost,
-      highestRevision: () => this.hashes.highestRevision(),
+      // A standby that is being promoted is ahead too, and must end the session as such.
+      highestRevision: () => this.hashes.highestRevision().finally(() => this.members.refresh()),
       versionOf: member => this.standby.versions.versionOf(member),
       savedRevision: config.dataDir.standbySaved,
       logger,

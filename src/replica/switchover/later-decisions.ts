@@ -3,9 +3,13 @@ import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { TlsFiles } from '../../base/tls/tls.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
+import { pause } from '../../base/util/pause.ts';
 import type { Context } from '../../config/context.ts';
 import { peerFilesOf, standbyFilesOf } from '../../config/load.ts';
-import { PROMOTING_SUFFIX } from '../cluster/standby-cluster.ts';
+import { hasPublished } from '../cluster/attributes.ts';
+import { hasPromotionMark, standbyOnlyMarkIn } from '../cluster/promotion-mark.ts';
+import { quorumOf } from '../core/adoption.ts';
+import { CONFIRM_MS } from '../membership/standby-members.ts';
 import { openPeerClient } from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
 import { isMarkedPromoted } from '../records/end-markers.ts';
@@ -20,6 +24,7 @@ import type { PlannedCluster, SwitchoverPlan } from '../records/switchover-recor
 
 /** Short, because clients may be waiting, and the cluster may be gone for good. */
 const TIMEOUT_MS = 1_000;
+const POLL_MS = 500;
 
 /** True if a promotion of the standby has begun, in any process or by hand. */
 export async function isStandbyPromoted(
@@ -29,46 +34,85 @@ export async function isStandbyPromoted(
   const { dataDir } = config;
   if (await isMarkedPromoted(dataDir)) return true;
   if ((await readRecordSummary(dataDir.standby))?.hasEndedReplication === true) return true;
-  return await isIndependent(standby, standbyFilesOf(config), logger);
+  const lists = await readLists(standby, standbyFilesOf(config), logger);
+  return lists.some(voters => isIndependent(standby, voters));
 }
 
-/** Throws SWITCHOVER_FAILED if the fenced source has been made a primary again. */
-export async function requireSourceFenced(
+/**
+ * Waits while `promote --standby-only` works on either cluster. Returns true if the standby then has
+ * no virtual members.
+ */
+export async function awaitOtherPromotion(
   { config, logger }: Context,
-  { source }: SwitchoverPlan,
-): Promise<void> {
-  if (!(await isIndependent(source, peerFilesOf(config), logger))) return;
-  throw new SyncerError(
-    'SWITCHOVER_FAILED',
-    'the source has lost its virtual members since the switchover was interrupted, so promoting the standby would create a second primary: stop the standby, and set up a new one with an empty --data-dir',
-  );
+  { source, standby }: SwitchoverPlan,
+  signal: AbortSignal,
+): Promise<boolean> {
+  for (; ; await pause(POLL_MS, signal)) {
+    const [atSource, atStandby] = await Promise.all([
+      readLists(source, peerFilesOf(config), logger),
+      readLists(standby, standbyFilesOf(config), logger),
+    ]);
+    if (standbyOnlyMarkIn([...atSource, ...atStandby].flat()) === undefined)
+      return atStandby.some(voters => countVirtual(standby, voters) === 0);
+  }
 }
 
-/** True if any member's list lets the real members elect a leader, or is about to. */
-async function isIndependent(
+/**
+ * Returns true if the fenced source has been made a primary again, and the standby can stay its
+ * standby. If both are primaries already, the switchover completes, so that a failback can follow.
+ * Throws SWITCHOVER_FAILED if the standby is in between.
+ */
+export async function isSourceRevived(
+  { config, logger }: Context,
+  { source, standby }: SwitchoverPlan,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const atSource = await readLists(source, peerFilesOf(config), logger);
+  if (!atSource.some(voters => isIndependent(source, voters))) return false;
+  // A member that has just started serves old lists.
+  await pause(CONFIRM_MS, signal);
+  const later = await readLists(source, peerFilesOf(config), logger);
+  if (later.length > 0 && !later.some(voters => isIndependent(source, voters))) return false;
+  for (; ; await pause(POLL_MS, signal)) {
+    const lists = await readLists(standby, standbyFilesOf(config), logger);
+    if (lists.some(voters => countVirtual(standby, voters) === 0)) return false;
+    if (lists.some(voters => isIndependent(standby, voters))) throw halfPromoted();
+    if (lists.length >= quorumOf(standby.real.length)) return true;
+  }
+}
+
+function halfPromoted(): SyncerError {
+  const text =
+    'the source has been promoted since the switchover was interrupted, so promoting the standby would create a second primary. Keep clients away from the standby, finish its promotion with `etcd-syncer promote --accept-loss --standby-only`, start etcd-syncer, and run `etcd-syncer failback` to overwrite it';
+  return new SyncerError('SWITCHOVER_FAILED', text);
+}
+
+/** True if the list lets the real members elect a leader, or is about to. */
+function isIndependent(cluster: PlannedCluster, voters: readonly Member[]): boolean {
+  return 2 * countVirtual(cluster, voters) <= voters.length || hasPromotionMark(voters);
+}
+
+function countVirtual({ real }: PlannedCluster, voters: readonly Member[]): number {
+  return voters.filter(each => !(hasPublished(each) || real.some(({ id }) => id === each.id)))
+    .length;
+}
+
+/** Returns the voters that each responding member lists. */
+async function readLists(
   { clusterId, real }: PlannedCluster,
   files: TlsFiles,
   logger: Logger,
-): Promise<boolean> {
+): Promise<(readonly Member[])[]> {
   using client = await openPeerClient(files, logger);
   const ports = new PeerPorts(client.http, clusterId, logger);
   const timeout = AbortSignal.timeout(TIMEOUT_MS);
-  const isIndependentAt = async (member: Member): Promise<boolean> => {
+  const read = async (member: Member): Promise<readonly Member[] | undefined> => {
     try {
-      const voters = (await orAborted(ports.listAt(member), timeout)).filter(
-        each => !each.isLearner,
-      );
-      const started = voters.filter(
-        ({ id, clientUrls }) => clientUrls.length > 0 || real.some(known => known.id === id),
-      );
-      return (
-        2 * started.length > voters.length ||
-        voters.some(({ name }) => name.endsWith(PROMOTING_SUFFIX))
-      );
+      return (await orAborted(ports.listAt(member), timeout)).filter(each => !each.isLearner);
     } catch (error) {
       logger.debug({ reason: errorText(error) }, 'could not read the member list');
-      return false;
+      return undefined;
     }
   };
-  return (await Promise.all(real.map(isIndependentAt))).includes(true);
+  return (await Promise.all(real.map(read))).filter(voters => voters !== undefined);
 }

@@ -1,5 +1,5 @@
 import { mkdir } from 'node:fs/promises';
-import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Position } from '../../base/model/position.ts';
 import { pause, withTimeout } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
@@ -23,7 +23,7 @@ import type { ReportedOperation } from '../operation/attempt.ts';
 import type { Handover, OpenSession, OperationHost } from '../operation/host.ts';
 import type { PeerClient } from '../peer/peer-client.ts';
 import { markStandbyPromoted } from '../records/end-markers.ts';
-import { readRecordSummary, writeRecord } from '../records/leader-record.ts';
+import { dropPromotion, readRecordSummary, writeRecord } from '../records/leader-record.ts';
 import {
   idOf,
   type PlannedCluster,
@@ -32,7 +32,7 @@ import {
 } from '../records/switchover-record.ts';
 import type { ReplicaSession } from '../session/session.ts';
 import { Fencer } from './fencer.ts';
-import { requireSourceFenced } from './later-decisions.ts';
+import { awaitOtherPromotion, isSourceRevived } from './later-decisions.ts';
 import { openNextSource } from './next-source.ts';
 import { ensurePlannedLearner } from './planned-learner.ts';
 
@@ -128,6 +128,10 @@ export class SwitchoverSteps implements ReportedOperation<SwitchoverStep> {
   /** Makes the claim succeed without the source. The operator vouches that it is down. */
   force(): void {
     this.#isForced = true;
+  }
+
+  async open(): Promise<void> {
+    if (this.#foundCut !== undefined) await this.#awaitOtherPromotion();
   }
 
   async record(step: SwitchoverProgress['step']): Promise<void> {
@@ -234,23 +238,40 @@ export class SwitchoverSteps implements ReportedOperation<SwitchoverStep> {
   }
 
   /** Promotes the standby, and follows it from the cut. */
-  async #promote(cut: Cut): Promise<undefined> {
-    const { plan, signal } = this.#options;
-    const { config, logger } = this.#context;
+  async #promote(cut: Cut): Promise<'refused' | undefined> {
+    const { plan, interrupted, signal } = this.#options;
+    const { dataDir } = this.#context.config;
     this.waitingFor = () => "a majority of the standby's members to elect a leader";
-    if (this.#options.interrupted) await requireSourceFenced(this.#context, plan);
+    if (interrupted && (await isSourceRevived(this.#context, plan, signal))) {
+      await dropPromotion(dataDir.standby);
+      return 'refused';
+    }
     if (this.#nextPurpose === 'claim') this.#sourceReady.abort();
-    const live = this.#host.sessionIn('current');
+    await this.#promoteStandby(this.#host.sessionIn('current'), cut);
+    await ensurePlannedLearner(this.#context, plan.standby, signal);
+    await markStandbyPromoted(dataDir);
+    return undefined;
+  }
+
+  /** A session ends if another process is promoting the standby too. */
+  async #promoteStandby(live: OpenSession | undefined, cut: Cut): Promise<void> {
+    const { config, logger } = this.#context;
     try {
       await this.#transferLeadership(live ?? (await this.#offlineSession()), cut);
     } catch (error) {
-      // Under --ha, a live session ends if another instance is promoting the standby too.
-      if (!config.ha || live === undefined || signal.aborted) throw error;
+      if (this.#options.signal.aborted) throw error;
+      const { code } = toSyncerError(error);
+      const isOvertaken = code === 'STANDBY_LED' || code === 'STANDBY_REMOVED';
+      if (isOvertaken && (await this.#awaitOtherPromotion())) return;
+      if (!(isOvertaken || (config.ha && live !== undefined))) throw error;
       logger.warn({ reason: errorText(error) }, 'resuming the promotion in a new session');
-      await this.#transferLeadership(await this.#offlineSession(), cut);
+      await this.#promoteStandby(undefined, cut);
     }
-    await ensurePlannedLearner(this.#context, plan.standby, signal);
-    await markStandbyPromoted(config.dataDir);
+  }
+
+  #awaitOtherPromotion(): Promise<boolean> {
+    this.waitingFor = () => '`etcd-syncer promote --standby-only` to finish';
+    return awaitOtherPromotion(this.#context, this.plan, this.#options.signal);
   }
 
   /** Lifts the fence, and removes the virtual members from the source. */

@@ -10,7 +10,7 @@ interface Report {
 }
 
 /**
- * failover.md, "The source is dead". Starts or resumes the failover away from the abandoned site.
+ * The checklist in failover.md. Starts or resumes the failover away from the abandoned site.
  * It must succeed, unless a disk was lost too or a switchover has passed its point of no return.
  */
 export async function failOver(world: World, phase?: string): Promise<void> {

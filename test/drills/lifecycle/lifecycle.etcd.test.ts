@@ -4,7 +4,7 @@ import { generateLife } from './generate.ts';
 import { runLife } from './run.ts';
 
 /** A new row in the tables changes every seed's steps. Then choose one with these operations again. */
-const SEED = 557;
+const SEED = 17_594;
 const OPERATIONS = ['failover', 'failback', 'switchover'];
 
 test('a pair keeps its writes through a short life', { timeout: 600_000 }, async () => {

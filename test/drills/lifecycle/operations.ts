@@ -1,5 +1,6 @@
 import { type Action, isReplica, POSITIONS, ROLES } from './action.ts';
 import { attempt, insist } from './commands.ts';
+import { RELEASE, STANDBY_ONLY } from './disasters.ts';
 import { failOver, switchClients } from './failover.ts';
 import type { Step } from './life.ts';
 import { replaceMember, reverseMirror, stop } from './procedures.ts';
@@ -11,7 +12,7 @@ export const OPERATIONS: readonly Action[] = [
     name: 'switchover',
     weight: 10,
     phases: ['adopting', 'fencing', 'fencing', 'claiming', 'promoting'],
-    responses: ['abort', 'failover'],
+    responses: ['abort', 'failover', 'release'],
     from: 'replicating',
     appliesTo: isReplica,
     isPossible: world => !world.isPromoted && hasInstance(world),
@@ -46,6 +47,8 @@ export const OPERATIONS: readonly Action[] = [
       await failOver(world, phase);
     },
   },
+  STANDBY_ONLY,
+  RELEASE,
   {
     name: 'promote',
     weight: 1,

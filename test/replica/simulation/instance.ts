@@ -1,6 +1,6 @@
 import { basename } from 'node:path';
 import { inspect } from 'node:util';
-import { toSyncerError } from '../../../src/base/errors/errors.ts';
+import { type SyncerError, toSyncerError } from '../../../src/base/errors/errors.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
 import { ReplicaMode } from '../../../src/replica/replica-mode.ts';
 import { Server } from '../../../src/server/server.ts';
@@ -38,6 +38,8 @@ function parseRecord(contents: Buffer): StoredRecord {
 export class Instance extends Host {
   /** --after-promote, for the next start. */
   afterPromote = true;
+  /** Why it last exited, until the operator has acted on that. */
+  exitError: SyncerError | undefined;
   readonly #world: World;
   readonly #flags: GivenFlags;
   #server: Server | undefined;
@@ -122,6 +124,7 @@ export class Instance extends Host {
     const error = await this.#server.run().then(() => undefined, toSyncerError);
     this.after(0, () => {
       this.#world.note(`exit with ${error?.code ?? 0}`, this, error?.message);
+      this.exitError = error;
       this.#world.invariants.exited(this, error, this.#isStopping);
       this.crash();
     });

@@ -1,5 +1,6 @@
 import type { SyncerError } from '../../../src/base/errors/errors.ts';
 import type { Entry } from '../../../src/etcd/wire/types.ts';
+import { MIN_SKIPPED_REVISIONS } from '../../../src/replica/core/skip-revisions.ts';
 import { type AppliedState, type Write, writesOf } from './etcd/applied-state.ts';
 import type { ModelMember } from './etcd/member.ts';
 import { DATA_DIR, type Instance } from './instance.ts';
@@ -22,6 +23,11 @@ interface Failover {
   readonly laterWrites: Set<string>;
   /** True once a failback has passed its point of no return. */
   isFenced: boolean;
+}
+
+/** The error asks the operator to finish the promotion that a switchover had begun. */
+export function isHalfPromoted(error: SyncerError | undefined): boolean {
+  return error?.code === 'SWITCHOVER_FAILED' && error.message.includes('--standby-only');
 }
 
 /** The safety properties. Each method throws if one is violated. `RaftLog` checks etcd's panics. */
@@ -54,7 +60,7 @@ export class Invariants {
     });
   }
 
-  promotionRequested(instance: Instance, oldSource: Cluster): void {
+  promotionRequested(instance: Host, oldSource: Cluster): void {
     const requestedAt = new Set([instance, ...(this.#failover?.requestedAt ?? [])]);
     this.#failover = { oldSource, requestedAt, laterWrites: new Set(), isFenced: false };
     this.allowsSnapshots = true;
@@ -114,8 +120,11 @@ export class Invariants {
     if (known === undefined) entries.set(entry.index, entry);
     else if (known.term !== entry.term || Buffer.compare(known.data, entry.data) !== 0)
       throw new Error(`a committed entry was replaced: ${name} applied another at ${entry.index}`);
-    if (state.lastWrite && state.lastWrite !== before.lastWrite)
-      this.#appliedWrite(member, state.lastWrite);
+    if (state.lastWrite === undefined || state.lastWrite === before.lastWrite) return;
+    this.#appliedWrite(member, state.lastWrite);
+    const { commonRevision = 0 } = JSON.parse(state.promotionKey ?? '{}');
+    if (commonRevision > 0 && state.revision <= commonRevision + MIN_SKIPPED_REVISIONS)
+      throw new Error(`${name} applied a write before the revisions were skipped`);
   }
 
   snapshotNeeded({ name }: Host): void {
@@ -126,6 +135,7 @@ export class Invariants {
     // See "With several instances" in docs/switchover.md.
     const lacksEntries = error?.code === 'SWITCHOVER_UNDER_WAY' && /lacks/.test(error.message);
     if (lacksEntries && this.#world.instances.length > 1) return;
+    if (isHalfPromoted(error) && this.#failover !== undefined) return;
     if (error === undefined ? isRequested : this.allowsRefusals && error.code !== 'INTERNAL')
       return;
     throw new Error(`${name} exited with ${error?.code}: ${error?.message}`, { cause: error });

@@ -3,6 +3,8 @@ import { call } from '../../../src/base/http/client.ts';
 import { ADMIN_TOKEN } from './edge/unused.ts';
 import { writesOf } from './etcd/applied-state.ts';
 import { type Instance, recordOn } from './instance.ts';
+import { isHalfPromoted } from './invariants.ts';
+import { insist, STANDBY_ONLY } from './recovery.ts';
 import type { Cluster, World } from './world.ts';
 
 const REQUEST_TIMEOUT_MS = 20_000;
@@ -69,6 +71,7 @@ export class Operator {
     const isHealthy = (): boolean => this.#findProblem() === undefined;
     for (const deadlineMs = world.now + timeoutMs; world.now < deadlineMs; ) {
       this.#stopInstanceWithoutSnapshot();
+      await this.#finishHalfPromotion();
       await this.#failBackIfPromoted();
       if (!((await world.until(isHealthy, RETRY_MS)) && (await this.#probe()) && isHealthy()))
         continue;
@@ -88,6 +91,14 @@ export class Operator {
       this.#world.note('stopped for lack of the snapshot', instance);
       instance.crash();
       console.after(5_000, () => instance.isUp || instance.start());
+    }
+  }
+
+  async #finishHalfPromotion(): Promise<void> {
+    const world = this.#world;
+    for (const instance of world.instances.filter(({ exitError }) => isHalfPromoted(exitError))) {
+      instance.exitError = undefined;
+      if (this.isBusy) await insist(world, STANDBY_ONLY, world.otherThan(this.#sourceOf(instance)));
     }
   }
 

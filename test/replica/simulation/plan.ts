@@ -24,6 +24,9 @@ export const OPERATIONS = [
   [1, 'aborted failback'],
   [1, 'failover during a switchover'],
   [3, 'takeover'],
+  [3, 'standby-only promotion'],
+  [1, 'standby-only promotion during a switchover'],
+  [3, 'release'],
 ] as const;
 export type Operation = (typeof OPERATIONS)[number][1];
 

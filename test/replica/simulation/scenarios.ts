@@ -3,6 +3,7 @@ import { Faults } from './faults.ts';
 import { type Instance, recordOn } from './instance.ts';
 import { Operator } from './operator.ts';
 import { crashPointsOf, OPERATIONS } from './plan.ts';
+import { insist, RELEASE, STANDBY_ONLY } from './recovery.ts';
 import { BEGIN } from './schedule.ts';
 import type { World } from './world.ts';
 
@@ -34,6 +35,51 @@ export const SCENARIOS = {
         await operator.converge();
       }
     }
+  },
+
+  'standby-only-killed': async (world: World): Promise<void> => {
+    const { operator, active } = await setUp(world, 1, 1, 3);
+    const [source, standby] = world.clusters;
+    Object.assign(standby, { hasWatches: true });
+    world.console.every(100, () => void world.write(world.dice.pick(standby.members)));
+    world.invariants.promotionRequested(world.console, source);
+    active.crash();
+    // A run dies before each mark, and the next one just after it. The instance returns in between.
+    world.listeners.add((event, host) => {
+      const delayMs = event.startsWith('marks') ? [0, 40][world.countOf(event) - 1] : undefined;
+      if (delayMs !== undefined) world.console.after(delayMs, () => host.crash());
+      if (event === 'marks resetting' && !active.isUp) active.start();
+    });
+    assert.equal(await insist(world, STANDBY_ONLY, standby), 'done');
+    await operator.converge();
+    assert(world.invariants.primary === standby, 'the instance has undone the promotion');
+  },
+
+  'release-before-claim': async (world: World): Promise<void> => {
+    const { operator, active } = await setUp(world, 1, 3);
+    const [source] = world.clusters;
+    world.once('after switchover claiming', active, () => active.crash());
+    await operator.switchOver();
+    await waitFor(world, 'the fence', () => !active.isUp);
+    const outcomes = await Promise.all([0, 1].map(() => insist(world, RELEASE, source)));
+    assert.deepEqual(outcomes, ['done', 'done']);
+    active.start();
+    await operator.converge();
+    assert(world.invariants.primary === source, 'the switchover has undone the release');
+  },
+
+  'release-after-claim': async (world: World): Promise<void> => {
+    const { operator, active } = await setUp(world, 1, 3);
+    const [source, standby] = world.clusters;
+    world.once('after switchover promoting', active, () => active.crash());
+    await operator.switchOver();
+    await waitFor(world, 'the claim', () => !active.isUp);
+    assert.equal(await insist(world, RELEASE, source), 'RELEASE_REFUSED');
+    Object.assign(source, { hasWatches: true });
+    assert.equal(await insist(world, STANDBY_ONLY, source), 'done');
+    active.start();
+    await operator.converge();
+    assert(world.invariants.primary !== standby, 'the switchover has undone the promotion');
   },
 
   'thaw-after-switchover': async (world: World): Promise<void> => {
@@ -303,9 +349,14 @@ interface Pair {
   readonly passive: Instance;
 }
 
-async function setUp(world: World, instances: 1 | 2, sourceSize = 1): Promise<Pair> {
+async function setUp(
+  world: World,
+  instances: 1 | 2,
+  sourceSize = 1,
+  standbySize = 1,
+): Promise<Pair> {
   const operator = new Operator(world);
-  world.populate({ sourceSize, standbySize: 1, instances });
+  world.populate({ sourceSize, standbySize, instances });
   await operator.converge();
   const { active } = operator;
   return { operator, active, passive: world.instances.find(each => each !== active) ?? active };

@@ -3,10 +3,12 @@ import { Faults } from './faults.ts';
 import { Instance } from './instance.ts';
 import { Operator } from './operator.ts';
 import { type Copy, drawPlan, type Operation } from './plan.ts';
-import type { World } from './world.ts';
+import { RELEASE, runDisturbed, STANDBY_ONLY } from './recovery.ts';
+import type { Cluster, World } from './world.ts';
 
 /** How long an operation may take before the faults are stopped. */
 const OPERATION_MS = 15_000;
+const STEPS = ['adopting', 'fencing', 'claiming', 'promoting'];
 
 interface Stage {
   readonly world: World;
@@ -31,6 +33,18 @@ export const BEGIN: Readonly<Record<Operation, (stage: Stage) => Promise<void>>>
     await stage.world.sleep(stage.world.dice.roll(300));
     await failOver(stage, true);
   },
+  'standby-only promotion': promoteStandbyOnly,
+  'standby-only promotion during a switchover': async (stage: Stage): Promise<void> => {
+    await switchOverUpTo(stage, stage.world.dice.pick(STEPS));
+    await promoteStandbyOnly(stage);
+  },
+  release: async (stage: Stage): Promise<void> => {
+    const { world } = stage;
+    const { primary } = world.invariants;
+    await switchOverUpTo(stage, world.dice.pick(STEPS));
+    loseInstances(stage, primary);
+    await runDisturbed(world, RELEASE, primary);
+  },
   takeover: async ({ world, operator, faults }: Stage): Promise<void> => {
     const fault = world.dice.pick(['kill', 'power loss', 'stop', 'freeze'] as const);
     faults.disable(operator.active, fault, 1_500 + world.dice.roll(3_000));
@@ -38,9 +52,9 @@ export const BEGIN: Readonly<Record<Operation, (stage: Stage) => Promise<void>>>
 };
 
 /** Runs up to three operations under faults, and requires convergence once the faults stop. */
-export async function randomSchedule(world: World): Promise<void> {
+export async function randomSchedule(world: World, only?: Operation): Promise<void> {
   const { dice, network, invariants } = world;
-  const plan = drawPlan(dice);
+  const plan = { ...drawPlan(dice), ...(only && { operations: [only], copy: undefined }) };
   const operator = new Operator(world);
   world.populate(plan);
   await operator.converge();
@@ -93,6 +107,42 @@ async function switchOver({ world, operator }: Stage): Promise<void> {
   for (let attempt = 0; attempt < 3 && !(await operator.switchOver()); attempt += 1)
     await world.sleep(300);
   await world.until(() => operator.isBusy, 100);
+}
+
+/** Returns at a random moment of the step, or when the switchover has ended without it. */
+async function switchOverUpTo(stage: Stage, step: string): Promise<void> {
+  const { world, operator } = stage;
+  const count = (): number => world.countOf(`after switchover ${step}`);
+  const before = count();
+  await switchOver(stage);
+  await world.until(() => count() > before || !operator.isBusy, 5_000, 5);
+  await world.sleep(world.dice.roll(world.dice.pick([10, 60, 300])));
+}
+
+/** A cluster loses every instance. They return during or after the operator's response. */
+function loseInstances({ world, faults }: Stage, { members }: Cluster): number {
+  const { dice, network, instances } = world;
+  const outageMs = dice.pick([500, 2_000, 10_000]) + dice.roll(3_000);
+  const fault = dice.pick(['kill', 'power loss', 'freeze', 'partition'] as const);
+  if (fault === 'partition') network.partition(members, instances, outageMs);
+  else for (const instance of instances) faults.disable(instance, fault, outageMs);
+  return outageMs;
+}
+
+async function promoteStandbyOnly(stage: Stage): Promise<void> {
+  const { world, faults, operator } = stage;
+  const { dice, invariants } = world;
+  const { primary } = invariants;
+  const standby = world.otherThan(primary);
+  if (!operator.isBusy && dice.chance(0.5)) {
+    // This member will lack the last entries.
+    faults.crashMember(dice.pick(standby.members), 1_000);
+    await world.sleep(900);
+  }
+  invariants.promotionRequested(world.console, primary);
+  const outageMs = loseInstances(stage, standby);
+  if (dice.chance(0.7)) for (const member of primary.members) faults.crashMember(member, outageMs);
+  await runDisturbed(world, STANDBY_ONLY, standby);
 }
 
 /** The source is down, cut off, or still running. */

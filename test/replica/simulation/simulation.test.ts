@@ -3,8 +3,8 @@ import { Simulation } from './launch.ts';
 import { COPIES, FAULTS, OPERATIONS } from './plan.ts';
 import type { ScenarioName } from './scenarios.ts';
 
-/** The twelve plans from here have every operation and fault. More run if one does not occur. */
-const FIRST_SEED = 7_627;
+/** The 17 plans from here have every operation and fault. More run if one does not occur. */
+const FIRST_SEED = 1_222;
 const MAX_SEEDS = 60;
 
 const TITLES: Readonly<Record<ScenarioName, string>> = {
@@ -32,6 +32,11 @@ const TITLES: Readonly<Record<ScenarioName, string>> = {
   'two-failbacks-at-once': 'two instances never both begin a failback',
   'second-failback': 'a plan is refused if the direction changes meanwhile',
   'takeover-after-failback': 'a takeover right after a failback replaces the learner',
+  'standby-only-killed': 'a standby-only promotion survives a kill at each step, and its instance',
+  'release-before-claim':
+    'two releases at once free a fenced source, and the switchover rolls back',
+  'release-after-claim':
+    'a claimed source is not released, and stays the primary if it is promoted',
   'crash-at-every-write': 'every operation survives a crash before and after each of its writes',
 };
 

@@ -2,6 +2,7 @@ import { inspect } from 'node:util';
 import { parentPort } from 'node:worker_threads';
 import { installGlobals } from './edge/globals.ts';
 import { currentHost } from './machine/scheduler.ts';
+import type { Operation } from './plan.ts';
 import { SCENARIOS, type ScenarioName } from './scenarios.ts';
 import { randomSchedule } from './schedule.ts';
 import { World } from './world.ts';
@@ -12,6 +13,8 @@ export interface Job {
   readonly seed: number;
   /** A script to run instead of a random schedule. The seed still decides its timing. */
   readonly scenario?: ScenarioName | undefined;
+  /** Replaces the operations of a random schedule. */
+  readonly operation?: Operation | undefined;
   readonly isTraced?: boolean;
 }
 
@@ -23,13 +26,14 @@ export interface Result {
   readonly trace: readonly string[];
 }
 
-async function run({ seed, scenario, isTraced = false }: Job): Promise<Result> {
+async function run({ seed, scenario, operation, isTraced = false }: Job): Promise<Result> {
   // Most errors are refused connections and missing files, whose stacks are expensive.
   Error.stackTraceLimit = isTraced ? 12 : 0;
   const world = new World(seed, isTraced);
   const { counts, trace } = world;
   try {
-    const script = scenario === undefined ? randomSchedule : SCENARIOS[scenario];
+    const script =
+      scenario === undefined ? () => randomSchedule(world, operation) : SCENARIOS[scenario];
     if (!script) throw new Error(`the scenarios are: ${Object.keys(SCENARIOS).join(', ')}`);
     await world.run(script);
     return { failure: undefined, counts, trace };

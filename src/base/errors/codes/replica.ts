@@ -181,6 +181,14 @@ export const REPLICA_ERRORS = {
     effect: 'reported',
     appliesTo: ['replica'],
   },
+  RELEASE_REFUSED: {
+    what: 'etcd-syncer refused a `release` command, because the cluster could become a second primary.',
+    why: 'The switchover has passed its point of no return, the other cluster has been promoted, or an etcd-syncer is still working on this one.',
+    action:
+      'Do what the message says. If this cluster has become the standby, move the clients to the other one. Only if that is lost for good, fence it and run `etcd-syncer promote --accept-loss --standby-only --mode=replica --standby-peers=URL` against this one.',
+    effect: 'stops',
+    appliesTo: ['replica'],
+  },
   SWITCHOVER_FAILED: {
     what: 'A switchover was rolled back. Both clusters have their previous roles, and no write was lost.',
     why: "A member failed or was too slow, the source's members could not connect to --switchover-advertise-peer-urls, etcd-syncer was restarted, or an operator aborted it. The message says which.",
@@ -246,7 +254,7 @@ export const REPLICA_ERRORS = {
   },
   STANDBY_LED: {
     what: 'The members of the standby cluster follow another leader, so this etcd-syncer is not replicating.',
-    why: 'A second etcd-syncer is leading the standby, or was until a moment ago. Under --ha, the message may instead say that another instance has started a promotion: start that instance to finish it.',
+    why: 'A second etcd-syncer is leading the standby, or was until a moment ago. The message may instead say that another process has started a promotion, and how to finish it.',
     action:
       'Look for a second etcd-syncer with the same --standby-peers (`pgrep -af etcd-syncer` on each host where it is installed), and run `etcd-syncer status` there. If that one is `replicating` from the right source, disable this one. Otherwise, stop that one. Once the other process is gone, this one takes over by itself.',
     effect: 'reported',

@@ -190,6 +190,11 @@ export function mkdir(path: string): Promise<void> {
   });
 }
 
+export async function mkdtemp(prefix: string): Promise<string> {
+  await mkdir(prefix);
+  return prefix;
+}
+
 export function readdir(path: string): Promise<string[]> {
   return call(disk => {
     fileAt(disk, path);

@@ -11,6 +11,7 @@ export const VERSION = '3.6.5';
 export const CLUSTER_VERSION = '3.6.0';
 /** Each client write puts a new key with this prefix. */
 export const WRITE_PREFIX = 'write-';
+export const PROMOTION_KEY = '__etcd_syncer__/promoted-replica';
 const SEMANTICS = semanticsOf(VERSION);
 
 /** A member list. It is never modified. */
@@ -33,6 +34,8 @@ export interface AppliedState {
   /** -1 before the first compaction. */
   readonly compacted: number;
   readonly lastWrite: Write | undefined;
+  /** The value of PROMOTION_KEY. */
+  readonly promotionKey?: string | undefined;
 }
 
 interface Applied {
@@ -97,9 +100,13 @@ function applyRequest(state: AppliedState, request: Request): AppliedState {
   const { membership, compacted, lastWrite: previous } = state;
   if (request.kind === 'put' || request.kind === 'delete-range') {
     const [{ key }, revision] = [request, state.revision + 1];
+    if (key === PROMOTION_KEY) {
+      const value = request.kind === 'put' ? Buffer.from(request.value).toString() : undefined;
+      return { ...state, revision, promotionKey: value };
+    }
     // Other keys only serve to skip revisions.
     const lastWrite = key.startsWith(WRITE_PREFIX) ? { key, revision, previous } : previous;
-    return { membership, revision, compacted, lastWrite };
+    return { membership, revision, compacted, lastWrite, promotionKey: state.promotionKey };
   }
   if (request.kind === 'compaction' && request.revision <= state.revision)
     return { ...state, compacted: Math.max(compacted, Number(request.revision)) };

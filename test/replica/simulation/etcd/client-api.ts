@@ -12,7 +12,7 @@ import { etcdserverpb as pb } from '../../../../src/etcd/wire/generated/rpc.js';
 import { EntryType } from '../../../../src/etcd/wire/types.ts';
 import { newMemberId } from '../../../../src/sources/raft/source-members.ts';
 import { GrpcError, status } from '../edge/grpc.ts';
-import { VERSION } from './applied-state.ts';
+import { PROMOTION_KEY, VERSION } from './applied-state.ts';
 import { encodeDatabase } from './database.ts';
 import type { ModelMember } from './member.ts';
 import type { Exchange } from './serve.ts';
@@ -34,6 +34,20 @@ const METHODS: Readonly<Record<string, Method>> = {
   'Maintenance/HashKV': headerOnly,
   'KV/Range': async (member, request) => {
     await read(member);
+    const { key } = pb.RangeRequest.decode(request);
+    const value = String(key) === PROMOTION_KEY ? member.state.promotionKey : undefined;
+    const kvs = value === undefined ? [] : [{ key, value: Buffer.from(value) }];
+    return pb.RangeResponse.encode({ header: headerOf(member), kvs });
+  },
+  'KV/DeleteRange': async (member, request) => {
+    // InternalRaftRequest { 5 delete_range, 100 header { 1 ID } }
+    const encode = (id: bigint): Uint8Array =>
+      new Writer()
+        .bytesField(5, request)
+        .bytesField(100, new Writer().int64Field(1, id).finish())
+        .finish();
+    if (!(await member.requests.submit(EntryType.Normal, encode)))
+      throw unavailable('request timed out');
     return await headerOnly(member, request);
   },
   'Maintenance/Status': async member =>

@@ -12,6 +12,7 @@ import {
   CLUSTER_VERSION,
   memberJson,
   membershipOf,
+  PROMOTION_KEY,
   WRITE_PREFIX,
   type Write,
   writesOf,
@@ -47,18 +48,30 @@ export async function decodeDatabase(bytes: Buffer): Promise<AppliedState> {
   await writeFile(path, bytes);
   const file = await SnapshotFile.open(path);
   let lastWrite: Write | undefined;
-  for await (const rows of file.rows())
-    for (const { key, revision } of rows)
+  let promotionKey: string | undefined;
+  for await (const rows of file.rows()) {
+    for (const { key, revision } of rows) {
       if (key.startsWith(WRITE_PREFIX)) lastWrite = { key, revision, previous: lastWrite };
+      if (key.startsWith(PROMOTION_KEY)) promotionKey = key.slice(PROMOTION_KEY.length);
+    }
+  }
   const { revision, compactRevision: compacted } = file.meta;
   const { members, removed } = file.meta.membership;
-  return { membership: membershipOf(members.values(), removed), revision, compacted, lastWrite };
+  return {
+    membership: membershipOf(members.values(), removed),
+    revision,
+    compacted,
+    lastWrite,
+    promotionKey,
+  };
 }
 
 function bucketsOf(state: AppliedState, { index, term }: Position): Record<string, Row[]> {
   const { membership, revision, compacted, lastWrite } = state;
   const keys = writesOf(state).map(write => keyRow(write.key, write.revision));
   if (revision > Math.max(lastWrite?.revision ?? 1, compacted)) keys.push(keyRow('skip', revision));
+  // The model's rows have no values, and no write has revision 1.
+  if (state.promotionKey) keys.push(keyRow(PROMOTION_KEY + state.promotionKey, 1));
   const meta: Row[] = [
     ['consistent_index', uint64(index)],
     ['term', uint64(term)],

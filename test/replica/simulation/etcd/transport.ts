@@ -140,7 +140,7 @@ export class MemberTransport {
 
   /** Saves the time of simulating a connection that would be refused. */
   #isListening({ target: { address, port } }: Peer): boolean {
-    return this.#member.network.resolve(address, port).listeners.has(port);
+    return port > 0 && this.#member.network.resolve(address, port).listeners.has(port);
   }
 
   #dial(peer: Peer, kind: StreamKind): void {

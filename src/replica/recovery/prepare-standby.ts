@@ -1,0 +1,208 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import type { Member } from '../../base/model/changes.ts';
+import type { Context } from '../../config/context.ts';
+import { requestId } from '../../sources/raft/request-id.ts';
+import { peerHeaders } from '../../transport/peer-http.ts';
+import { PEER_VERSION } from '../../transport/post-message.ts';
+import {
+  encodeStandbyOnlyMark,
+  hasPromotionMark,
+  type StandbyOnlyMark,
+  standbyOnlyMarkIn,
+} from '../cluster/promotion-mark.ts';
+import { encodeNoOp } from '../core/adoption.ts';
+import {
+  clearNoSpace,
+  MAX_SKIPPED_REVISIONS,
+  putAsRoot,
+  skipRevisions,
+} from '../core/skip-revisions.ts';
+import { ClientPorts, type ClientPortsOptions, tryEachPort } from '../peer/client-ports.ts';
+import { readRevisionAfter } from '../promote/standby-revision.ts';
+import { SnapshotSender } from '../seeding/snapshot-sender.ts';
+import { WatchReset } from '../seeding/watch-reset.ts';
+import { Setback } from './attempts.ts';
+import type { InterimLeader } from './interim-leader.ts';
+import { namesOf, sourceIn, votersIn } from './members.ts';
+import { encodePromotionKey, promotionKeyOf } from './promotion-key.ts';
+
+export interface PreparationOptions {
+  readonly leader: InterimLeader;
+  readonly clientPorts: ClientPortsOptions;
+  readonly revisionsToSkip: number;
+  readonly keepWatches: boolean;
+  /** Called before each mark is proposed. The first one is the point of no return. */
+  readonly onMark: (mark: StandbyOnlyMark) => void;
+  readonly warn: (text: string) => void;
+}
+
+/**
+ * Does what has to precede the first write of a client: skips revisions, and cancels watches. Each
+ * step is recorded in the member list before it is taken, and can be repeated by any process.
+ */
+export class StandbyPreparation {
+  readonly #context: Context;
+  readonly #options: PreparationOptions;
+  readonly #leader: InterimLeader;
+  #source = 0n;
+  #commonRevision = 0;
+
+  constructor(context: Context, options: PreparationOptions) {
+    this.#context = context;
+    this.#options = options;
+    this.#leader = options.leader;
+  }
+
+  /** Returns a member that has the whole log. */
+  async run(): Promise<Member> {
+    const leader = this.#leader;
+    const { ports, real, remaining } = leader.channel.survey;
+    // Until now, the lists may have lacked committed changes, the mark among them.
+    const member = await leader.commit([encodeNoOp(this.#requestId())]);
+    const listed = await ports.listAt(member);
+    const voters = votersIn([listed]);
+    if (voters.real.length !== real.length || voters.virtual.length !== remaining.length)
+      throw new Setback('the members have changed');
+    const mark = standbyOnlyMarkIn(listed);
+    if (mark?.step === 'releasing') return member;
+
+    const revision = await this.#readRevision(member);
+    this.#source = sourceIn(listed);
+    // An instance's promotion may have skipped revisions already.
+    this.#commonRevision = mark?.commonRevision ?? (hasPromotionMark(listed) ? 0 : revision);
+    if (mark === undefined) await leader.commit([this.#encodeMark('skipping')]);
+    await this.#skipRevisions(revision);
+    await this.#resetWatches(mark?.step === 'resetting');
+    return await leader.commit([this.#encodeMark('releasing')]);
+  }
+
+  async #skipRevisions(from: number): Promise<void> {
+    const { revisionsToSkip, warn } = this.#options;
+    let revision = await this.#writeKey([]);
+    if (revision === from) revision = await this.#writeKey(await this.#findNoSpaceAlarms());
+    if (revision === from)
+      return warn(
+        'the standby rejects writes, so no revisions were skipped: check `etcdctl alarm list`, disarm the alarms, and restart all clients that cache revisions',
+      );
+    const key = Buffer.from(`${this.#context.config.checkpointPrefix}revision`);
+    const target = (this.#commonRevision || from) + revisionsToSkip;
+    // At least once, because an earlier attempt may have ended before its compaction.
+    do {
+      const count = Math.min(MAX_SKIPPED_REVISIONS, Math.max(2, target - revision));
+      await this.#leader.commit(
+        skipRevisions({ count, revision, key, sourceMembers: [], requestId: this.#requestId }),
+      );
+      revision += count;
+    } while (revision < target);
+  }
+
+  /** Returns the revision afterwards, which an alarm keeps from rising. */
+  async #writeKey(alarmed: readonly bigint[]): Promise<number> {
+    const { ports, remaining } = this.#leader.channel.survey;
+    const value = encodePromotionKey({
+      source: this.#source,
+      standby: ports.clusterId,
+      promotedAt: new Date().toISOString(),
+      commonRevision: this.#commonRevision,
+      virtualUrls: remaining.flatMap(({ peerUrls }) => peerUrls),
+    });
+    const member = await this.#leader.commit([
+      ...clearNoSpace({ sourceMembers: alarmed, requestId: this.#requestId }),
+      putAsRoot(promotionKeyOf(this.#context.config), value, this.#requestId()),
+    ]);
+    return await this.#readRevision(member);
+  }
+
+  /** Returns the members that have raised one. A standby has only those of its source. */
+  async #findNoSpaceAlarms(): Promise<readonly bigint[]> {
+    using ports = new ClientPorts(this.#context, this.#options.clientPorts);
+    try {
+      const { errors } = await tryEachPort((await ports.find()).flat(), client => client.status());
+      const ids = errors.flatMap(
+        text => /memberID:\s*(\d{1,20})\s+alarm:\s*NOSPACE/.exec(text)?.[1] ?? [],
+      );
+      return ids.map(BigInt);
+    } catch (error) {
+      this.#options.warn(`could not read the standby's alarms: ${errorText(error)}`);
+      return [];
+    }
+  }
+
+  /** @param wasBegun true if an earlier attempt may have sent its snapshot */
+  async #resetWatches(wasBegun: boolean): Promise<void> {
+    const { keepWatches, warn } = this.#options;
+    const { channel, followers } = this.#leader;
+    // A member that alone has installed that snapshot can only rejoin through a later one.
+    const absent = channel.survey.real.filter(member => !followers.includes(member));
+    const isRequired = wasBegun && absent.length > 0;
+    if (keepWatches && !isRequired) return;
+    const { isSent, failure } = await this.#sendSnapshot();
+    if (isRequired && !isSent) {
+      const text = `an interrupted attempt may have sent a snapshot to ${namesOf(absent)}, and no newer one could be made (${failure ?? 'it has just returned'}): start that member or fix the cause, and run the same command again`;
+      throw new SyncerError('PROMOTE_INCONSISTENT', text);
+    }
+    if (failure !== undefined)
+      warn(
+        `could not cancel the watches that were open at the standby (${failure}), and they may have seen lost writes: restart the standby's clients, API servers first`,
+      );
+  }
+
+  /** Sends none if no member has a watch. */
+  async #sendSnapshot(): Promise<{ isSent: boolean; failure: string | undefined }> {
+    const leader = this.#leader;
+    let dir: string;
+    try {
+      dir = await mkdtemp(join(tmpdir(), 'etcd-syncer-promote-'));
+    } catch (error) {
+      return { isSent: false, failure: errorText(error) };
+    }
+    try {
+      const reset = this.#createReset(dir);
+      const isSent = await reset.prepare(leader.lastIndex, leader.signal);
+      if (isSent)
+        await leader.restartLog(this.#encodeMark('resetting'), (to, at, members) =>
+          reset.send(to, at, leader.term, members),
+        );
+      return { isSent, failure: reset.failure };
+    } finally {
+      await rm(dir, { recursive: true, force: true });
+    }
+  }
+
+  #createReset(dir: string): WatchReset {
+    const { channel, signal } = this.#leader;
+    const { http, clusterId } = channel.survey.ports;
+    const from = channel.self.id;
+    const headers = (): Record<string, string> =>
+      peerHeaders({ clusterId, memberId: from, peerUrls: [] }, PEER_VERSION);
+    return new WatchReset(this.#context, {
+      clientPorts: this.#options.clientPorts,
+      file: join(dir, 'standby.db'),
+      dir,
+      sender: new SnapshotSender({ dir, http, from, headers, signal }, 'watch-reset'),
+      clusterVersion: () => PEER_VERSION,
+    });
+  }
+
+  /** @param member one that has applied every write */
+  async #readRevision(member: Member): Promise<number> {
+    const { channel, signal } = this.#leader;
+    const options = { ...this.#options.clientPorts, members: [member] };
+    return (
+      (await readRevisionAfter(this.#context, options, this.#leader.lastIndex)) ??
+      (await channel.survey.ports.revisionAt(member, signal))
+    );
+  }
+
+  #encodeMark(step: StandbyOnlyMark['step']): Uint8Array {
+    const mark = { step, commonRevision: this.#commonRevision };
+    this.#leader.signal.throwIfAborted();
+    this.#options.onMark(mark);
+    return encodeStandbyOnlyMark(this.#leader.channel.self, this.#source, mark);
+  }
+
+  readonly #requestId = (): bigint => requestId(this.#leader.channel.self.id);
+}

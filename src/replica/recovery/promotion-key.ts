@@ -1,0 +1,96 @@
+import { z } from 'zod';
+import { errorText } from '../../base/errors/errors.ts';
+import type { Member } from '../../base/model/changes.ts';
+import { HEX_ID, NATURAL } from '../../base/util/stored-json.ts';
+import type { Context } from '../../config/context.ts';
+import type { Config } from '../../config/options.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { toId } from '../../etcd/client/int64.ts';
+import { URL_TEXT } from '../cluster/instance-info.ts';
+import { ClientPorts, type ClientPortsOptions, tryEachPort } from '../peer/client-ports.ts';
+import { readRecordedClusters, writeRecord } from '../records/leader-record.ts';
+import { storePromotionFacts } from '../records/promotion-facts.ts';
+import { hexIds } from '../records/switchover-record.ts';
+
+/*
+ * `promote --standby-only` has no data directory, so it leaves what a failback needs in a key of the
+ * promoted cluster. The failback deletes it, so that it cannot pass for a later promotion's.
+ */
+
+const FORMAT = 1;
+const RECORD = z.object({
+  format: z.literal(FORMAT),
+  source: HEX_ID,
+  standby: HEX_ID,
+  promotedAt: z.iso.datetime(),
+  /** See `StandbyOnlyMark`. */
+  commonRevision: NATURAL,
+  virtualUrls: z.array(URL_TEXT).max(64),
+});
+
+export type PromotionKey = Omit<z.infer<typeof RECORD>, 'format'>;
+
+export function promotionKeyOf({ checkpointPrefix }: Config): Buffer {
+  return Buffer.from(`${checkpointPrefix}promoted-replica`);
+}
+
+export function encodePromotionKey(record: PromotionKey): string {
+  return JSON.stringify({ format: FORMAT, ...record }, hexIds);
+}
+
+/** Returns undefined if the cluster has no such key of its own, or it cannot be read. */
+export async function readPromotionKey(
+  context: Context,
+  options: ClientPortsOptions,
+): Promise<PromotionKey | undefined> {
+  using ports = new ClientPorts(context, options);
+  const key = promotionKeyOf(context.config);
+  const readAt = async (member: Member): ReturnType<EtcdClient['range']> =>
+    await tryEachPort(await ports.findFor(member), client => client.range({ key }));
+  try {
+    const { header, kvs } = await Promise.any(options.members.map(readAt));
+    const value = kvs[0]?.value;
+    const record = value && RECORD.parse(JSON.parse(Buffer.from(value).toString()));
+    return record?.standby === toId(header?.cluster_id) ? record : undefined;
+  } catch (error) {
+    context.logger.warn({ reason: errorText(error) }, `could not read ${key} at the standby`);
+    return undefined;
+  }
+}
+
+/**
+ * Copies the key into the data directory, as if this instance had promoted the standby. Returns false
+ * if there is none for this source.
+ */
+export async function importPromotionKey(
+  context: Context,
+  options: ClientPortsOptions,
+  source: bigint,
+): Promise<boolean> {
+  const record = await readPromotionKey(context, options);
+  if (record?.source !== source) return false;
+  const { standby, commonRevision, virtualUrls } = record;
+  const path = context.config.dataDir.standby;
+  if ((await readRecordedClusters(path))?.standby !== standby)
+    await writeRecord(
+      path,
+      { source, standby, learner: 0n, members: [] },
+      { term: 0, places: undefined },
+    );
+  // A new data directory may be on another host, where the old URLs do not lead.
+  const isSameHost = (await context.config.dataDir.identity.read()) !== undefined;
+  await storePromotionFacts(context, stored => ({
+    ...(isSameHost && { virtualUrls }),
+    ...(commonRevision > 0 && {
+      commonRevision: Math.max(0, commonRevision - (stored.uncommittedEntries ?? 0)),
+    }),
+    ...stored,
+  }));
+  return true;
+}
+
+/** Writes nothing unless the key exists. */
+export async function deletePromotionKey(client: EtcdClient, config: Config): Promise<void> {
+  const key = promotionKeyOf(config);
+  if ((await client.range({ key })).kvs.length > 0) await client.deleteRange({ key });
+}

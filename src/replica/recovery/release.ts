@@ -1,0 +1,136 @@
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
+import { withTimeout } from '../../base/util/pause.ts';
+import type { Context } from '../../config/context.ts';
+import { peerFilesOf, standbyFilesOf } from '../../config/load.ts';
+import { formatId } from '../../transport/peer-http.ts';
+import { hasPromotionMark } from '../cluster/promotion-mark.ts';
+import { isStandbyLog, TERMS_PER_LEADERSHIP } from '../core/terms.ts';
+import { CONFIRM_MS } from '../membership/standby-members.ts';
+import { openPeerClient } from '../peer/peer-client.ts';
+import { repeatAfterSetbacks, Setback } from './attempts.ts';
+import { Channel } from './channel.ts';
+import { isMajority, namesOf, sourceIn, withPlannedMembers } from './members.ts';
+import { removeVirtualMembers } from './remove-virtual.ts';
+import { hasLeader, type Survey, surveyCluster } from './survey.ts';
+
+/*
+ * `etcd-syncer release`: the rollback of a switchover, with its plan rebuilt from the member list.
+ * The checks here only explain a refusal. The cluster's own raft decides, because the neutral members
+ * elect no member that has the claim (../core/adoption.ts).
+ */
+
+const OTHER_SITE_MS = 1_000;
+
+/** The result of `release --json`. */
+export interface ReleaseReport {
+  readonly cluster_id: string;
+  readonly members: readonly string[];
+  /** The peer URLs of the virtual members that were found. */
+  readonly virtual_members: readonly string[];
+  readonly released: boolean;
+  readonly warnings: readonly string[];
+}
+
+/**
+ * Throws RELEASE_REFUSED.
+ *
+ * @param confirm called once before any change. It returns false for a dry run.
+ */
+export async function releaseSource(
+  context: Context,
+  confirm: (plan: ReleaseReport) => Promise<boolean>,
+  signal: AbortSignal,
+): Promise<ReleaseReport> {
+  const { config, logger } = context;
+  using peers = await openPeerClient(peerFilesOf(config), logger);
+  let confirmed: ReleaseReport | undefined;
+  let ledSinceMs: number | undefined;
+  const attempt = async (): Promise<ReleaseReport> => {
+    const survey = await surveyCluster(peers.http, config.sourcePeers, logger);
+    const { real, remaining, listed } = survey;
+    if (hasPromotionMark(listed))
+      throw refused(
+        'this is a standby whose promotion has begun: finish it with `etcd-syncer promote`',
+      );
+    if (remaining.length > real.length && !(await isFencedPrimary(survey, context, signal))) {
+      ledSinceMs ??= performance.now();
+      const text = 'the cluster has a leader, so an etcd-syncer is working on it';
+      if (performance.now() - ledSinceMs < 2 * CONFIRM_MS) throw new Setback(text);
+      throw refused(`${text}: see \`etcd-syncer status\` there`);
+    }
+    const plan = reportOf(
+      survey,
+      remaining.length > 0 ? await checkOtherSite(survey, context, signal) : [],
+    );
+    if (confirmed === undefined && !(await confirm(plan))) return plan;
+    confirmed ??= plan;
+    const planned = { ...survey, virtual: withPlannedMembers(survey) };
+    await removeVirtualMembers(planned, { termLimit: TERMS_PER_LEADERSHIP, logger, signal });
+    return { ...confirmed, released: true };
+  };
+  return await repeatAfterSetbacks(attempt, logger, signal);
+}
+
+/** Returns false if the cluster has a leader. Throws unless a majority is without the claim. */
+async function isFencedPrimary(
+  survey: Survey,
+  { logger }: Context,
+  signal: AbortSignal,
+): Promise<boolean> {
+  if (await hasLeader(survey, signal)) return false;
+  const { real, responding, listed } = survey;
+  using channel = new Channel(survey, logger, signal);
+  const heard = await Promise.all(responding.map(member => channel.lastTermAt(member)));
+  const terms = heard.filter(term => term !== undefined);
+  const claimed = terms.filter(isStandbyLog).length;
+  if (isMajority(terms.length - claimed, survey)) return true;
+  if (terms.length < heard.length) return false;
+  if (isMajority(real.length - claimed, survey)) {
+    const silent = namesOf(real.filter(member => !responding.includes(member)));
+    throw refused(`the switchover's claim may be committed: start ${silent} to find out`);
+  }
+  throw refused(
+    `this cluster has become the standby of cluster ${formatId(sourceIn(listed))}, which may be accepting writes: move the clients there. Only if that cluster is lost and fenced, run \`etcd-syncer promote --accept-loss --standby-only\` here`,
+  );
+}
+
+/** Throws if the other cluster is seen to be promoted. Returns a warning if it cannot be seen. */
+async function checkOtherSite(
+  { ports }: Survey,
+  { config, logger }: Context,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const unchecked = (reason: string): readonly string[] => [
+    `the other cluster was not checked (${reason}): make sure that it has not been promoted by a failover, and will not be`,
+  ];
+  if (config.standbyPeers.length === 0) return unchecked('--standby-peers is not set');
+  using peers = await openPeerClient(standbyFilesOf(config), logger);
+  let other: Survey;
+  const deadline = withTimeout(signal, OTHER_SITE_MS);
+  try {
+    other = await orAborted(surveyCluster(peers.http, config.standbyPeers, logger), deadline);
+  } catch (error) {
+    signal.throwIfAborted();
+    return unchecked(deadline.aborted ? 'it does not respond' : errorText(error));
+  }
+  if (other.ports.clusterId === ports.clusterId) return unchecked('--standby-peers names this one');
+  if (other.remaining.length > other.real.length && !hasPromotionMark(other.listed)) return [];
+  throw refused(
+    `cluster ${formatId(other.ports.clusterId)} has been promoted, so this one would be a second primary: move the clients there, and run \`etcd-syncer failback\``,
+  );
+}
+
+function reportOf({ ports, real, remaining }: Survey, warnings: readonly string[]): ReleaseReport {
+  return {
+    cluster_id: formatId(ports.clusterId),
+    members: real.map(member => namesOf([member])),
+    virtual_members: remaining.flatMap(({ peerUrls }) => peerUrls),
+    released: false,
+    warnings,
+  };
+}
+
+function refused(reason: string): SyncerError {
+  return new SyncerError('RELEASE_REFUSED', reason);
+}

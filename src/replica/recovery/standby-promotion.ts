@@ -1,0 +1,274 @@
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { required } from '../../base/util/required.ts';
+import { formatCount } from '../../base/util/units.ts';
+import type { Context } from '../../config/context.ts';
+import { standbyFilesOf } from '../../config/load.ts';
+import type { Entry } from '../../etcd/wire/types.ts';
+import type {
+  PromotionRequest,
+  PromotionStatus,
+  PromotionStep,
+} from '../../server/promotion/types.ts';
+import { formatId } from '../../transport/peer-http.ts';
+import {
+  hasPromotionMark,
+  type StandbyOnlyMark,
+  standbyOnlyMarkIn,
+} from '../cluster/promotion-mark.ts';
+import { HeldRequests } from '../core/held-requests.ts';
+import { MAX_SKIPPED_REVISIONS, MIN_SKIPPED_REVISIONS } from '../core/skip-revisions.ts';
+import { isStandbyLog } from '../core/terms.ts';
+import { CONFIRM_MS } from '../membership/standby-members.ts';
+import type { ClientPortsOptions } from '../peer/client-ports.ts';
+import { openPeerClient, type PeerClient } from '../peer/peer-client.ts';
+import { checkStandbyCompaction } from '../promote/standby-compaction.ts';
+import { repeatAfterSetbacks, Setback } from './attempts.ts';
+import { Channel } from './channel.ts';
+import { InterimLeader } from './interim-leader.ts';
+import { isMajority, namesOf, sourceIn } from './members.ts';
+import { StandbyPreparation } from './prepare-standby.ts';
+import { readPromotionKey } from './promotion-key.ts';
+import { removeVirtualMembers, type Successor } from './remove-virtual.ts';
+import { findListener, hasLeader, type Survey, settle, surveyCluster } from './survey.ts';
+import { takeLead } from './take-lead.ts';
+
+/** The limit for --bump-revision. The members need minutes to skip this many. */
+const MAX_BUMP = 10_000_000;
+const WRITE_BATCH_BYTES = 32 * 1024;
+const FINISHED_OTHER =
+  'another process had already let the members elect a leader, so this command skipped no revisions: if in doubt, restart all clients that cache revisions';
+
+/**
+ * `promote --standby-only` in replica mode. Its progress is in the standby's member list, so each
+ * attempt starts from there, in this process or another. See docs/internals/recovery.md.
+ */
+export class ReplicaStandbyPromotion {
+  readonly #context: Context;
+  readonly #request: PromotionRequest;
+  readonly #revisionsToSkip: number;
+  readonly #startedMs = performance.now();
+  readonly #cancellation = new AbortController();
+  readonly #writes = new HeldRequests<Entry>();
+  readonly #warnings = new Set<string>();
+  #step: PromotionStep = 'checking';
+  #survey: Survey | undefined;
+  /** 0 until the virtual members have been seen. */
+  #source = 0n;
+  #mark: StandbyOnlyMark | undefined;
+  #revision = 0;
+  #compaction: Promise<readonly string[]> | undefined;
+  #surprisedMs: number | undefined;
+  #ledSinceMs: number | undefined;
+  #outcome: Partial<PromotionStatus> = {};
+
+  /** Throws CONFIG_INVALID. */
+  constructor(context: Context, request: PromotionRequest) {
+    this.#context = context;
+    this.#request = request;
+    this.#revisionsToSkip = request.bumpMargin || MAX_SKIPPED_REVISIONS;
+    const problem = [
+      context.config.standbyPeers.length === 0 && "set --standby-peers to a member's peer URL",
+      (request.check || request.leaseGrace > 0) &&
+        '--check and --lease-grace are not supported with --mode=replica',
+      (this.#revisionsToSkip < MIN_SKIPPED_REVISIONS || this.#revisionsToSkip > MAX_BUMP) &&
+        `--bump-revision must be between ${MIN_SKIPPED_REVISIONS} and ${MAX_BUMP}`,
+    ].find(Boolean);
+    if (problem) throw new SyncerError('CONFIG_INVALID', problem);
+  }
+
+  get status(): PromotionStatus {
+    const urls = this.#survey?.real.flatMap(({ peerUrls }) => peerUrls);
+    const revision = this.#mark?.commonRevision ?? this.#revision;
+    return {
+      step: this.#step,
+      dry_run: this.#request.dryRun,
+      cluster_id: formatId(this.#source),
+      destination: (urls ?? this.#context.config.standbyPeers).join(),
+      ready: true,
+      hindrances: [],
+      warnings: [...this.#warnings].map(text => ({ text })),
+      source_answers: false,
+      // The standby does not know the source's positions.
+      ...{ received: 0, committed: 0, confirmed: 0, unapplied: 0 },
+      revision,
+      highest_revision: revision,
+      destination_revision: 0,
+      ...this.#outcome,
+    };
+  }
+
+  /** Returns false from the point of no return. */
+  cancel(): boolean {
+    if (this.#mark !== undefined) return false;
+    const text = 'the promotion was cancelled before it had changed the standby';
+    this.#cancellation.abort(new SyncerError('PROMOTE_CALLED_OFF', text));
+    return true;
+  }
+
+  /** Reports a refusal or failure in `status`. */
+  async run(until: AbortSignal): Promise<void> {
+    const { config, logger } = this.#context;
+    const signal = AbortSignal.any([until, this.#cancellation.signal]);
+    using peers = await openPeerClient(standbyFilesOf(config), logger);
+    try {
+      await repeatAfterSetbacks(() => this.#attempt(peers, signal), logger, signal);
+      for (const text of (await this.#compaction) ?? []) this.#warnings.add(text);
+      this.#step = 'done';
+    } catch (thrown) {
+      const { code, message } = toSyncerError(thrown);
+      const hindrances = [{ code, text: message }];
+      this.#outcome = { ready: false, hindrances, error: { code, message } };
+      this.#warnings.clear();
+      if (this.#mark === undefined) this.#step = 'refused';
+      else this.#warnings.add('the promotion has begun: run the same command again to finish it');
+    }
+  }
+
+  async #attempt({ http, tls: peerTls }: PeerClient, signal: AbortSignal): Promise<void> {
+    const { config, logger } = this.#context;
+    const urls = this.#survey?.real.flatMap(({ peerUrls }) => peerUrls) ?? config.standbyPeers;
+    const survey = await surveyCluster(http, urls, logger);
+    const { real, remaining, listed } = survey;
+    const clientPorts = { members: real, http, peerTls };
+    const mark = standbyOnlyMarkIn(listed);
+    this.#survey = survey;
+    this.#source ||= sourceIn(listed);
+    this.#mark = mark ?? this.#mark;
+
+    if (mark?.step === 'releasing') return await this.#release(survey, signal);
+    if (remaining.length <= real.length)
+      return await this.#finishOther(survey, clientPorts, signal);
+    this.#compaction ??= checkStandbyCompaction(this.#context, clientPorts, signal);
+    await this.#requireUnserved(survey, mark, signal);
+    this.#warnOfUnknowns(survey);
+    if (this.#request.dryRun) return await this.#inspect(survey, signal);
+    await this.#release(survey, signal, await this.#prepare(survey, clientPorts, signal));
+  }
+
+  /** Asks over HTTP, because a raft stream would displace that of a working instance. */
+  async #requireUnserved(
+    survey: Survey,
+    mark: StandbyOnlyMark | undefined,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const [listener, isLed] = await Promise.all([
+      // An instance that finds this mark waits for the promotion to end.
+      mark === undefined ? findListener(survey, signal) : undefined,
+      hasLeader(survey, signal),
+    ]);
+    if (listener !== undefined) throw served(`etcd-syncer is running at ${listener.peerUrls}`);
+    if (isLed) throw this.#ledElsewhere();
+  }
+
+  async #inspect(survey: Survey, signal: AbortSignal): Promise<void> {
+    const { ports, responding } = survey;
+    using channel = new Channel(survey, this.#context.logger, signal);
+    const heard = await Promise.all(responding.map(member => channel.lastTermAt(member)));
+    const terms = heard.filter(term => term !== undefined);
+    if (!isMajority(terms.length, survey)) throw this.#ledElsewhere();
+    if (!isStandbyLog(Math.max(...terms))) throw notStandby();
+    const { values } = await settle(responding.map(member => ports.revisionAt(member, signal)));
+    this.#revision = Math.max(0, ...values);
+  }
+
+  async #prepare(
+    survey: Survey,
+    clientPorts: ClientPortsOptions,
+    signal: AbortSignal,
+  ): Promise<Successor | undefined> {
+    const { logger } = this.#context;
+    this.#step = 'ending replication';
+    using channel = new Channel(survey, logger, signal);
+    const lead = await takeLead(channel);
+    if (lead === 'led') throw this.#ledElsewhere();
+    if (lead === 'own-log') {
+      this.#awaitStableLists('a member has led the standby');
+      if (!hasPromotionMark(survey.listed)) throw notStandby();
+      this.#warnings.add(FINISHED_OTHER);
+      return undefined;
+    }
+    using leader = new InterimLeader(channel, lead, this.#writes);
+    const preparation = new StandbyPreparation(this.#context, {
+      leader,
+      clientPorts,
+      revisionsToSkip: this.#revisionsToSkip,
+      keepWatches: this.#request.keepWatches === true,
+      onMark: mark => {
+        this.#mark = mark;
+        this.#step = 'raising the revision';
+        logger.info({ step: mark.step }, 'recording the promotion at the standby');
+      },
+      warn: text => this.#warnings.add(text),
+    });
+    return { member: await preparation.run(), from: channel.self.id, term: lead.term };
+  }
+
+  /** The real members are no longer outnumbered, so another process has done all but the removals. */
+  async #finishOther(
+    survey: Survey,
+    clientPorts: ClientPortsOptions,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const isFree = survey.remaining.length === 0;
+    const record = isFree ? await readPromotionKey(this.#context, clientPorts) : undefined;
+    if (record === undefined) this.#awaitStableLists('the members list too few virtual members');
+    if (record !== undefined) {
+      if (this.#source === 0n)
+        this.#outcome = { promoted_before: true, promoted_at: record.promotedAt, complete: false };
+      this.#source = record.source;
+      this.#revision = record.commonRevision;
+    } else if (isFree && this.#source === 0n) {
+      const text = `${namesOf(survey.real)} have no virtual members: this cluster has been promoted already, or is not a standby in replica mode`;
+      throw new SyncerError('STANDBY_MEMBERS', text);
+    } else if (this.#mark === undefined) this.#warnings.add(FINISHED_OTHER);
+    await this.#release(survey, signal);
+  }
+
+  async #release(survey: Survey, signal: AbortSignal, successor?: Successor): Promise<void> {
+    if (this.#request.dryRun) return;
+    const { logger } = this.#context;
+    const termLimit = Number.POSITIVE_INFINITY;
+    await removeVirtualMembers(survey, { termLimit, successor, logger, signal });
+    const seconds = (performance.now() - this.#startedMs) / 1_000;
+    const promoted = { promoted_at: new Date().toISOString(), complete: false, seconds };
+    this.#outcome = { ...promoted, ...this.#outcome };
+    const member = required(successor?.member ?? survey.responding[0], 'a responding member');
+    this.#writes.dropExpired(performance.now());
+    while (!this.#writes.isEmpty)
+      await survey.ports.tryPropose(member, this.#writes.take(WRITE_BATCH_BYTES));
+  }
+
+  #warnOfUnknowns({ real, responding }: Survey): void {
+    const silent = real.filter(member => !responding.includes(member));
+    this.#warnings.add(
+      `the standby cannot tell how far behind it was, or whether the source still runs. ${formatCount(this.#revisionsToSkip)} revisions are skipped (--bump-revision): if the source may have issued more, restart all clients that cache revisions`,
+    );
+    if (silent.length > 0)
+      this.#warnings.add(`${namesOf(silent)} did not respond, and may have had a few later writes`);
+  }
+
+  /** A member that has just started serves old lists, so a surprising one counts only if it lasts. */
+  #awaitStableLists(finding: string): void {
+    this.#surprisedMs ??= performance.now();
+    if (performance.now() - this.#surprisedMs < CONFIRM_MS) throw new Setback(finding);
+  }
+
+  /** Members keep following a dead leader for an election timeout. */
+  #ledElsewhere(): SyncerError {
+    if (this.#mark !== undefined) return new Setback('another process is promoting the standby');
+    this.#ledSinceMs ??= performance.now();
+    const text = "the standby's members follow a leader";
+    return performance.now() - this.#ledSinceMs < CONFIRM_MS ? new Setback(text) : served(text);
+  }
+}
+
+function served(evidence: string): SyncerError {
+  const text = `${evidence}: run \`etcd-syncer promote --accept-loss\` on its host, or stop every instance first`;
+  return new SyncerError('PROMOTE_STANDBY_SERVED', text);
+}
+
+function notStandby(): SyncerError {
+  const text =
+    'this is not a standby, but a primary that an unfinished switchover or failback has fenced: `etcd-syncer release` makes it writable again';
+  return new SyncerError('STANDBY_MEMBERS', text);
+}

@@ -1,0 +1,119 @@
+import { ok } from 'node:assert/strict';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { membersListedBy } from '../../kit/peer-port.ts';
+import { Program } from '../../kit/program.ts';
+import { type Action, isReplica } from './action.ts';
+import { switchClients } from './failover.ts';
+import { ROOT } from './member.ts';
+import { untilListening } from './procedures.ts';
+import type { Site } from './site.ts';
+import type { World } from './world.ts';
+
+/* What an operator does when a whole site is lost, and etcd-syncer with it. */
+
+const POLL_MS = 5;
+/** `killed` kills the command at its first step, repeats it up to the second, and so on. */
+const STYLES = ['once', 'twice', 'killed'];
+const STEPS = {
+  replica: ['skipping', 'resetting', 'releasing'],
+  mirror: ['ending', 'raising', 'giving'],
+};
+
+/** promotion.md, "Without etcd-syncer". The instances return with or without their disks. */
+export const STANDBY_ONLY: Action = {
+  name: 'standby-only',
+  weight: 4,
+  args: [STYLES, ['kept', 'kept', 'lost']],
+  from: 'replicating',
+  to: 'promoted',
+  isPossible: ({ isPromoted, isMidOperation, episode }) =>
+    !(isPromoted || isMidOperation || episode.hasLostDisk),
+  async run(world, { args: [style, disks] }) {
+    const { primary, standby, conditions, clients } = world;
+    await loseSite(world, primary, standby);
+    const target = world.isReplica
+      ? ['--mode=replica', `--standby-peers=${standby.any.server.advertisedPeerUrl}`]
+      : [`--dest-endpoints=${standby.clientUrls}`];
+    const login = { ETCD_SYNCER_DEST_USER: ROOT.name, ETCD_SYNCER_DEST_PASSWORD: ROOT.password };
+    const args = ['promote', '--accept-loss', '--standby-only', '--json', ...target];
+    const start = (): Program => new Program(args, conditions.auth ? login : {});
+    for (const step of style === 'killed' ? STEPS[conditions.mode] : []) {
+      const later = STEPS[conditions.mode].slice(STEPS[conditions.mode].indexOf(step));
+      await killWhen(start(), async ({ stderr }) =>
+        later.some(name => stderr.includes(`"step":"${name}`)),
+      );
+    }
+    const { code, stdout, stderr } = await bestOf(start, style);
+    ok(code === 0, `promote --standby-only failed: ${stdout} ${stderr.slice(-400)}`);
+    if (disks === 'lost') {
+      world.resetDirection();
+      clients.ledger.lost.clear();
+      for (const instance of world.instances) {
+        await instance.loseDisk();
+        world.configure(instance);
+      }
+    }
+    clients.ledger.failOver(JSON.parse(stdout).revision);
+    await switchClients(world);
+  },
+};
+
+/** switchover.md, "Release the source". It has to refuse if the claim is committed. */
+export const RELEASE: Action = {
+  name: 'release',
+  weight: 0,
+  args: [STYLES],
+  appliesTo: isReplica,
+  isPossible: world => world.isMidOperation && !world.isPromoted,
+  async run(world, { args: [style] }) {
+    const { primary, standby, instances } = world;
+    await loseSite(world, standby, primary);
+    const { server } = primary.any;
+    const start = (): Program =>
+      new Program(['release', '--yes', `--source-peers=${server.advertisedPeerUrl}`]);
+    const countMembers = async (): Promise<number> => (await membersListedBy(server)).length;
+    for (let isKilled = style === 'killed'; isKilled; ) {
+      const before = await countMembers();
+      isKilled = await killWhen(start(), async () => (await countMembers()) !== before);
+    }
+    const { code, stderr } = await bestOf(start, style);
+    world.log(`  release: ${code === 0 ? 'done' : 'refused'}`);
+    if (code === 0) {
+      await world.eventually('the primary to be writable', () => world.clients.write(primary.any));
+      return;
+    }
+    const hasClaimed = instances.some(({ syncer: { output } }) =>
+      output.includes('"step":"claiming"', output.lastIndexOf('"step":"adopting"')),
+    );
+    ok(hasClaimed && stderr.includes('RELEASE_REFUSED'), `release failed: ${stderr.slice(-400)}`);
+  },
+};
+
+/** The operator then works at the other site, and starts a majority of its members. */
+async function loseSite(world: World, lost: Site, left: Site): Promise<void> {
+  const { episode, instances, network } = world;
+  episode.hasFaults = true;
+  episode.instanceLosses += instances.length;
+  await Promise.all([...instances.map(instance => instance.kill()), lost.kill()]);
+  network.restore(left.name);
+  if (!left.hasQuorum) left.start();
+  await untilListening(world, left);
+}
+
+/** Returns false if the command has ended first. */
+async function killWhen(
+  command: Program,
+  isDue: (command: Program) => Promise<boolean>,
+): Promise<boolean> {
+  while (command.isRunning && !(await isDue(command))) await sleep(POLL_MS);
+  return (await command.kill()) === null;
+}
+
+/** Of two commands that run at once, one has to succeed. */
+async function bestOf(start: () => Program, style: string | undefined) {
+  const first = start();
+  const second = style === 'twice' ? start() : first;
+  await second.exited();
+  const best = (await first.exited()) === 0 ? first : second;
+  return { code: await best.exited(), stdout: best.stdout, stderr: best.stderr };
+}
