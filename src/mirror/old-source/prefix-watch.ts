@@ -14,8 +14,11 @@ const MAX_MESSAGE_BYTES = 64 * 1024 * 1024;
 const MAX_MESSAGE_REVISIONS = 1_000;
 /** The stream is paused once this much is waiting to be saved. */
 const MAX_BUFFERED_BYTES = 8 * 1024 * 1024;
-/** In old etcd versions a progress notification may overtake events, so those get a head start. */
-const QUIET_MS = 500;
+/**
+ * Before etcd 3.4.25 and 3.5.8, a progress notification may overtake events. So it is requested only
+ * after this much silence, which is longer while the member may be reading its history.
+ */
+const QUIET_MS = { catchingUp: 5_000, caughtUp: 500 };
 const STALLED_MS = 30_000;
 
 type WatchClient = Pick<EtcdClient, 'watchBytes' | 'dropToken'>;
@@ -27,6 +30,7 @@ export class PrefixWatch implements Disposable {
   #reached: number;
   #responses: { changes: Change[]; readonly bytes: number }[] = [];
   #bufferedBytes = 0;
+  #stage: keyof typeof QUIET_MS = 'catchingUp';
   #activity = { receivedBytes: 0, atMs: performance.now() };
   #end: { readonly gap: RevisionRange } | { readonly error: unknown } | undefined;
 
@@ -90,7 +94,7 @@ export class PrefixWatch implements Disposable {
       this.#stream?.cancel(grpcStatus.DEADLINE_EXCEEDED, text);
       throw new SyncerError('SOURCE_UNREACHABLE', text);
     }
-    if (quietMs >= QUIET_MS) this.#stream?.requestProgress();
+    if (quietMs >= QUIET_MS[this.#stage]) this.#stream?.requestProgress();
     return undefined;
   }
 
@@ -110,10 +114,12 @@ export class PrefixWatch implements Disposable {
       // The member may have forgotten the token.
       this.#client.dropToken();
       throw new SyncerError('SOURCE_REFUSED', `the watch was cancelled: ${response.cancel_reason}`);
-    } else if (response.events.length > 0)
+    } else if (response.events.length > 0) {
       this.#buffer(response.events.map(changeOf), bytes.length);
-    else if (!response.created)
+    } else if (!response.created) {
       this.#reached = Math.max(this.#reached, toNumber(response.header?.revision));
+      this.#stage = 'caughtUp';
+    }
   }
 
   #buffer(changes: Change[], bytes: number): void {
@@ -122,6 +128,8 @@ export class PrefixWatch implements Disposable {
       this.#end = { gap: { from: overtaken.revision, to: this.#reached } };
       return;
     }
+    const revisions = new Set(changes.map(({ revision }) => revision));
+    this.#stage = revisions.size < MAX_MESSAGE_REVISIONS ? 'caughtUp' : 'catchingUp';
     this.#responses.push({ changes, bytes });
     this.#bufferedBytes += bytes;
     this.#reached = changes.at(-1)?.revision ?? this.#reached;

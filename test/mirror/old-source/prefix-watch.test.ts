@@ -57,9 +57,21 @@ test('asks a quiet stream for its progress, and gives up on one that stays behin
   watch.advance(1);
   watch.advance(2);
   expect(stream.requestProgress).not.toHaveBeenCalled();
-  await vi.advanceTimersByTimeAsync(500);
+  await vi.advanceTimersByTimeAsync(5_000);
   watch.advance(2);
   expect(stream.requestProgress).toHaveBeenCalled();
   await vi.advanceTimersByTimeAsync(30_000);
   expect(() => watch.advance(2)).toThrow('delivered nothing');
+});
+
+test('after a full response, waits for the rest of the history before it asks for progress', async () => {
+  useFakeClock();
+  const { watch, stream, send } = await watchAfter(0);
+  send({ events: Array.from({ length: 1_000 }, (_, i) => put(i + 1)) });
+  await vi.advanceTimersByTimeAsync(1_000);
+  watch.advance(2_000);
+  expect(stream.requestProgress).not.toHaveBeenCalled();
+  send({ events: [put(1_001)] });
+  watch.advance(2_000);
+  expect(stream.requestProgress).toHaveBeenCalled();
 });
