@@ -10,7 +10,7 @@ import { writeCreateCompare, writePutOp, writeVersionCompare } from '../../etcd/
  * Limits on the number and size of writes in flight. They are high enough for the server to batch
  * its fsyncs.
  */
-const IN_FLIGHT = 256;
+const IN_FLIGHT = 128;
 const BYTES_IN_FLIGHT = 1024 * 1024;
 const MEASURE_MS = 500;
 /**
