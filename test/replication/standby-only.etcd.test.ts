@@ -48,6 +48,8 @@ test('an idle instance prevents the promotion; a frozen one does not, and later 
   await syncer.caughtUp();
   const [, lease = ''] = (await source.etcdctl(['lease', 'grant', '900'])).split(' ');
   await source.etcdctl(['put', 'key', 'v', `--lease=${lease}`]);
+  const [, session = ''] = (await source.etcdctl(['lease', 'grant', '900'])).split(' ');
+  await source.etcdctl(['put', `lock/${session.replace(/^0+/, '')}`, 'v', `--lease=${session}`]);
   expect(await pair.settledDifferences()).toEqual([]);
   expect(await promote(destination, '--fence-command=false')).toMatchObject(SERVED);
 
@@ -60,6 +62,7 @@ test('an idle instance prevents the promotion; a frozen one does not, and later 
   const [first, second] = await Promise.all([promote(destination), promote(destination)]);
   expect([first, second]).toMatchObject([PROMOTED, PROMOTED]);
   expect(first.status.promoted_at).toBe(second.status.promoted_at);
+  expect(JSON.stringify([first, second])).toContain('1 key named like a lock');
   expect((await read(destination, 'key')).mod_revision).toBeGreaterThan(1_002);
   expect(await destination.etcdctl(['lease', 'timetolive', lease, '--keys'])).toContain('[key]');
   await expect(destination.etcdctl(['get', 'key', '--rev=1000'])).rejects.toThrow('compacted');

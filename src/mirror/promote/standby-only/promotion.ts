@@ -1,4 +1,4 @@
-import { SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
+import { errorText, SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
 import { type ByteString, utf8ToByteString } from '../../../base/model/bytes.ts';
 import { pause } from '../../../base/util/pause.ts';
 import { required } from '../../../base/util/required.ts';
@@ -150,8 +150,12 @@ export class StandbyOnlyPromotion {
 
   async #promote(client: EtcdClient, signal: AbortSignal): Promise<void> {
     if (!this.#hasEndedReplication) await this.#requireNoInstance(client, signal);
-    await this.#assess(client, signal);
-    if (this.#request.dryRun) return;
+    using data = this.#data(client, signal);
+    this.#enter('measuring');
+    const leases = await data.listLeases();
+    this.#found = { knowsKeys: data.knowsKeys, leases: leases.length };
+    await this.#assess(client, data, signal);
+    if (this.#request.dryRun) return await this.#findLockKeys(data, leases);
     const [blocker] = this.status?.hindrances ?? [];
     if (blocker !== undefined) throw new SyncerError(blocker.code ?? 'INTERNAL', blocker.text);
     this.#enter('ending replication');
@@ -170,6 +174,16 @@ export class StandbyOnlyPromotion {
     }
     this.#seconds = Math.round(performance.now() - this.#startedMs) / 1_000;
     await this.#readiness.readRevision(client, signal);
+    await this.#findLockKeys(data, leases);
+  }
+
+  /** The result is only a warning, so this must neither delay clients nor fail the promotion. */
+  async #findLockKeys(data: StandbyData, leases: readonly bigint[]): Promise<void> {
+    try {
+      this.#readiness.record({ lockKeys: await data.findLockKeys(leases) });
+    } catch (error) {
+      this.#context.logger.warn({ reason: errorText(error) }, 'could not search for lock keys');
+    }
   }
 
   async #requireNoInstance(client: EtcdClient, signal: AbortSignal): Promise<void> {
@@ -181,12 +195,9 @@ export class StandbyOnlyPromotion {
     await this.#reread(client, signal);
   }
 
-  async #assess(client: EtcdClient, signal: AbortSignal): Promise<void> {
+  async #assess(client: EtcdClient, data: StandbyData, signal: AbortSignal): Promise<void> {
     const readiness = this.#readiness;
     const { bumpMargin, bumpLimit } = this.#request;
-    this.#enter('measuring');
-    using data = this.#data(client, signal);
-    this.#found = { knowsKeys: data.knowsKeys, leases: (await data.listLeases()).length };
     await readiness.readRevision(client, signal);
     await readiness.readPermissions(client, signal);
     const mayRaise = bumpMargin !== undefined || (bumpLimit > 0 && readiness.facts.hasRevisions);

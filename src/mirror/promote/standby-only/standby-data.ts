@@ -1,19 +1,24 @@
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { KeyFilter } from '../../../base/model/key-filter.ts';
+import { inParallel } from '../../../base/util/in-parallel.ts';
 import type { Context } from '../../../config/context.ts';
 import { keyFilterOf } from '../../../config/key-filter.ts';
 import { txnLimits } from '../../../config/txn-limits.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../../etcd/client/int64.ts';
-import { visibleLeaseIds } from '../../../etcd/client/leases.ts';
+import { leaseKeys, visibleLeaseIds } from '../../../etcd/client/leases.ts';
 import { countKeys } from '../../../etcd/client/prefix.ts';
+import type { LockKeys } from '../../../server/promotion/types.ts';
 import { statusIfAllowed } from '../../guards/destination-health.ts';
 import { filterHash } from '../../writer/checkpoint.ts';
 import { LeaseKeeper } from '../../writer/leases/lease-keeper.ts';
 import { keyPages } from '../../writer/paging/key-pages.ts';
 import { LeaseTtlRestorer } from '../lease-ttl-restorer.ts';
+import { isLockKey } from '../lock-keys.ts';
 import { type OnProgress, PromotionRevisions } from '../promotion-revisions.ts';
 import type { StoredRecord } from './record.ts';
+
+const LOOKUPS_IN_FLIGHT = 64;
 
 interface StandbyDataOptions {
   readonly client: EtcdClient;
@@ -58,6 +63,18 @@ export class StandbyData implements Disposable {
     const scan = (): Promise<Set<bigint>> => this.#leasesOfKeys();
     if (this.knowsKeys && !this.filter.isIdentity) return [...(await scan())];
     return [...(await retry('list the leases', () => visibleLeaseIds(client, scan)))];
+  }
+
+  async findLockKeys(leases: readonly bigint[]): Promise<LockKeys | undefined> {
+    const { client, signal } = this.#options;
+    const found: ByteString[] = [];
+    await inParallel(leases, LOOKUPS_IN_FLIGHT, async id => {
+      signal.throwIfAborted();
+      for (const key of (await leaseKeys(client.bulk, id)) ?? [])
+        if (isLockKey(key, id) && this.filter.isTarget(key)) found.push(key);
+    });
+    const [example] = found;
+    return example === undefined ? undefined : { count: found.length, example };
   }
 
   /** Restarts the TTLs of leases, and keeps them alive until this object is disposed of. */
