@@ -18,6 +18,7 @@ export interface StandbyConnectionOptions
 export class StandbyConnection {
   readonly link: StandbyLink;
   #session: SessionHandlers | undefined;
+  #isRemoved = false;
 
   constructor(
     { config, logger, errors }: RunContext,
@@ -33,17 +34,21 @@ export class StandbyConnection {
         onMessage: intercept ?? (message => this.deliver(message)),
         onConnected: member => this.#session?.onConnected(member),
         onDisconnected: member => this.#session?.onDisconnected(member),
-        onRemoved: () => this.#session?.onRemoved(),
+        onRemoved: () => {
+          this.#isRemoved = true;
+          this.#session?.onRemoved();
+        },
         onNotDialed: () => this.#session?.onNotDialed(),
         onStranger: error => void errors.record(error),
       },
     });
   }
 
-  /** Passes all further events to a session, and tells it which members are connected. */
+  /** Passes all further events to a session, and tells it what has happened so far. */
   attach(session: SessionHandlers): void {
     this.#session = session;
     for (const [id, { isConnected }] of this.link.links) if (isConnected) session.onConnected(id);
+    if (this.#isRemoved) session.onRemoved();
   }
 
   /** Passes a member's message to the session, if there is one. */

@@ -68,6 +68,18 @@ export const SCENARIOS = {
     assert(world.invariants.primary === source, 'the switchover has undone the release');
   },
 
+  'stall-during-release': async (world: World): Promise<void> => {
+    const { operator, active } = await setUp(world, 1);
+    world.once('before switchover claiming', active, () => {
+      active.disk.stallMs = 20_000;
+      world.network.partition([active], world.clusters[0].members, 10_000);
+    });
+    await operator.switchOver();
+    await waitFor(world, 'the fence', () => world.countOf('before switchover claiming') > 0);
+    assert.equal(await insist(world, RELEASE, world.clusters[0]), 'done');
+    await operator.converge();
+  },
+
   'release-after-claim': async (world: World): Promise<void> => {
     const { operator, active } = await setUp(world, 1, 3);
     const [source, standby] = world.clusters;

@@ -35,6 +35,7 @@ const TITLES: Readonly<Record<ScenarioName, string>> = {
   'standby-only-killed': 'a standby-only promotion survives a kill at each step, and its instance',
   'release-before-claim':
     'two releases at once free a fenced source, and the switchover rolls back',
+  'stall-during-release': 'a claim that begins after a release is refused',
   'release-after-claim':
     'a claimed source is not released, and stays the primary if it is promoted',
   'crash-at-every-write': 'every operation survives a crash before and after each of its writes',
