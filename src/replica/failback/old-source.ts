@@ -103,6 +103,12 @@ export class OldSource implements Disposable {
       signal,
       until => this.#untilLeaderless(until),
     );
+    // The leader may have committed a removal that an interrupted rollback had left in the log.
+    await this.#within(
+      () => `the old source to list the virtual members: ${this.#adopter.summary}`,
+      signal,
+      until => this.#adopter.adopt(until),
+    );
     this.waitingFor = () => undefined;
     return fenced.reduce((a, b) =>
       (b.revision - a.revision || b.applied - a.applied) > 0 ? b : a,

@@ -1,6 +1,7 @@
 import type { SyncerError } from '../../../src/base/errors/errors.ts';
 import type { Entry } from '../../../src/etcd/wire/types.ts';
 import { MIN_SKIPPED_REVISIONS } from '../../../src/replica/core/skip-revisions.ts';
+import { isCopyTerm } from '../../../src/replica/core/terms.ts';
 import { type AppliedState, type Write, writesOf } from './etcd/applied-state.ts';
 import type { ModelMember } from './etcd/member.ts';
 import { DATA_DIR, type Instance } from './instance.ts';
@@ -89,6 +90,7 @@ export class Invariants {
     const { realTerms } = this.#historyOf(cluster);
     if (realTerms.has(term)) throw new Error(`${name} is the second leader in term ${term}`);
     realTerms.add(term);
+    if (isCopyTerm(term)) return;
     const failover = this.#failover;
     if (cluster !== failover?.oldSource) this.primary = cluster;
     else if (failover.isFenced) throw new Error(`${name} was elected in a fenced cluster`);
@@ -99,6 +101,7 @@ export class Invariants {
 
   /** A real leader may commit only while the other cluster's log ends with etcd-syncer's entries. */
   committedBy({ name, cluster, term, log: { commit } }: ModelMember): void {
+    if (isCopyTerm(term)) throw new Error(`${name} commits in a copy term`);
     const holders = cluster.members.filter(({ log }) => log.termAt(commit) === term);
     if (holders.length < cluster.members.length / 2)
       throw new Error(`${name} commits an entry that most real members lack`);
