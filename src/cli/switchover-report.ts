@@ -35,7 +35,7 @@ export function planText({
     '  3. Make the fence permanent. This is the point of no return.',
     '  4. Promote the standby, and replicate from it to the old source. Writes resume.',
     ...(forwards_writes ? FORWARDING : READ_ONLY),
-    "A failover needs etcd-syncer: if it runs at the new source's site, losing that site leaves only a forced recovery.",
+    "If etcd-syncer runs at the new source's site and is lost with it, fail over with `etcd-syncer promote --accept-loss --standby-only`.",
   ];
   return toText([
     blockers.length === 0 ? 'Ready to switch over.' : 'Not ready to switch over.',

@@ -435,7 +435,7 @@ function describeActiveInstance({ writer, halted }: HaStatus): string {
     : `no instance is active, because the source's history has diverged (${halted}): --accept-loss promotes the destination as it is`;
 }
 
-export function rejectReplicaOptions({ keepWatches }: PromotionRequest): void {
+function rejectReplicaOptions({ keepWatches }: PromotionRequest): void {
   if (keepWatches !== true) return;
   const text =
     '--keep-watches: not supported with --mode=mirror, where a promotion sends no snapshot to cancel watches';

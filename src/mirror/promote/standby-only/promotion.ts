@@ -18,6 +18,7 @@ import { hasRevisions } from '../../guards/revisions.ts';
 import { newWriterName } from '../../guards/roll-call.ts';
 import { leaderKey } from '../../ha/leader-key.ts';
 import { LeaseScope } from '../../writer/leases/lease-scope.ts';
+import { checkDestinationCompaction } from '../compaction-check.ts';
 import type { PromotionRevisions } from '../promotion-revisions.ts';
 import { PromotionReadiness } from '../readiness.ts';
 import { highestRevision, revisionTarget, shouldRaiseRevision } from '../revisions.ts';
@@ -62,6 +63,7 @@ export class StandbyOnlyPromotion {
   #isRecording = false;
   #wasOpen = false;
   #seconds: number | undefined;
+  #compactionWarnings: readonly string[] = [];
   #error: SyncerError | undefined;
 
   constructor(context: Context, request: PromotionRequest, options: StandbyOnlyOptions) {
@@ -97,7 +99,9 @@ export class StandbyOnlyPromotion {
       dry_run: this.#request.dryRun,
       cluster_id: clusterId.toString(16),
       destination: this.#context.config.destEndpoints.join(),
-      ...(refusal || verdict),
+      ...verdict,
+      warnings: [...verdict.warnings, ...this.#compactionWarnings.map(text => ({ text }))],
+      ...refusal,
       ...(this.#wasOpen && { warnings: [] }),
       source_answers: false,
       received: index,
@@ -137,8 +141,11 @@ export class StandbyOnlyPromotion {
     this.#observe(await tryEachEndpoint(this.#context.config.destEndpoints, find));
     this.#wasOpen = this.#isOpen;
     try {
-      if (!this.#wasOpen)
+      if (!this.#wasOpen) {
+        const checking = checkDestinationCompaction(this.#context, undefined, stopped);
         await this.#promote(client, AbortSignal.any([stopped, this.#cancelled.signal]));
+        this.#compactionWarnings = await checking;
+      }
       this.#enter('done');
     } catch (thrown) {
       const error = toSyncerError(thrown);
