@@ -5,8 +5,12 @@ import type { RunningSyncer } from '../server/admin-client.ts';
 import type { Status } from '../server/status/status.ts';
 import { fetchStatus } from './status.ts';
 
+const INTERVAL_GROWTH = 1.02;
+
 export interface Polling {
   readonly intervalMs: number;
+  /** If set, the interval grows to this, so that polling does not slow down a long operation. */
+  readonly maxIntervalMs?: number;
   /** How long etcd-syncer may stay unreachable, counted from its last response. */
   readonly maxOutageMs: number;
   /** Returns the error message for a longer outage, given why the last request failed. */
@@ -25,11 +29,12 @@ export interface Output {
  */
 export async function follow<Result>(
   running: Pick<RunningSyncer, 'call'>,
-  { intervalMs, maxOutageMs, outageText, signal }: Polling,
+  { intervalMs, maxIntervalMs = intervalMs, maxOutageMs, outageText, signal }: Polling,
   onPoll: (status: Status | undefined) => Result | undefined | Promise<Result | undefined>,
 ): Promise<Result> {
   let respondedMs = performance.now();
-  for (; ; await sleep(intervalMs)) {
+  for (let waitMs = intervalMs; ; await sleep(waitMs)) {
+    waitMs = Math.min(maxIntervalMs, waitMs * INTERVAL_GROWTH);
     signal?.throwIfAborted();
     const status = await fetchStatus(running).catch((error: unknown) => {
       if (toSyncerError(error).code !== 'STATUS_UNREACHABLE') throw error;

@@ -44,6 +44,7 @@ const POLL_MS = 50;
 const RESPONSE_TIMEOUT_MS = 30_000;
 const POLLING: Polling = {
   intervalMs: POLL_MS,
+  maxIntervalMs: 250,
   maxOutageMs: RESPONSE_TIMEOUT_MS,
   outageText: reason =>
     `etcd-syncer stopped responding during the promotion (${reason}): run the same command again to finish it`,
