@@ -1,5 +1,4 @@
-import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
-import type { AuthState } from '../../base/model/changes.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { RunContext } from '../../config/context.ts';
@@ -20,16 +19,15 @@ import type { Phase } from '../../server/status/phase.ts';
 import type { State } from '../../storage/state/state.ts';
 import { hasRevisions } from '../guards/revisions.ts';
 import type { RetireResult } from '../source/stream.ts';
-import { settleHeld } from '../writer/auth/settle-held.ts';
 import { LeaseScope } from '../writer/leases/lease-scope.ts';
-import { renamedAuth } from '../writer/planner/renamed-auth.ts';
 import type { Checkpoint } from '../writer/types.ts';
-import { findLockKeys } from './lock-keys.ts';
+import { retryHeldAuth } from './held-auth.ts';
 import { leasesCutShort, PromotionLeases, raisedLeases } from './promotion-leases.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
 import { type PromotedCheckpoint, PromotionRecordStore } from './promotion-record-store.ts';
 import { PromotionRevisions, sourceKeysOf } from './promotion-revisions.ts';
 import { PromotionReadiness } from './readiness.ts';
+import { startRetiring } from './retire-source.ts';
 import { highestRevision, revisionTarget, shouldRaiseRevision, unapplied } from './revisions.ts';
 import { settlePromoted } from './settle-promoted.ts';
 import type { SourceProbe } from './source-deadline.ts';
@@ -251,7 +249,7 @@ export class MirrorPromotion {
     await this.#assess(replication, signal);
     if (this.request.dryRun) {
       await this.#compactionCheck;
-      await this.#findLockKeys(replication);
+      await this.#readiness.readLockKeys(replication);
       this.#enter('done');
       return;
     }
@@ -430,7 +428,10 @@ export class MirrorPromotion {
     const { confirmed, confirmedReader } = replication.storage.state;
     const checkpoint = writer.checkpoint;
     const isStateCurrent = checkpoint === undefined || confirmed.index >= checkpoint.index;
-    if (isStateCurrent) await this.#retryHeldAuth(replication, confirmedReader.auth, signal);
+    if (isStateCurrent) {
+      await retryHeldAuth(replication, this.#context.logger, this.#retry.bind(this), signal);
+      this.#readiness.sample(replication);
+    }
     await this.#readiness.recheckSource(replication, signal);
     this.#readiness.requireReady();
     const position = isStateCurrent
@@ -469,34 +470,10 @@ export class MirrorPromotion {
   }
 
   /**
-   * Retries the held auth changes, which replication could not apply, to bring users and roles to
-   * the source's final state. A change that fails is reported, and does not block the promotion.
-   */
-  async #retryHeldAuth(
-    replication: PromotionPipeline,
-    wanted: AuthState,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const { client, auth, filter, writer } = replication.destination;
-    if (auth === undefined) return;
-    try {
-      const retry = <T>(what: string, attempt: () => Promise<T>): Promise<T> =>
-        this.#retry(what, attempt, signal);
-      const options = { client, auth, wanted: renamedAuth(wanted, filter), retry };
-      await settleHeld(options, writer.unansweredAuth);
-    } catch (error) {
-      signal.throwIfAborted();
-      const { code, message } = toSyncerError(error);
-      this.#context.logger.warn({ code, reason: message }, 'could not retry the held auth changes');
-    }
-    this.#readiness.sample(replication);
-  }
-
-  /**
    * Runs the steps from the promotion record until the destination is open to clients. Idempotent.
    */
   async #openToClients(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
-    const searching = this.#findLockKeys(replication);
+    const searching = this.#readiness.readLockKeys(replication);
     try {
       await this.#prepareAndOpen(replication, signal);
     } finally {
@@ -508,7 +485,7 @@ export class MirrorPromotion {
     const { config, logger } = this.#context;
     const { clusterId } = this.#options;
     const { client } = replication.destination;
-    const retired = this.#retire(replication, signal);
+    const retired = startRetiring(replication, this.#readiness, signal);
     const store = new PromotionRecordStore(client, config.checkpointPrefix, clusterId);
     const leases = new PromotionLeases({
       replication,
@@ -554,37 +531,6 @@ export class MirrorPromotion {
       'the destination is ready: switch clients to it now',
     );
     await leases.clear();
-  }
-
-  /**
-   * Starts removing the learner from the source, which also counts the writes that the source has
-   * accepted since replication ended (`missed`). Returns a function that waits for the result, but
-   * does not keep clients waiting for a source that is down.
-   */
-  #retire(replication: PromotionPipeline, signal: AbortSignal): () => Promise<RetireResult> {
-    const { confirmed: index, revision, diverged } = this.#readiness.facts;
-    const deadline = this.#readiness.sourceDeadline(replication, signal);
-    const request = new AbortController();
-    const until = AbortSignal.any([signal, request.signal]);
-    const retiring = replication.retire({ index, revision }, until);
-    // A failure is thrown when the result is awaited.
-    retiring.catch(() => undefined);
-    return async () => {
-      const result = await (deadline?.limit(retiring, request) ?? retiring);
-      // The writes of a diverged source cannot be counted.
-      return diverged === undefined ? result : { ...result, missed: undefined };
-    };
-  }
-
-  /** The result is only a warning, so a failure must not fail the promotion. */
-  async #findLockKeys(replication: PromotionPipeline): Promise<void> {
-    try {
-      const { confirmedReader } = replication.storage.state;
-      const lockKeys = await findLockKeys(confirmedReader, replication.destination.filter);
-      this.#readiness.record({ lockKeys });
-    } catch (error) {
-      this.#context.logger.warn({ reason: errorText(error) }, 'could not search for lock keys');
-    }
   }
 
   /** Does the work on revisions and leases that must finish before clients arrive. */

@@ -1,5 +1,5 @@
 import { isSourceFailure } from '../../base/errors/error-codes.ts';
-import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { pause } from '../../base/util/pause.ts';
@@ -16,6 +16,7 @@ import { requireWritable } from '../guards/destination-health.ts';
 import { readCheckpoint } from '../writer/checkpoint.ts';
 import { mayCompact } from '../writer/may-compact.ts';
 import { neededSeeding } from '../writer/seeding/on-nonempty.ts';
+import { findLockKeys } from './lock-keys.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
 import { PromotionRecordStore } from './promotion-record-store.ts';
 import { SourceDeadline, type SourceProbe } from './source-deadline.ts';
@@ -325,6 +326,17 @@ export class PromotionReadiness {
     this.record({
       mayCompact: await this.#options.retry('check the permission to compact', query, signal),
     });
+  }
+
+  /** The result is only a warning, so a failure must not fail the promotion. */
+  async readLockKeys(replication: PromotionPipeline): Promise<void> {
+    try {
+      const { confirmedReader } = replication.storage.state;
+      const lockKeys = await findLockKeys(confirmedReader, replication.destination.filter);
+      this.record({ lockKeys });
+    } catch (error) {
+      this.#context.logger.warn({ reason: errorText(error) }, 'could not search for lock keys');
+    }
   }
 
   async readRevision(client: EtcdClient, signal: AbortSignal): Promise<void> {
