@@ -295,7 +295,7 @@ test('after a crash, renews leases before it raises the revision', async () => {
         confirmedReader: { leases: () => new Map([[7n, { ttl: 60 }]]) },
       },
     },
-    destination: { client: { ...client, bulk: client }, leases, filter },
+    destination: { client: { ...client, bulk: client }, leases, filter, writer: {} },
   };
   const promoted = {
     atMs: 1,
