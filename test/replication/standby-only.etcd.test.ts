@@ -59,10 +59,15 @@ test('an idle instance prevents the promotion; a frozen one does not, and later 
   expect(unfenced.stderr).toContain('PROMOTE_FENCE_FAILED');
   expect(await destination.etcdctl(['get', '__', '--prefix'])).not.toContain('promoted');
 
-  const [first, second] = await Promise.all([promote(destination), promote(destination)]);
-  expect([first, second]).toMatchObject([PROMOTED, PROMOTED]);
-  expect(first.status.promoted_at).toBe(second.status.promoted_at);
-  expect(JSON.stringify([first, second])).toContain('1 key named like a lock');
+  // Of two concurrent commands, the one that has the lock stalls, and the other takes over.
+  await using first = start(destination);
+  await using second = start(destination);
+  const hasLock = ({ stderr }: Program): boolean => /raising the revision|"done"/.test(stderr);
+  await until(() => [first, second].some(hasLock), 'a command with the lock');
+  const [stalled, other] = hasLock(first) ? [first, second] : [second, first];
+  if (stalled.isRunning) process.kill(stalled.pid, 'SIGSTOP');
+  expect(await other.exited(), other.stdout).toBe(0);
+  expect(await stalled.kill('SIGCONT'), stalled.stdout).toBe(0);
   expect((await read(destination, 'key')).mod_revision).toBeGreaterThan(1_002);
   expect(await destination.etcdctl(['lease', 'timetolive', lease, '--keys'])).toContain('[key]');
   await expect(destination.etcdctl(['get', 'key', '--rev=1000'])).rejects.toThrow('compacted');

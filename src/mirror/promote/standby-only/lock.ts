@@ -1,21 +1,20 @@
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
-import { SyncerError } from '../../../base/errors/errors.ts';
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { Context } from '../../../config/context.ts';
 import { openDestinationClient } from '../../../config/destination-client.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { campaign, readLeader } from '../../ha/leader-key.ts';
-import { Leadership } from '../../ha/leadership.ts';
+import { fencedBy, Leadership } from '../../ha/leadership.ts';
 
 /** A command that resumes after a crash waits this long at most. */
-const TTL_SECONDS = 3;
+const TTL_SECONDS = 5;
 
 export interface PromotionLock extends AsyncDisposable {
   /** A client that writes only while the lock is held. */
   readonly client: EtcdClient;
   readonly leaseId: bigint;
-  /** Aborted if another command takes over, because this one has stalled. */
+  /** Aborted with DEST_FENCED if another command takes over, because this one has stalled. */
   readonly lost: AbortSignal;
 }
 
@@ -37,11 +36,7 @@ export async function tryLock(
   const gate = new Leadership({ client, key, instance, ttlSeconds: TTL_SECONDS, logger }, lease);
   const gated = await openDestinationClient(context, { gate });
   const lost = new AbortController();
-  gate.start(({ name }) =>
-    lost.abort(
-      new SyncerError('INTERRUPTED', `${name} has taken over: run the same command again`),
-    ),
-  );
+  gate.start(successor => lost.abort(fencedBy(successor)));
   return {
     client: gated,
     leaseId: lease.leaseId,

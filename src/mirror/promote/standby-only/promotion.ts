@@ -114,7 +114,7 @@ export class StandbyOnlyPromotion {
       promoted_at: promoted && new Date(promoted.atMs).toISOString(),
       ...(this.#isOpen && { complete: promoted?.isComplete, promoted_before: this.#wasOpen }),
       seat:
-        learnerId === undefined || this.#wasOpen
+        learnerId === undefined || this.#wasOpen || refusal
           ? undefined
           : `${learnerId.toString(16)} stays a member of the source until \`etcd-syncer failback\``,
       seconds: this.#seconds,
@@ -176,8 +176,11 @@ export class StandbyOnlyPromotion {
       );
       if (lock === undefined) await pause(LOCK_POLL_MS, signal);
       await this.#reread(client, signal);
-      if (lock !== undefined && !this.#isOpen)
-        await this.#openToClients(lock, AbortSignal.any([signal, lock.lost]));
+      if (lock === undefined || this.#isOpen) continue;
+      await this.#openToClients(lock, AbortSignal.any([signal, lock.lost])).catch(error => {
+        if (toSyncerError(error).code !== 'DEST_FENCED') throw error;
+        this.#context.logger.warn('another command has taken over the promotion: waiting for it');
+      });
     }
     this.#seconds = Math.round(performance.now() - this.#startedMs) / 1_000;
     await this.#readiness.readRevision(client, signal);
