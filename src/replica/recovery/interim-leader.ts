@@ -16,7 +16,8 @@ import { settle } from './survey.ts';
 import type { Lead } from './take-lead.ts';
 
 const HEARTBEAT_MS = 100;
-const RESEND_MS = 500;
+/** Long, because a repeated batch only adds to the work of a slow member. */
+const RESEND_MS = 2_000;
 /** The leadership counts as lost when most members have been silent for this long. */
 const SILENCE_MS = 5_000;
 /** The limit for a majority to store or apply what it was sent. */
