@@ -35,6 +35,7 @@ function standbyOf(context: ReturnType<typeof newContext>, commit: number, isLea
       committed: nothing,
       promotion: {
         end: nothing,
+        commitFirst: nothing,
         skipRevisions: async (
           read: () => Promise<number>,
           skip: (revision: number, count: number) => Promise<unknown>,
@@ -46,7 +47,7 @@ function standbyOf(context: ReturnType<typeof newContext>, commit: number, isLea
     ended: signal,
   };
   const removal = new AbortController();
-  return new PromotableStandby(context, { ...parts, removed: removal.signal } as never, false);
+  return new PromotableStandby(context, { ...parts, removed: removal.signal } as never);
 }
 
 test.each([

@@ -14,9 +14,8 @@ import {
 
 /*
  * An instance that was not following has no record of a promotion. It must not continue to
- * replicate, or reseed the members. So a failover, and under --ha any promotion, first renames the
- * leading virtual member, and waits until that is committed. Every member that has a later entry
- * lists the new name.
+ * replicate, or reseed the members. So a promotion first renames the leading virtual member, and
+ * waits until that is committed. Every member that has a later entry lists the new name.
  *
  * The name ends in `-NUMBER-promoting`, which all releases recognize. An instance writes 0. `promote
  * --standby-only` has no disk, and stores its progress there: a digit for the step, followed by the

@@ -21,6 +21,7 @@ import {
   type ProcessEvent,
   type Purpose,
   type Role,
+  roleOf,
   type Slot,
   type State,
 } from '../core/role.ts';
@@ -82,6 +83,7 @@ export class Controller implements OperationHost {
       isPlanningFailback: () => this.#planning === 'failback',
       dispatch: (event, start) => this.dispatch(event, start),
       isReady: () => this.#running.size > 0 && this.direction?.isReady === true,
+      isPromoted: () => this.#isPromoted,
       fail,
     });
   }
@@ -199,6 +201,14 @@ export class Controller implements OperationHost {
     return [...this.#running.values()]
       .map(each => each.direction.ha?.feedOf(sourceId))
       .find(Boolean);
+  }
+
+  /** The record may name a new direction a moment before the promoted one has stopped. */
+  get #isPromoted(): boolean {
+    const dataDir = this.#running.get('current')?.direction.context.config.dataDir;
+    return (
+      dataDir?.path === this.store.current.config.dataDir.path && roleOf(this.state) === 'promoted'
+    );
   }
 
   async #plan<Plan>(request: OperationName, plan: Planner<Plan>): Promise<Plan> {
@@ -334,7 +344,7 @@ export class Controller implements OperationHost {
     const { context, promoter, purpose } = direction;
     const { promotions } = context;
     const session = await ReplicaSession.open(context, direction.sessionOptions(role, start));
-    const promotable = new PromotableStandby(context, session, start.ha !== undefined);
+    const promotable = new PromotableStandby(context, session);
     direction.opened = { session, promotable };
     this.#sessionOpened.notify();
     // A promotion that started before the session connected would mistake a live source for a dead

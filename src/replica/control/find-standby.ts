@@ -26,7 +26,7 @@ import {
 import { alreadyPromoted } from '../core/role.ts';
 import { CONFIRM_MS, FAST_POLL_MS, independent } from '../membership/standby-members.ts';
 import type { ClientPortsOptions } from '../peer/client-ports.ts';
-import { markStandbyPromoted } from '../records/end-markers.ts';
+import { isMarkedPromoted, markStandbyPromoted } from '../records/end-markers.ts';
 import { readRecordedClusters, readRecordSummary } from '../records/leader-record.ts';
 import { importPromotionKey } from '../recovery/promotion-key.ts';
 import { settle } from '../recovery/survey.ts';
@@ -70,6 +70,7 @@ export async function findStandby(
       const { code } = toSyncerError(error);
       if (code !== 'STANDBY_REMOVED' && code !== 'STANDBY_MEMBERS') throw error;
       if (await importPromotion(context, { http, peerTls: tls }, sourceId)) throw alreadyPromoted();
+      if (await isMarkedPromoted(dataDir)) throw alreadyPromoted();
       if (!hasEndedReplication) await refuseIndependent(context, http);
       throw error;
     }

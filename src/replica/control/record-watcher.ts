@@ -9,8 +9,9 @@ import { ClusterObserver } from '../membership/cluster-observer.ts';
 import type { OperationHost } from '../operation/host.ts';
 import { virtualFlagPrefix } from '../records/direction.ts';
 import { DirectionStore } from '../records/direction-store.ts';
+import { isMarkedPromoted, markStandbyPromoted } from '../records/end-markers.ts';
 import type { InstanceList } from '../records/instance-list.ts';
-import { lastTermIn } from '../records/leader-record.ts';
+import { lastTermIn, readRecordedClusters } from '../records/leader-record.ts';
 import { type InstanceState, isSuperseded } from '../records/precedence.ts';
 import {
   cutOf,
@@ -33,6 +34,7 @@ const FIRST_OBSERVE_MS = 3_000;
 interface WatcherHost extends Pick<OperationHost, 'dispatch'> {
   readonly operations: Operations;
   readonly isReady: () => boolean;
+  readonly isPromoted: () => boolean;
   readonly isPlanningFailback: () => boolean;
   readonly fail: (error: unknown) => void;
 }
@@ -67,6 +69,8 @@ export class RecordWatcher {
       isFailingBack: () => store.record.failback !== undefined,
       isPlanningFailback: host.isPlanningFailback,
       isReady: host.isReady,
+      isPromoted: host.isPromoted,
+      onPromoted: count => this.#enqueue(() => this.#acceptPromotion(count)),
       virtualUrls: () => switchoverAdvertiseUrls(store.current.config),
       leaderRecord: async () =>
         host.operations.switchover && (await store.nextLeaderRecord?.read()),
@@ -179,6 +183,15 @@ export class RecordWatcher {
     if (lastTermIn(leaderRecord) < lastTermIn(await file.read())) return;
     await mkdir(dirname(file.path), { recursive: true, mode: 0o700 });
     await file.writeIfChanged(leaderRecord);
+  }
+
+  /** An instance that has never followed cannot tell a promoted standby from a misconfigured one. */
+  async #acceptPromotion(count: number): Promise<void> {
+    if (!this.#isLoaded || count !== this.store.record.count) return;
+    const { dataDir } = this.store.current.config;
+    if ((await isMarkedPromoted(dataDir)) || (await readRecordedClusters(dataDir.standby))) return;
+    await mkdir(dataDir.path, { recursive: true, mode: 0o700 });
+    await markStandbyPromoted(dataDir);
   }
 
   async #replace(record: SwitchoverRecord): Promise<void> {

@@ -81,7 +81,7 @@ export async function planFailback(
   const recorded = await readRecordedClusters(dataDir.standby);
   if (recorded === undefined)
     throw failbackRefused(
-      `${dataDir.standby} is missing or corrupt, so the clusters cannot be identified`,
+      `${dataDir.standby} is missing or corrupt, so the clusters cannot be identified: under --ha, run this command on another instance`,
     );
   using sourcePeers = await openPeerClient(peerFilesOf(config), logger);
   using standbyPeers = await openPeerClient(standbyFilesOf(config), logger);

@@ -41,7 +41,6 @@ const FAILURE_CHECK_MS = 250;
 export class PromotableStandby implements Promotable {
   readonly #context: Context;
   readonly #session: ReplicaSession;
-  readonly #needsMark: boolean;
   #revisionAtEnd: number | undefined;
   /** The last revision read from the source, and a commit index that includes it. */
   #sourceReading: { revision: number; index: Promise<number | undefined> } | undefined;
@@ -49,11 +48,9 @@ export class PromotableStandby implements Promotable {
   /** See `PromotionFacts`. Kept here too, in case it could not be stored. */
   #uncommittedEntries = 0;
 
-  /** @param needsMark true if another instance could otherwise continue to replicate */
-  constructor(context: Context, session: ReplicaSession, needsMark: boolean) {
+  constructor(context: Context, session: ReplicaSession) {
     this.#context = context;
     this.#session = session;
-    this.#needsMark = needsMark;
   }
 
   get clusterId(): bigint {
@@ -254,15 +251,12 @@ export class PromotableStandby implements Promotable {
       const what = 'skip revisions';
       const read = (): Promise<number> =>
         retry(() => this.standbyRevision(), { logger, signal: until, what });
-      // After a failover, the mark also shows that the revision may no longer be the source's.
-      if (this.#needsMark || node.leader.revisionsToSkip > 0) {
-        await node.promotion.commitFirst(
-          () => encodePromotionMark(cluster, learner.clusterId),
-          until,
-          options?.stragglerMs,
-        );
-        this.#hasMarked = true;
-      }
+      await node.promotion.commitFirst(
+        () => encodePromotionMark(cluster, learner.clusterId),
+        until,
+        options?.stragglerMs,
+      );
+      this.#hasMarked = true;
       await node.promotion.skipRevisions(
         read,
         (revision, count) => this.#skipRevisions(revision, count),

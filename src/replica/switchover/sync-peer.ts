@@ -30,6 +30,8 @@ export const SYNC_MESSAGE = z.object({
   isRunning: z.boolean(),
   /** True if the sender replicates, or follows the instance that does. Older releases omit it. */
   isReady: z.boolean().optional(),
+  /** True if the standby of the sender's direction is promoted. Older releases omit it. */
+  isPromoted: z.boolean().optional(),
   /** The URLs that the sender offers for the virtual members of the next switchover. */
   virtualUrls: z.array(URL_TEXT).max(64),
   /** In requests during a claim or promotion: the leader's record for the new direction. */

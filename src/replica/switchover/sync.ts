@@ -43,10 +43,13 @@ export interface SyncHost {
   readonly isPlanningFailback: () => boolean;
   /** See `SyncMessage`. */
   readonly isReady: () => boolean;
+  readonly isPromoted: () => boolean;
   readonly virtualUrls: () => readonly string[];
   readonly leaderRecord: () => Promise<string | undefined>;
   /** Resolves once the records are stored, or have been found to be outdated. Never rejects. */
   readonly onRecord: (record: SwitchoverRecord, leaderRecord?: string) => Promise<void>;
+  /** Called with the direction that a promotion has ended. Never rejects. */
+  readonly onPromoted: (count: number) => Promise<void>;
   /** Called when no instance is running the unfinished switchover. */
   readonly onAbandoned: () => void;
 }
@@ -91,7 +94,7 @@ export class SwitchoverSync {
   async start(): Promise<void> {
     this.#hasReceived = false;
     await this.#instances.load();
-    // A new data directory lists no instances, but after a switchover they call this one.
+    // A new data directory lists no instances, but after a switchover or promotion they call this one.
     if (this.#instances.urls.length === 0)
       await this.#received.until(() => this.#hasReceived, { timeoutMs: SILENT_MS });
     await this.#exchangeWithAll();
@@ -169,6 +172,7 @@ export class SwitchoverSync {
       ...(!isFailingBack && { record: printRecord(record) }),
       isRunning: isRunning || isFailingBack || this.#host.isPlanningFailback(),
       isReady: this.#host.isReady(),
+      isPromoted: this.#host.isPromoted(),
       virtualUrls: [...this.#host.virtualUrls()],
     };
   }
@@ -176,7 +180,10 @@ export class SwitchoverSync {
   #tick(nowMs: number): void {
     const { record, isRunning } = this.#host.state();
     const others = this.#others;
-    if ((record.last ?? record.pending ?? record.rolledBack) !== undefined)
+    if (
+      (record.last ?? record.pending ?? record.rolledBack) !== undefined ||
+      this.#host.isPromoted()
+    )
       for (const peer of others) if (!peer.isBusy) void this.#send(peer);
     const live = others.flatMap(({ message }) => message ?? []);
     const isRunElsewhere = live.some(
@@ -233,6 +240,7 @@ export class SwitchoverSync {
     this.#others.find(({ url }) => url === message.url)?.heard(message);
     if (message.record === undefined) return;
     await this.#host.onRecord(message.record, message.leaderRecord);
+    if (message.isPromoted) await this.#host.onPromoted(message.record.count);
     this.#hasReceived = true;
     this.#received.notify();
   }

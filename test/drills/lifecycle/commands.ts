@@ -22,7 +22,10 @@ export async function attempt(
   phase?: string,
 ): Promise<Attempt> {
   const { instance } = await world.eventually('an instance to respond', async () => {
-    const [active] = await world.observe();
+    const views = await world.observe();
+    // An instance that lost its disk refuses a failback, and points to the others.
+    const wasRefused = world.episode.operation?.command.stderr.includes('on another instance');
+    const active = views.at(wasRefused ? -1 : 0);
     ok(active, 'none does');
     return active;
   });

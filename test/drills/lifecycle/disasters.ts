@@ -19,7 +19,7 @@ const STEPS = {
   mirror: ['ending', 'raising', 'giving'],
 };
 
-/** promotion.md, "Without etcd-syncer". The instances return with or without their disks. */
+/** promotion.md, "Without etcd-syncer". An instance may return without its disk. */
 export const STANDBY_ONLY: Action = {
   name: 'standby-only',
   weight: 4,
@@ -46,12 +46,13 @@ export const STANDBY_ONLY: Action = {
     const { code, stdout, stderr } = await bestOf(start, style);
     ok(code === 0, `promote --standby-only failed: ${stdout} ${stderr.slice(-400)}`);
     if (disks === 'lost') {
-      world.resetDirection();
+      // Under --ha, the other instance keeps its disk, and tells this one the direction.
+      const [instance, other] = world.instances.toReversed();
+      ok(instance);
+      if (other === undefined) world.resetDirection();
       clients.ledger.lost.clear();
-      for (const instance of world.instances) {
-        await instance.loseDisk();
-        world.configure(instance);
-      }
+      await instance.loseDisk();
+      world.configure(instance);
     }
     clients.ledger.failOver(JSON.parse(stdout).revision);
     await switchClients(world);

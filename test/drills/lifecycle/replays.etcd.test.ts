@@ -17,6 +17,10 @@ const PLAIN: Conditions = {
 /** Lives in which the drill has found a fault, shortened to the steps that matter. */
 const LIVES = [
   ['replica mode replaces a learner whose log is lost', 'lose-instance-disk:active recover'],
+  [
+    'an instance that has never followed stays up after a failover',
+    'instances=2 cut:primary:both lose-instance-disk:passive failover:dead recover',
+  ],
 ];
 
 test.each(LIVES)('%s', { timeout: 600_000 }, async (_, text) => {
