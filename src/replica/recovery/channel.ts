@@ -93,16 +93,6 @@ export class Channel implements Disposable {
     }
   }
 
-  /**
-   * Returns the term of a member's last entry, from its next campaign; undefined if it does not
-   * campaign. This changes nothing at the member.
-   */
-  async lastTermAt(member: Member): Promise<number | undefined> {
-    const isCampaign = ({ type }: Message): boolean =>
-      type === MessageType.PreVote || type === MessageType.Vote;
-    return (await this.ask(member, undefined, isCampaign, CAMPAIGN_MS))?.logTerm;
-  }
-
   [Symbol.dispose](): void {
     this.#closed.abort();
     for (const link of this.#links.values()) link.stop();
@@ -114,4 +104,22 @@ export class Channel implements Disposable {
     for (const listener of this.listeners) listener(message);
     this.#changed.notify();
   }
+}
+
+/**
+ * Returns the terms of the members' last entries, from their next campaigns. This changes nothing at
+ * them. It omits the members that do not campaign, because they have a leader.
+ */
+export async function hearLastTerms(
+  survey: Survey,
+  logger: Logger,
+  signal: AbortSignal,
+): Promise<readonly number[]> {
+  using channel = new Channel(survey, logger, signal);
+  const isCampaign = ({ type }: Message): boolean =>
+    type === MessageType.PreVote || type === MessageType.Vote;
+  const campaigns = await Promise.all(
+    survey.responding.map(member => channel.ask(member, undefined, isCampaign, CAMPAIGN_MS)),
+  );
+  return campaigns.flatMap(campaign => campaign?.logTerm ?? []);
 }

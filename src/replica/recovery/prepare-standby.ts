@@ -138,12 +138,18 @@ export class StandbyPreparation {
     // A member that alone has installed that snapshot can only rejoin through a later one.
     const absent = channel.survey.real.filter(member => !followers.includes(member));
     const isRequired = wasBegun && absent.length > 0;
-    if (keepWatches && !isRequired) return;
+    // So may that of an instance's promotion, but its mark does not tell.
+    const isAdvised = this.#commonRevision === 0 && absent.length > 0;
+    if (keepWatches && !(isRequired || isAdvised)) return;
     const { isSent, failure } = await this.#sendSnapshot();
     if (isRequired && !isSent) {
       const text = `an interrupted attempt may have sent a snapshot to ${namesOf(absent)}, and no newer one could be made (${failure ?? 'it has just returned'}): start that member or fix the cause, and run the same command again`;
       throw new SyncerError('PROMOTE_INCONSISTENT', text);
     }
+    if (isAdvised && !isSent)
+      warn(
+        `an interrupted promotion may have sent a snapshot to ${namesOf(absent)}: replace that member instead of starting it`,
+      );
     if (failure !== undefined)
       warn(
         `could not cancel the watches that were open at the standby (${failure}), and they may have seen lost writes: restart the standby's clients, API servers first`,

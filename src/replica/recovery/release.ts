@@ -9,7 +9,7 @@ import { isStandbyLog, TERMS_PER_LEADERSHIP } from '../core/terms.ts';
 import { CONFIRM_MS } from '../membership/standby-members.ts';
 import { openPeerClient } from '../peer/peer-client.ts';
 import { repeatAfterSetbacks, Setback } from './attempts.ts';
-import { Channel } from './channel.ts';
+import { hearLastTerms } from './channel.ts';
 import { isMajority, namesOf, sourceIn, withPlannedMembers } from './members.ts';
 import { removeVirtualMembers } from './remove-virtual.ts';
 import { hasLeader, type Survey, surveyCluster } from './survey.ts';
@@ -20,7 +20,10 @@ import { hasLeader, type Survey, surveyCluster } from './survey.ts';
  * elect no member that has the claim (../core/adoption.ts).
  */
 
-const OTHER_SITE_MS = 1_000;
+/** A survey waits twice for a member that drops its packets. */
+const OTHER_SITE_MS = 3_000;
+/** The checks are repeated if the confirmation has taken longer than this. */
+const RECHECK_MS = 100;
 
 /** The result of `release --json`. */
 export interface ReleaseReport {
@@ -63,8 +66,10 @@ export async function releaseSource(
       survey,
       remaining.length > 0 ? await checkOtherSite(survey, context, signal) : [],
     );
+    const checkedMs = performance.now();
     if (confirmed === undefined && !(await confirm(plan))) return plan;
     confirmed ??= plan;
+    if (performance.now() - checkedMs > RECHECK_MS) return await attempt();
     const planned = { ...survey, virtual: withPlannedMembers(survey) };
     await removeVirtualMembers(planned, { termLimit: TERMS_PER_LEADERSHIP, logger, signal });
     return { ...confirmed, released: true };
@@ -80,12 +85,10 @@ async function isFencedPrimary(
 ): Promise<boolean> {
   if (await hasLeader(survey, signal)) return false;
   const { real, responding, listed } = survey;
-  using channel = new Channel(survey, logger, signal);
-  const heard = await Promise.all(responding.map(member => channel.lastTermAt(member)));
-  const terms = heard.filter(term => term !== undefined);
+  const terms = await hearLastTerms(survey, logger, signal);
   const claimed = terms.filter(isStandbyLog).length;
   if (isMajority(terms.length - claimed, survey)) return true;
-  if (terms.length < heard.length) return false;
+  if (terms.length < responding.length) return false;
   if (isMajority(real.length - claimed, survey)) {
     const silent = namesOf(real.filter(member => !responding.includes(member)));
     throw refused(`the switchover's claim may be committed: start ${silent} to find out`);
@@ -121,13 +124,22 @@ async function checkOtherSite(
   );
 }
 
-function reportOf({ ports, real, remaining }: Survey, warnings: readonly string[]): ReleaseReport {
+function reportOf(survey: Survey, warnings: readonly string[]): ReleaseReport {
+  const { ports, real, remaining, listed } = survey;
+  const doubts = [
+    remaining.length > real.length &&
+      !listed.some(({ isLearner }) => isLearner) &&
+      'the cluster has no learner, so a failback has probably fenced it, and the other cluster is the primary: release this one only if that is lost',
+    remaining.length === 1 &&
+      sourceIn(listed) === 0n &&
+      `the member at ${namesOf(remaining)} has no name: if it is an etcd member that you have added, start it instead`,
+  ];
   return {
     cluster_id: formatId(ports.clusterId),
     members: real.map(member => namesOf([member])),
     virtual_members: remaining.flatMap(({ peerUrls }) => peerUrls),
     released: false,
-    warnings,
+    warnings: [...doubts.filter(text => text !== false), ...warnings],
   };
 }
 

@@ -23,7 +23,7 @@ import type { ClientPortsOptions } from '../peer/client-ports.ts';
 import { openPeerClient, type PeerClient } from '../peer/peer-client.ts';
 import { checkStandbyCompaction } from '../promote/standby-compaction.ts';
 import { repeatAfterSetbacks, Setback } from './attempts.ts';
-import { Channel } from './channel.ts';
+import { Channel, hearLastTerms } from './channel.ts';
 import { InterimLeader } from './interim-leader.ts';
 import { isMajority, namesOf, sourceIn } from './members.ts';
 import { StandbyPreparation } from './prepare-standby.ts';
@@ -36,7 +36,7 @@ import { takeLead } from './take-lead.ts';
 const MAX_BUMP = 10_000_000;
 const WRITE_BATCH_BYTES = 32 * 1024;
 const FINISHED_OTHER =
-  'another process had already let the members elect a leader, so this command skipped no revisions: if in doubt, restart all clients that cache revisions';
+  'an earlier run did most of this promotion, and its warnings are not known here: if in doubt, restart all clients that cache revisions';
 
 /**
  * `promote --standby-only` in replica mode. Its progress is in the standby's member list, so each
@@ -56,6 +56,7 @@ export class ReplicaStandbyPromotion {
   #source = 0n;
   #mark: StandbyOnlyMark | undefined;
   #revision = 0;
+  #hasPrepared = false;
   #compaction: Promise<readonly string[]> | undefined;
   #surprisedMs: number | undefined;
   #ledSinceMs: number | undefined;
@@ -118,9 +119,10 @@ export class ReplicaStandbyPromotion {
       const { code, message } = toSyncerError(thrown);
       const hindrances = [{ code, text: message }];
       this.#outcome = { ready: false, hindrances, error: { code, message } };
-      this.#warnings.clear();
-      if (this.#mark === undefined) this.#step = 'refused';
-      else this.#warnings.add('the promotion has begun: run the same command again to finish it');
+      if (this.#mark === undefined) {
+        this.#step = 'refused';
+        this.#warnings.clear();
+      } else this.#warnings.add('the promotion has begun: run the same command again to finish it');
     }
   }
 
@@ -135,7 +137,10 @@ export class ReplicaStandbyPromotion {
     this.#source ||= sourceIn(listed);
     this.#mark = mark ?? this.#mark;
 
-    if (mark?.step === 'releasing') return await this.#release(survey, signal);
+    if (mark?.step === 'releasing') {
+      if (!this.#hasPrepared) this.#warnings.add(FINISHED_OTHER);
+      return await this.#release(survey, signal);
+    }
     if (remaining.length <= real.length)
       return await this.#finishOther(survey, clientPorts, signal);
     this.#compaction ??= checkStandbyCompaction(this.#context, clientPorts, signal);
@@ -162,13 +167,15 @@ export class ReplicaStandbyPromotion {
 
   async #inspect(survey: Survey, signal: AbortSignal): Promise<void> {
     const { ports, responding } = survey;
-    using channel = new Channel(survey, this.#context.logger, signal);
-    const heard = await Promise.all(responding.map(member => channel.lastTermAt(member)));
-    const terms = heard.filter(term => term !== undefined);
-    if (!isMajority(terms.length, survey)) throw this.#ledElsewhere();
-    if (!isStandbyLog(Math.max(...terms))) throw notStandby();
+    await this.#requireStandbyLog(survey, signal);
     const { values } = await settle(responding.map(member => ports.revisionAt(member, signal)));
     this.#revision = Math.max(0, ...values);
+  }
+
+  async #requireStandbyLog(survey: Survey, signal: AbortSignal): Promise<void> {
+    const terms = await hearLastTerms(survey, this.#context.logger, signal);
+    if (!isMajority(terms.length, survey)) throw this.#ledElsewhere();
+    if (!isStandbyLog(Math.max(...terms))) throw notStandby();
   }
 
   async #prepare(
@@ -179,7 +186,9 @@ export class ReplicaStandbyPromotion {
     const { logger } = this.#context;
     this.#step = 'ending replication';
     using channel = new Channel(survey, logger, signal);
-    const lead = await takeLead(channel);
+    const lead = await takeLead(channel, () => {
+      this.#ledSinceMs = undefined;
+    });
     if (lead === 'led') throw this.#ledElsewhere();
     if (lead === 'own-log') {
       this.#awaitStableLists('a member has led the standby');
@@ -195,6 +204,7 @@ export class ReplicaStandbyPromotion {
       keepWatches: this.#request.keepWatches === true,
       onMark: mark => {
         this.#mark = mark;
+        this.#hasPrepared = mark.step === 'releasing';
         this.#step = 'raising the revision';
         logger.info({ step: mark.step }, 'recording the promotion at the standby');
       },
@@ -220,7 +230,14 @@ export class ReplicaStandbyPromotion {
     } else if (isFree && this.#source === 0n) {
       const text = `${namesOf(survey.real)} have no virtual members: this cluster has been promoted already, or is not a standby in replica mode`;
       throw new SyncerError('STANDBY_MEMBERS', text);
-    } else if (this.#mark === undefined) this.#warnings.add(FINISHED_OTHER);
+    } else if (this.#mark === undefined) {
+      // Older releases may promote without a mark, but a partly adopted primary looks the same.
+      if (!(isFree || hasPromotionMark(survey.listed))) {
+        if (await hasLeader(survey, signal)) throw notStandby();
+        await this.#requireStandbyLog(survey, signal);
+      }
+      this.#warnings.add(FINISHED_OTHER);
+    }
     await this.#release(survey, signal);
   }
 
@@ -269,6 +286,6 @@ function served(evidence: string): SyncerError {
 
 function notStandby(): SyncerError {
   const text =
-    'this is not a standby, but a primary that an unfinished switchover or failback has fenced: `etcd-syncer release` makes it writable again';
+    'this is not a standby, because its own members have led it last. If a switchover has left it without a leader, see `etcd-syncer release`; if a failback has, start etcd-syncer to finish that';
   return new SyncerError('STANDBY_MEMBERS', text);
 }

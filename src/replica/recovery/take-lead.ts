@@ -28,6 +28,8 @@ const { App, AppResp, HeartbeatResp, PreVote, PreVoteResp, TimeoutNow, Vote, Vot
 const RESPONSE_MS = 1_000;
 /** A member that is far behind needs a snapshot. */
 const COPY_MS = 600_000;
+/** A member answers nothing while it installs one. */
+const INSTALL_MS = 15_000;
 const COPY_TICK_MS = 50;
 
 export interface Lead {
@@ -43,11 +45,15 @@ interface MemberLog extends Position {
 }
 
 /** Returns `led` if the members follow another leader, and `own-log` if one of them wrote last. */
-export async function takeLead(channel: Channel): Promise<Lead | 'led' | 'own-log'> {
+export async function takeLead(
+  channel: Channel,
+  onElected: () => void,
+): Promise<Lead | 'led' | 'own-log'> {
   let copyTerm: number | undefined;
   for (;;) {
     const term = await campaign(channel, copyTerm);
     if (term === undefined) return 'led';
+    onElected();
     const logs = await fromMajority(channel, member => readLog(channel, member, term));
     const [best] = logs.toSorted((a, b) => b.term - a.term || b.index - a.index);
     const end = required(best, "a member's log");
@@ -148,7 +154,7 @@ async function copyLog(channel: Channel, best: MemberLog, term: number): Promise
     while (isCopying && performance.now() < deadlineMs) {
       if (!(await channel.ask(leader, undefined, isHeartbeat, RESPONSE_MS))) break;
       if (member === leader) return;
-      const answer = await channel.ask(member, probe, isAnswer, RESPONSE_MS);
+      const answer = await channel.ask(member, probe, isAnswer, INSTALL_MS);
       if (answer === undefined) break;
       if (!answer.reject && answer.index === index) return;
     }

@@ -107,7 +107,8 @@ export class WatchReset {
     await using snapshot = await SnapshotFile.open(file, 'known');
     const { membership, revision } = snapshot.meta;
     const identity = {
-      members: members ?? [...membership.members.values()],
+      // A forced switchover may have left a learner, which the snapshot would turn into a voter.
+      members: (members ?? [...membership.members.values()]).filter(each => !each.isLearner),
       removed: [...membership.removed],
       clusterVersion: membership.clusterVersion || clusterVersion(),
       position,
