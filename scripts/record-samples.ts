@@ -82,6 +82,8 @@ const RECIPES: Readonly<Record<string, Recipe>> = {
   'replica-ha': { configuration: 'replica-ha', record: withPassive },
   'replica-ha-taken-over': { configuration: 'replica-ha', record: takenOver },
   'replica-ha-failed-over': { configuration: 'replica-ha', record: failedOverWithPassive },
+  'mirror-failback': { configuration: 'raft', record: preparedFailback },
+  'promoting-standby-only': { configuration: 'raft', record: interruptedStandbyOnly },
 };
 const FIRST_PORT = 31_000;
 const PORTS_APART = 20;
@@ -218,6 +220,35 @@ async function interruptedPromotion(sample: Sample): Promise<void> {
   interrupt.abort();
   await promotion;
   assert(await isDetached());
+}
+
+/** Leaves the journal of the old source's changes, and checkpoint format 5 at the old source. */
+async function preparedFailback(sample: Sample): Promise<void> {
+  const syncer = await replicate(sample);
+  await sample.operate(['promote', '--leases-in-background']);
+  await sample.source.put(`${DATA}lost`, 'yes');
+  await syncer.until(({ old_source }) => old_source?.saved?.changes === 1);
+  const { exitCode, stdout, stderr } = await sample.command([
+    'failback',
+    '--yes',
+    ...sample.runFlags(),
+  ]);
+  assert.equal(exitCode, 0, stdout + stderr);
+  await syncer.kill('SIGTERM');
+}
+
+/** Leaves checkpoint format 6. */
+async function interruptedStandbyOnly(sample: Sample): Promise<void> {
+  await stop(await replicate(sample));
+  await using link = await slowLinkTo(sample);
+  const interrupt = new AbortController();
+  const args = ['promote', '--standby-only', '--accept-loss', '--bump-limit=0'];
+  const promotion = sample.command([...args, `--dest-endpoints=${link.url}`], interrupt.signal);
+  const isUnfinished = async (): Promise<boolean> => (await sample.checkpointFormat()) === 6;
+  await until(isUnfinished, 'the promotion record', 180_000);
+  interrupt.abort();
+  await promotion;
+  assert(await isUnfinished());
 }
 
 async function slowLinkTo({ destination }: Sample): Promise<FaultLink> {

@@ -4,6 +4,7 @@ import type { ErrorCode } from '../base/errors/error-codes.ts';
 import { errorText, SyncerError, systemCode } from '../base/errors/errors.ts';
 import type { Logger } from '../base/logger.ts';
 import { withTimeout } from '../base/util/pause.ts';
+import { environmentName } from '../config/options.ts';
 import type { PromotionRequest, PromotionStatus } from '../server/promotion/types.ts';
 
 /*
@@ -101,7 +102,7 @@ async function runFenceCommand(fence: FenceCommand, plan: PromotionStatus): Prom
 /** Omits etcd-syncer's own variables, which may hold passwords. */
 function environmentFor({ cluster_id, destination }: PromotionStatus): NodeJS.ProcessEnv {
   const inherited = Object.entries(process.env).filter(
-    ([name]) => !name.startsWith('ETCD_SYNCER_'),
+    ([name]) => !name.startsWith(environmentName('')),
   );
   return {
     ...Object.fromEntries(inherited),

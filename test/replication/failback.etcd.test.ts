@@ -169,7 +169,11 @@ test('reverses a watch mirror with renamed keys under --ha, from a host without 
 
   await a.etcdctl(['put', 'app/late', 'a']);
   await syncer.kill('SIGTERM');
+  // The instance waits for an old source that is down when it starts.
+  await a.members[0]?.stop('SIGTERM');
   syncer.start([`--config=${repeated.files?.config}`]);
+  await syncer.untilLogged('could not confirm the failback');
+  a.members[0]?.start();
   await syncer.untilLogged('FAILBACK_UNSAVED_WRITES');
   expect(savedKeys(await failBack(otherHost, forward))).toEqual(['app/lost', 'app/late']);
   await syncer.caughtUp();

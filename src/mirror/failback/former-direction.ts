@@ -2,13 +2,17 @@ import { rm } from 'node:fs/promises';
 import { errorText } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { retry } from '../../base/util/retry.ts';
-import type { Context } from '../../config/context.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
 import { openSourceClient } from '../../config/source-client.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import { emptyDataDir, FormerState } from '../../storage/data-dir/former-state.ts';
-import { isFailback, readClusterCheckpoints } from '../guards/refuse-reversed.ts';
+import {
+  type ClusterCheckpoints,
+  isFailback,
+  readClusterCheckpoints,
+} from '../guards/refuse-reversed.ts';
 
 const LIMITS = { deadlineMs: 2_000 };
 
@@ -18,22 +22,21 @@ const LIMITS = { deadlineMs: 2_000 };
  * swapped by mistake delete nothing.
  */
 export async function discardFormerDirection(context: ModeContext): Promise<void> {
-  const { config, logger, errors, signal } = context;
-  const { dataDir, sourceEndpoints, checkpointPrefix } = config;
+  const { config, logger } = context;
+  const { dataDir, sourceEndpoints } = config;
   const storedId = await dataDir.clusterId();
   if (storedId === undefined || sourceEndpoints.length === 0) return;
-  const destination = await readDestination(context, signal);
+  const destination = await readDestination(context, storedId);
   if (destination?.clusterId !== storedId) return;
   const history = (await dataDir.history.read()) ?? 0;
   const newer = destination.checkpoints.filter(each => (each.history ?? 0) > history);
   if (newer.length === 0) return;
   using client = await openSourceClient(context, LIMITS);
-  const source = await retry(() => readClusterCheckpoints(client, checkpointPrefix), {
-    logger,
-    signal,
-    what: 'read the promotion record at the source',
-    onRetry: error => errors.record(error),
-  });
+  const source = await readWhenReachable(
+    context,
+    client,
+    'read the promotion record at the source',
+  );
   const isReversed = newer.some(({ clusterId }) => clusterId === source.clusterId);
   if (!isReversed || !isFailback(destination, source)) return;
   // Neither state may be kept as a record of what was replicated to this destination.
@@ -43,15 +46,46 @@ export async function discardFormerDirection(context: ModeContext): Promise<void
   logger.info('emptied the data directory, because a failback has reversed the direction');
 }
 
-/** A failure is harmless: a directory that belongs to another source is refused later. */
-async function readDestination(context: Context, signal: AbortSignal) {
-  const { config, logger } = context;
+/**
+ * Waits for the destination only if the source was promoted from the data directory's cluster. Any
+ * other start must go on without it, and refuses a directory that belongs to another source.
+ */
+async function readDestination(
+  context: ModeContext,
+  storedId: bigint,
+): Promise<ClusterCheckpoints | undefined> {
   using client = await openDestinationClient(context, LIMITS);
+  const destination = await readIfReachable(context, client);
+  if (destination !== undefined || !(await isSourcePromotedFrom(context, storedId)))
+    return destination;
+  return await readWhenReachable(context, client, 'confirm the failback at the destination');
+}
+
+async function isSourcePromotedFrom(context: ModeContext, storedId: bigint): Promise<boolean> {
+  using client = await openSourceClient(context, LIMITS);
+  const source = await readIfReachable(context, client);
+  if (source === undefined || source.clusterId === storedId) return false;
+  return isFailback({ clusterId: storedId }, source);
+}
+
+async function readIfReachable(
+  { config, logger, signal }: ModeContext,
+  client: EtcdClient,
+): Promise<ClusterCheckpoints | undefined> {
   try {
     const read = () => readClusterCheckpoints(client, config.checkpointPrefix);
-    return await orAborted(tryEachEndpoint(config.destEndpoints, read), signal);
+    return await orAborted(tryEachEndpoint(client.endpoints, read), signal);
   } catch (error) {
     logger.debug({ reason: errorText(error) }, 'could not check for a failback before starting');
     return undefined;
   }
+}
+
+function readWhenReachable(
+  { config, logger, errors, signal }: ModeContext,
+  client: EtcdClient,
+  what: string,
+): Promise<ClusterCheckpoints> {
+  const read = () => readClusterCheckpoints(client, config.checkpointPrefix);
+  return retry(read, { logger, signal, what, onRetry: error => errors.record(error) });
 }

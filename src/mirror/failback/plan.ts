@@ -4,7 +4,7 @@ import type { ClusterCheckpoints } from '../guards/refuse-reversed.ts';
 import { isActive } from '../guards/upstream.ts';
 import { filterHash } from '../writer/checkpoint.ts';
 import type { Checkpoint } from '../writer/types.ts';
-import { fullComparisonMark } from '../writer/validate-checkpoint.ts';
+import { fullComparisonMark, isWholeCopy } from '../writer/validate-checkpoint.ts';
 import { reverseOptions } from './reverse-options.ts';
 
 /* Decides from the checkpoints of both clusters whether the old source may be overwritten. Pure. */
@@ -73,7 +73,7 @@ export function checkpointWarnings({ old, promoted }: Clusters): readonly string
   return [
     record?.promoted?.areLeasesSettled === false &&
       'the promotion has not finished revoking unused leases: if etcd-syncer is restarted now, they expire only after --lease-ttl-floor',
-    (record?.seeding !== undefined || (record?.partsDone ?? 0) > 0) &&
+    !isWholeCopy(record) &&
       'the standby was promoted with incomplete data: keys that it never received are deleted at the old source, and remain only in the saved snapshot',
     record?.keepsForeign === true &&
       'the promoted cluster was filled with --on-nonempty=merge: the keys of its other writers are copied to the old source too',

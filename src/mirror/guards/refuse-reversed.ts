@@ -47,7 +47,10 @@ export async function readClusterCheckpoints(
  * True if the destination was promoted from this source. Replication in the opposite direction is
  * then an intended failback, not a loop.
  */
-export function isFailback(source: ClusterCheckpoints, destination: ClusterCheckpoints): boolean {
+export function isFailback(
+  source: Pick<ClusterCheckpoints, 'clusterId'>,
+  destination: ClusterCheckpoints,
+): boolean {
   return destination.checkpoints.some(
     ({ clusterId, promoted }) => clusterId === source.clusterId && promoted !== undefined,
   );

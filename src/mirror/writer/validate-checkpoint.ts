@@ -194,3 +194,9 @@ export function fullComparisonMark(found: Checkpoint | undefined): SeedingMark {
     base: 'destination',
   };
 }
+
+/** False if the destination has no known position, or only part of a snapshot or a large entry. */
+export function isWholeCopy(checkpoint: Checkpoint | undefined): boolean {
+  if (checkpoint === undefined) return false;
+  return checkpoint.index > 0 && checkpoint.partsDone === 0 && checkpoint.seeding === undefined;
+}

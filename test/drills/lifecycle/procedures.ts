@@ -161,7 +161,7 @@ export async function reverseMirror(world: World): Promise<void> {
   for (const instance of instances) {
     world.configure(instance);
     instance.start();
-    // An instance recognizes the failback only if it reaches the old source when it starts.
+    // An instance that reaches neither cluster when it starts cannot recognize the failback.
     await instance.syncer.until(({ phase }) => phase !== 'starting');
   }
 }

@@ -1,6 +1,11 @@
 import { expect, test } from 'vitest';
 import { loadConfig } from '../../../src/config/load.ts';
-import { findRefusal, findReversal, reverseCheckpoint } from '../../../src/mirror/failback/plan.ts';
+import {
+  checkpointWarnings,
+  findRefusal,
+  findReversal,
+  reverseCheckpoint,
+} from '../../../src/mirror/failback/plan.ts';
 import { decodeCheckpoint, encodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
 import type { Checkpoint, Promoted } from '../../../src/mirror/writer/types.ts';
 
@@ -42,6 +47,13 @@ test.each([
   ['users that were never replicated', [], [{ ...RECORD, skipsAuth: true }], '--auth=skip'],
 ])('refuses %s', (_, atA, atB, text) => {
   expect(findRefusal(clusters(atA, atB), config)).toContain(text);
+});
+
+test('warns of a standby that was promoted without a checkpoint', () => {
+  expect(checkpointWarnings(clusters([], [RECORD]))).toEqual([]);
+  expect(checkpointWarnings(clusters([], [{ ...RECORD, index: 0 }]))).toEqual([
+    expect.stringContaining('incomplete data'),
+  ]);
 });
 
 test('refuses the same cluster on both sides', () => {

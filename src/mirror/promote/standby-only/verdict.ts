@@ -6,6 +6,7 @@ import type {
   PromotionVerdict,
 } from '../../../server/promotion/types.ts';
 import type { Checkpoint } from '../../writer/types.ts';
+import { isWholeCopy } from '../../writer/validate-checkpoint.ts';
 import { evaluatePromotion } from '../verdict.ts';
 
 /** What --standby-only finds in addition to the facts of any promotion. */
@@ -15,11 +16,6 @@ export interface StandbyFacts {
   /** True if the prefix options are those that the destination was written with. */
   readonly knowsKeys: boolean;
   readonly leases: number;
-}
-
-function isWholeCopy(checkpoint: Checkpoint | undefined): boolean {
-  if (checkpoint === undefined) return false;
-  return checkpoint.index > 0 && checkpoint.partsDone === 0 && checkpoint.seeding === undefined;
 }
 
 export function evaluateStandby(
