@@ -161,6 +161,7 @@ async function start(running: RunningSyncer, flags: FailbackFlags): Promise<Resu
   if (flags.dryRun === true) return { outcome: 'ready', plan };
   const overwrite = plan.old_source.cluster_id;
   await confirm(`Overwrite cluster ${overwrite}?`, flags);
+  process.stderr.write('The failback continues if you interrupt this command: see --abort.\n');
   const begun = (await post(running, FAILBACK_PATHS.begin, {
     ...request,
     overwrite,

@@ -1,5 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { access, constants } from 'node:fs/promises';
+import { delimiter, resolve } from 'node:path';
 import type { ErrorCode } from '../base/errors/error-codes.ts';
 import { errorText, SyncerError, systemCode } from '../base/errors/errors.ts';
 import type { Logger } from '../base/logger.ts';
@@ -43,7 +45,10 @@ export async function fenceAndPromote(
   fence: FenceCommand | undefined,
 ): Promise<PromotionStatus> {
   if (fence === undefined) return await method.promote(request);
-  if (request.dryRun) return notFenced(await method.promote(request), 'this is a dry run');
+  if (request.dryRun) {
+    await requireExecutable(fence.program);
+    return notFenced(await method.promote(request), 'this is a dry run');
+  }
   const plan = await method.assess({ ...request, dryRun: true, check: false });
   // After a failback, the former source may be serving the clients again.
   if (plan.complete !== undefined)
@@ -54,6 +59,14 @@ export async function fenceAndPromote(
   const status = await method.promote(request);
   if (status.promoted_at !== undefined) return status;
   return withWarning(status, 'the source stays fenced: repeat this command, or undo the fencing');
+}
+
+/** Looks for the program as `spawn` would. */
+async function requireExecutable(program: string): Promise<void> {
+  const dirs = program.includes('/') ? [''] : (process.env.PATH ?? '').split(delimiter);
+  await Promise.any(dirs.map(dir => access(resolve(dir, program), constants.X_OK))).catch(() => {
+    throw new SyncerError('PROMOTE_FENCE_FAILED', `--fence-command: cannot execute ${program}`);
+  });
 }
 
 function isRefused(plan: PromotionStatus, { mayCompleteCopy }: PromotionMethod): boolean {

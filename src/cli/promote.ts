@@ -207,10 +207,11 @@ async function promote(
     return { status, url: running.url };
   } catch (error) {
     if (!isNotListening(error)) throw error;
-    logger.info(
-      { url: running.url },
-      'no etcd-syncer is running at this address; promoting from --data-dir, which waits a few seconds if the source does not respond',
-    );
+    if (config.mode !== 'replica')
+      logger.info(
+        { url: running.url },
+        'no etcd-syncer is running at this address; promoting from --data-dir, which waits a few seconds if the source does not respond',
+      );
     const { fromDataDir } = await import('./promote-data-dir.ts');
     return { status: await run(await fromDataDir(context, signal)) };
   }

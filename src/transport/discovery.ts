@@ -22,7 +22,8 @@ export async function fetchMembers(http: PeerHttp, url: string): Promise<Cluster
   const { status, clusterId, body } = await http.get(peerUrl(url, '/members'));
   if (status !== 200 || clusterId === undefined || !/^[0-9a-f]{1,16}$/.test(clusterId)) {
     const responseText = body.toString('utf8').trim().slice(0, 200);
-    const text = `${url}/members returned status ${status}: ${responseText}`;
+    const hint = status === 404 ? ' (this may be a client URL instead of a peer URL)' : '';
+    const text = `${url}/members returned status ${status}: ${responseText}${hint}`;
     throw new SyncerError(peerErrorCode(status, responseText), text, { url });
   }
   const members = parseMembers(body.toString('utf8'), url);

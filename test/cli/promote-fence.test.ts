@@ -88,3 +88,8 @@ test("an interrupt kills the program's children too", async () => {
   await expect(running).rejects.toThrow('was interrupted');
   await until(() => !existsSync(executable), 'the end of the child');
 });
+
+test('a dry run fails if the program is missing', async () => {
+  const { run, program } = setUp('');
+  await expect(run({ program: `${program}-typo` }, true)).rejects.toThrow('cannot execute');
+});

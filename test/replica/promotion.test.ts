@@ -11,6 +11,7 @@ import type { DirectWrite } from '../../src/replica/session/direct-writes.ts';
 import { FINISH_REQUEST, PromotionQueue } from '../../src/server/promotion/queue.ts';
 import type { PromotionRequest } from '../../src/server/promotion/types.ts';
 import { advanceUntil, useFakeClock } from '../kit/clock.ts';
+import { until } from '../kit/until.ts';
 
 const streams = (open = {}) => ({ keepalives: 0, watches: 0, isPartial: false, ...open });
 
@@ -300,7 +301,7 @@ test.each([
 test('a failover does not wait for the compaction check, but reports it', async () => {
   const standby = new CaughtUpStandby(0);
   standby.checkCompaction = async () => {
-    await vi.waitUntil(() => standby.done.includes('give away'));
+    await until(() => standby.done.includes('give away'), 'the transfer');
     return ['compact it'];
   };
   expect((await promote(standby, true)).warnings).toEqual([{ text: 'compact it' }]);
@@ -357,6 +358,16 @@ test('writes that the source accepts after replication has ended are reported as
     false,
     [{ text: expect.stringContaining('2 more writes') }],
   ]);
+});
+
+test('replication from a running source does not end while the standby has no quorum', async () => {
+  const standby = Object.assign(new CaughtUpStandby(Number.POSITIVE_INFINITY), {
+    hasQuorum: false,
+  });
+  expect(await promote(standby, true)).toMatchObject({
+    step: 'refused',
+    error: { code: 'PROMOTE_INCONSISTENT' },
+  });
 });
 
 test("a failover's dry run is not ready without a quorum", async () => {

@@ -112,7 +112,9 @@ export function classifyMembers(
     );
   }
   if (leader === undefined)
-    throw membershipError('it has no virtual members for etcd-syncer in its --initial-cluster');
+    throw membershipError(
+      'it has no virtual members for etcd-syncer in its --initial-cluster, or it is or was the primary, and the options are swapped',
+    );
   const virtual = [leader, ...others] as const;
   const started = virtual.find(({ clientUrls }) => clientUrls.length > 0);
   if (started !== undefined) {

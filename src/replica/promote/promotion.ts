@@ -233,7 +233,7 @@ export class ReplicaPromotion implements Promotion {
     const texts = [
       this.#hasDirectWrites && 'the source is still receiving writes, which will not be replicated',
       (this.#missedWrites ?? 0) > 0 &&
-        `the source accepted ${this.#missedWrites} more writes before the learner was removed; they are missing from the standby`,
+        `the source accepted ${this.#missedWrites} more writes before the learner was removed; they are missing from the standby, so restart the clients that have seen their revisions`,
       excess > 0 &&
         `only ${formatCount(skipped)} revisions were skipped, but the source may have issued ${formatCount(skipped + excess)} if it kept serving: restart all clients that cache revisions`,
       watchResetFailure !== undefined &&
@@ -391,7 +391,7 @@ export class ReplicaPromotion implements Promotion {
     } catch (error) {
       logger.warn({ reason: errorText(error) }, 'could not record that the promotion is complete');
     }
-    return 'removal not confirmed: run `etcd-syncer leave` to remove it from the source';
+    return 'removal not confirmed: the service repeats it when the source returns, or run `etcd-syncer leave`';
   }
 
   /**
@@ -441,6 +441,16 @@ export class ReplicaPromotion implements Promotion {
     // Clients are waiting, so limit this wait: the source's client port may be unreachable even
     // though its peer port works.
     await Promise.race([reading, pause(HELD_STRAGGLER_MS, signal)]);
+    // At an idle source, a dead standby still counts as caught up.
+    this.#requireQuorum();
+  }
+
+  #requireQuorum(): void {
+    if (this.#options.standby.hasQuorum) return;
+    const text = this.#isSourceReachable
+      ? "the source is running, but most of the standby's members are not connected: start them, and keep the clients at the source"
+      : "most of the standby's members are not connected, so a failover cannot complete until they are started";
+    throw this.#recordBlocker(new SyncerError('PROMOTE_INCONSISTENT', text));
   }
 
   /**
@@ -523,11 +533,7 @@ export class ReplicaPromotion implements Promotion {
    */
   async #drainOffline(signal: AbortSignal): Promise<void> {
     const { standby } = this.#options;
-    if (this.request.dryRun && !standby.hasQuorum) {
-      const text =
-        "most of the standby's members are not connected, so a failover cannot complete until they are started";
-      throw this.#recordBlocker(new SyncerError('PROMOTE_INCONSISTENT', text));
-    }
+    if (this.request.dryRun) this.#requireQuorum();
     if (standby.isLeading && standby.confirmed === 0 && !standby.hasCompleteLog) {
       const text = 'the source was lost while the standby was waiting for a snapshot of it';
       throw this.#recordBlocker(new SyncerError('PROMOTE_INCONSISTENT', text));

@@ -55,14 +55,19 @@ interface OldSourceProblem {
 
 /** Returns undefined unless the old source needs the operator's attention. */
 export function findOldSourceProblem(
-  { state, last_client_write_at: writtenAt, save_error }: OldSourceStatus,
+  { state, last_client_write_at: writtenAt, saved, save_error }: OldSourceStatus,
   nowMs: number,
 ): OldSourceProblem | undefined {
   if (state === 'writable') {
     const code = 'OLD_SOURCE_WRITABLE';
+    const gap = saved?.gaps.length ? ', and has had changes that could not be saved' : '';
     return writtenAt !== undefined && nowMs - Date.parse(writtenAt) < RECENT_WRITE_MS
       ? { state: 'bad', text: 'Two primaries: clients are writing to the old source', code }
-      : { state: 'warning', text: 'Promotion complete, but the old source accepts writes', code };
+      : {
+          state: 'warning',
+          text: `Promotion complete, but the old source accepts writes${gap}`,
+          code,
+        };
   }
   if (state !== 'unknown' && save_error === undefined) return undefined;
   const text = "Promotion complete, but the old source's writes are not being saved";

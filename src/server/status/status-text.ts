@@ -95,7 +95,12 @@ function formatTable(status: Status, { columns }: Terminal): string {
     ),
     ['forwarding', replica && describeForwarding(replica)],
     ['raft index', replica && describeIndexGap(replica)],
-    ['last direct write', replica && (replica.last_direct_write_at ?? 'none seen at the source')],
+    [
+      'last direct write',
+      status.old_source
+        ? undefined
+        : replica && (replica.last_direct_write_at ?? 'none seen at the source'),
+    ],
     [
       'hashes',
       replica &&

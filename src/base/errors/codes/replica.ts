@@ -19,7 +19,7 @@ export const REPLICA_ERRORS = {
     what: "The standby cluster's membership is not what --mode=replica requires.",
     why: 'Replica mode needs a dedicated cluster whose --initial-cluster lists n etcd servers and n + 1 virtual members, which are ports of etcd-syncer (--standby-listen-peer-urls). The message says what differs.',
     action:
-      'Compare the standby\'s --initial-cluster with --standby-peers and --standby-listen-peer-urls. If one of etcd-syncer\'s options is wrong, correct it. If the standby was created wrongly, recreate it as in "Set up the standby" in docs/replica-mode.md. If it is an existing cluster whose data must stay, use --mode=mirror. Then start etcd-syncer again.',
+      'If the data directory is new and the clusters have changed roles, the options may be swapped: erase nothing, and see "When the old source returns" in docs/failback.md. Otherwise, compare the standby\'s --initial-cluster with --standby-peers and --standby-listen-peer-urls. If one of etcd-syncer\'s options is wrong, correct it. If the standby was created wrongly, recreate it as in "Set up the standby" in docs/replica-mode.md. If it is an existing cluster whose data must stay, use --mode=mirror. Then start etcd-syncer again.',
     effect: 'stops',
     appliesTo: ['replica'],
   },
