@@ -79,7 +79,8 @@ export const OPERATIONS: readonly Action[] = [
     from: 'promoted',
     to: 'replicating',
     appliesTo: conditions => !isReplica(conditions),
-    isPossible: world => world.isPromoted && world.standby.isComplete,
+    isPossible: ({ isPromoted, primary, standby, network }) =>
+      isPromoted && standby.isComplete && primary.hasQuorum && network.isIntact,
     run: reverseMirror,
   },
   {
