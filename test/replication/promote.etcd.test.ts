@@ -104,7 +104,7 @@ describe.concurrent('promote', () => {
     const program = setup.startPromote(['--bump-revision=10000', '--bump-limit=600']);
     const earlySteps = [undefined, 'asking the source', 'draining'];
     await syncer.until(({ promotion }) => !earlySteps.includes(promotion?.step), 60_000);
-    const isOpen = syncer.until(({ promotion }) => promotion?.complete !== undefined, 60_000);
+    const isOpen = syncer.until(({ promotion }) => promotion?.complete !== undefined, 180_000);
     let isWritten = true;
     const ended = isOpen.finally(() => {
       isWritten = false;

@@ -64,7 +64,9 @@ export async function replaceMember(world: World, site: Site, old: Member): Prom
     peerURLs.includes(old.server.advertisedPeerUrl),
   );
   await old.kill();
-  if (!isAlone) await addMember(world, site);
+  // etcd forgets a removal in a crash, unless an entry has followed it.
+  if (isAlone) await ensure(world, site, 'Maintenance/Alarm', {});
+  else await addMember(world, site);
   // Only replica mode follows the members' client URLs.
   for (const instance of world.isReplica ? [] : world.instances) {
     await stop(world, instance);
