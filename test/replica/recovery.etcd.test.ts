@@ -86,6 +86,15 @@ test("the most advanced member's data is kept, and another host fails back", asy
   expect(await failBack(pair, syncer)).toEqual(['lost']);
 });
 
+test('a member that has missed a failover serves clients again, although the cluster is idle', async () => {
+  await using pair = await startSwitchable({ programs: await binariesFor('3.7'), size: 3 });
+  const [late] = pair.members as [EtcdMember];
+  await Promise.all([late, ...pair.source.members].map(member => member.stop('SIGKILL')));
+  await succeed('promote', '--accept-loss', ...pair.operatorArgs);
+  late.start();
+  await until(async () => (await put(pair, 'new', late)) > 1_000, 'the member to serve');
+});
+
 test('a cluster that was never seeded, or is no standby, is left alone', async () => {
   await using pair = await ReplicaPair.start({ programs });
   const [source, standby] = [...pair.source.members, ...pair.members] as [EtcdMember, EtcdMember];

@@ -26,6 +26,7 @@ import {
   urlsOf,
 } from '../records/known-clusters.ts';
 import type { SwitchoverRecord } from '../records/switchover-record.ts';
+import { LateMembers } from './late-members.ts';
 
 const POLL_MS = 2_000;
 
@@ -41,12 +42,14 @@ export class ClusterObserver {
   readonly #clients: { [S in Side]?: PeerClient } = {};
   readonly #hints: Record<Side, readonly string[]> = { source: [], standby: [] };
   readonly #polls: { [S in Side]?: Promise<void> | undefined } = {};
+  readonly #late: LateMembers;
   #observed: KnownClusters = {};
 
   /** @param context its configuration is the one that the operator wrote */
   constructor(context: Context, record: () => SwitchoverRecord) {
     this.#context = context;
     this.#record = record;
+    this.#late = new LateMembers(context.logger);
   }
 
   /** A cluster that has not been observed yet is taken from the last switchover, if there was one. */
@@ -140,7 +143,14 @@ export class ClusterObserver {
     const http = this.#clients[side]?.http;
     if (http === undefined || this.#stop.signal.aborted) return [];
     const results = await Promise.allSettled(urls.map(url => fetchMembers(http, url)));
-    return results.flatMap(result => (result.status === 'fulfilled' ? [result.value] : []));
+    const views = results.map(result => (result.status === 'fulfilled' ? result.value : undefined));
+    if (side === 'standby' || this.#record().count > 0) {
+      for (const [i, url] of urls.entries()) {
+        const isOwn = views[i]?.clusterId === this.known[side]?.clusterId;
+        void this.#late.polled(http, url, isOwn ? views[i] : undefined);
+      }
+    }
+    return views.filter(view => view !== undefined);
   }
 
   async #update(
