@@ -71,7 +71,7 @@ export function isBeingPromoted(cluster: StandbyCluster): boolean {
 
 export function promotedElsewhere(): SyncerError {
   const text =
-    'the standby is being promoted, and this instance has no record of that. If the promotion was interrupted, start the instance that began it, or run `etcd-syncer promote --accept-loss --standby-only`';
+    'the standby is being promoted, and this instance has no record of it. If the promotion was interrupted, start the instance that began it, or run `etcd-syncer promote --accept-loss --standby-only`';
   return new SyncerError('STANDBY_LED', text);
 }
 
