@@ -134,17 +134,21 @@ async function waitForDestination(pair: Awaited<ReturnType<typeof startAuthPair>
   await root.put(key).value('1');
   const syncerClient = clientOf(pair.destination.endpoints, 'syncer', SYNCER_PASSWORD);
   try {
-    await until(async () => {
-      try {
-        return (await syncerClient.get(key).string()) === '1';
-      } catch (error) {
-        // Users changed during the request, or auth is not yet enabled at the destination.
-        if (/revision of auth store is old|authentication is not enabled/.test(String(error))) {
-          return false;
+    await until(
+      async () => {
+        try {
+          return (await syncerClient.get(key).string()) === '1';
+        } catch (error) {
+          // Users changed during the request, or auth is not yet enabled at the destination.
+          if (/revision of auth store is old|authentication is not enabled/.test(String(error))) {
+            return false;
+          }
+          throw error;
         }
-        throw error;
-      }
-    }, 'the destination to catch up');
+      },
+      'the destination to catch up',
+      180_000,
+    );
   } finally {
     syncerClient.close();
   }

@@ -48,7 +48,7 @@ export async function discardFormerDirection(context: ModeContext): Promise<void
 
 /**
  * Waits for the destination only if the source was promoted from the data directory's cluster. Any
- * other start must go on without it, and refuses a directory that belongs to another source.
+ * other start must continue without it, and refuses a directory that belongs to another source.
  */
 async function readDestination(
   context: ModeContext,
