@@ -83,6 +83,20 @@ function strings(value: unknown): readonly string[] {
 
 /** Encodes the ConfChange that adds a voter or a learner. `requestId` must not be zero. */
 export function encodeAddition(member: Member, requestId: bigint): Uint8Array {
+  const type = member.isLearner ? ConfChangeType.AddLearnerNode : ConfChangeType.AddNode;
+  return encodeMemberChange(type, member, requestId);
+}
+
+/** Encodes the ConfChange that sets a member's peer URLs. */
+export function encodeUpdate(member: Member, requestId: bigint): Uint8Array {
+  return encodeMemberChange(ConfChangeType.UpdateNode, member, requestId);
+}
+
+function encodeMemberChange(
+  type: ConfChange['type'],
+  member: Member,
+  requestId: bigint,
+): Uint8Array {
   const { id, name, peerUrls, isLearner } = member;
   // The ID is spliced in, because JSON.stringify cannot encode 64-bit integers.
   const rest = JSON.stringify({
@@ -92,7 +106,7 @@ export function encodeAddition(member: Member, requestId: bigint): Uint8Array {
   });
   return encodeConfChange({
     id: requestId,
-    type: isLearner ? ConfChangeType.AddLearnerNode : ConfChangeType.AddNode,
+    type,
     nodeId: id,
     context: new TextEncoder().encode(`{"id":${id},${rest.slice(1)}`),
   });

@@ -1,5 +1,8 @@
 import { SyncerError } from '../../base/errors/errors.ts';
+import type { Member } from '../../base/model/changes.ts';
+import { encodeUpdate } from '../../etcd/wire/conf-change.ts';
 import { type Entry, EntryType } from '../../etcd/wire/types.ts';
+import { requestId } from '../../sources/raft/request-id.ts';
 import { downgradeRefused } from '../cluster/versions.ts';
 import { HeldRequests } from '../core/held-requests.ts';
 import type { Leader } from '../core/leader.ts';
@@ -126,6 +129,24 @@ export class ClientRequests {
     this.#sendWrites(nowMs);
   }
 
+  /**
+   * Gives virtual members other URLs. The voters stay the same, so several can move at once. Returns
+   * false if that is not possible now.
+   */
+  moveVirtualMembers(moved: readonly Member[]): boolean {
+    if (!(this.#canChangeMembers && this.#leader.hasRoom)) return false;
+    const updates = moved.map(member => encodeUpdate(member, requestId(this.#options.id)));
+    this.#changedMs = performance.now();
+    this.#host.handleReady(this.#leader.add(updates, EntryType.ConfChange));
+    return true;
+  }
+
+  get #canChangeMembers(): boolean {
+    return (
+      this.#host.areAllFollowing() && !this.isChangingMembers && !this.#leader.hasEndedReplication
+    );
+  }
+
   #route(from: bigint, entry: Entry, nowMs: number): void {
     const kind = classifyProposal(entry, from);
     if (kind === 'own') {
@@ -186,9 +207,7 @@ export class ClientRequests {
             real: members.map(member => member.id),
             virtual: [id, ...others],
           });
-    const canChange =
-      this.#host.areAllFollowing() && !this.isChangingMembers && !this.#leader.hasEndedReplication;
-    const busy = canChange
+    const busy = this.#canChangeMembers
       ? undefined
       : 'another membership change or a snapshot transfer is in progress; try again later';
     const reason = violation ?? busy;
