@@ -39,9 +39,13 @@ interface Snapshots {
    * the source.
    */
   readonly sendReset?: () => Promise<void>;
+  /** The number of members. Only the first is connected at the start. */
+  readonly size?: number;
+  /** Stands for the transfer of a snapshot, after which the member installs it. */
+  readonly transfer?: (member: bigint) => Promise<void>;
 }
 
-/** Creates a node with one new standby member and a scripted source. */
+/** Creates a node with new standby members and a scripted source. */
 function newStandby({
   next,
   logEnd,
@@ -51,15 +55,19 @@ function newStandby({
   version = () => '3.6.0',
   hasAuth = false,
   sendReset,
+  size = 1,
+  transfer,
 }: Snapshots) {
   const abort = new AbortController();
-  const member = new RaftMember(MEMBER.id, 3, true);
+  const ids = Array.from({ length: size }, (_, i) => BigInt(i + 1));
+  const members = new Map(ids.map(id => [id, new RaftMember(id, 2 * size + 1, true)]));
   const saved: { index: number; revision: number }[] = held ? [held] : [];
   const sent: number[] = [];
   const failures: SyncerError[] = [];
   const notes: SyncerError[] = [];
   const send = (message: Message): void => {
     queueMicrotask(() => {
+      const member = members.get(message.to) as RaftMember;
       for (const answer of member.step(message, performance.now())) node.received(answer);
     });
   };
@@ -75,7 +83,7 @@ function newStandby({
   const node = new StandbyNode({
     id: SELF,
     others: [8n],
-    members: [MEMBER],
+    members: ids.map(id => ({ ...MEMBER, id })),
     record: undefined,
     write: async () => undefined,
     log: {
@@ -96,7 +104,7 @@ function newStandby({
         return committed();
       },
     },
-    transports: new Map([[MEMBER.id, { send, append }]]),
+    transports: new Map(ids.map(id => [id, { send, append }])),
     seeder: {
       get newest() {
         return saved.at(-1)?.index;
@@ -104,14 +112,13 @@ function newStandby({
       newestRevision: async () => saved.at(-1)?.revision ?? 0,
       newestHasAuth: async () => hasAuth,
       save: async () => void saved.push(next()),
-      send: async (_, position, term) => {
+      send: async ({ id }, position, term) => {
         sent.push(position.index);
-        if (sendReset === undefined) return;
+        if (sendReset === undefined && transfer === undefined) return;
+        await transfer?.(id);
         const snapshot = { ...position, confState: NO_MEMBERS, data: new Uint8Array(0) };
         const context = Buffer.from(String(committed()));
-        send(
-          message({ type: MessageType.Snap, from: SELF, to: MEMBER.id, term, snapshot, context }),
-        );
+        send(message({ type: MessageType.Snap, from: SELF, to: id, term, snapshot, context }));
       },
       clear: async () => undefined,
     },
@@ -274,4 +281,49 @@ test('a failover fails with the reason when the members cannot store its snapsho
     code: 'PROMOTE_INCONSISTENT',
     message: expect.stringContaining('no space left'),
   });
+});
+
+test('members are seeded at once from one download, even one that connects late', async () => {
+  using standby = newStandby({
+    ...IDLE_SOURCE,
+    size: 3,
+    transfer: () => new Promise(() => undefined),
+  });
+  standby.node.connected(2n);
+  await advanceUntil(() => standby.sent.length === 2, 'two transfers');
+  standby.node.connected(3n);
+  await advanceUntil(() => standby.sent.length === 3, 'a third transfer');
+  expect(standby.saved).toHaveLength(1);
+});
+
+test('a member that cannot store the snapshot does not hold up the others', async () => {
+  const transfer = async (id: bigint): Promise<void> => {
+    if (id === 1n) throw new Error('no space left on device');
+  };
+  using standby = newStandby({ ...IDLE_SOURCE, size: 3, transfer });
+  const { node, notes, saved } = standby;
+  for (const id of [2n, 3n]) node.connected(id);
+  await advanceUntil(
+    () => node.leader.isMajorityCaughtUp && notes.length > 1,
+    'a majority, and a retry',
+  );
+  expect(notes[0]?.message).toContain('no space left');
+  expect(saved).toHaveLength(1);
+});
+
+test('transfers that break during a failover are repeated from the snapshot on disk', async () => {
+  const breaks: ((error: Error) => void)[] = [];
+  const transfer = async (): Promise<void> => {
+    if (breaks.length < 3) await new Promise((_, reject) => breaks.push(reject));
+  };
+  using standby = newStandby({ ...IDLE_SOURCE, size: 3, transfer });
+  const { node, signal, saved } = standby;
+  for (const id of [2n, 3n]) node.connected(id);
+  await advanceUntil(() => breaks.length === 3, 'three transfers');
+  const ended = node.promotion.end(0, signal);
+  await advanceUntil(() => node.leader.hasEndedReplication, 'the end of replication');
+  for (const reject of breaks) reject(new Error('connection reset'));
+  await advanceUntil(() => node.leader.areAllCaughtUp, 'all members to follow');
+  await ended;
+  expect(saved).toHaveLength(1);
 });

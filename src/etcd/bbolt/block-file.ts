@@ -48,7 +48,7 @@ export class BlockFile {
     const at = start - number * BLOCK_BYTES;
     if (at + length > BLOCK_BYTES) {
       const bytes = Buffer.allocUnsafeSlow(length);
-      await this.#fill([bytes], start);
+      await readExactly(this.path, this.#handle, [bytes], start);
       return bytes;
     }
     const block = await this.#block(number);
@@ -69,7 +69,7 @@ export class BlockFile {
     });
     this.#previousBlock = first - 1;
     this.#nextBlock = end;
-    await this.#fill(read, first * BLOCK_BYTES);
+    await readExactly(this.path, this.#handle, read, first * BLOCK_BYTES);
     for (const [i, block] of read.entries()) this.#cache(first + i, block);
     return read[number - first] as Buffer;
   }
@@ -90,23 +90,28 @@ export class BlockFile {
       this.#blocks.delete(oldest);
     }
   }
+}
 
-  /** Fills the buffers from the file, continuing after short reads. */
-  async #fill(buffers: readonly Buffer[], start: number): Promise<void> {
-    let rest = buffers.filter(buffer => buffer.length > 0);
-    let position = start;
-    while (rest.length > 0) {
-      let bytesRead: number;
-      try {
-        ({ bytesRead } = await this.#handle.readv(rest, position));
-      } catch (error) {
-        throw readFailed(this.path, error);
-      }
-      if (bytesRead === 0)
-        throw snapshotDamaged(this.path, undefined, `the file ends at byte ${position}`);
-      position += bytesRead;
-      rest = unfilledParts(rest, bytesRead);
+/** Fills the buffers from the file, continuing after short reads. */
+export async function readExactly(
+  path: string,
+  handle: FileHandle,
+  buffers: readonly Buffer[],
+  start: number,
+): Promise<void> {
+  let rest = buffers.filter(buffer => buffer.length > 0);
+  let position = start;
+  while (rest.length > 0) {
+    let bytesRead: number;
+    try {
+      ({ bytesRead } = await handle.readv(rest, position));
+    } catch (error) {
+      throw readFailed(path, error);
     }
+    if (bytesRead === 0)
+      throw snapshotDamaged(path, undefined, `the file ends at byte ${position}`);
+    position += bytesRead;
+    rest = unfilledParts(rest, bytesRead);
   }
 }
 

@@ -1,8 +1,9 @@
 import type { FileHandle } from 'node:fs/promises';
 import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
-import { encodeMeta } from './meta.ts';
+import { encodeMeta, META_PAGES } from './meta.ts';
 import { BUCKET_FLAG, PAGE_HEADER_BYTES, PageFlag } from './page.ts';
-import { PAGE_BYTES, PageFile, writeHeader } from './page-file.ts';
+import { PageFile, writeHeader } from './page-file.ts';
+import type { TreePages } from './tree-pages.ts';
 import { type Element, TreeWriter } from './tree-writer.ts';
 
 /** u64 root page, u64 sequence. */
@@ -23,10 +24,17 @@ export function elementOf(key: Uint8Array, value: Uint8Array): Element {
 export class DatabaseWriter {
   readonly #file: PageFile;
   readonly #roots = new Map<ByteString, number | undefined>();
+  readonly #isPatch: boolean;
 
-  /** @param handle an empty file */
-  constructor(handle: FileHandle) {
-    this.#file = new PageFile(handle);
+  /**
+   * @param handle an empty file
+   * @param kept a bucket of another database, whose pages keep their IDs and are not copied. The
+   *   file is then a patch to that database (patched-database.ts).
+   */
+  constructor(handle: FileHandle, kept?: { readonly name: ByteString; readonly tree: TreePages }) {
+    this.#file = new PageFile(handle, kept?.tree.pageSize, kept?.tree.end);
+    this.#isPatch = kept !== undefined;
+    if (kept !== undefined) this.#roots.set(kept.name, kept.tree.root);
   }
 
   /** Writes a bucket. Its elements must be in key order. */
@@ -52,23 +60,20 @@ export class DatabaseWriter {
       rootBucket.add(elementOf(fromByteString(name), bucketValue(this.#roots.get(name))));
     }
     const root = rootBucket.end() ?? this.#file.page(PageFlag.Leaf, 0, PAGE_HEADER_BYTES).id;
-    // An empty freelist saves etcd from scanning every page to rebuild it on first start.
-    const freelist = this.#file.page(PageFlag.Freelist, 0, PAGE_HEADER_BYTES).id;
-    const highWater = this.#file.pages;
-    const metas = Buffer.alloc(2 * PAGE_BYTES);
+    // An empty freelist saves etcd from scanning every page to rebuild it on first start. A
+    // patched database has free pages, which that scan finds.
+    const freelist = this.#isPatch
+      ? undefined
+      : this.#file.page(PageFlag.Freelist, 0, PAGE_HEADER_BYTES).id;
+    const { pageSize, pages: highWater } = this.#file;
+    const metas = Buffer.alloc(META_PAGES * pageSize);
     for (const id of [0, 1]) {
-      const page = metas.subarray(id * PAGE_BYTES, (id + 1) * PAGE_BYTES);
+      const page = metas.subarray(id * pageSize, (id + 1) * pageSize);
       writeHeader(page, id, PageFlag.Meta, 0, 0);
-      encodeMeta(page, {
-        pageSize: PAGE_BYTES,
-        root,
-        freelist,
-        highWater,
-        transaction: BigInt(id),
-      });
+      encodeMeta(page, { pageSize, root, freelist, highWater, transaction: BigInt(id) });
     }
     await this.#file.end(metas);
-    return highWater * PAGE_BYTES;
+    return highWater * pageSize;
   }
 }
 

@@ -12,6 +12,7 @@ import {
   readHeader,
 } from './page.ts';
 import { PageSet } from './page-set.ts';
+import type { TreePages } from './tree-pages.ts';
 
 /**
  * A leaf can exceed a page: bbolt keeps at least two elements in it, however large their values
@@ -115,11 +116,14 @@ export class Database {
   /**
    * Yields the leaves of a bucket in ascending or descending key order. A leaf stays valid after
    * the iteration has moved on.
+   *
+   * @param tree collects the pages on the way
    */
   async *leaves(
     bucket: Bucket,
     seen: PageSet,
     direction: Direction = 'ascending',
+    tree?: TreePages,
   ): AsyncGenerator<Page> {
     if (bucket.inline !== undefined) {
       yield bucket.inline;
@@ -132,9 +136,11 @@ export class Database {
       if (next?.isLeaf === true) {
         // bbolt removes leaves that lose their last element (node.rebalance).
         if (next.count === 0 && path.length > 0) throw this.#damaged(next.id, 'the leaf is empty');
+        tree?.add(next, bounds, path.length);
         yield next;
       } else if (next !== undefined) {
         if (path.length === MAX_DEPTH) throw this.#damaged(next.id, 'the tree is too deep');
+        tree?.add(next, bounds, path.length);
         path.push({ page: next, bounds, visited: 0 });
       }
       const frame = path.at(-1);

@@ -11,6 +11,7 @@ import { notBbolt, snapshotDamaged } from './errors.ts';
  * Pages 0 and 1 are meta pages. Transactions alternate between them.
  */
 
+export const META_PAGES = 2;
 const HEADER_BYTES = 16;
 export const META_BYTES = HEADER_BYTES + 64;
 const MAGIC = 0xed0cdaed;

@@ -1,10 +1,9 @@
 import type { FileHandle } from 'node:fs/promises';
+import { META_PAGES } from './meta.ts';
 import { PAGE_HEADER_BYTES } from './page.ts';
 
 /** bbolt's default page size on nearly all machines. bbolt can open files of any page size. */
-export const PAGE_BYTES = 4096;
-/** The meta pages are reserved at the start of the file and written last. */
-const META_PAGES = 2;
+const DEFAULT_PAGE_SIZE = 4096;
 const CHUNK_BYTES = 1024 * 1024;
 
 /** A newly allocated page: a header followed by zeros. */
@@ -15,18 +14,24 @@ interface NewPage {
 
 /** Allocates the pages of a new database sequentially, and buffers them in memory until `flush`. */
 export class PageFile {
+  readonly pageSize: number;
   readonly #handle: FileHandle;
   /** Full chunks that have not been written yet. */
   #full: Buffer[] = [];
   #chunk = Buffer.alloc(CHUNK_BYTES);
-  #used = META_PAGES * PAGE_BYTES;
-  #pages = META_PAGES;
+  #used: number;
+  #pages: number;
 
-  constructor(handle: FileHandle) {
+  /** @param firstPage the ID of the page that follows the meta pages in this file */
+  constructor(handle: FileHandle, pageSize = DEFAULT_PAGE_SIZE, firstPage = META_PAGES) {
+    this.pageSize = pageSize;
     this.#handle = handle;
+    // The meta pages are reserved here and written last.
+    this.#used = META_PAGES * pageSize;
+    this.#pages = firstPage;
   }
 
-  /** Number of pages allocated so far, which is also the next page ID. */
+  /** Number of pages in the database so far, which is also the next page ID. */
   get pages(): number {
     return this.#pages;
   }
@@ -36,8 +41,8 @@ export class PageFile {
    * needed.
    */
   page(flags: number, count: number, bytes: number): NewPage {
-    const pages = Math.ceil(bytes / PAGE_BYTES);
-    const buffer = this.#allocate(pages * PAGE_BYTES);
+    const pages = Math.ceil(bytes / this.pageSize);
+    const buffer = this.#allocate(pages * this.pageSize);
     const id = this.#pages;
     this.#pages += pages;
     writeHeader(buffer, id, flags, count, pages - 1);

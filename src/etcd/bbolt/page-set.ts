@@ -6,6 +6,10 @@ export class PageSet {
     this.#bits = new Uint8Array(Math.ceil(pages / 8));
   }
 
+  has(page: number): boolean {
+    return ((this.#bits[Math.floor(page / 8)] ?? 0) & (1 << (page % 8))) !== 0;
+  }
+
   /** Adds the pages [first, first + count). Returns false if any of them was already in the set. */
   add(first: number, count: number): boolean {
     let isNew = true;

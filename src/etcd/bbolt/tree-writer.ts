@@ -1,5 +1,5 @@
 import { ELEMENT_BYTES, PAGE_HEADER_BYTES, PageFlag } from './page.ts';
-import { PAGE_BYTES, type PageFile } from './page-file.ts';
+import type { PageFile } from './page-file.ts';
 
 /** A branch has at least two children, however long their keys are. */
 const MIN_CHILDREN = 2;
@@ -47,7 +47,7 @@ export class TreeWriter {
    */
   add(element: Element): void {
     const bytes = ELEMENT_BYTES + element.keySize + element.valueSize;
-    if (this.#bytes + bytes > PAGE_BYTES && this.#elements.length > 0) this.#writeLeaf();
+    if (this.#bytes + bytes > this.#file.pageSize && this.#elements.length > 0) this.#writeLeaf();
     this.#elements.push(element);
     this.#bytes += bytes;
   }
@@ -95,7 +95,7 @@ export class TreeWriter {
     this.#branches[level] = branch;
     const bytes = ELEMENT_BYTES + firstKey.length;
     // Carry the last child over to the next page, so that no branch ends up with a single child.
-    if (branch.bytes + bytes > PAGE_BYTES && branch.children.length > MIN_CHILDREN) {
+    if (branch.bytes + bytes > this.#file.pageSize && branch.children.length > MIN_CHILDREN) {
       this.#writeBranch(level, branch.children.length - 1);
     }
     // Copy the key: a view would keep its whole buffer in memory.

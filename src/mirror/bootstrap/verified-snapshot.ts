@@ -37,7 +37,8 @@ export async function verifySnapshotFile(
   const { rows, leases } = counts ?? {};
   logger.info({ index, term, revision, rows, leases, hash: hasHash }, 'verified the snapshot');
   const position = { index, term };
-  return { position, file: path, membership: undefined, rows: rows ?? 0, meta };
+  const keyPages = counts && (await file.keyPages());
+  return { position, file: path, membership: undefined, rows: rows ?? 0, keyPages, meta };
 }
 
 /**
@@ -62,7 +63,7 @@ export function clusterIdOfSnapshot(
  */
 export async function stageSnapshot(
   snapshots: PendingSnapshots,
-  { file, position, membership, rows }: VerifiedSnapshot,
+  { file, position, membership, rows, keyPages }: VerifiedSnapshot,
 ): Promise<void> {
   const staged = join(snapshots.dir, `${RECEIVING_PREFIX}${position.index}.db`);
   try {
@@ -76,7 +77,7 @@ export async function stageSnapshot(
     } finally {
       await copy.close();
     }
-    await snapshots.add(staged, position, membership, rows);
+    await snapshots.add(staged, position, membership, rows, keyPages);
   } catch (error) {
     await rm(staged, { force: true });
     throw new SyncerError('DATA_DIR', `${staged}: ${errorText(error)}`, {}, { cause: error });

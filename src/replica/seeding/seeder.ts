@@ -1,3 +1,4 @@
+import { rm } from 'node:fs/promises';
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
@@ -76,7 +77,11 @@ export class Seeder {
       this.#savedBytes = bytes;
     };
     const file = await saveSnapshot({ client, sizes, dir, onProgress, signal });
-    await stageSnapshot(snapshots, await verifySnapshotFile(file, logger, true));
+    try {
+      await stageSnapshot(snapshots, await verifySnapshotFile(file, logger));
+    } finally {
+      await rm(file, { force: true });
+    }
   }
 
   /** Sends the newest snapshot to a member, which installs it at `position` in its log. */
@@ -85,10 +90,10 @@ export class Seeder {
     const pending = snapshots.find();
     if (pending === undefined) throw new SyncerError('INTERNAL', 'no snapshot to send');
     const identity = { members: await members(), position, clusterVersion: clusterVersion() };
-    await sender.send(pending.file, identity, to, term);
+    await sender.send(pending, identity, to, term);
   }
 
-  /** Deletes all snapshots and the rewritten database. Call it when no member needs them. */
+  /** Deletes all snapshots and what the sender has made of them. Call it when no member needs them. */
   async clear(): Promise<void> {
     await this.#options.sender.clear();
     await this.#options.snapshots.removeUpTo(Number.POSITIVE_INFINITY);

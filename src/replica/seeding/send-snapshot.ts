@@ -1,6 +1,6 @@
-import { createReadStream } from 'node:fs';
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Position } from '../../base/model/position.ts';
+import { readDatabase, type WrittenDatabase } from '../../etcd/bbolt/patched-database.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { MessageType } from '../../etcd/wire/types.ts';
 import { type PeerHttp, peerErrorCode, peerUrl } from '../../transport/peer-http.ts';
@@ -15,9 +15,7 @@ export interface SnapshotToSend {
   readonly voters: readonly bigint[];
   /** The v2 store, as JSON. */
   readonly store: string;
-  /** The path of the database, which has no trailing hash. */
-  readonly file: string;
-  readonly bytes: number;
+  readonly database: WrittenDatabase;
   /** Called with the number of database bytes sent so far. */
   readonly onProgress: (bytes: number) => void;
 }
@@ -33,7 +31,7 @@ export async function sendSnapshot(
   snapshot: SnapshotToSend,
   signal: AbortSignal,
 ): Promise<void> {
-  const { to, file, bytes, onProgress } = snapshot;
+  const { to, database, onProgress } = snapshot;
   const message = encodeSnapshotMessage(snapshot);
   const lengthPrefix = Buffer.alloc(8);
   lengthPrefix.writeUInt32BE(message.length, 4);
@@ -41,15 +39,14 @@ export async function sendSnapshot(
   const body = async function* (): AsyncGenerator<Uint8Array> {
     yield lengthPrefix;
     yield message;
-    if (bytes === 0) return;
     let sent = 0;
-    for await (const chunk of createReadStream(file, { end: bytes - 1 })) {
-      yield chunk as Buffer;
-      sent += (chunk as Buffer).length;
+    for await (const chunk of readDatabase(database)) {
+      yield chunk;
+      sent += chunk.length;
       onProgress(sent);
     }
   };
-  const length = lengthPrefix.length + message.length + bytes;
+  const length = lengthPrefix.length + message.length + database.bytes;
   const { status, body: responseBody } = await http.upload(url, headers, body(), length, signal);
   if (status === 204) return;
   const text = responseBody.toString('utf8').trim().slice(0, 200);

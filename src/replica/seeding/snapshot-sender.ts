@@ -1,17 +1,20 @@
-import { open, rm, stat } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
-import { requireFreeSpace } from '../../base/util/files.ts';
+import type { WrittenDatabase } from '../../etcd/bbolt/patched-database.ts';
 import { RECEIVING_PREFIX } from '../../storage/snapshot/pending-snapshots.ts';
-import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { sendSnapshot } from './send-snapshot.ts';
-import { type StandbyIdentity, writeStandbyDatabase } from './standby-database.ts';
+import {
+  type StandbyIdentity,
+  type StoredSnapshot,
+  writeStandbyDatabase,
+} from './standby-database.ts';
 import { encodeV2Store } from './v2-store.ts';
 
 export interface SnapshotSenderOptions {
-  /** The directory for the rewritten database. */
+  /** The directory for the patch or copy. */
   readonly dir: string;
   readonly http: PeerHttp;
   /** The member ID under which etcd-syncer leads the standby. */
@@ -29,20 +32,19 @@ export interface Transfer {
 }
 
 /**
- * Rewrites a snapshot so that it has the standby's member list and log position instead of the
- * source's, and sends it to the standby's members. The rewritten database is kept for the next
- * member. Transfers may overlap only if they use the same snapshot and position.
+ * Gives a snapshot the standby's member list and log position, and sends it to the standby's
+ * members. The patch or copy that this takes is written once for all of them. Transfers may overlap
+ * only if they use the same snapshot and position.
  */
 export class SnapshotSender {
   readonly #options: SnapshotSenderOptions;
   /** Named with a prefix that makes the next start delete a leftover file. */
   readonly #file: string;
-  #written: { readonly key: string; readonly bytes: Promise<number> } | undefined;
+  #written: { readonly key: string; readonly database: Promise<WrittenDatabase> } | undefined;
   readonly #transfers = new Map<bigint, Transfer>();
 
   /**
-   * @param name names the rewritten database. Senders that can run concurrently need different
-   *   names.
+   * @param name names the patch or copy. Senders that can run concurrently need different names.
    */
   constructor(options: SnapshotSenderOptions, name: string) {
     this.#options = options;
@@ -54,10 +56,16 @@ export class SnapshotSender {
   }
 
   /** @param term the leader's term */
-  async send(snapshot: string, identity: StandbyIdentity, to: Member, term: number): Promise<void> {
+  async send(
+    snapshot: StoredSnapshot,
+    identity: StandbyIdentity,
+    to: Member,
+    term: number,
+  ): Promise<void> {
     const { http, from, headers, signal } = this.#options;
     const { members, position, clusterVersion } = identity;
-    const bytes = await this.#rewriteOnce(snapshot, identity);
+    const database = await this.#writeOnce(snapshot, identity);
+    const { bytes } = database;
     const voters = members.map(({ id }) => id);
     const store = encodeV2Store(members, clusterVersion, identity.removed);
     const startedMs = performance.now();
@@ -66,8 +74,7 @@ export class SnapshotSender {
       const secondsLeft = Math.ceil((seconds * (bytes - sentBytes)) / sentBytes);
       this.#transfers.set(to.id, { sentBytes, totalBytes: bytes, secondsLeft });
     };
-    const file = this.#file;
-    const message = { to, from, term, position, voters, store, file, bytes, onProgress };
+    const message = { to, from, term, position, voters, store, database, onProgress };
     try {
       await sendSnapshot(http, headers(), message, signal);
     } finally {
@@ -75,33 +82,26 @@ export class SnapshotSender {
     }
   }
 
-  /** Deletes the rewritten database. */
+  /** Deletes the patch or copy. */
   async clear(): Promise<void> {
     this.#written = undefined;
     await rm(this.#file, { force: true });
   }
 
-  async #rewriteOnce(snapshot: string, identity: StandbyIdentity): Promise<number> {
-    const key = `${snapshot} ${identity.position.index} ${identity.position.term}`;
+  async #writeOnce(snapshot: StoredSnapshot, identity: StandbyIdentity): Promise<WrittenDatabase> {
+    const key = `${snapshot.file} ${identity.position.index} ${identity.position.term}`;
     if (this.#written?.key !== key) {
-      this.#written = { key, bytes: this.#rewrite(snapshot, identity) };
+      this.#written = { key, database: this.#write(snapshot, identity) };
     }
-    return await this.#written.bytes;
+    return await this.#written.database;
   }
 
-  async #rewrite(path: string, identity: StandbyIdentity): Promise<number> {
-    const { dir, signal } = this.#options;
+  async #write(snapshot: StoredSnapshot, identity: StandbyIdentity): Promise<WrittenDatabase> {
+    const { signal } = this.#options;
     const file = this.#file;
     try {
       await rm(file, { force: true });
-      await requireFreeSpace(dir, (await stat(path)).size);
-      await using snapshot = await SnapshotFile.open(path, 'known');
-      const handle = await open(file, 'w+', 0o600);
-      try {
-        return await writeStandbyDatabase(handle, snapshot, identity, signal);
-      } finally {
-        await handle.close();
-      }
+      return await writeStandbyDatabase(file, snapshot, identity, signal);
     } catch (error) {
       await this.clear();
       signal.throwIfAborted();

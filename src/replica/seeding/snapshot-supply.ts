@@ -59,7 +59,7 @@ export interface SnapshotSupplyOptions {
 
 /** The node that drives the leader. */
 interface Host {
-  /** Notified after each step of the leader. */
+  /** Notified after each step of the leader, and at least once per tick. */
   readonly stepped: Condition;
   readonly handleReady: (ready: LeaderReady) => void;
   /**
@@ -267,19 +267,33 @@ export class SnapshotSupply {
     await this.#seedLaggingMembers(minIndex);
   }
 
-  /** @param minIndex undefined without a source, when only the snapshot on disk can be sent */
+  /**
+   * Sends the newest snapshot to all lagging members at once, including those that turn out to lag
+   * meanwhile. One member's failure does not stop the others, and is thrown at the end.
+   *
+   * @param minIndex undefined without a source, when only the snapshot on disk can be sent
+   */
   async #seedLaggingMembers(minIndex: number | undefined): Promise<void> {
-    let refusal: string | undefined;
-    for (const view of this.#leader.members) {
-      const member = this.#options.members.find(({ id }) => id === view.id);
-      if (view.state !== 'behind' || member === undefined) continue;
-      if (minIndex === undefined && !this.#canInstallStored(view)) continue;
-      this.#checkInstalled(view.id, view.committed);
-      const problem = await this.#findVersionProblem([member]);
-      if (problem === undefined) await this.#install(member, minIndex ?? 0);
-      refusal ??= problem;
+    const { seeder, members, signal } = this.#options;
+    const { newest } = seeder;
+    const attempts = new Map<bigint, 'running' | 'sent' | 'unusable' | SyncerError>();
+    const outcomes = () => [...attempts.values()];
+    for (;;) {
+      for (const view of this.#leader.members) {
+        const member = members.find(({ id }) => id === view.id);
+        if (view.state !== 'behind' || member === undefined || attempts.has(view.id)) continue;
+        if (minIndex === undefined && !this.#canInstallStored(view)) continue;
+        attempts.set(view.id, 'running');
+        void this.#install(member, view.committed, newest)
+          .catch(toSyncerError)
+          .then(outcome => attempts.set(view.id, outcome));
+      }
+      if (!outcomes().includes('running')) break;
+      await this.#host.stepped.next(signal);
     }
-    if (refusal !== undefined) throw new SyncerError('STANDBY_PATCH_FIRST', refusal);
+    if (outcomes().includes('unusable')) await this.#obtainUsableSnapshot(minIndex ?? 0);
+    const failure = outcomes().find(outcome => outcome instanceof SyncerError);
+    if (failure !== undefined) throw failure;
   }
 
   /** Returns the reason why these members must not get the newest snapshot, if there is one. */
@@ -344,32 +358,49 @@ export class SnapshotSupply {
     throw new SyncerError('STANDBY_AHEAD', text);
   }
 
-  async #install(member: Member, minIndex: number): Promise<void> {
+  /** Sends a member the snapshot at source index `index`, if it can be used now. */
+  async #install(
+    member: Member,
+    committed: number,
+    index: number | undefined,
+  ): Promise<'sent' | 'unusable'> {
     const { seeder, log, logger } = this.#options;
     const { id } = member;
-    const { newest = 0 } = seeder;
-    // If the local log has not reached the snapshot yet, wait for the log. Downloading a newer
-    // snapshot would only make the member wait longer.
-    const isAhead = newest > log.lastIndex;
-    const isCoveredByLog = newest >= log.base.index && !isAhead;
-    // The watch reset may have restarted the log since the caller checked.
-    if (this.#leader.beginsWithReset) return;
-    const position = isCoveredByLog ? this.#leader.beginInstall(id, newest) : undefined;
-    if (position === undefined) {
-      const isMapped = (): boolean => this.#leader.isMapped(newest);
-      if (newest < minIndex && !isAhead) await this.#ensureSnapshot(minIndex);
-      // The caller retries at once, and each attempt queries the source. So wait for the log to
-      // reach the snapshot or, if it already has, for a fixed time.
-      else if (isMapped()) await sleep(RETRY_MS);
-      else await this.#host.stepped.until(isMapped, { timeoutMs: RETRY_MS });
-      return;
-    }
+    this.#checkInstalled(id, committed);
+    const problem = await this.#findVersionProblem([member]);
+    if (problem !== undefined) throw new SyncerError('STANDBY_PATCH_FIRST', problem);
+    // Since the caller checked, a newer snapshot may have arrived, a membership change may have
+    // begun, or the watch reset may have restarted the log.
+    if (index === undefined || index !== seeder.newest || !this.#needsSnapshot) return 'unusable';
+    const isCoveredByLog = index >= log.base.index && index <= log.lastIndex;
+    const position = isCoveredByLog ? this.#leader.beginInstall(id, index) : undefined;
+    if (position === undefined) return 'unusable';
     logger.info({ member: id.toString(16), ...position }, 'sending snapshot to standby member');
     try {
       await seeder.send(member, position, this.#leader.term);
       this.#sent.set(id, position.index);
+      return 'sent';
     } finally {
       this.#host.handleReady(this.#leader.finishInstall(id));
     }
+  }
+
+  /** Downloads a newer snapshot, or waits a while for the one on disk to become usable. */
+  async #obtainUsableSnapshot(minIndex: number): Promise<void> {
+    const { seeder, log } = this.#options;
+    const { newest = 0 } = seeder;
+    const isUsable = this.#leader.members.every(
+      each => each.state !== 'behind' || this.#canInstallStored(each),
+    );
+    if (isUsable || !this.#needsSnapshot) return;
+    // If the local log has not reached the snapshot yet, wait for the log. Downloading a newer
+    // snapshot would only make the members wait longer.
+    const mayDownload = newest <= log.lastIndex && !this.#leader.hasEndedReplication;
+    const isMapped = (): boolean => this.#leader.isMapped(newest);
+    if (newest < minIndex && mayDownload) await this.#ensureSnapshot(minIndex);
+    // The caller retries at once, and each attempt queries the source. So wait for the log to
+    // reach the snapshot or, if it already has, for a fixed time.
+    else if (isMapped()) await sleep(RETRY_MS);
+    else await this.#host.stepped.until(isMapped, { timeoutMs: RETRY_MS });
   }
 }

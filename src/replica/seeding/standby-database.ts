@@ -1,11 +1,24 @@
-import type { FileHandle } from 'node:fs/promises';
+import { open } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
+import { requireFreeSpace } from '../../base/util/files.ts';
 import { DatabaseWriter, type Element, elementOf } from '../../etcd/bbolt/database-writer.ts';
 import type { Page } from '../../etcd/bbolt/page.ts';
+import type { WrittenDatabase } from '../../etcd/bbolt/patched-database.ts';
+import type { PendingSnapshot } from '../../storage/snapshot/pending-snapshots.ts';
 import { BucketName, encodeRevision } from '../../storage/snapshot/schema.ts';
-import type { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
+import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
+
+/**
+ * A file is patched if its keys occupy this share of it. In a sparser one, the free pages would use
+ * up too much of the network and of each member's quota.
+ */
+const MIN_PATCH_DENSITY = 0.75;
+
+/** A snapshot whose trailing hash, if it has one, has been checked. */
+export type StoredSnapshot = Pick<PendingSnapshot, 'file' | 'keyPages'>;
 
 /** The standby's metadata, which replaces the source's in a snapshot. */
 export interface StandbyIdentity {
@@ -24,18 +37,24 @@ export interface StandbyIdentity {
 }
 
 /**
- * Writes a database for the standby's members: a row-by-row copy of the snapshot, with the
- * standby's member list and log position. Holds only one page per tree level in memory. Returns the
- * size of the database in bytes.
+ * Writes a database for the standby's members: the snapshot's data, with the standby's member list
+ * and log position. If possible it writes only a patch, which leaves the `key` bucket in the
+ * snapshot's file. Otherwise it copies that bucket row by row, like the others.
  */
 export async function writeStandbyDatabase(
-  handle: FileHandle,
-  snapshot: SnapshotFile,
+  path: string,
+  { file, keyPages }: StoredSnapshot,
   identity: StandbyIdentity,
   signal: AbortSignal,
-): Promise<number> {
+): Promise<WrittenDatabase> {
+  await using snapshot = await SnapshotFile.open(file, 'known');
+  const tree = keyPages ?? (await snapshot.keyPages(signal));
+  const isPatch = tree.isRegular && tree.density >= MIN_PATCH_DENSITY;
+  if (!isPatch) await requireFreeSpace(dirname(path), snapshot.meta.bytes);
+  await using handle = await open(path, 'w', 0o600);
+  const kept = isPatch ? { name: BucketName.Key, tree } : undefined;
+  const database = new DatabaseWriter(handle, kept);
   const { removed = [] } = identity;
-  const database = new DatabaseWriter(handle);
   const changed = new Map<ByteString, readonly Element[]>([
     [BucketName.Members, memberElements(identity.members)],
     [BucketName.MembersRemoved, sorted(removed.map(id => textElement(id.toString(16), 'removed')))],
@@ -43,13 +62,14 @@ export async function writeStandbyDatabase(
     [BucketName.Meta, await metaElements(snapshot, identity)],
   ]);
   for (const name of Object.values(BucketName)) {
+    if (name === kept?.name) continue;
     const replacement = changed.get(name);
     await database.bucket(
       name,
       replacement === undefined ? rowsOf(snapshot, name, signal) : [replacement],
     );
   }
-  return await database.end();
+  return { path, bytes: await database.end(), base: kept && { path: file, tree } };
 }
 
 async function* rowsOf(

@@ -114,7 +114,7 @@ export class WatchReset {
       position,
       compactedAt: revision + RESET_REVISIONS,
     };
-    await sender.send(file, identity, to, term);
+    await sender.send({ file }, identity, to, term);
   }
 
   async clear(): Promise<void> {

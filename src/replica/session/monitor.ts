@@ -139,10 +139,9 @@ export class ReplicaMonitor {
     const { isReceivingSnapshot, snapshotBytes } = link.transport;
     if (isReceivingSnapshot) return { step: 'receiving', done: snapshotBytes };
     if (node.leader.confirmed > 0 || this.isBlocked) return undefined;
-    for (const { id } of node.leader.members) {
-      const transfer = sender.transferTo(id);
-      if (transfer !== undefined) return { step: `sending to ${id}`, done: transfer.sentBytes };
-    }
+    const receivers = node.leader.members.map(({ id }) => id).filter(id => sender.transferTo(id));
+    const done = receivers.reduce((sum, id) => sum + (sender.transferTo(id)?.sentBytes ?? 0), 0);
+    if (done > 0) return { step: `sending to ${receivers.join()}`, done };
     return { step: 'saving', done: seeder.savedBytes };
   }
 }

@@ -72,7 +72,7 @@ export class SnapshotIntake {
       // Raft may have advanced past the snapshot while the file was being verified.
       if (!node.offerSnapshot(message)) return;
       try {
-        await pending.add(file, { index, term }, membership, checked.rows);
+        await pending.add(file, { index, term }, membership, checked.rows, checked.keyPages);
       } catch (error) {
         node.installFailed();
         throw new SyncerError(
@@ -133,5 +133,5 @@ async function verifyFile(file: string, position: { index: number; term: number 
   await using snapshot = await SnapshotFile.open(file);
   checkPosition(snapshot, position);
   const { rows } = await snapshot.verify();
-  return { rows, membership: snapshot.meta.membership };
+  return { rows, keyPages: await snapshot.keyPages(), membership: snapshot.meta.membership };
 }

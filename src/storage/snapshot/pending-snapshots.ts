@@ -4,6 +4,7 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { MembershipState } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
 import { replaceFile, syncDirectory } from '../../base/util/files.ts';
+import type { TreePages } from '../../etcd/bbolt/tree-pages.ts';
 import { decodeMembership, encodeMembership } from '../state/meta-codec.ts';
 
 /** The name prefix of a file that is not yet known to be complete. */
@@ -25,6 +26,8 @@ export interface PendingSnapshot {
   readonly membership: MembershipState | undefined;
   /** The number of rows in the `key` bucket, for reporting progress; 0 if unknown. */
   readonly rows: number;
+  /** The pages of that bucket, if this process has verified them. They are not in the record. */
+  readonly keyPages?: TreePages | undefined;
 }
 
 /**
@@ -78,8 +81,15 @@ export class PendingSnapshots {
     position: Position,
     membership: MembershipState | undefined,
     rows: number,
+    keyPages?: TreePages,
   ): Promise<void> {
-    const pending = { position, file: join(this.#dir, `${nameOf(position)}.db`), membership, rows };
+    const pending = {
+      position,
+      file: join(this.#dir, `${nameOf(position)}.db`),
+      membership,
+      rows,
+      keyPages,
+    };
     const record = join(this.#dir, `${nameOf(position)}.json`);
     const members = membership === undefined ? null : encodeMembership(membership);
     await rename(file, pending.file);

@@ -8,6 +8,7 @@ import { notBbolt, readFailed, snapshotDamaged } from '../../etcd/bbolt/errors.t
 import { newestTransaction, type ReadAt, readMeta } from '../../etcd/bbolt/meta.ts';
 import type { Page } from '../../etcd/bbolt/page.ts';
 import type { PageSet } from '../../etcd/bbolt/page-set.ts';
+import { TreePages } from '../../etcd/bbolt/tree-pages.ts';
 import { checkRow, decodeLeaseRow, decodeRow, type SnapshotRow } from './rows.ts';
 import { BucketName, mainRevision } from './schema.ts';
 import { readSmallBuckets, type SmallBuckets } from './small-buckets.ts';
@@ -84,6 +85,7 @@ export class SnapshotFile implements KeySnapshot {
   readonly #handle: FileHandle;
   readonly #database: Database;
   readonly #buckets: ReadonlyMap<ByteString, Bucket>;
+  #keyPages: TreePages | undefined;
 
   private constructor(
     handle: FileHandle,
@@ -200,12 +202,12 @@ export class SnapshotFile implements KeySnapshot {
     const count = { rows: 0, tombstones: 0, leases: 0 };
     for (const [name, bucket] of this.#buckets) {
       if (name === BucketName.Key) {
-        for await (const leaf of database.leaves(bucket, seen)) {
+        this.#keyPages = await this.#visitKeys(seen, leaf => {
           count.rows += leaf.count;
           for (let i = 0; i < leaf.count; i += 1) {
             if (checkRow(this.path, leaf, i) === 'tombstone') count.tombstones += 1;
           }
-        }
+        });
         buckets.set(name, count.rows);
       } else if (name === BucketName.Lease) {
         for await (const leaf of database.leaves(bucket, seen)) {
@@ -221,6 +223,14 @@ export class SnapshotFile implements KeySnapshot {
     }
     await this.#checkUnchanged();
     return { buckets, ...count };
+  }
+
+  /** Validates the pages of the `key` bucket, unless `verify` has, and returns them. */
+  async keyPages(signal?: AbortSignal): Promise<TreePages> {
+    this.#keyPages ??= await this.#visitKeys(this.#database.pageSet(), () =>
+      signal?.throwIfAborted(),
+    );
+    return this.#keyPages;
   }
 
   /** Yields the raw leaf pages of a bucket, as views into the file. */
@@ -245,6 +255,13 @@ export class SnapshotFile implements KeySnapshot {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
+  }
+
+  async #visitKeys(seen: PageSet, visit: (leaf: Page) => void): Promise<TreePages> {
+    const tree = new TreePages(this.#database.meta);
+    const bucket = this.#buckets.get(BucketName.Key) as Bucket;
+    for await (const leaf of this.#database.leaves(bucket, seen, 'ascending', tree)) visit(leaf);
+    return tree;
   }
 
   /**

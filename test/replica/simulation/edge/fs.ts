@@ -157,10 +157,9 @@ export async function writeFile(path: string, data: string | Uint8Array): Promis
 
 export async function* createReadStream(
   path: string,
-  options: 'utf8' | { readonly end: number },
+  encoding: 'utf8',
 ): AsyncGenerator<string | Buffer> {
-  if (options === 'utf8') yield await readFile(path, options);
-  else yield (await readFile(path)).slice(0, options.end + 1);
+  yield await readFile(path, encoding);
 }
 
 export function createWriteStream(path: string): Sink {
