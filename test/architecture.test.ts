@@ -42,6 +42,7 @@ const REPLICA_FOLDERS = [
   'operation',
   'switchover',
   'failback',
+  'setup',
   'control',
   '.',
 ];

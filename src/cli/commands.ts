@@ -9,6 +9,7 @@ export const COMMANDS: Readonly<Record<string, () => Promise<(parent: Command) =
   preflight: async () => (await import('./preflight.ts')).preflightCommand,
   config: async () => (await import('./config.ts')).configCommand,
   bootstrap: async () => (await import('./bootstrap.ts')).bootstrapCommand,
+  adopt: async () => (await import('./adopt.ts')).adoptCommand,
   status: async () => (await import('./status.ts')).statusCommand,
   'log-level': async () => (await import('./log-level.ts')).logLevelCommand,
   check: async () => (await import('./check.ts')).checkCommand,

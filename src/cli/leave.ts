@@ -1,8 +1,15 @@
 import type { Command } from 'commander';
+import { existsSync } from 'node:fs';
+import { SyncerError } from '../base/errors/errors.ts';
 import { createLogger } from '../base/logger.ts';
+import { printable } from '../base/util/printable.ts';
 import { contextOf } from '../config/context.ts';
+import type { Config } from '../config/options.ts';
+import { isMarkedPromoted } from '../replica/records/end-markers.ts';
+import { releaseStandby } from '../replica/setup/release-standby.ts';
 import { removeStoredLearner } from '../sources/raft/remove-learner.ts';
 import { recordLeft } from '../storage/data-dir/left-learner.ts';
+import { interruptSignal, stderrLogger } from './command-io.ts';
 import { addOptions, configOf } from './command-options.ts';
 import { inCurrentDirection } from './stored-direction.ts';
 
@@ -11,14 +18,27 @@ import { inCurrentDirection } from './stored-direction.ts';
  * deliberate, so that a restart with --join does not add a new one.
  */
 
+const EXAMPLES = `
+Stop the service first (with --ha, every instance), or it may add a new learner.
+
+Examples:
+  etcd-syncer leave --source-endpoints=10.0.0.1:2379 --data-dir=/var/lib/etcd-syncer
+  etcd-syncer leave --config=/etc/etcd-syncer/config.yaml --release-standby
+
+In replica mode, the standby has no leader afterwards unless it is released. A released standby keeps its copy of
+the data, and both clusters accept writes. To move clients to it, use \`promote\` or \`switchover\` instead. If the
+release is interrupted, run it again.`;
+
 export function leaveCommand(parent: Command): void {
   addOptions(parent.command('leave'), 'leave')
     .description("remove etcd-syncer's learner from the source; a running etcd-syncer then exits")
-    .addHelpText(
-      'after',
-      '\nStop the service first (with --ha, every instance), or it may add a new learner.\n\nExample:\n  etcd-syncer leave --source-endpoints=10.0.0.1:2379 --data-dir=/var/lib/etcd-syncer',
+    .option(
+      '--release-standby',
+      'also make the standby an ordinary, writable cluster (replica mode)',
     )
+    .addHelpText('after', EXAMPLES)
     .action(async options => {
+      if (options.releaseStandby === true) return await leaveBoth(configOf(options));
       const config = await inCurrentDirection(configOf(options));
       const logger = createLogger({ level: config.logLevel, format: config.logFormat });
       const { memberId, wasMember } = await removeStoredLearner(contextOf(config, logger));
@@ -29,5 +49,26 @@ export function leaveCommand(parent: Command): void {
           ? `Removed learner ${id} from the source.\n`
           : `Learner ${id} is no longer a member of the source. With --ha, another instance may have added a newer one: run this command there too.\n`,
       );
+      if (config.mode === 'replica' && !(await isMarkedPromoted(config.dataDir)))
+        process.stderr.write(
+          'The standby has no leader. To make it writable, add --release-standby.\n',
+        );
     });
+}
+
+async function leaveBoth(config: Config): Promise<void> {
+  if (config.mode !== 'replica' && !existsSync(config.dataDir.members)) {
+    const text = '--release-standby needs --mode=replica: a mirror is an ordinary cluster already';
+    throw new SyncerError('CONFIG_INVALID', text);
+  }
+  const signal = interruptSignal('the release is unfinished: run the same command again');
+  const released = await releaseStandby(contextOf(config, stderrLogger(config)), signal);
+  const cluster = `Cluster ${released.clusterId.toString(16)} (${printable(released.members)})`;
+  for (const id of released.learners)
+    process.stdout.write(`Removed learner ${id.toString(16)} from the source.\n`);
+  process.stdout.write(
+    released.wasStandby
+      ? `${cluster} is released: it has its own leader, and accepts writes.\n`
+      : `${cluster} has no virtual members, so there was nothing to release.\n`,
+  );
 }

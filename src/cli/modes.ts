@@ -49,7 +49,8 @@ const MODES: Readonly<Record<Config['mode'], ModeDefinition>> = {
       requireReplicaOptions(config);
       requireListenerCertificates(config);
     },
-    validateFiles: async config => {
+    validateFiles: async (config, environment) => {
+      if (config.managesStandby) await requireClientFiles('dest', config, environment);
       await loadTlsFiles(standbyFilesOf(config));
     },
     preflight: replicaPreflight,

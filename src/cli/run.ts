@@ -22,9 +22,8 @@ const EXAMPLES: Readonly<Record<Configuration, string>> = {
     --data-dir=/var/lib/etcd-syncer`,
   zookeeper: `--source=zookeeper --source-endpoints=zk1:2888,zk2:2888,zk3:2888 \\
     --dest-endpoints=10.1.0.1:2379 --data-dir=/var/lib/etcd-syncer`,
-  replica: `--mode=replica --join --source-endpoints=10.0.0.1:2379 --data-dir=/var/lib/etcd-syncer \\
-    --listen-peer-urls=http://10.1.0.9:2390 --standby-peers=http://10.1.0.1:2380 \\
-    --standby-listen-peer-urls=http://10.1.0.9:2480,http://10.1.0.9:2481`,
+  replica: `--mode=replica --join --source-endpoints=10.0.0.1:2379 --dest-endpoints=10.1.0.1:2379 \\
+    --data-dir=/var/lib/etcd-syncer --listen-peer-urls=http://10.1.0.9:2390`,
 };
 
 function examplesFor(configuration: Configuration): string {

@@ -6,7 +6,8 @@ import { openDestinationClient } from '../config/destination-client.ts';
 import type { Config } from '../config/options.ts';
 import { toId } from '../etcd/client/int64.ts';
 import { tryEachEndpoint } from '../etcd/client/try-each-endpoint.ts';
-import { withStoredDirection } from '../replica/records/direction.ts';
+import { readKnownClusters, withStoredDirection } from '../replica/records/direction.ts';
+import { isAtEndpoints } from '../replica/records/known-clusters.ts';
 import { openRunning } from '../server/admin-client.ts';
 import type { Status } from '../server/status/status.ts';
 import { activeSwitchover } from '../server/status/switchover-text.ts';
@@ -105,6 +106,10 @@ async function requireSameDestination(
  * block a promotion.
  */
 async function fetchDestinationId(config: Config, logger: Logger): Promise<string | undefined> {
+  // In a failover, a standby in replica mode has no leader, and so lets a login time out.
+  const { standby } = await readKnownClusters(config);
+  if (standby && config.mode === 'replica' && isAtEndpoints(standby, config.destEndpoints))
+    return standby.clusterId.toString(16);
   try {
     const options = { deadlineMs: IDENTIFY_TIMEOUT_MS };
     using client = await openDestinationClient(contextOf(config, logger), options);

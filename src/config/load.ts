@@ -7,6 +7,7 @@ import type { LearnerConfig } from './options/learner.ts';
 import type { ReplicaModeConfig } from './options/replica.ts';
 import { type Config, environmentName, OPTIONS, type OptionName } from './options.ts';
 import { parseBoolean } from './values.ts';
+import { deriveVirtualUrls } from './virtual-urls.ts';
 import { isZooKeeperFlag, normalizeZooKeeperEndpoints } from './zookeeper-endpoints.ts';
 
 /**
@@ -94,10 +95,8 @@ function toConfig(settings: readonly Setting[]): Config {
   const forwardsAfterSwitchover = settings.some(
     ({ name, value, origin }) => name === 'forwardWrites' && (value || origin === 'default'),
   );
-  const values = { ...Object.fromEntries(entries), forwardsAfterSwitchover } as Omit<
-    Config,
-    'ensemble'
-  >;
+  const given = { ...Object.fromEntries(entries), forwardsAfterSwitchover } as Config;
+  const values = { ...given, ...deriveVirtualUrls(given) };
   if (values.source !== 'zookeeper') return { ...values, ensemble: [] };
   // Clear sourceEndpoints so that no etcd client connects to ZooKeeper's ports. ZooKeeper has no
   // users that etcd could replicate.

@@ -58,6 +58,13 @@ export interface Config extends ValuesOf<typeof ROWS> {
   readonly ensemble: readonly string[];
   /** Whether writes are forwarded after a switchover or failback: unless that was explicitly refused. */
   readonly forwardsAfterSwitchover: boolean;
+  /**
+   * False if the options list both the standby's real and its virtual members. `run` then neither
+   * adopts a cluster nor asks another instance for a virtual member.
+   */
+  readonly managesStandby: boolean;
+  /** True if no option overrides the virtual members' URLs (virtual-urls.ts). */
+  readonly derivesVirtualUrls: boolean;
 }
 
 /** Lists the options in table order, each with its heading. */

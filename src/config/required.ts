@@ -73,20 +73,16 @@ export async function requireClientFiles(
   await loadTlsFiles(tlsFilesOf(side, config));
 }
 
-/**
- * Validates the options for replica mode without reading any file. etcd-syncer impersonates one
- * member of the destination cluster per URL in --standby-listen-peer-urls. These must outnumber the
- * real members in --standby-peers, so that it holds the majority. Under --ha, the instances divide
- * them among themselves.
- */
+/** Validates the options for replica mode without reading any file. */
 export function requireReplicaOptions(config: Config): void {
-  const { standbyPeers, source } = config;
+  const { standbyPeers, destEndpoints, source } = config;
+  const hasStandby = standbyPeers.length + destEndpoints.length > 0;
   if (source !== 'raft')
     throw new SyncerError('CONFIG_INVALID', '--mode=replica needs --source=raft');
   requireEndpoints('source', config);
   const problem =
     findPeerPortProblem(config) ??
-    (standbyPeers.length === 0 ? '--mode=replica needs --standby-peers' : undefined) ??
+    (hasStandby ? undefined : '--mode=replica needs --dest-endpoints or --standby-peers') ??
     findVirtualMemberProblem(config) ??
     (config.ha ? findHaProblem(config) : undefined);
   if (problem !== undefined) throw new SyncerError('CONFIG_INVALID', problem);
@@ -117,12 +113,14 @@ function requireCertificate(
   throw new SyncerError('TLS_FILES', text);
 }
 
+/** The virtual members must outnumber the real ones. Under --ha, the instances share them. */
 function findVirtualMemberProblem(config: Config): string | undefined {
   const { ha, standbyPeers, standbyListenPeerUrls: listenUrls } = config;
   if (!ha) {
     const hasMajority = listenUrls.length > standbyPeers.length;
-    return hasMajority
-      ? undefined
+    if (hasMajority) return undefined;
+    return config.managesStandby
+      ? `--virtual-member-ports needs ${2 * standbyPeers.length + 2} ports for this standby`
       : '--standby-listen-peer-urls needs one more URL than --standby-peers';
   }
   if (listenUrls.length === 0)

@@ -52,6 +52,18 @@ export const listenAddress = z
       })
       .refine(value => Number(value.split(':').at(-1)) < 65_536, 'must have a port up to 65535'),
   );
+/** Returns the ports in a range such as `2391-2402`. */
+export function portsIn(range: string): number[] {
+  const [first = 0, last = 0] = range.split('-').map(Number);
+  return Array.from({ length: last - first + 1 }, (_, i) => first + i);
+}
+export const portRange = z
+  .string()
+  .regex(/^[1-9]\d{0,4}-\d{1,5}$/, { error: 'must be a range such as 2391-2402', abort: true })
+  .refine(range => {
+    const ports = portsIn(range);
+    return ports.length >= 4 && ports.length <= 64 && ports.every(port => port < 65_536);
+  }, 'must be a range of 4 to 64 ports, up to 65535');
 export const list = (item: z.ZodType<string>) => z.array(item);
 export const text = z.string();
 

@@ -2,6 +2,7 @@ import { SyncerError } from '../base/errors/errors.ts';
 import { collectFindings, type Finding, ok, unknown, warning } from '../base/errors/finding.ts';
 import type { Member } from '../base/model/changes.ts';
 import { TlsSource } from '../base/tls/tls.ts';
+import { orAborted } from '../base/util/or-aborted.ts';
 import { formatBytes } from '../base/util/units.ts';
 import { peerFilesOf, standbyFilesOf } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
@@ -17,7 +18,9 @@ import { checkInbound } from '../sources/raft/preflight/inbound.ts';
 import { describeSource } from '../sources/raft/preflight/source.ts';
 import { raftSource } from '../sources/raft/source.ts';
 import { openSource, type SourceAccess } from '../sources/raft/source-access.ts';
-import { PeerHttp } from '../transport/peer-http.ts';
+import { fetchMembers } from '../transport/discovery.ts';
+import type { PeerHttp } from '../transport/peer-http.ts';
+import { hasPublished } from './cluster/attributes.ts';
 import { firstOwnMember, isOwn } from './cluster/own-members.ts';
 import { isBeingPromoted } from './cluster/promotion-mark.ts';
 import {
@@ -33,11 +36,14 @@ import {
   requireCompatibleVersions,
   versionsOf,
 } from './cluster/versions.ts';
+import { withStandbyPeers } from './membership/locate-standby.ts';
 import { checkListenUrls } from './peer/listen-check.ts';
+import { openPeerClient } from './peer/peer-client.ts';
 import { directedConfig, readKnownClusters, virtualFlagPrefix } from './records/direction.ts';
 import { readRecordedClusters, readRecordSummary } from './records/leader-record.ts';
 import { NO_SWITCHOVER, switchoverFile } from './records/switchover-record.ts';
 import { checkForwarding } from './requests/preflight.ts';
+import { checkAdoption, describeNetwork } from './setup/preflight.ts';
 import { checkSwitchoverOptions } from './switchover/preflight.ts';
 
 /*
@@ -73,8 +79,30 @@ export async function* replicaPreflight(given: SourcePreflightOptions): AsyncGen
   const isPromoting =
     !options.isStandalone &&
     (await readRecordSummary(options.config.dataDir.standby))?.hasEndedReplication === true;
-  if (!options.signal.aborted && !isPromoting)
-    yield* checkStandby(options, identity, virtualFlagPrefix(record));
+  if (options.signal.aborted || isPromoting) return;
+  let located = options;
+  yield* await collectFindings('standby', async () => {
+    located = await orAborted(withStandbyPeers(options), options.signal);
+    return [];
+  });
+  if (located.config.standbyPeers.length > 0)
+    yield* checkStandby(located, identity, virtualFlagPrefix(record));
+  if (options.isStandalone) yield* await collectFindings('firewall', () => listNetwork(located));
+}
+
+/** A cluster that does not respond is left out. The other checks report it. */
+async function listNetwork(options: SourcePreflightOptions): Promise<readonly Finding[]> {
+  const { config, logger } = options;
+  using source = await openSource(options);
+  using peers = await openPeerClient(standbyFilesOf(config), logger);
+  const views = await Promise.allSettled([
+    describeSource(config, source),
+    Promise.any(config.standbyPeers.map(url => fetchMembers(peers.http, url))),
+  ]);
+  const members = views.flatMap(view => (view.status === 'fulfilled' ? view.value.members : []));
+  const isServer = (member: Member): boolean =>
+    hasPublished(member) || isOwn(member, config.standbyPeers);
+  return describeNetwork(config, members.filter(isServer));
 }
 
 async function* checkStandby(
@@ -84,8 +112,8 @@ async function* checkStandby(
 ): AsyncGenerator<Finding> {
   const { config, logger, signal, isStandalone } = options;
   using source = await openSource(options);
-  const tls = await TlsSource.open(standbyFilesOf(config), logger);
-  const http = new PeerHttp(tls);
+  const peers = await openPeerClient(standbyFilesOf(config), logger);
+  const { http, tls } = peers;
   const close = (): void => {
     for (const part of [source, http, tls]) part.close();
   };
@@ -100,17 +128,24 @@ async function* checkStandby(
       checkServerCertificates('standby', serversOfStandby(config)),
     );
     let cluster: StandbyCluster | undefined;
+    let planned: StandbyCluster | undefined;
     yield* await collectFindings('standby', async () => {
+      const adoption = config.managesStandby && (await checkAdoption(options, peers));
+      if (adoption) {
+        ({ planned } = adoption);
+        return adoption.finding;
+      }
       cluster = await discoverUnlessPromoted(options, http, identity?.clusterId);
       if (cluster === undefined) return unknown('standby', 'it no longer has virtual members');
       // Another instance is promoting the standby, and this one will copy its record.
       if (config.ha && isBeingPromoted(cluster)) return ok('standby', 'being promoted');
       requireMajority(cluster);
-      if (config.ha) firstOwnMember(cluster, standbyAdvertiseUrls(config));
+      if (config.ha && !config.managesStandby)
+        firstOwnMember(cluster, standbyAdvertiseUrls(config));
       return describe(cluster);
     });
-    if (cluster === undefined || signal.aborted) return;
-    const standby = cluster;
+    const standby = cluster ?? planned;
+    if (standby === undefined || signal.aborted) return;
     yield* await collectFindings('standby releases', async () => {
       const { members } = await describeSource(config, source);
       const voters = members.filter(({ isLearner }) => !isLearner);
@@ -122,10 +157,10 @@ async function* checkStandby(
       const switchover = await checkSwitchover(options, voters.length, flagPrefix);
       return [releases, quota, forwarding, switchover];
     });
-    if (isStandalone) {
-      const own = standby.virtual.filter(
-        member => !config.ha || isOwn(member, standbyAdvertiseUrls(config)),
-      );
+    const own = standby.virtual.filter(
+      member => !config.ha || isOwn(member, standbyAdvertiseUrls(config)),
+    );
+    if (isStandalone && planned === undefined && own.length > 0) {
       const dialed = own.flatMap(({ peerUrls }) => peerUrls).join(', ');
       const about = { check: 'standby reaches us', code: 'STANDBY_NOT_DIALED' } as const;
       yield* await collectFindings(about.check, () =>

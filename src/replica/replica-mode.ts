@@ -15,6 +15,7 @@ import { feedRoute } from './ha/feed.ts';
 import { withStoredDirection } from './records/direction.ts';
 import type { ReplicaSession } from './session/session.ts';
 import { exportCounters } from './session/status.ts';
+import { enrolmentRoute } from './setup/enrolment.ts';
 import { switchoverRoutes } from './switchover/routes.ts';
 
 /**
@@ -38,7 +39,13 @@ export class ReplicaMode implements Mode {
     this.routes = [
       ...switchoverRoutes(this.#switchovers),
       ...failbackRoutes(new FailbackRequests(context, controller)),
-      ...(sync === undefined ? [] : [sync.route, feedRoute(id => controller.feedOf(id))]),
+      ...(sync === undefined
+        ? []
+        : [
+            sync.route,
+            feedRoute(id => controller.feedOf(id)),
+            enrolmentRoute(request => controller.enrol(request)),
+          ]),
     ];
     context.metrics.set('etcd_syncer_check_interval_seconds', context.config.checkInterval);
   }

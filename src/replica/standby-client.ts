@@ -1,4 +1,3 @@
-import { SyncerError } from '../base/errors/errors.ts';
 import { utf8ToByteString } from '../base/model/bytes.ts';
 import { TlsSource } from '../base/tls/tls.ts';
 import type { Context } from '../config/context.ts';
@@ -7,6 +6,7 @@ import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { readHeader } from '../etcd/client/header.ts';
 import { PeerHttp } from '../transport/peer-http.ts';
 import { discoverStandby } from './cluster/standby-cluster.ts';
+import { withStandbyPeers } from './membership/locate-standby.ts';
 import { ClientPorts, tryEachPort } from './peer/client-ports.ts';
 
 export interface DestinationAccess extends Disposable {
@@ -14,17 +14,11 @@ export interface DestinationAccess extends Disposable {
 }
 
 /**
- * Connects to the standby's client API. The client URLs are discovered through --standby-peers, so
- * `check` and `probe` need only the configuration of `run`.
+ * Connects to the standby's client API with the source's login, so that `check` and `probe` need only
+ * the configuration of `run`.
  */
 export async function openStandbyClient(context: Context): Promise<DestinationAccess> {
-  const { config, logger } = context;
-  if (config.standbyPeers.length === 0) {
-    throw new SyncerError(
-      'CONFIG_INVALID',
-      'specify the standby with --standby-peers or --dest-endpoints',
-    );
-  }
+  const { config, logger } = await withStandbyPeers(context);
   const peerTls = await TlsSource.open(standbyFilesOf(config), logger);
   const http = new PeerHttp(peerTls);
   const opened: Disposable[] = [];

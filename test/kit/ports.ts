@@ -26,6 +26,16 @@ export async function freePort(): Promise<number> {
   throw new Error('no port is free');
 }
 
+/** Returns the first of `count` consecutive unused ports. */
+export async function freePortRange(count: number): Promise<number> {
+  let [first, length] = [0, 0];
+  while (length < count) {
+    const port = await freePort();
+    [first, length] = port === first + length ? [first, length + 1] : [port, 1];
+  }
+  return first;
+}
+
 /**
  * Holds one file per allocated port, with the owner's PID, because seconds can pass before a server
  * listens on the port. It ignores TMPDIR, which differs between test runs on the same host.

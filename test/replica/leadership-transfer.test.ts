@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { decodeConfChange } from '../../src/etcd/wire/conf-change.ts';
 import { message } from '../../src/etcd/wire/raft-message.ts';
 import { EntryType, type Message, MessageType } from '../../src/etcd/wire/types.ts';
-import { LeadershipTransfer } from '../../src/replica/core/leadership-transfer.ts';
+import { encodeRemoval, LeadershipTransfer } from '../../src/replica/core/leadership-transfer.ts';
 
 const SELF = 9n;
 const END = { index: 50, term: 7 };
@@ -68,6 +68,14 @@ describe('the last virtual member during a promotion', () => {
       last.step(from(1n, { type: MessageType.Heartbeat, commit: 52 + index }), nowMs);
     }
     expect(decodeConfChange(nextProposal())).toMatchObject({ nodeId: SELF });
+  });
+
+  test('with an even number of members, acknowledges nothing after the last other removal', () => {
+    const last = newTransfer([7n], 2);
+    const removal = { ...NO_OP, type: EntryType.ConfChange, data: encodeRemoval(7n, 1n) };
+    const entries = [removal, { ...NO_OP, index: 52 }];
+    const append = from(1n, { type: MessageType.App, ...upToDate, entries });
+    expect(last.step(append, 0)).toMatchObject([{ index: 51 }]);
   });
 
   test('repeats its request quickly at first, and then backs off', () => {

@@ -8,7 +8,7 @@ export const DESTINATION_OPTIONS = {
     schema: list(endpoint),
     default: [],
     placeholder: '<urls>',
-    help: 'client URLs of the destination; in replica mode, those of the standby, used only by check and probe',
+    help: 'client URLs of the destination',
     commands: COMMANDS_USING.destination,
     appliesTo: APPLIES.always,
   },

@@ -1,6 +1,6 @@
 import { APPLIES } from '../../base/model/configuration.ts';
 import { COMMANDS_USING, file, type OptionTable, secretFile, type ValuesOf } from '../option.ts';
-import { flag, list, peerUrl, word } from '../values.ts';
+import { flag, list, peerUrl, portRange, word } from '../values.ts';
 
 const NOT_FORWARDED =
   'writes at the destination would succeed there and never reach the source; only --mode=replica forwards them';
@@ -14,15 +14,22 @@ export const REPLICA_OPTIONS = {
     schema: word('mirror', 'replica'),
     default: 'mirror',
     placeholder: '<mode>',
-    help: 'mirror writes to any cluster through its client API; replica acts as the raft leader of a dedicated standby, which then has the same revisions as the source: see replica-mode.md',
+    help: 'mirror writes to any cluster through its client API; replica acts as the raft leader of a new, empty cluster, which then has the same revisions as the source: see replica-mode.md',
     commands: COMMANDS_USING.destination,
     appliesTo: APPLIES.always,
+  },
+  virtualMemberPorts: {
+    schema: portRange.optional(),
+    placeholder: '<first-last>',
+    help: "ports for etcd-syncer's virtual members on the learner's host, which both clusters must reach; clusters of up to n members need 2n + 2 (default: the 12 ports after the learner's)",
+    commands: ['run'],
+    appliesTo: ['replica'],
   },
   standbyPeers: {
     schema: list(peerUrl),
     default: [],
     placeholder: '<urls>',
-    help: "peer URLs of the standby's real members, as listed in its --initial-cluster",
+    help: "peer URLs of the standby's real members (default: found through --dest-endpoints)",
     commands: COMMANDS_USING.standby,
     appliesTo: ['replica'],
   },
@@ -30,7 +37,7 @@ export const REPLICA_OPTIONS = {
     schema: list(peerUrl),
     default: [],
     placeholder: '<urls>',
-    help: "URLs to listen on for etcd-syncer's virtual members of the standby, one per virtual member",
+    help: "URLs to listen on for etcd-syncer's virtual members of the standby, one for each (default: from --virtual-member-ports)",
     commands: ['run'],
     appliesTo: ['replica'],
   },
@@ -38,7 +45,7 @@ export const REPLICA_OPTIONS = {
     schema: list(peerUrl),
     default: [],
     placeholder: '<urls>',
-    help: "URLs at which the standby's members reach those ports, as listed in its --initial-cluster (default: --standby-listen-peer-urls)",
+    help: "URLs at which the standby's members reach those ports (default: --standby-listen-peer-urls if that is set, or else at the learner's advertised host)",
     commands: ['run'],
     appliesTo: ['replica'],
   },
@@ -65,7 +72,7 @@ export const REPLICA_OPTIONS = {
     schema: list(peerUrl),
     default: [],
     placeholder: '<urls>',
-    help: 'URLs to listen on for the virtual members that a switchover gives the source: one more than it has voting members',
+    help: 'URLs to listen on for the virtual members that a switchover gives the source: one more than it has voting members (default: from --virtual-member-ports)',
     commands: ['run'],
     appliesTo: ['replica'],
   },
@@ -73,7 +80,7 @@ export const REPLICA_OPTIONS = {
     schema: list(peerUrl),
     default: [],
     placeholder: '<urls>',
-    help: "URLs at which the source's members reach those ports (default: --switchover-listen-peer-urls)",
+    help: "URLs at which the source's members reach those ports (default: --switchover-listen-peer-urls if that is set, or else at the learner's advertised host)",
     commands: ['run'],
     appliesTo: ['replica'],
   },

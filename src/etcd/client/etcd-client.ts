@@ -194,8 +194,8 @@ export class EtcdClient extends EtcdConnection {
   }
 
   /** Linearizable from 3.5 on. A 3.4 member returns its local view. */
-  async memberList(): Promise<pb.MemberListResponse> {
-    const request = encode(pb.MemberListRequest, { linearizable: true });
+  async memberList({ linearizable = true } = {}): Promise<pb.MemberListResponse> {
+    const request = encode(pb.MemberListRequest, { linearizable });
     const response = await this.call('Cluster/MemberList', request, pb.MemberListResponse);
     const isKine = response.members?.some(({ ID, name }) => name === 'kine' && toId(ID) === 0n);
     if (isKine === true && this.side === 'source') throw notEtcd(this.endpoint);

@@ -42,18 +42,8 @@ export interface SaveOptions {
  */
 export async function saveOldSource(options: SaveOptions): Promise<SavedData> {
   const { config, from, promoted, folder, commonRevision, signal } = options;
-  await rm(folder, { recursive: true, force: true });
-  await mkdir(folder, { mode: 0o700 });
-  const path = join(folder, 'snapshot.db');
-  await rename(await download(options), path);
-  await using file = await open(path, 'r+');
-  await file.sync();
-  await using snapshot = await SnapshotFile.open(path);
-  const { hasHash, revision, compactRevision } = snapshot.meta;
-  if (!hasHash || revision < from.revision) {
-    const text = `the snapshot of ${from.name} is incomplete, or older than its revision ${from.revision}`;
-    throw new SyncerError('FAILBACK_FAILED', text);
-  }
+  await using snapshot = await downloadSnapshot(options);
+  const { revision, compactRevision } = snapshot.meta;
   const { header } = await orAborted(from.client.status(), signal);
   const journal = await Journal.find(config.dataDir.oldSource, toId(header?.cluster_id));
   const changes = await writeChanges(join(folder, 'changes.jsonl'), {
@@ -80,7 +70,25 @@ export async function saveOldSource(options: SaveOptions): Promise<SavedData> {
   return saved;
 }
 
-async function download({ from, sizes, folder, signal }: SaveOptions): Promise<string> {
+type DownloadOptions = Pick<SaveOptions, 'from' | 'sizes' | 'folder' | 'signal'>;
+
+/** Writes snapshot.db into a new folder, and checks it. The caller must sync the folder. */
+export async function downloadSnapshot(options: DownloadOptions): Promise<SnapshotFile> {
+  const { from, folder } = options;
+  await rm(folder, { recursive: true, force: true });
+  await mkdir(folder, { mode: 0o700 });
+  const path = join(folder, 'snapshot.db');
+  await rename(await download(options), path);
+  await using file = await open(path, 'r+');
+  await file.sync();
+  const snapshot = await SnapshotFile.open(path);
+  if (snapshot.meta.hasHash && snapshot.meta.revision >= from.revision) return snapshot;
+  await snapshot.close();
+  const text = `the snapshot of ${from.name} is incomplete, or older than its revision ${from.revision}`;
+  throw new SyncerError('FAILBACK_FAILED', text);
+}
+
+async function download({ from, sizes, folder, signal }: DownloadOptions): Promise<string> {
   const stalled = new AbortController();
   const text = `${from.name} stopped sending its snapshot`;
   const timer = setTimeout(

@@ -93,10 +93,10 @@ export class Adopter {
       // After an interrupted switchover, lagging members catch up only while the neutral ones respond.
       if (!hasBegun && isSettling(this.#plan, all)) return false;
       if (!all.every(view => isAdoptable(this.#plan, view)))
-        throw new SyncerError('SWITCHOVER_FAILED', "the source's members have changed");
+        throw new SyncerError('SWITCHOVER_FAILED', "the cluster's members have changed");
       const doAllRespond = all.length === this.#plan.real.length;
       if (hasBegun && !doAllRespond)
-        throw new SyncerError('SWITCHOVER_FAILED', `a member of the source has failed: ${summary}`);
+        throw new SyncerError('SWITCHOVER_FAILED', `a member has failed: ${summary}`);
       hasBegun = doAllRespond;
       if (hasBegun) this.#proposeNextStep('adopt');
       return isAdopted(this.#plan, all);

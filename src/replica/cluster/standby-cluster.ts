@@ -113,7 +113,7 @@ export function classifyMembers(
   }
   if (leader === undefined)
     throw membershipError(
-      'it has no virtual members for etcd-syncer in its --initial-cluster, or it is or was the primary, and the options are swapped',
+      'it has no virtual members for etcd-syncer in its --initial-cluster, or it is or was the primary, and the options are swapped. To adopt a new cluster, use --dest-endpoints instead of --standby-peers',
     );
   const virtual = [leader, ...others] as const;
   const started = virtual.find(({ clientUrls }) => clientUrls.length > 0);

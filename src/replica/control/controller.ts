@@ -13,6 +13,7 @@ import {
   commandsFor,
   directionChanged,
   findRefusal,
+  isSteady,
   type LeadingRole,
   nextRole,
   type OperationName,
@@ -32,6 +33,7 @@ import type { DirectionStore } from '../records/direction-store.ts';
 import { isMarkedPromoted } from '../records/end-markers.ts';
 import { InstanceList } from '../records/instance-list.ts';
 import { ReplicaSession } from '../session/session.ts';
+import type { Enrolment } from '../setup/enrolment.ts';
 import type { InstanceSurvey } from '../switchover/plan.ts';
 import type { SwitchoverSync } from '../switchover/sync.ts';
 import { Direction } from './direction.ts';
@@ -176,6 +178,12 @@ export class Controller implements OperationHost {
     void this.records.reviewRollback();
   }
 
+  /** Returns why another instance cannot get a virtual member now. */
+  enrol(request: Enrolment): string | undefined {
+    const ha = isSteady(this.state) ? this.direction?.ha : undefined;
+    return ha === undefined ? 'an operation is in progress' : ha.enrol(request);
+  }
+
   async dispatch(event: ProcessEvent, start: DirectionStart = {}): Promise<void> {
     for (const command of commandsFor(this.state, event)) await this.#execute(command, start);
   }
@@ -260,7 +268,13 @@ export class Controller implements OperationHost {
     const config = start.config ?? this.store.current.config;
     const context = { ...this.#context, config, signal: abort.signal };
     const state = (): State => this.state;
-    const direction = new Direction(context, { purpose, start, instances: this.#instances, state });
+    const direction = new Direction(context, {
+      purpose,
+      start,
+      instances: this.#instances,
+      records: this.records,
+      state,
+    });
     const done = this.#runDirection(direction).catch((error: unknown) => {
       if (error !== abort.signal.reason) this.#failed.abort(error);
     });
@@ -318,6 +332,7 @@ export class Controller implements OperationHost {
     role: Exclude<Role, 'promoted' | 'halted'>,
   ): Promise<Outcome> {
     if (role === 'starting') return await direction.open();
+    if (role === 'adopting') return await direction.adopt();
     const { instance, context } = direction;
     // If the source's history diverges, the standby needs no marker: nothing more is sent to it.
     return await followUnlessDiverged(context.config.dataDir, () =>

@@ -27,22 +27,27 @@ import {
 import type { DirectionStart, OpenSession } from '../operation/host.ts';
 import { openPeerClient, type PeerClient } from '../peer/peer-client.ts';
 import { StandbyConnection } from '../peer/standby-connection.ts';
+import { type AdoptionRecord, adoptionFile } from '../records/adoption-record.ts';
 import { readEndMarkers } from '../records/end-markers.ts';
 import type { InstanceList } from '../records/instance-list.ts';
 import { readRecordSummary } from '../records/leader-record.ts';
 import { OPEN_GATE } from '../session/commit-gate.ts';
 import type { ReplicaSessionOptions } from '../session/session.ts';
 import { replicaStatus } from '../session/status.ts';
+import { Adoption } from '../setup/steps.ts';
+import { findAdoption } from './find-adoption.ts';
 import { findStandby } from './find-standby.ts';
 import { HaInstance } from './ha-instance.ts';
 import type { DirectionParts, Instance, SessionStart } from './instance.ts';
 import { Promoter } from './promoter.ts';
+import type { RecordWatcher } from './record-watcher.ts';
 import { SingleInstance } from './single-instance.ts';
 
 interface DirectionOptions {
   readonly purpose: Purpose;
   readonly start: DirectionStart;
   readonly instances: InstanceList;
+  readonly records: Pick<RecordWatcher, 'locateStandby' | 'sync'>;
   readonly state: () => State;
 }
 
@@ -64,6 +69,7 @@ export class Direction {
   #standbyPeers: PeerClient | undefined;
   #parts: DirectionParts | undefined;
   #instance: Instance | undefined;
+  #adoption: Adoption | undefined;
   /** True while a data directory that has never led the standby waits for its first session. */
   #needsSource = false;
 
@@ -113,6 +119,10 @@ export class Direction {
     // If another instance's switchover has promoted the standby, the next direction is about to start.
     const isEnding = isSwitching(this.#options.state()) || this.context.signal.aborted;
     if (this.role === 'promoted' && !isEnding) return { phase: 'promoted' };
+    if (this.#adoption !== undefined) {
+      const { runner, waitingFor } = this.#adoption;
+      return { phase: 'starting', adoption: { step: runner.step, waiting_for: waitingFor } };
+    }
     // `seating` is the released name for joining the source.
     return { phase: this.role === 'passive' ? 'standby' : 'seating', ...ha };
   }
@@ -120,9 +130,19 @@ export class Direction {
   /** Performs the `starting` role. */
   async open(): Promise<Outcome> {
     const { dataDir } = this.context.config;
+    // An overwrite that is past its point of no return deletes the markers.
+    const interrupted = this.purpose === 'replicate' && (await adoptionFile(dataDir).read());
+    if (interrupted) return await this.#planAdoption(interrupted);
     const markers = this.purpose === 'replicate' ? await readEndMarkers(dataDir) : undefined;
     if (markers !== undefined) return { kind: 'end-marker', ...markers };
     return await followUnlessDiverged(dataDir, () => this.#findClusters());
+  }
+
+  /** Performs the `adopting` role. */
+  async adopt(): Promise<Outcome> {
+    await this.#adoption?.run();
+    this.#adoption = undefined;
+    return { kind: 'adoption-ended' };
   }
 
   async close(): Promise<void> {
@@ -163,15 +183,29 @@ export class Direction {
     };
   }
 
+  async #planAdoption(record: AdoptionRecord): Promise<Outcome> {
+    const { context } = this;
+    this.#adoption = new Adoption(context, record, await this.#openStandbyPeers(), context.signal);
+    return { kind: 'adoption-due' };
+  }
+
+  async #openStandbyPeers(): Promise<PeerClient> {
+    const { config, logger } = this.context;
+    this.#standbyPeers ??= await openPeerClient(standbyFilesOf(config), logger, this.#noteError);
+    return this.#standbyPeers;
+  }
+
+  readonly #noteError = (error: SyncerError): void => void this.context.errors.record(error);
+
   async #findClusters(): Promise<Outcome> {
     const { context, purpose, promoter } = this;
-    const { config, logger, errors, signal } = context;
-    const { start, instances, state } = this.#options;
+    const { config, signal } = context;
+    const { start, instances, records, state } = this.#options;
     const { planned, logStart } = start;
-    const noteError = (error: SyncerError): void => void errors.record(error);
-    this.#source ??= await openSource(context, noteError);
-    this.#standbyPeers = await openPeerClient(standbyFilesOf(config), logger, noteError);
-    const { tls } = this.#standbyPeers;
+    const askInstances = async (): Promise<void> => await records.sync?.ask();
+    this.#source ??= await openSource(context, this.#noteError);
+    const peers = await this.#openStandbyPeers();
+    const { tls } = peers;
 
     const summary = await readRecordSummary(config.dataDir.standby);
     // Under --ha, the record may still arrive from another instance.
@@ -179,6 +213,12 @@ export class Direction {
     const sourceId =
       planned?.learner.clusterId ?? (await findClusterId(context, identifyRaftSource, signal));
     const hasEndedReplication = summary?.hasEndedReplication === true;
+    if (config.managesStandby && purpose === 'replicate') {
+      const locate = (): Promise<void> => records.locateStandby();
+      const found = { source: this.#source, sourceId, peers, instances, locate, askInstances };
+      const adoption = await findAdoption(context, found);
+      if (adoption !== undefined) return await this.#planAdoption(adoption);
+    }
     const cluster =
       planned?.cluster ??
       (await findStandby(context, { tls, sourceId, hasEndedReplication, signal }));
@@ -187,7 +227,8 @@ export class Direction {
       source: this.#source,
       sourceId,
       storage,
-      standbyPeers: this.#standbyPeers,
+      standbyPeers: peers,
+      askInstances,
       cluster,
       start,
       promoter,

@@ -1,13 +1,14 @@
 import { hostname } from 'node:os';
-import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import type { Member } from '../../base/model/changes.ts';
 import { backoffMs } from '../../base/util/backoff.ts';
-import { repeat } from '../../base/util/pause.ts';
+import { pause, repeat } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { retry } from '../../base/util/retry.ts';
 import { advertiseUrls, instanceUrl, standbyAdvertiseUrls } from '../../config/own-urls.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import type { ClusterIds } from '../../server/same-clusters.ts';
-import type { HaStatus } from '../../server/status/ha-status.ts';
+import { blockerAt, type HaStatus } from '../../server/status/ha-status.ts';
 import type { LearnerMembership } from '../../sources/raft/learner-member.ts';
 import { followUnlessDiverged } from '../../storage/data-dir/divergence.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
@@ -15,6 +16,7 @@ import { activeAmong, type InstanceInfo, preferredForFailover } from '../cluster
 import { firstOwnMember, isOwn, ledBy, otherMembers } from '../cluster/own-members.ts';
 import { isBeingPromoted, isUnmarked, requireNoPromotion } from '../cluster/promotion-mark.ts';
 import { requireMajority, type StandbyCluster } from '../cluster/standby-cluster.ts';
+import { chooseMoves } from '../core/enrolment.ts';
 import { isOffline, type LeadingRole, type Outcome } from '../core/role.ts';
 import { Feed } from '../ha/feed.ts';
 import { FeedFollower } from '../ha/follower.ts';
@@ -23,6 +25,7 @@ import { replaceLearner } from '../ha/replace-learner.ts';
 import { TakeoverLink } from '../ha/takeover-link.ts';
 import type { InstanceList } from '../records/instance-list.ts';
 import { dropPromotion, type RecordSummary, readRecordSummary } from '../records/leader-record.ts';
+import { type Enrolment, requestEnrolment } from '../setup/enrolment.ts';
 import { ActivePeriod } from './active-period.ts';
 import { findStandby } from './find-standby.ts';
 import { formerMembership, verifySourceHistory } from './former-membership.ts';
@@ -30,6 +33,7 @@ import type { DirectionParts, Instance, SessionStart } from './instance.ts';
 import { PassivePeriod } from './passive-period.ts';
 
 const FIND_MS = 200;
+const ENROL_MS = 500;
 /** For takeovers that never caught up, each of which changes the source's members. */
 const BACKOFF = { firstMs: 1_000, maxMs: 30_000 };
 
@@ -61,6 +65,8 @@ export class HaInstance implements Instance {
   #passive: PassivePeriod | undefined;
   #feed: Feed | undefined;
   #lostLearner: bigint | undefined;
+  /** Why this instance has no virtual member yet. */
+  #notEnrolled: SyncerError | undefined;
   #takeovers = 0;
   #failedTakeovers = 0;
 
@@ -94,7 +100,7 @@ export class HaInstance implements Instance {
     };
     if (this.#active)
       return { role: 'writer', ...common, standbys: this.#feed?.followerCount ?? 0 };
-    const blocker = this.#passive?.blocker;
+    const blocker = blockerAt('destination', this.#notEnrolled) ?? this.#passive?.blocker;
     const preferred = active ? undefined : this.#preferred;
     return {
       role: active ? 'standby' : 'candidate',
@@ -107,6 +113,32 @@ export class HaInstance implements Instance {
 
   feedOf(sourceId: bigint): Feed | undefined {
     return sourceId === this.#parts.sourceId ? this.#feed : undefined;
+  }
+
+  /** Moves virtual members to another instance. Returns why that is not possible now. */
+  enrol({ source, standby, urls }: Enrolment): string | undefined {
+    const { config, logger } = this.#context;
+    const session = this.#active && this.#parts.opened()?.session;
+    if (session === undefined) return 'the other instance is not active';
+    const { clusterId, real, virtual } = session.cluster;
+    if (source !== this.#parts.sourceId || standby !== clusterId)
+      return 'the other instance replicates between other clusters';
+    if ([...real, ...virtual].some(member => isOwn(member, urls)))
+      return 'a member has one of its URLs already';
+    const ownerOf = (member: Member): string =>
+      isOwn(member, standbyAdvertiseUrls(config))
+        ? 'self'
+        : this.#finder.ownerAt(member.peerUrls[0] ?? '');
+    const moves = chooseMoves(virtual, ownerOf, urls);
+    if (moves.length === 0)
+      return `the standby has ${virtual.length} virtual members, and so room for as many instances`;
+    if (!session.node.requests.moveVirtualMembers(moves))
+      return 'the standby is being seeded, or its members are changing';
+    logger.info(
+      { urls: urls.slice(0, moves.length) },
+      'moving virtual members to another instance',
+    );
+    return undefined;
   }
 
   async wait(): Promise<Outcome> {
@@ -227,9 +259,10 @@ export class HaInstance implements Instance {
     await this.close();
     this.#summary = await readRecordSummary(config.dataDir.standby);
     const previous = this.#round?.cluster;
-    const cluster = previous
+    const found = previous
       ? await this.#findStandby(this.#isPromoting(previous))
       : this.#parts.cluster;
+    const cluster = role === 'passive' ? await this.#untilEnrolled(found) : found;
     const end = new AbortController();
     const signal = AbortSignal.any([this.#context.signal, end.signal]);
     const takeover = role === 'passive' ? this.#createLink(cluster) : undefined;
@@ -241,6 +274,32 @@ export class HaInstance implements Instance {
     if (role === 'passive') await find();
     round.finding = repeat(find, FIND_MS, signal).catch((error: unknown) => end.abort(error));
     return round;
+  }
+
+  /** Returns the standby's membership once this instance has a part in it. */
+  async #untilEnrolled(found: StandbyCluster): Promise<StandbyCluster> {
+    const { config, errors, signal } = this.#context;
+    const { sourceId, standbyPeers: peers, askInstances } = this.#parts;
+    for (let cluster = found; ; cluster = await this.#findStandby(false)) {
+      const hasMember = cluster.virtual.some(member => isOwn(member, standbyAdvertiseUrls(config)));
+      if (hasMember || !config.managesStandby || this.#isPromoting(cluster)) {
+        this.#notEnrolled = undefined;
+        return cluster;
+      }
+      await this.#findOthers(cluster, signal);
+      await askInstances();
+      const active = activeAmong(this.#finder.others);
+      const reason = active
+        ? await requestEnrolment(this.#context, { sourceId, cluster, active, peers, signal }).catch(
+            errorText,
+          )
+        : 'no other instance is active';
+      const text = `this instance has no virtual member yet: ${reason ?? 'it has asked for one'}`;
+      const isNew = reason !== undefined && text !== this.#notEnrolled?.message;
+      this.#notEnrolled = new SyncerError('STANDBY_NOT_ENROLLED', text);
+      await pause(ENROL_MS, signal);
+      if (isNew) errors.report(this.#notEnrolled);
+    }
   }
 
   #isPromoting(cluster: StandbyCluster): boolean {

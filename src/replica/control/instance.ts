@@ -22,6 +22,8 @@ export interface DirectionParts {
   readonly start: DirectionStart;
   readonly promoter: Promoter;
   readonly state: () => State;
+  /** See `SwitchoverSync.ask`. */
+  readonly askInstances: () => Promise<void>;
   /** The latest session, until the process leaves the leading roles. */
   readonly opened: () => OpenSession | undefined;
 }

@@ -62,7 +62,14 @@ export class RecordWatcher {
     this.store = store;
     this.#context = context;
     this.#host = host;
-    this.#clusters = new ClusterObserver(context, () => store.record);
+    this.#clusters = new ClusterObserver(
+      context,
+      () => store.record,
+      () => {
+        if (context.config.managesStandby)
+          void this.#enqueue(() => host.dispatch({ kind: 'standby-detached' }));
+      },
+    );
     const syncHost: SyncHost = {
       clusters: this.#clusters,
       state: () => this.#instanceState,
@@ -121,6 +128,11 @@ export class RecordWatcher {
     this.#stopped.abort();
     await this.sync?.stop();
     await this.#clusters.stop();
+  }
+
+  /** See `ClusterObserver.locateStandby`. */
+  locateStandby(): Promise<void> {
+    return this.#clusters.locateStandby();
   }
 
   /** Brings everything up to date for a new plan, and asks the instances for their part in it. */

@@ -153,7 +153,15 @@ export class LeadershipTransfer {
     if (successor !== undefined || this.#others.size === 0)
       this.#aloneFrom ??= Math.max(index, commit);
     const isSpare = size % 2 === 0 && this.#aloneFrom !== undefined && commit >= this.#aloneFrom;
-    return isSpare ? Math.min(commit, index + entries.length) : index + entries.length;
+    const needed = isSpare ? commit : Math.max(commit, this.#lastNeededIndex);
+    return Math.min(needed, index + entries.length);
+  }
+
+  /** An acknowledgement of later entries would still count once the last other member is removed. */
+  get #lastNeededIndex(): number {
+    const isLast = this.#options.size % 2 === 0 && this.#others.size === 1;
+    const removal = [...this.#removals].find(([, member]) => isLast && this.#others.has(member));
+    return removal?.[0] ?? Number.POSITIVE_INFINITY;
   }
 
   /** Requests in the first term are safe to repeat, because a member that has campaigned drops them. */

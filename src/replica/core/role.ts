@@ -30,6 +30,8 @@ export type LeadingRole =
 export type Role =
   /** Reading the records, and finding both clusters. */
   | 'starting'
+  /** Making an ordinary cluster the standby. */
+  | 'adopting'
   /** Without --ha: joining the source as a learner. */
   | 'joining'
   /** Under --ha: following the active instance, and campaigning if it fails. */
@@ -138,7 +140,7 @@ export type Outcome =
   | { readonly kind: 'found'; readonly purpose: Purpose; readonly canFinishPromotion: boolean }
   | { readonly kind: 'joined' | 'source-unreachable' | 'source-reachable' | 'log-lost' }
   | { readonly kind: 'elected' | 'elected-for-failover' | 'promotion-interrupted' | 'deposed' }
-  | { readonly kind: 'claimed' | 'members-changed' }
+  | { readonly kind: 'claimed' | 'members-changed' | 'adoption-due' | 'adoption-ended' }
   /** The data directory has a marker file of a promotion or divergence. */
   | { readonly kind: 'end-marker'; readonly isPromoted: boolean; readonly error: unknown }
   /** The standby has removed the virtual members. `isPromoted` is true if that left a marker. */
@@ -162,6 +164,10 @@ export function nextRole(state: State, role: Role, outcome: Outcome): Role {
       if (state.ha) return 'passive';
       // The rest of a promotion does not need the source, which may be dead.
       return outcome.canFinishPromotion ? 'promoting' : 'joining';
+    case 'adoption-due':
+      return 'adopting';
+    case 'adoption-ended':
+      return 'starting';
     case 'joined':
     case 'elected':
     case 'claimed':
@@ -324,6 +330,14 @@ export function isPromotionOvertaken(view: ActiveView, isMarked: boolean): boole
   return !(isMarked || isJustElected);
 }
 
+/** True if the process replicates or waits to, and no operation relies on the clusters' members. */
+export function isSteady(state: State): boolean {
+  const roles: readonly ProcessRole[] = ['joining', 'passive', 'active', 'offline'];
+  return (
+    state.phase === 'running' && state.switchover === undefined && roles.includes(roleOf(state))
+  );
+}
+
 function isRecorded(promotion: PromotionStage): boolean {
   return promotion === 'recorded' || promotion === 'done';
 }
@@ -368,6 +382,8 @@ function refusePromotion(state: State): SyncerError | undefined {
     return new SyncerError('SWITCHOVER_UNDER_WAY', `cannot promote during a switchover${advice}`);
   }
   if (role === 'promoted') return alreadyPromoted();
+  if (role === 'adopting')
+    return new SyncerError('PROMOTE_INCONSISTENT', 'the standby is being adopted, and has no data');
   if (state.phase === 'stopping') return new SyncerError('PROMOTE_CALLED_OFF', notRunning(state));
   // If no instance is active, this one takes over.
   return state.otherActive && notActive(state.otherActive);
@@ -467,6 +483,8 @@ function failbackInProgress(): SyncerError {
 /** Something that may change which directions and operations have to run. */
 export type ProcessEvent =
   | { readonly kind: 'started' | 'stopping' | 'rollback-reviewed' }
+  /** The standby runs without virtual members: it was promoted unnoticed, or created again. */
+  | { readonly kind: 'standby-detached' }
   /** No instance is running the unfinished switchover. */
   | { readonly kind: 'switchover-abandoned' }
   /** Another instance's record was stored. `wasRunning` is true if that halted a switchover. */
@@ -509,6 +527,8 @@ export function commandsFor(state: State, event: ProcessEvent): readonly Command
     case 'rollback-reviewed':
       if (state.switchover?.rollback === 'suspended') return [{ kind: 'halt-switchover' }];
       return state.ha ? [] : resumeSwitchover(state);
+    case 'standby-detached':
+      return isSteady(state) ? [STOP_CURRENT, START] : [];
     case 'switchover-abandoned':
       return resumeSwitchover(state);
     case 'record-replaced':

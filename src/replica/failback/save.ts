@@ -7,11 +7,11 @@ import type { Config } from '../../config/options.ts';
 import { openSourceClient } from '../../config/source-client.ts';
 import { saveOldSource } from '../../mirror/old-source/save.ts';
 import type { SavedData } from '../../server/status/switchover-status.ts';
+import type { FencedMember } from '../adoption/running-cluster.ts';
 import type { ClientPort } from '../peer/client-ports.ts';
 import type { PlannedCluster } from '../records/switchover-record.ts';
 import { deletePromotionKey } from '../recovery/promotion-key.ts';
 import { nextLearnerProblem } from './next-learner.ts';
-import type { FencedMember } from './old-source.ts';
 import { readPromoted, seedingProblems } from './promoted.ts';
 import { saveV2Keys, V2_KEYS_FILE } from './v2-keys.ts';
 

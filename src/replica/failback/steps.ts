@@ -4,6 +4,7 @@ import { pause } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { peerFilesOf } from '../../config/load.ts';
 import type { SavedData } from '../../server/status/switchover-status.ts';
+import type { FencedMember } from '../adoption/running-cluster.ts';
 import type { Operation, OperationOutcome } from '../core/step-runner.ts';
 import type { ReportedOperation } from '../operation/attempt.ts';
 import type { OperationHost } from '../operation/host.ts';
@@ -13,7 +14,7 @@ import type {
   SwitchoverPlan,
   SwitchoverRecord,
 } from '../records/switchover-record.ts';
-import { type FencedMember, OldSource } from './old-source.ts';
+import { OldSource } from './old-source.ts';
 import { saveFencedSource } from './save.ts';
 
 const POLL_MS = 100;

@@ -57,7 +57,7 @@ async function openListing(
     if (typeof details.status !== 'number' || details.status >= 500) throw cause;
     // etcd answers 404 without the v2 API, and a proxy may answer differently.
     if (details.status !== 401) return undefined;
-    const text = `the old source's v2 keys would be erased, and cannot be read (${message}): let the v2 role "guest" read them, or save them and restart the members without --enable-v2`;
+    const text = `the cluster's v2 keys would be erased, and cannot be read (${message}): let the v2 role "guest" read them, or save them and restart the members without --enable-v2`;
     throw new SyncerError('FAILBACK_FAILED', text, {}, { cause });
   }
 }

@@ -6,6 +6,8 @@ import { formatId, type PeerHttp, peerUrl } from '../../transport/peer-http.ts';
 import { INSTANCE_INFO, INSTANCE_PATH, type InstanceInfo } from '../cluster/instance-info.ts';
 
 const TIMEOUT_MS = 1_000;
+/** An instance closes its ports for a moment whenever the standby's members change. */
+const LOST_MS = 10_000;
 
 interface InstanceFinderOptions {
   /** A client for the standby's peer ports. */
@@ -19,6 +21,7 @@ export class InstanceFinder {
   readonly #options: InstanceFinderOptions;
   /** The latest response from each URL. */
   readonly #found = new Map<string, InstanceInfo>();
+  readonly #silentSinceMs = new Map<string, number>();
   #saving: Promise<void> = Promise.resolve();
 
   constructor(options: InstanceFinderOptions) {
@@ -29,13 +32,20 @@ export class InstanceFinder {
     return [...new Map([...this.#found.values()].map(info => [info.url, info])).values()];
   }
 
+  /** See `chooseMoves`. A member whose instance may return is its own owner, so that it stays. */
+  ownerAt(url: string): string {
+    const silentMs = performance.now() - (this.#silentSinceMs.get(url) ?? Number.POSITIVE_INFINITY);
+    return this.#found.get(url)?.url ?? (silentMs >= LOST_MS ? 'lost' : url);
+  }
+
   /** Asks all URLs at once. Returns those that have responded. Throws DATA_DIR. */
   async poll(
     urls: readonly string[],
     clusterId: bigint,
     signal: AbortSignal,
   ): Promise<readonly string[]> {
-    for (const url of this.#found.keys()) if (!urls.includes(url)) this.#found.delete(url);
+    for (const byUrl of [this.#found, this.#silentSinceMs])
+      for (const url of byUrl.keys()) if (!urls.includes(url)) byUrl.delete(url);
     await Promise.all(urls.map(url => this.#ask(url, clusterId, signal)));
     this.#saving = this.#saving.then(() => this.#saveLearnerUrls(urls));
     await this.#saving;
@@ -45,12 +55,11 @@ export class InstanceFinder {
   async #ask(url: string, clusterId: bigint, signal: AbortSignal): Promise<void> {
     const { http, logger } = this.#options;
     try {
-      const headers = { 'X-Etcd-Cluster-ID': formatId(clusterId) };
-      const timeout = { limitMs: TIMEOUT_MS, signal };
-      const { body } = await http.get(peerUrl(url, INSTANCE_PATH), headers, undefined, timeout);
-      this.#found.set(url, INSTANCE_INFO.parse(JSON.parse(body.toString('utf8'))));
+      this.#found.set(url, await fetchInstance(http, url, clusterId, signal));
+      this.#silentSinceMs.delete(url);
     } catch (error) {
       this.#found.delete(url);
+      if (!this.#silentSinceMs.has(url)) this.#silentSinceMs.set(url, performance.now());
       logger.debug({ url, reason: errorText(error) }, 'no instance responds at a virtual member');
     }
   }
@@ -62,4 +71,17 @@ export class InstanceFinder {
     const latest = urls.map(url => [url, this.#found.get(url)?.learnerUrls ?? known[url] ?? []]);
     await file.writeIfChanged(Object.fromEntries(latest));
   }
+}
+
+/** Asks the instance at a virtual member's peer URL about itself. */
+export async function fetchInstance(
+  http: PeerHttp,
+  url: string,
+  clusterId: bigint,
+  signal: AbortSignal,
+): Promise<InstanceInfo> {
+  const headers = { 'X-Etcd-Cluster-ID': formatId(clusterId) };
+  const timeout = { limitMs: TIMEOUT_MS, signal };
+  const { body } = await http.get(peerUrl(url, INSTANCE_PATH), headers, undefined, timeout);
+  return INSTANCE_INFO.parse(JSON.parse(body.toString('utf8')));
 }

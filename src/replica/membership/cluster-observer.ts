@@ -1,17 +1,21 @@
 import { isDeepStrictEqual } from 'node:util';
-import { errorText } from '../../base/errors/errors.ts';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, repeat } from '../../base/util/pause.ts';
+import { required } from '../../base/util/required.ts';
 import { SerialQueue } from '../../base/util/serial-queue.ts';
 import type { Context } from '../../config/context.ts';
 import { peerFilesOf, standbyFilesOf } from '../../config/load.ts';
+import { standbyAdvertiseUrls, switchoverAdvertiseUrls } from '../../config/own-urls.ts';
 import { openSourceClient } from '../../config/source-client.ts';
 import { peersOf } from '../../sources/raft/learner-member.ts';
 import { type ClusterView, fetchMembers } from '../../transport/discovery.ts';
 import { hasPublished, withAttributes } from '../cluster/attributes.ts';
+import { isOwn } from '../cluster/own-members.ts';
 import { isVirtual } from '../cluster/standby-cluster.ts';
 import { openPeerClient, type PeerClient } from '../peer/peer-client.ts';
+import { standbyPeersOf } from '../records/direction.ts';
 import {
   currentUrls,
   isListed,
@@ -27,8 +31,11 @@ import {
 } from '../records/known-clusters.ts';
 import type { SwitchoverRecord } from '../records/switchover-record.ts';
 import { LateMembers } from './late-members.ts';
+import { locateStandby } from './locate-standby.ts';
 
 const POLL_MS = 2_000;
+/** A member that has just started serves old lists until it has replayed its log. */
+const DETACHED_MS = 3_000;
 
 /**
  * Keeps track of both clusters' members for as long as the process runs, whatever the direction,
@@ -43,10 +50,20 @@ export class ClusterObserver {
   readonly #hints: Record<Side, readonly string[]> = { source: [], standby: [] };
   readonly #polls: { [S in Side]?: Promise<void> | undefined } = {};
   readonly #late: LateMembers;
+  readonly #onDetached: () => void;
   #observed: KnownClusters = {};
+  #detachedSinceMs: number | undefined;
 
-  /** @param context its configuration is the one that the operator wrote */
-  constructor(context: Context, record: () => SwitchoverRecord) {
+  /**
+   * @param context its configuration is the one that the operator wrote
+   * @param onDetached called while the current standby runs without its virtual members
+   */
+  constructor(
+    context: Context,
+    record: () => SwitchoverRecord,
+    onDetached = (): void => undefined,
+  ) {
+    this.#onDetached = onDetached;
     this.#context = context;
     this.#record = record;
     this.#late = new LateMembers(context.logger);
@@ -85,9 +102,36 @@ export class ClusterObserver {
     await Promise.race([Promise.all(SIDES.map(side => this.#poll(side))), timeout]);
   }
 
+  /** Resolves once the configured standby has been seen. Throws the reason why it cannot be. */
+  async locateStandby(): Promise<void> {
+    if (this.#standbyPeers.length === 0) await this.#locate();
+    else if (this.known.standby === undefined) await this.#poll('standby');
+  }
+
   /** Adds peer URLs to try if a cluster is at none of the known ones. */
   hint(side: Side, peerUrls: readonly string[]): void {
     this.#hints[side] = peerUrls;
+  }
+
+  get #standbyPeers(): readonly string[] {
+    return standbyPeersOf(this.#context.config, this.#record(), this.known.standby);
+  }
+
+  get #ownUrls(): readonly string[] {
+    const { config } = this.#context;
+    return [...standbyAdvertiseUrls(config), ...switchoverAdvertiseUrls(config)];
+  }
+
+  async #locate(): Promise<void> {
+    const { http } = required(this.#clients.standby, "the standby's client");
+    const urls = await orAborted(locateStandby(this.#context), this.#stop.signal);
+    const view = await Promise.any(urls.map(url => fetchMembers(http, url))).catch(
+      ({ errors }: AggregateError) => {
+        const text = `the standby's peer ports are unreachable: ${errors.map(errorText).join('; ')}`;
+        throw new SyncerError('STANDBY_UNREACHABLE', text);
+      },
+    );
+    await this.#update('standby', [view], urls);
   }
 
   #poll(side: Side): Promise<void> {
@@ -105,6 +149,7 @@ export class ClusterObserver {
   }
 
   async #observe(side: Side): Promise<void> {
+    if (side === 'standby' && this.#standbyPeers.length === 0) return await this.#locate();
     const { config } = this.#context;
     const { count } = this.#record();
     const isSource = roleAfter(count, side) === 'source';
@@ -117,7 +162,10 @@ export class ClusterObserver {
     const isExpected = ({ clusterId }: ClusterView): boolean => clusterId === expectedId;
     const urls = await this.#urlsToAsk(side, expectedId === undefined);
     const views = await this.#ask(side, urls);
+    if (!isSource && count === this.#record().count) this.#checkDetached(views, urls);
     if (views.some(isExpected)) return await this.#update(side, views.filter(isExpected), urls);
+    const mayHaveMoved = side === 'standby' && !isSource && config.standbyPeers.length === 0;
+    if (views.length === 0 && mayHaveMoved) return await this.#locate();
     // One address that has passed to another cluster does not replace a cluster that is just down.
     const isReplaced = 2 * views.length > Math.min(members.length, urls.length);
     if (isReplaced && identity === undefined) return await this.#update(side, views, urls);
@@ -127,11 +175,22 @@ export class ClusterObserver {
     await this.#update(side, (await this.#ask(side, others)).filter(isExpected), others);
   }
 
+  #checkDetached(views: readonly ClusterView[], asked: readonly string[]): void {
+    const listed = views.flatMap(({ members }) => members);
+    const isDetached =
+      listed.some(hasPublished) &&
+      2 * views.length > asked.length &&
+      !listed.some(member => isVirtual(member) || isOwn(member, this.#ownUrls));
+    const nowMs = performance.now();
+    this.#detachedSinceMs = isDetached ? (this.#detachedSinceMs ?? nowMs) : undefined;
+    if (nowMs - (this.#detachedSinceMs ?? nowMs) >= DETACHED_MS) this.#onDetached();
+  }
+
   async #urlsToAsk(side: Side, isUnknown: boolean): Promise<readonly string[]> {
+    if (side === 'standby') return this.#standbyPeers;
     const { config } = this.#context;
-    const known = this.known[side];
-    const configured = side === 'source' ? config.sourcePeers : config.standbyPeers;
-    if (configured.length > 0) return currentUrls(configured, known, 'peerUrls');
+    const known = this.known.source;
+    if (config.sourcePeers.length > 0) return currentUrls(config.sourcePeers, known, 'peerUrls');
     if (!(isUnknown && config.ha)) return urlsOf(known?.members ?? [], 'peerUrls');
     // A passive instance has no learner that would find the source.
     using source = await openSourceClient(this.#context);
@@ -146,8 +205,8 @@ export class ClusterObserver {
     const views = results.map(result => (result.status === 'fulfilled' ? result.value : undefined));
     if (side === 'standby' || this.#record().count > 0) {
       for (const [i, url] of urls.entries()) {
-        const isOwn = views[i]?.clusterId === this.known[side]?.clusterId;
-        void this.#late.polled(http, url, isOwn ? views[i] : undefined);
+        const isKnown = views[i]?.clusterId === this.known[side]?.clusterId;
+        void this.#late.polled(http, url, isKnown ? views[i] : undefined);
       }
     }
     return views.filter(view => view !== undefined);
@@ -168,7 +227,16 @@ export class ClusterObserver {
     const members = withAttributes(distinct, [...listed, ...(before?.members ?? [])]);
     if (members.length === 0) return;
     const retiredUrls = retiredAfter(before, members, configuredUrls(config, side));
-    const known = { clusterId, members, retiredUrls };
+    const used = this.#ownUrls.filter(url => views.some(view => isListed(view.members, url)));
+    const virtualUrls = used.length > 0 ? used : before?.virtualUrls;
+    const isLocated = side === 'standby' && config.standbyPeers.length === 0;
+    const known = {
+      clusterId,
+      members,
+      retiredUrls,
+      ...(isLocated && { foundAt: config.destEndpoints }),
+      ...(config.derivesVirtualUrls && virtualUrls && { virtualUrls }),
+    };
     if (isDeepStrictEqual(known, this.#observed[side])) return;
     this.#observed = { ...this.#observed, [side]: known };
     await this.#writes

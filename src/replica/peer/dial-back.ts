@@ -19,7 +19,7 @@ const SELF_TIMEOUT_MS = 2_000;
 const MAX_MESSAGE_BYTES = 1024;
 const MAX_IN_FLIGHT_BYTES = 64 * 1024;
 /** A member panics at a peer URL that it cannot parse, has no port, or has a path. */
-const SAFE_URL = /^https?:\/\/([\w.-]+|\[[\da-fA-F:.]+\]):\d{1,5}$/;
+export const SAFE_URL = /^https?:\/\/([\w.-]+|\[[\da-fA-F:.]+\]):\d{1,5}$/;
 
 export interface DialBackOptions {
   readonly clusterId: bigint;

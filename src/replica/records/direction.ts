@@ -3,8 +3,16 @@ import { peerFilesOf, standbyFilesOf, tlsFilesOf } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
 import { standbyAdvertiseUrls } from '../../config/own-urls.ts';
 import { isWildcard } from '../../config/values.ts';
+import { swapVirtualUrls, type VirtualUrls } from '../../config/virtual-urls.ts';
 import { hasPublished } from '../cluster/attributes.ts';
-import { currentUrls, type KnownClusters, knownClustersFile, urlsOf } from './known-clusters.ts';
+import {
+  currentUrls,
+  isAtEndpoints,
+  type KnownCluster,
+  type KnownClusters,
+  knownClustersFile,
+  urlsOf,
+} from './known-clusters.ts';
 import {
   NO_SWITCHOVER,
   type SwitchoverPlan,
@@ -46,22 +54,25 @@ export function directedConfig(
   record: SwitchoverRecord,
   known: () => KnownClusters,
 ): Config {
-  const current = (): Addresses => addressesOf(config, record, known());
-  return {
-    ...withRoles(config, record),
-    get sourceEndpoints() {
-      return current().sourceEndpoints;
-    },
-    get sourcePeers() {
-      return current().sourcePeers;
-    },
-    get standbyPeers() {
-      return current().standbyPeers;
-    },
-    get destEndpoints() {
-      return current().destEndpoints;
-    },
+  const directed = { ...withRoles(config, record) };
+  const follow = <Part extends Partial<Config>>(read: () => Part): void => {
+    for (const key of Object.keys(read()) as (keyof Part)[])
+      Object.defineProperty(directed, key, { get: () => read()[key] });
   };
+  follow(() => addressesOf(config, record, known()));
+  if (config.derivesVirtualUrls) follow(() => virtualUrlsOf(config, record, known()));
+  return directed;
+}
+
+/** Returns the peer URLs of the configured standby; none until it has been found. */
+export function standbyPeersOf(
+  { standbyPeers, destEndpoints }: Config,
+  { count }: SwitchoverRecord,
+  known: KnownCluster | undefined,
+): string[] {
+  if (standbyPeers.length > 0) return currentUrls(standbyPeers, known, 'peerUrls');
+  const isFound = known !== undefined && (count % 2 === 1 || isAtEndpoints(known, destEndpoints));
+  return isFound ? urlsOf(known.members, 'peerUrls') : [];
 }
 
 /** Returns how the options for the next switchover's virtual members begin, as the operator writes them. */
@@ -69,15 +80,31 @@ export function virtualFlagPrefix({ count }: SwitchoverRecord): string {
   return count % 2 === 0 ? '--switchover' : '--standby';
 }
 
+/** A cluster keeps its derived ports if the operator swaps the endpoints after a switchover. */
+function virtualUrlsOf(
+  config: Config,
+  { count }: SwitchoverRecord,
+  { source, standby }: KnownClusters,
+): VirtualUrls {
+  const uses = (cluster: KnownCluster | undefined, urls: readonly string[]): boolean =>
+    urls.some(url => cluster?.virtualUrls?.includes(url));
+  const areEndpointsSwapped = standby?.virtualUrls
+    ? uses(standby, config.switchoverAdvertisePeerUrls)
+    : uses(source, config.standbyAdvertisePeerUrls);
+  const swapped = swapVirtualUrls(config);
+  return areEndpointsSwapped === (count % 2 === 1) ? swapVirtualUrls(swapped) : swapped;
+}
+
 function addressesOf(
   config: Config,
-  { count, last }: SwitchoverRecord,
+  record: SwitchoverRecord,
   { source, standby }: KnownClusters,
 ): Addresses {
+  const { count, last } = record;
   const configured = {
     sourceEndpoints: currentUrls(config.sourceEndpoints, source, 'clientUrls'),
     sourcePeers: currentUrls(config.sourcePeers, source, 'peerUrls'),
-    standbyPeers: currentUrls(config.standbyPeers, standby, 'peerUrls'),
+    standbyPeers: standbyPeersOf(config, record, standby),
     destEndpoints: currentUrls(config.destEndpoints, standby, 'clientUrls'),
   };
   if (last === undefined || count % 2 === 0) return configured;
@@ -124,9 +151,7 @@ function reversed(config: Config, { standby: oldStandby }: SwitchoverPlan): Conf
     standbyPeerTrustedCaFile: sourcePeerTls.ca,
     standbyPeerCertFile: sourcePeerTls.cert,
     standbyPeerKeyFile: sourcePeerTls.key,
-    standbyListenPeerUrls: config.switchoverListenPeerUrls,
-    standbyAdvertisePeerUrls: config.switchoverAdvertisePeerUrls,
-    switchoverListenPeerUrls: config.standbyListenPeerUrls,
+    ...swapVirtualUrls(config),
     switchoverAdvertisePeerUrls:
       config.ha || config.standbyAdvertisePeerUrls.length > 0
         ? [...standbyAdvertiseUrls(config)]

@@ -21,6 +21,10 @@ export interface KnownCluster {
   readonly members: readonly Member[];
   /** The configured URLs that once were a member's, and no longer are. */
   readonly retiredUrls: readonly string[];
+  /** The --dest-endpoints through which it was found, if there is no --standby-peers. */
+  readonly foundAt?: readonly string[] | undefined;
+  /** Those of this instance's derived URLs that it last had virtual members at. */
+  readonly virtualUrls?: readonly string[] | undefined;
 }
 
 export type KnownClusters = { readonly [S in Side]?: KnownCluster | undefined };
@@ -28,8 +32,15 @@ export type KnownClusters = { readonly [S in Side]?: KnownCluster | undefined };
 type UrlKind = 'peerUrls' | 'clientUrls';
 
 const FORMAT = 1;
+const URLS = z.array(z.string());
 const CLUSTER = z
-  .object({ clusterId: HEX_ID, members: z.array(MEMBER), retiredUrls: z.array(z.string()) })
+  .object({
+    clusterId: HEX_ID,
+    members: z.array(MEMBER),
+    retiredUrls: URLS,
+    foundAt: URLS.optional(),
+    virtualUrls: URLS.optional(),
+  })
   .optional();
 const STORED = z.object({ format: z.literal(FORMAT), source: CLUSTER, standby: CLUSTER });
 
@@ -102,6 +113,14 @@ export function currentUrls(
   const others = known.members.filter(member => !kept.some(url => isListed([member], url)));
   const added = urlsOf(others, kind).filter(url => url.startsWith(needsTls ? 'https:' : 'http'));
   return kept.length + added.length > 0 ? [...kept, ...added] : configured;
+}
+
+/** False if the operator has pointed --dest-endpoints elsewhere since the cluster was found. */
+export function isAtEndpoints(known: KnownCluster, endpoints: readonly string[]): boolean {
+  return (
+    endpoints.length === 0 ||
+    endpoints.some(url => wasListed(known, url) || known.foundAt?.includes(url))
+  );
 }
 
 function wasListed({ members, retiredUrls }: KnownCluster, url: string): boolean {

@@ -6,6 +6,7 @@ import { peerFilesOf, standbyFilesOf } from '../../config/load.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { hasPromotionMark } from '../cluster/promotion-mark.ts';
 import { isStandbyLog, TERMS_PER_LEADERSHIP } from '../core/terms.ts';
+import { configuredStandbyPeers } from '../membership/locate-standby.ts';
 import { CONFIRM_MS } from '../membership/standby-members.ts';
 import { openPeerClient } from '../peer/peer-client.ts';
 import { repeatAfterSetbacks, Setback } from './attempts.ts';
@@ -101,18 +102,21 @@ async function isFencedPrimary(
 /** Throws if the other cluster is seen to be promoted. Returns a warning if it cannot be seen. */
 async function checkOtherSite(
   { ports }: Survey,
-  { config, logger }: Context,
+  context: Context,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
+  const { config, logger } = context;
   const unchecked = (reason: string): readonly string[] => [
     `the other cluster was not checked (${reason}): make sure that it has not been promoted by a failover, and will not be`,
   ];
-  if (config.standbyPeers.length === 0) return unchecked('--standby-peers is not set');
+  if (config.standbyPeers.length + config.destEndpoints.length === 0)
+    return unchecked('--standby-peers is not set');
   using peers = await openPeerClient(standbyFilesOf(config), logger);
   let other: Survey;
   const deadline = withTimeout(signal, OTHER_SITE_MS);
   try {
-    other = await orAborted(surveyCluster(peers.http, config.standbyPeers, logger), deadline);
+    const urls = await orAborted(configuredStandbyPeers(context), deadline);
+    other = await orAborted(surveyCluster(peers.http, urls, logger), deadline);
   } catch (error) {
     signal.throwIfAborted();
     return unchecked(deadline.aborted ? 'it does not respond' : errorText(error));

@@ -18,6 +18,7 @@ import {
 import { HeldRequests } from '../core/held-requests.ts';
 import { MAX_SKIPPED_REVISIONS, MIN_SKIPPED_REVISIONS } from '../core/skip-revisions.ts';
 import { isStandbyLog } from '../core/terms.ts';
+import { configuredStandbyPeers } from '../membership/locate-standby.ts';
 import { CONFIRM_MS } from '../membership/standby-members.ts';
 import type { ClientPortsOptions } from '../peer/client-ports.ts';
 import { openPeerClient, type PeerClient } from '../peer/peer-client.ts';
@@ -68,7 +69,8 @@ export class ReplicaStandbyPromotion {
     this.#request = request;
     this.#revisionsToSkip = request.bumpMargin || MAX_SKIPPED_REVISIONS;
     const problem = [
-      context.config.standbyPeers.length === 0 && "set --standby-peers to a member's peer URL",
+      context.config.standbyPeers.length + context.config.destEndpoints.length === 0 &&
+        "set --standby-peers to a member's peer URL, or --dest-endpoints",
       (request.check || request.leaseGrace > 0) &&
         '--check and --lease-grace are not supported with --mode=replica',
       (this.#revisionsToSkip < MIN_SKIPPED_REVISIONS || this.#revisionsToSkip > MAX_BUMP) &&
@@ -127,8 +129,10 @@ export class ReplicaStandbyPromotion {
   }
 
   async #attempt({ http, tls: peerTls }: PeerClient, signal: AbortSignal): Promise<void> {
-    const { config, logger } = this.#context;
-    const urls = this.#survey?.real.flatMap(({ peerUrls }) => peerUrls) ?? config.standbyPeers;
+    const { logger } = this.#context;
+    const urls =
+      this.#survey?.real.flatMap(({ peerUrls }) => peerUrls) ??
+      (await configuredStandbyPeers(this.#context));
     const survey = await surveyCluster(http, urls, logger);
     const { real, remaining, listed } = survey;
     const clientPorts = { members: real, http, peerTls };

@@ -6,25 +6,26 @@ import type { TlsSource } from '../../base/tls/tls.ts';
 import { isValidForHost } from '../../base/tls/tls-names.ts';
 import { SerialQueue } from '../../base/util/serial-queue.ts';
 import type { Context } from '../../config/context.ts';
-import { switchoverAdvertiseUrls } from '../../config/own-urls.ts';
+import { standbyAdvertiseUrls, switchoverAdvertiseUrls } from '../../config/own-urls.ts';
 import { hasUrl } from '../../sources/raft/source-members.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { PeerServer } from '../../transport/server.ts';
+import type { StandbyCluster } from '../cluster/standby-cluster.ts';
 import { DialBack } from '../peer/dial-back.ts';
 import type { PeerClient } from '../peer/peer-client.ts';
 import type { PlannedCluster } from '../records/switchover-record.ts';
 
 /*
- * Tests the connections to this instance that a switchover or failback adds: from the source to
- * its virtual members, and from the next source to the learner.
+ * Tests the connections to this instance that an operation adds: from a cluster to its virtual
+ * members, and from the next source to the learner.
  */
 
 /** The tests listen on fixed ports, so a process runs one at a time. */
 const tests = new SerialQueue();
 
-interface ConnectionTest {
+interface ConnectionTest<Cluster = StandbyCluster> {
   /** Its real members must be running. */
-  readonly cluster: PlannedCluster;
+  readonly cluster: Cluster;
   /** Tested last. */
   readonly leader?: bigint | undefined;
   readonly peers: PeerClient;
@@ -41,14 +42,15 @@ export interface PortInUse {
 export async function virtualPortProblem(
   context: Context,
   test: ConnectionTest,
+  use: 'standby' | 'switchover' = 'switchover',
 ): Promise<string | undefined> {
   const { config } = context;
-  const own = switchoverAdvertiseUrls(config);
+  const own = use === 'standby' ? standbyAdvertiseUrls(config) : switchoverAdvertiseUrls(config);
   const targets = test.cluster.virtual.filter(({ peerUrls }) =>
     peerUrls.some(url => hasUrl(own, url)),
   );
   return await run("the virtual members' ports", async () => {
-    await using server = await listen(context, config.switchoverListenPeerUrls, test.peers.tls);
+    await using server = await listen(context, config[`${use}ListenPeerUrls`], test.peers.tls);
     await requireDialed(test, targets, server);
   });
 }
@@ -56,7 +58,7 @@ export async function virtualPortProblem(
 /** Returns why the cluster could not send a snapshot to its learner, with the remedy. */
 export async function learnerPortProblem(
   context: Context,
-  test: ConnectionTest,
+  test: ConnectionTest<PlannedCluster>,
   inUse?: PortInUse,
 ): Promise<string | undefined> {
   const { learner } = test.cluster;

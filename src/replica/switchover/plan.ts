@@ -256,7 +256,7 @@ export function planProblems(
     // An instance that does not respond may have the missing URLs.
     instances.problems.length === 0 &&
       urls.length < needed &&
-      `the source has ${source.real.length} voting members, so it needs ${needed} virtual members: set ${flagPrefix}-listen-peer-urls to ${needed} free ports${instanceCount > 1 ? ' over all instances' : ''}, and restart etcd-syncer`,
+      `the source has ${source.real.length} voting members, so it needs ${needed} virtual members: widen --virtual-member-ports or set ${flagPrefix}-listen-peer-urls to ${needed} free ports${instanceCount > 1 ? ' over all instances' : ''}, and restart etcd-syncer`,
     instanceCount > 1 &&
       !hasEachItsOwn &&
       `every instance needs virtual members of its own: give each one different ${flagPrefix}-listen-peer-urls or ${flagPrefix}-advertise-peer-urls`,

@@ -1,4 +1,4 @@
-import { type Finding, notice, ok, warning } from '../../base/errors/finding.ts';
+import { type Finding, ok, warning } from '../../base/errors/finding.ts';
 import type { Config } from '../../config/options.ts';
 import { switchoverAdvertiseUrls } from '../../config/own-urls.ts';
 import { isWildcard } from '../../config/values.ts';
@@ -19,11 +19,6 @@ export function checkSwitchoverOptions(
 ): Finding {
   const urls = switchoverAdvertiseUrls(config);
   const needed = voters + 1;
-  if (config.switchoverListenPeerUrls.length === 0) {
-    const ports = config.ha ? `free ports, ${needed} over all instances` : `${needed} free ports`;
-    const text = `not set up: to allow \`etcd-syncer switchover\`, set ${flagPrefix}-listen-peer-urls to ${ports}`;
-    return notice(CHECK, 'SWITCHOVER_PORTS', text);
-  }
   // Under --ha, only `switchover --dry-run` sees the URLs of all instances.
   if (!config.ha && new Set(urls).size < needed) {
     const text = `the source has ${voters} voting members, so a switchover needs ${needed} different URLs, not ${new Set(urls).size}`;

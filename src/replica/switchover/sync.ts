@@ -115,6 +115,11 @@ export class SwitchoverSync {
     await Promise.all(responsive.map(peer => this.#send(peer)));
   }
 
+  /** Asks the other instances for a newer record, for an instance that they do not know yet. */
+  async ask(): Promise<void> {
+    await Promise.all(this.#others.map(peer => this.#send(peer)));
+  }
+
   /**
    * Resolves once every other instance has stored the current direction, and what a takeover needs
    * in it. Unlike `share`, it waits up to ANNOUNCE_MS for those that are slow or restarting.

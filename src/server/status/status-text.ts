@@ -93,6 +93,7 @@ function formatTable(status: Status, { columns }: Terminal): string {
         `${state}, ${snapshot ? describeSnapshot(snapshot) : `at ${index}`}`,
       ],
     ),
+    ['to rejoin', describeRejoin(status)],
     ['forwarding', replica && describeForwarding(replica)],
     ['raft index', replica && describeIndexGap(replica)],
     [
@@ -140,6 +141,13 @@ function formatTable(status: Status, { columns }: Terminal): string {
       return `${name.padEnd(width)}  ${lines.join('\n').slice(margin.length)}`;
     })
     .join('\n');
+}
+
+/** The options for a standby member that starts without its data. */
+function describeRejoin({ replica }: Status): string | undefined {
+  if (!replica?.initial_cluster || replica.members.length === 0) return undefined;
+  const state = replica.members.length > 1 ? 'existing' : 'new';
+  return `--initial-cluster-state=${state} --initial-cluster=${replica.initial_cluster}`;
 }
 
 function positionRows(status: Status): readonly Row[] {

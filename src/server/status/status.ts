@@ -138,6 +138,8 @@ export interface Status extends SourceSections {
   readonly switchover?: SwitchoverStatus;
   /** The most recently requested promotion. */
   readonly promotion?: PromotionStatus;
+  /** Present while replica mode makes an ordinary cluster its standby. */
+  readonly adoption?: { readonly step: string; readonly waiting_for?: string | undefined };
   /** Present after a promotion, once the old source has been probed. */
   readonly old_source?: OldSourceStatus | undefined;
   /** Present while a snapshot is being copied to the destination. */

@@ -128,8 +128,8 @@ function assess(status: Status, isConnecting: boolean, nowMs: number): Assessmen
   const { phase, lag } = status;
   if (phase === 'bootstrapping') return assessBootstrap(status.bootstrap);
   if (phase === 'stopped') return STOPPED;
-  const independent = assessIndependent(status, nowMs);
-  if (independent !== undefined) return independent;
+  const notStandby = assessAdoption(status, nowMs) ?? assessIndependent(status, nowMs);
+  if (notStandby !== undefined) return notStandby;
   if (phase === 'standby') return assessOldSource(status, nowMs) ?? assessPassive(status);
   const failback = status.switchover?.failback;
   if (failback !== undefined && !hasOutcome(failback)) return assessFailback(failback);
@@ -162,6 +162,29 @@ function assess(status: Status, isConnecting: boolean, nowMs: number): Assessmen
     };
   }
   return assessReplicating(status, nowMs);
+}
+
+function assessAdoption(
+  { phase, adoption, last_errors }: Status,
+  nowMs: number,
+): Assessment | undefined {
+  const assessment = { kind: 'adoption', state: 'warning' } as const;
+  if (adoption !== undefined) {
+    const detail = adoption.waiting_for ? `Waiting for ${adoption.waiting_for}.` : '';
+    return { ...assessment, text: `Adopting the destination (${adoption.step})`, detail };
+  }
+  const { code, message, at = '' } = last_errors.at(-1) ?? {};
+  if (phase !== 'seating' || !(nowMs - Date.parse(at) < CAUSE_WINDOW_MS)) return undefined;
+  if (code !== 'ADOPTION_WAITING' && code !== 'STANDBY_UNREACHABLE') return undefined;
+  const [text, detail] = ['The standby is not ready', capitalize(`${message}.`)];
+  return {
+    ...assessment,
+    side: 'destination',
+    text,
+    detail,
+    code,
+    action: actionOf(code, 'replica'),
+  };
 }
 
 /** A second writable cluster outranks the faults that it causes, such as the missing quorum. */
@@ -262,7 +285,7 @@ function blockedFault({ destination, replica }: Status): Fault {
     ? {
         ...fault,
         text: 'The standby has no quorum: too few members are connected',
-        action: `Start these standby members, or check that they can reach --standby-listen-peer-urls: ${away.map(({ id }) => id).join(', ')}. Replication resumes automatically.`,
+        action: `Start these standby members, or check that they can reach the virtual members' ports: ${away.map(({ id }) => id).join(', ')}. Replication resumes automatically.`,
       }
     : {
         ...fault,

@@ -52,8 +52,11 @@ export function addCommand(
 }
 
 /** Lists the members through the client API. */
-export async function listMembers(source: EtcdClient): Promise<ClusterView> {
-  const { header, members } = await source.memberList();
+export async function listMembers(
+  source: EtcdClient,
+  { linearizable = true } = {},
+): Promise<ClusterView> {
+  const { header, members } = await source.memberList({ linearizable });
   return {
     clusterId: toId(header?.cluster_id),
     members: (members ?? []).map(member => ({

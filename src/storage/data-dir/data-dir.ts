@@ -62,6 +62,8 @@ const SWITCHOVER_RECORD = 'switchover.json';
 const INSTANCE_LIST = 'instances.json';
 /** Also at the top, because it covers both directions. */
 const MEMBER_LISTS = 'members.json';
+/** Also at the top, because an adoption may empty the directory. */
+const ADOPTION_RECORD = 'adoption.json';
 const DIRECTION_FOLDER = /^direction-(\d+)$/;
 
 /** Prefixes of file names that end with a cluster ID or a learner's member ID. */
@@ -138,6 +140,11 @@ export class DataDir {
     return join(this.#root, SWITCHOVER_RECORD);
   }
 
+  /** With --mode=replica: an unfinished adoption. */
+  get adoption(): string {
+    return join(this.#root, ADOPTION_RECORD);
+  }
+
   /** With --mode=replica: the last known members of both clusters. */
   get members(): string {
     return join(this.#root, MEMBER_LISTS);
@@ -173,9 +180,20 @@ export class DataDir {
       await rm(join(this.#root, name), { recursive: true, force: true });
   }
 
+  /** Deletes the learner, the log and all other state of this direction. Saved data stays. */
+  async clear(): Promise<void> {
+    for (const name of (await readdir(this.path)).filter(each => this.ownsFile(each)))
+      await rm(join(this.path, name), { recursive: true, force: true });
+  }
+
+  /** Where `adopt --overwrite` saves the destination's data. Only the operator deletes it. */
+  overwrittenFolder(startedAt: Date): string {
+    return join(this.#root, `overwritten-${timestampOf(startedAt)}`);
+  }
+
   /** Where a failback saves the old source's data. Once complete, only the operator deletes it. */
   failbackFolder(startedAt: Date): string {
-    return join(this.#root, `failback-${startedAt.toISOString().replaceAll(/[-:.]/g, '')}`);
+    return join(this.#root, `failback-${timestampOf(startedAt)}`);
   }
 
   /**
@@ -305,8 +323,8 @@ export class DataDir {
   }
 
   /**
-   * With --mode=replica: the revision up to which a failback has saved the standby's own data, which
-   * may therefore be overwritten. Present until the standby has been seeded.
+   * With --mode=replica: the revision up to which a failback or an adoption has saved the standby's
+   * own data, which may therefore be overwritten. Present until the standby has been seeded.
    */
   get standbySaved(): AtomicFile<number> {
     return this.#file('standbySaved', REVISION_FORMAT);
@@ -412,6 +430,10 @@ export class DataDir {
   #file<Value>(name: keyof typeof NAMES, format: FileFormat<Value>): AtomicFile<Value> {
     return new AtomicFile(this.#pathOf(name), format);
   }
+}
+
+function timestampOf(date: Date): string {
+  return date.toISOString().replaceAll(/[-:.]/g, '');
 }
 
 /** Returns undefined if there is no log. */

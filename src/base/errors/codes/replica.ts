@@ -7,17 +7,49 @@ import type { ErrorSection } from './description.ts';
  * codes never change, so rely on `what` where a name is obscure.
  */
 export const REPLICA_ERRORS = {
+  ADOPTION_REFUSED: {
+    what: 'etcd-syncer refused to make the destination a standby, and changed neither cluster.',
+    why: "A standby loses its own data, so `run` adopts only a cluster without keys, leases, learners or users besides root and --dest-user. Its members must also reach the virtual members' ports.",
+    action:
+      'First check that --source-endpoints is the primary and --dest-endpoints the new cluster. Then do what the message says. `etcd-syncer preflight` repeats the checks, and lists the firewall rules.',
+    effect: 'stops',
+    appliesTo: ['replica'],
+  },
+  ADOPTION_WAITING: {
+    what: 'etcd-syncer cannot make the destination a standby yet.',
+    why: 'A member of the destination is not running, the source is empty too, or another instance is adopting the cluster.',
+    action:
+      'Do what the message says, or start the members that it names. `run` continues by itself; repeat any other command.',
+    effect: 'retried',
+    appliesTo: ['replica'],
+  },
+  ADOPTION_FAILED: {
+    what: 'An adoption was rolled back. The destination has its former members and all its data.',
+    why: 'A client wrote to the destination, a member failed, or the disk of --data-dir is too small.',
+    action:
+      'If a client wrote to it, check that --dest-endpoints names the right cluster, and keep clients away until it is a standby. Otherwise, fix the cause in the message and start etcd-syncer again.',
+    effect: 'stops',
+    appliesTo: ['replica'],
+  },
+  STANDBY_NOT_ENROLLED: {
+    what: 'This instance has no virtual member in the standby yet, and so cannot take over.',
+    why: "A new instance under --ha gets one from the active instance, once the standby is seeded and its members can reach the new instance's ports.",
+    action:
+      'Wait for a few seconds. If the error persists, do what the message says: start the instance that was active, open the ports that `etcd-syncer preflight` lists, or stop a surplus instance.',
+    effect: 'retried',
+    appliesTo: ['replica'],
+  },
   STANDBY_UNREACHABLE: {
     what: 'etcd-syncer cannot reach the members of the standby cluster.',
-    why: 'The members are not running yet, --standby-peers is wrong, or there is a network or TLS problem.',
+    why: 'The members are not running yet, --dest-endpoints or --standby-peers is wrong, or there is a network or TLS problem.',
     action:
-      "Check that the standby's etcd members are running, and start those that are down; etcd-syncer reconnects by itself. If they are running, test their URLs from etcd-syncer's host with `curl -v`, and fix what blocks them. If --standby-peers does not list their peer URLs, correct it and restart etcd-syncer.",
+      "Check that the standby's etcd members are running, and start those that are down; etcd-syncer reconnects by itself. If they are running, test their URLs from etcd-syncer's host with `curl -v`, and fix what blocks them. If --dest-endpoints or --standby-peers does not list their URLs, correct it and restart etcd-syncer.",
     effect: 'retried',
     appliesTo: ['replica'],
   },
   STANDBY_MEMBERS: {
     what: "The standby cluster's membership is not what --mode=replica requires.",
-    why: 'Replica mode needs a dedicated cluster whose --initial-cluster lists n etcd servers and n + 1 virtual members, which are ports of etcd-syncer (--standby-listen-peer-urls). The message says what differs.',
+    why: 'With both --standby-peers and --standby-listen-peer-urls, replica mode needs a cluster whose --initial-cluster lists n etcd servers and n + 1 virtual members, which are ports of etcd-syncer. An interrupted `leave --release-standby` leaves too few, until it is repeated. The message says what differs.',
     action:
       'If the data directory is new and the clusters have changed roles, the options may be swapped: erase nothing, and see "When the old source returns" in docs/failback.md. Otherwise, compare the standby\'s --initial-cluster with --standby-peers and --standby-listen-peer-urls. If one of etcd-syncer\'s options is wrong, correct it. If the standby was created wrongly, recreate it as in "Set up the standby" in docs/replica-mode.md. If it is an existing cluster whose data must stay, use --mode=mirror. Then start etcd-syncer again.',
     effect: 'stops',
@@ -58,7 +90,7 @@ export const REPLICA_ERRORS = {
   STANDBY_OTHER_SOURCE: {
     what: 'The standby cluster holds data from a different source, so etcd-syncer does not overwrite it.',
     why: 'An option points to the wrong cluster, another etcd-syncer filled the standby, or the source was recreated.',
-    action: `Check that --source-endpoints and --standby-peers name the right clusters, and correct them if not. If the source was recreated, the standby may hold the last copy of the old data. Only if that data is not needed, ${EMPTY_STANDBY}. Then start etcd-syncer again.`,
+    action: `Check that --source-endpoints and --dest-endpoints (or --standby-peers) name the right clusters, and correct them if not. If the source was recreated, the standby may hold the last copy of the old data. Only if that data is not needed, ${EMPTY_STANDBY}. Then start etcd-syncer again.`,
     effect: 'stops',
     appliesTo: ['replica'],
   },
@@ -166,10 +198,10 @@ export const REPLICA_ERRORS = {
     appliesTo: ['replica'],
   },
   SWITCHOVER_PORTS: {
-    what: 'The ports for a switchover are not set up. Replication and `promote` do not need them.',
+    what: 'The ports for a switchover are too few, or unusable. Replication and `promote` do not need them.',
     why: 'A switchover adds virtual members to the source: one more than it has voting members, each with a port of etcd-syncer that the source can reach.',
     action:
-      'If you want to use `etcd-syncer switchover`, set --switchover-listen-peer-urls and --switchover-advertise-peer-urls as in docs/switchover.md, and restart etcd-syncer. Otherwise, do nothing.',
+      'If you want to use `etcd-syncer switchover`, widen or move --virtual-member-ports, or correct the --switchover-* URLs that override it, and restart etcd-syncer. Otherwise, do nothing.',
     effect: 'reported',
     appliesTo: ['replica'],
   },
@@ -182,7 +214,7 @@ export const REPLICA_ERRORS = {
     appliesTo: ['replica'],
   },
   RELEASE_REFUSED: {
-    what: 'etcd-syncer refused a `release` command, because the cluster could become a second primary.',
+    what: 'etcd-syncer refused `release` or `leave --release-standby`, because the cluster could become a second primary.',
     why: 'The switchover has passed its point of no return, the other cluster has been promoted, or an etcd-syncer is still working on this one.',
     action:
       'Do what the message says. If this cluster has become the standby, move the clients to the other one. Only if that is lost for good, fence it and run `etcd-syncer promote --accept-loss --standby-only --mode=replica --standby-peers=URL` against this one.',
@@ -191,7 +223,7 @@ export const REPLICA_ERRORS = {
   },
   SWITCHOVER_FAILED: {
     what: 'A switchover was rolled back. Both clusters have their previous roles, and no write was lost.',
-    why: "A member failed or was too slow, the source's members could not connect to --switchover-advertise-peer-urls, etcd-syncer was restarted, or an operator aborted it. The message says which.",
+    why: "A member failed or was too slow, the source's members could not connect to --virtual-member-ports, etcd-syncer was restarted, or an operator aborted it. The message says which.",
     action:
       'Fix the cause in the message, and run `etcd-syncer switchover` again. Replication continues meanwhile.',
     effect: 'reported',
@@ -215,7 +247,7 @@ export const REPLICA_ERRORS = {
   },
   FAILBACK_FAILED: {
     what: 'A failback failed, or was rolled back. The old source has all its data, and accepts writes.',
-    why: "A member failed, the disk of --data-dir is too small, or another command interfered. In replica mode, the old source's members may also be unable to connect to --switchover-advertise-peer-urls, or the promoted cluster may have lost data. The message says which.",
+    why: "A member failed, the disk of --data-dir is too small, or another command interfered. In replica mode, the old source's members may also be unable to connect to --virtual-member-ports, or the promoted cluster may have lost data. The message says which.",
     action:
       'Keep clients away from the old source, fix the cause in the message, and run `etcd-syncer failback` again. If you restart etcd-syncer to change an option, add --after-promote.',
     effect: 'reported',
@@ -233,7 +265,7 @@ export const REPLICA_ERRORS = {
     what: "A standby member runs as an independent cluster. It lacks the source's data, and any writes that it accepts never reach the source.",
     why: 'It was started with an empty data directory and an --initial-cluster without the virtual members, such as the one that it had before a switchover.',
     action:
-      "Stop the member now, and move its data directory aside: it holds any writes that clients made there. Start it with an --initial-cluster that includes the virtual members, as under 'Recover a lost disk' in docs/replica-mode.md. Then restart its clients.",
+      "If the whole standby is empty, `run` adopts it again, unless --standby-peers and --standby-listen-peer-urls are both set. Otherwise stop the member now, and move its data directory aside: it holds any writes that clients made there. Start it with an --initial-cluster that includes the virtual members, as under 'Recover a lost disk' in docs/replica-mode.md. Then restart its clients.",
     effect: 'retried',
     appliesTo: ['replica'],
   },
@@ -246,9 +278,9 @@ export const REPLICA_ERRORS = {
   },
   STANDBY_NOT_DIALED: {
     what: 'No etcd member of the standby cluster has connected to etcd-syncer.',
-    why: "The standby's --initial-cluster lists etcd-syncer's ports as additional (virtual) members. Those URLs do not lead to --standby-listen-peer-urls, a firewall blocks them, the certificate is rejected, or another etcd-syncer is listening there.",
+    why: "The standby lists etcd-syncer's ports as additional (virtual) members. Those URLs do not lead to --virtual-member-ports (or --standby-listen-peer-urls) on this host, a firewall blocks them, the certificate is rejected, or another etcd-syncer is listening there.",
     action:
-      "From a standby member's host, run `curl -v` on each URL in its --initial-cluster that belongs to etcd-syncer, and fix what blocks it. If the URLs respond, search that member's log for TLS errors. Restart etcd-syncer only if you change --standby-listen-peer-urls.",
+      "From a standby member's host, run `curl -v` on each URL in the message, and fix what blocks it. If the URLs respond, search that member's log for TLS errors. Restart etcd-syncer only if you change its ports.",
     effect: 'reported',
     appliesTo: ['replica'],
   },
@@ -256,7 +288,7 @@ export const REPLICA_ERRORS = {
     what: 'The members of the standby cluster follow another leader, so this etcd-syncer is not replicating.',
     why: 'A second etcd-syncer is leading the standby, or was until a moment ago. The message may instead say that another process has started a promotion, and how to finish it.',
     action:
-      'Look for a second etcd-syncer with the same --standby-peers (`pgrep -af etcd-syncer` on each host where it is installed), and run `etcd-syncer status` there. If that one is `replicating` from the right source, disable this one. Otherwise, stop that one. Once the other process is gone, this one takes over by itself.',
+      'Look for a second etcd-syncer with the same standby (`pgrep -af etcd-syncer` on each host where it is installed), and run `etcd-syncer status` there. If that one is `replicating` from the right source, disable this one. Otherwise, stop that one. Once the other process is gone, this one takes over by itself.',
     effect: 'reported',
     effectText:
       'etcd-syncer keeps running, but changes nothing at the standby while the other process leads it',
@@ -266,7 +298,7 @@ export const REPLICA_ERRORS = {
     what: "etcd-syncer is sending a new snapshot to every member of the standby. Until it is installed, the standby lacks the source's recent writes.",
     why: 'The standby has entries that etcd-syncer has no record of: its --data-dir is an old copy, or another etcd-syncer has led the standby.',
     action:
-      'Leave this etcd-syncer running, and avoid a failover until `etcd-syncer status` shows `replicating`. If a second etcd-syncer uses the same --standby-peers, stop that one. To avoid a repeat, never restore --data-dir from a backup.',
+      'Leave this etcd-syncer running, and avoid a failover until `etcd-syncer status` shows `replicating`. If a second etcd-syncer uses the same standby, stop that one. To avoid a repeat, never restore --data-dir from a backup.',
     effect: 'reported',
     appliesTo: ['replica'],
   },
@@ -282,7 +314,7 @@ export const REPLICA_ERRORS = {
     what: 'A member of the standby holds different data than the source at the same revision, so replication has stopped.',
     why: 'Either side has a corrupt database, an etcd 3.5 member restarted while an alarm was raised, or etcd-syncer has a bug.',
     action:
-      "Run `etcdctl endpoint hashkv --cluster` at the source. If its members differ, replace the faulty one first. Once they agree, stop the standby member in the message, copy its etcd data directory as a backup, and start it again. Then delete the file that the message names and restart etcd-syncer, which overwrites every member of the standby with the source's data. A restart alone does not clear the error. Please report the incident.",
+      "Run `etcdctl endpoint hashkv --cluster` at the source. If its members differ, replace the faulty one first. Once they agree, run `etcd-syncer adopt --overwrite=CLUSTER_ID`, which saves the standby's data. Then restart etcd-syncer, which overwrites every member of the standby with the source's data. A restart alone does not clear the error. Please report the incident.",
     effect: 'stops',
     appliesTo: ['replica'],
   },

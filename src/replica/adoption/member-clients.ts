@@ -16,7 +16,7 @@ export interface MemberClient {
 }
 
 /**
- * A client with root access for each member of the old source. A login needs a leader, but its token
+ * A client with root access for each member of a cluster. A login needs a leader, but its token
  * stays valid without one, so these clients still work once the cluster is fenced.
  */
 export class MemberClients implements Disposable {
@@ -27,7 +27,7 @@ export class MemberClients implements Disposable {
     this.#ports = ports;
   }
 
-  /** Throws FAILBACK_FAILED unless the login works at every member. */
+  /** Throws STANDBY_CLIENT_PORT unless the login works at every member. */
   static async open(context: Context, options: ClientPortsOptions): Promise<MemberClients> {
     const clients = new MemberClients(new ClientPorts(context, options));
     try {
@@ -56,8 +56,10 @@ async function logIn(member: Member, ports: ClientPorts): Promise<MemberClient> 
     return { member, port, client };
   } catch (error) {
     throw new SyncerError(
-      'FAILBACK_FAILED',
-      `saving the old source's data needs root access to the client port of ${member.name}: ${errorText(error)}`,
+      'STANDBY_CLIENT_PORT',
+      `etcd-syncer needs root access to the client port of ${member.name}: ${errorText(error)}`,
+      {},
+      { cause: error },
     );
   }
 }

@@ -1,0 +1,123 @@
+import { orAborted } from '../../base/util/or-aborted.ts';
+import { retry } from '../../base/util/retry.ts';
+import type { ModeContext } from '../../server/mode.ts';
+import { findCluster, refuseOtherSource } from '../../sources/raft/learner-member.ts';
+import type { SourceAccess } from '../../sources/raft/source-access.ts';
+import { refuseIfLeft } from '../../storage/data-dir/left-learner.ts';
+import type { ClusterView } from '../../transport/discovery.ts';
+import { hasPublished } from '../cluster/attributes.ts';
+import { isVirtual } from '../cluster/standby-cluster.ts';
+import { fetchInstance } from '../ha/instance-finder.ts';
+import type { PeerClient } from '../peer/peer-client.ts';
+import { PeerPorts } from '../peer/peer-ports.ts';
+import type { AdoptionRecord } from '../records/adoption-record.ts';
+import { isMarkedPromoted } from '../records/end-markers.ts';
+import type { InstanceList } from '../records/instance-list.ts';
+import { urlsOf } from '../records/known-clusters.ts';
+import { readRecordedClusters, readRecordSummary } from '../records/leader-record.ts';
+import { sourceIn } from '../recovery/members.ts';
+import { importPromotionKey } from '../recovery/promotion-key.ts';
+import { settle } from '../recovery/survey.ts';
+import { detectStage } from '../setup/detect.ts';
+import { planAdoption } from '../setup/plan.ts';
+import { waitingFor } from '../setup/refusals.ts';
+
+const MAX_DELAY_MS = 2_000;
+
+interface FindAdoptionOptions {
+  readonly source: SourceAccess;
+  readonly sourceId: bigint;
+  /** For the destination's peer ports. */
+  readonly peers: PeerClient;
+  readonly instances: InstanceList;
+  /** Makes the configuration have the destination's peer URLs. */
+  readonly locate: () => Promise<void>;
+  readonly askInstances: () => Promise<void>;
+}
+
+/**
+ * Returns the adoption that the destination needs; undefined if it is a standby, or was this source's
+ * until its promotion. Retries until one of these is certain. Throws ADOPTION_REFUSED.
+ */
+export async function findAdoption(
+  context: ModeContext,
+  options: FindAdoptionOptions,
+): Promise<AdoptionRecord | undefined> {
+  const { logger, errors, signal } = context;
+  return await retry(() => orAborted(findOnce(context, options), signal), {
+    logger,
+    signal,
+    what: 'set up the standby',
+    maxDelayMs: MAX_DELAY_MS,
+    onRetry: error => void errors.record(error),
+  });
+}
+
+async function findOnce(
+  context: ModeContext,
+  options: FindAdoptionOptions,
+): Promise<AdoptionRecord | undefined> {
+  const { config, signal } = context;
+  const { sourceId, peers, locate } = options;
+  await locate();
+  const stage = await detectStage(context, peers.http);
+  if (stage.kind === 'reserved') return { ...stage.record, sourceId };
+  const { view } = stage;
+  if (stage.kind === 'standby' || (await isPromoted(context, options, view))) return undefined;
+
+  const identity = await config.dataDir.identity.read();
+  if (identity !== undefined) await refuseIfLeft(config.dataDir, identity.memberId);
+  if (config.ha) await followReversal(context, options, view);
+  const { record } = await planAdoption(context, { view, peers, signal });
+  refuseOtherSource({ clusterId: sourceId }, record.sourceId);
+  return record;
+}
+
+/** A cluster that was created again may have the same ID, but has never removed a virtual member. */
+async function isPromoted(
+  context: ModeContext,
+  { sourceId, peers: { http, tls: peerTls } }: FindAdoptionOptions,
+  { clusterId, members: listed }: ClusterView,
+): Promise<boolean> {
+  const { config, logger } = context;
+  const { dataDir } = config;
+  const { leader, hasEndedReplication } = (await readRecordSummary(dataDir.standby)) ?? {};
+  if (hasEndedReplication || (await isMarkedPromoted(dataDir))) return true;
+  const members = listed.filter(hasPublished);
+  if ((await readRecordedClusters(dataDir.standby))?.standby === clusterId) {
+    if (leader === undefined) return true;
+    const ports = new PeerPorts(http, clusterId, logger);
+    const { values } = await settle(members.map(member => ports.hasRemoved(member, leader)));
+    return values.includes(true);
+  }
+  // A new cluster is expected to reject the source's login.
+  const quiet = { ...context, logger: logger.child({}, { level: 'error' }) };
+  return await importPromotionKey(quiet, { members, http, peerTls }, sourceId);
+}
+
+/**
+ * If the source is the destination's standby, the instances at its virtual members have reversed the
+ * direction before this one first ran. Their record then ends this direction.
+ */
+async function followReversal(
+  { config, signal }: ModeContext,
+  { source: { http, client }, instances, askInstances }: FindAdoptionOptions,
+  destination: ClusterView,
+): Promise<void> {
+  const { clusterId, members } = await findCluster({
+    http,
+    source: client,
+    sourcePeers: config.sourcePeers,
+  });
+  if (sourceIn(members) !== destination.clusterId) return;
+  const urls = urlsOf(members.filter(isVirtual), 'peerUrls');
+  const { values } = await settle(urls.map(url => fetchInstance(http, url, clusterId, signal)));
+  await instances.update(
+    values.map(({ url }) => url),
+    false,
+  );
+  await askInstances();
+  throw waitingFor(
+    "another instance's record of a switchover, because the source is a standby of the destination. If none has one, swap --source-endpoints and --dest-endpoints",
+  );
+}

@@ -1,0 +1,143 @@
+import { formatCount } from '../../base/util/units.ts';
+
+/*
+ * Decides whether a cluster may become the standby, which replaces its data. A mistake in the options
+ * can name any cluster, so each rule assumes that it is looking at production.
+ */
+
+/** The revision of a cluster that has never had a key. */
+export const EMPTY_REVISION = 1;
+
+/** What a cluster would lose. */
+export interface Contents {
+  readonly revision: number;
+  readonly leases: number;
+  /** Other than root and --dest-user. */
+  readonly users: number;
+  readonly hasV2Keys: boolean;
+}
+
+/** Where the destination's data came from. */
+export type Origin =
+  /** Mirror mode has copied it from this source, and nothing else has added a key. */
+  | 'mirror'
+  /** Replica mode has, and the cluster is still a standby. */
+  | 'standby'
+  | 'mirror-with-other-keys'
+  | 'standby-of-other'
+  /** It was a standby in either mode, and has been promoted or released. */
+  | 'promoted'
+  | 'unknown';
+
+export interface Destination {
+  readonly clusterId: bigint;
+  readonly contents: Contents;
+  readonly origin: Origin;
+  readonly watchers: number;
+  /** True if its revision was seen to rise. */
+  readonly isWritten: boolean;
+}
+
+export interface Source {
+  readonly clusterId: bigint;
+  readonly revision: number;
+  /** The clusters that etcd-syncer replicates to it, in either mode. */
+  readonly upstream: readonly bigint[];
+}
+
+/** The flags of `etcd-syncer adopt`. */
+export interface AdoptRequest {
+  readonly overwrite?: bigint | undefined;
+  readonly force?: boolean | undefined;
+}
+
+const SWAPPED = 'check that --source-endpoints and --dest-endpoints are not swapped';
+const FAIL_BACK =
+  'Clients may be using it. To make the old source its standby, start etcd-syncer with --after-promote on the data directory of the promotion, and run `etcd-syncer failback`';
+
+/** Why data is not known to be a mere copy of the source's. */
+const DOUBTS: Readonly<Partial<Record<Origin, string>>> = {
+  'mirror-with-other-keys': 'is a mirror, but has keys that the source lacks',
+  'standby-of-other': 'is the standby of another cluster',
+  promoted: 'is a former standby that has been promoted or released',
+  unknown: 'has data that etcd-syncer has not copied from this source',
+};
+
+/** Returns undefined if the cluster is empty. */
+export function describeContents(contents: Contents): string | undefined {
+  const { revision, leases, users, hasV2Keys } = contents;
+  const parts = [
+    revision > EMPTY_REVISION && `writes up to revision ${revision}`,
+    leases > 0 && counted(leases, 'lease'),
+    users > 0 && `${counted(users, 'user')} besides root and --dest-user`,
+    hasV2Keys && 'keys in the v2 API',
+  ];
+  return parts.filter(Boolean).join(', ') || undefined;
+}
+
+/** The rules that need only the destination's member list. No flag overrides them. */
+export function findPairBlocker(
+  source: Source,
+  { clusterId, hasLearner }: { readonly clusterId: bigint; readonly hasLearner: boolean },
+): string | undefined {
+  if (clusterId === source.clusterId)
+    return `the source and the destination are both cluster ${clusterId.toString(16)}: correct --dest-endpoints or, if it is another cluster, create it with another --initial-cluster-token`;
+  if (source.upstream.includes(clusterId))
+    return `the source is a standby of the destination: ${SWAPPED}, as they are if a switchover has reversed the direction and the data directory is new`;
+  return hasLearner ? `the destination has a learner, as a source would: ${SWAPPED}` : undefined;
+}
+
+/** @param request undefined for `run`, which never overwrites */
+export function findDataBlockers(
+  source: Source,
+  destination: Destination,
+  request: AdoptRequest | undefined,
+): readonly string[] {
+  const { clusterId, contents, origin } = destination;
+  const [id, data] = [clusterId.toString(16), describeContents(contents)];
+  const subject = `the destination, cluster ${id},`;
+  if (request?.overwrite !== undefined && request.overwrite !== clusterId)
+    return [`the destination is cluster ${id}, not ${request.overwrite.toString(16)}`];
+  if (contents.revision > EMPTY_REVISION && source.revision === EMPTY_REVISION)
+    return [`the source is empty, and ${subject} has data (${data}): ${SWAPPED}`];
+  if (request?.overwrite !== undefined) return overwriteBlockers(destination, request);
+
+  const command = `\`etcd-syncer adopt --overwrite=${id}\``;
+  if (origin === 'promoted' && (data !== undefined || request === undefined))
+    return [
+      `${subject} ${DOUBTS.promoted}. ${FAIL_BACK}. Only to discard its data, run ${command}`,
+    ];
+  if (origin === 'standby' || origin === 'standby-of-other')
+    return [`${subject} is a standby already. To save its data and seed it again, run ${command}`];
+  if (origin === 'mirror' || origin === 'mirror-with-other-keys')
+    return [`${subject} is a mirror of the source. To convert it, run ${command}`];
+  if (data === undefined) return [];
+  return [
+    `${subject} is not empty (${data}): ${SWAPPED}. Use a new cluster, or see \`etcd-syncer adopt --help\``,
+  ];
+}
+
+/** An open watch would silently miss events if the revision falls. */
+export function findWatcherBlocker(watchers: number): string | undefined {
+  if (watchers === 0) return undefined;
+  return `the destination has ${counted(watchers, 'watcher')}, and a watch would miss changes: stop its clients, and any etcd-syncer that writes to it`;
+}
+
+function overwriteBlockers(
+  { origin, contents, watchers, isWritten }: Destination,
+  { force }: AdoptRequest,
+): readonly string[] {
+  const doubt = describeContents(contents) && DOUBTS[origin];
+  return [
+    findWatcherBlocker(watchers),
+    isWritten &&
+      `the destination is receiving writes: ${SWAPPED}, and stop its clients and any etcd-syncer that writes to it`,
+    !force &&
+      doubt &&
+      `the destination ${doubt}: ${SWAPPED}, and add --force only if its data is not needed`,
+  ].filter(text => typeof text === 'string');
+}
+
+function counted(count: number, noun: string): string {
+  return `${formatCount(count)} ${noun}${count === 1 ? '' : 's'}`;
+}

@@ -1,0 +1,112 @@
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { TlsSource } from '../../base/tls/tls.ts';
+import { mostSettled } from '../../base/util/most-settled.ts';
+import type { Context } from '../../config/context.ts';
+import { loadLogin, standbyFilesOf, tlsFilesOf } from '../../config/load.ts';
+import { standbyAdvertiseUrls } from '../../config/own-urls.ts';
+import { urlOf } from '../../etcd/client/endpoints.ts';
+import { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { listMembers } from '../../sources/raft/source-members.ts';
+import { type ClusterView, fetchMembers, STRAGGLER_MS } from '../../transport/discovery.ts';
+import { hasPublished } from '../cluster/attributes.ts';
+import { openPeerClient } from '../peer/peer-client.ts';
+import { readKnownClusters, standbyPeersOf } from '../records/direction.ts';
+import { isListed, urlsOf } from '../records/known-clusters.ts';
+import { NO_SWITCHOVER } from '../records/switchover-record.ts';
+
+/* Finds the standby's peer URLs through --dest-endpoints, whether or not it has a leader. */
+
+const DEADLINE_MS = 2_000;
+const ANONYMOUS = { user: undefined, password: undefined };
+
+type Login = ReturnType<typeof loadLogin>;
+
+/** Returns the context with the standby's peer URLs. Throws STANDBY_UNREACHABLE or CONFIG_INVALID. */
+export async function withStandbyPeers<C extends Context>(context: C): Promise<C> {
+  const { config } = context;
+  if (config.standbyPeers.length > 0) return context;
+  return { ...context, config: { ...config, standbyPeers: await locateStandby(context) } };
+}
+
+/** Returns the peer URLs of the cluster that the options name as the standby, whatever its role. */
+export async function configuredStandbyPeers(context: Context): Promise<readonly string[]> {
+  const { config } = context;
+  if (config.standbyPeers.length > 0) return config.standbyPeers;
+  const stored = standbyPeersOf(config, NO_SWITCHOVER, (await readKnownClusters(config)).standby);
+  return stored.length > 0 ? stored : await locateStandby(context);
+}
+
+export async function locateStandby(context: Context): Promise<string[]> {
+  const { destEndpoints } = context.config;
+  if (destEndpoints.length === 0) {
+    const text = 'specify the standby with --standby-peers or --dest-endpoints';
+    throw new SyncerError('CONFIG_INVALID', text);
+  }
+  const lists = destEndpoints.map(endpoint => listAt(context, endpoint));
+  const results = await mostSettled(lists, STRAGGLER_MS);
+  const views = results.flatMap(result => (result.status === 'fulfilled' ? [result.value] : []));
+  if (new Set(views.map(({ clusterId }) => clusterId)).size > 1)
+    throw new SyncerError('CONFIG_INVALID', '--dest-endpoints lists members of different clusters');
+  const urls = urlsOf(views.flatMap(({ members }) => members).filter(hasPublished), 'peerUrls');
+  if (urls.length > 0) return urls;
+  const reasons = results.map(each => ('reason' in each ? errorText(each.reason) : 'no peer URLs'));
+  const text = `could not list the members at --dest-endpoints (${reasons.join('; ')}). If that is a proxy, or a standby without a leader, set --standby-peers to the members' peer URLs`;
+  throw new SyncerError('STANDBY_UNREACHABLE', text);
+}
+
+/** A login comes last, because it needs a leader. Once seeded, a standby has the source's users. */
+async function listAt(context: Context, endpoint: string): Promise<ClusterView> {
+  const { config, environment } = context;
+  const isSecure = (url: string): boolean => url.startsWith('https:');
+  const isDowngrade = !isSecure(endpoint) && config.sourceEndpoints.some(isSecure);
+  const logins = (isDowngrade ? (['dest'] as const) : (['dest', 'source'] as const))
+    .map(side => loadLogin(side, config, environment))
+    .filter(({ user }) => user !== undefined);
+  let failure: unknown;
+  for (const login of [ANONYMOUS, ...logins]) {
+    try {
+      return await listAs(context, endpoint, login);
+    } catch (error) {
+      failure = error;
+    }
+    const view = login === ANONYMOUS ? await listAtUsualPeerPort(context, endpoint) : undefined;
+    if (view !== undefined) return view;
+  }
+  throw failure;
+}
+
+async function listAs(
+  { config, logger }: Context,
+  endpoint: string,
+  login: Login,
+): Promise<ClusterView> {
+  const files = tlsFilesOf('dest', config);
+  const sharesFiles = endpoint.startsWith('https:') && !Object.values(files).some(Boolean);
+  const tls = await TlsSource.open(sharesFiles ? tlsFilesOf('source', config) : files, logger);
+  using client = new EtcdClient({ endpoints: [endpoint], tls, deadlineMs: DEADLINE_MS, ...login });
+  client.requiresLeader = false;
+  return await listMembers(client, { linearizable: false });
+}
+
+/**
+ * A member that has started without a leader serves only its peer port, which by convention follows
+ * a client port such as 2379. The response counts only if it lists the endpoint.
+ */
+async function listAtUsualPeerPort(
+  { config, logger }: Context,
+  endpoint: string,
+): Promise<ClusterView | undefined> {
+  if (!endpoint.endsWith('379')) return undefined;
+  const files = standbyFilesOf(config);
+  const usesTls = files.ca !== undefined || standbyAdvertiseUrls(config)[0]?.startsWith('https:');
+  const { host } = new URL(urlOf(endpoint));
+  const url = `${usesTls ? 'https' : 'http'}://${host.replace(/379$/, '380')}`;
+  using peers = await openPeerClient(files, logger);
+  try {
+    const view = await fetchMembers(peers.http, url);
+    return isListed(view.members, endpoint) ? view : undefined;
+  } catch (error) {
+    logger.debug({ url, reason: errorText(error) }, 'no member responds at the usual peer port');
+    return undefined;
+  }
+}

@@ -1,0 +1,63 @@
+import { z } from 'zod';
+import { HEX_ID, NATURAL } from '../../base/util/stored-json.ts';
+import { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
+import type { DataDir } from '../../storage/data-dir/data-dir.ts';
+import type { StandbyCluster } from '../cluster/standby-cluster.ts';
+import { hexIds, MEMBER } from './switchover-record.ts';
+
+const FORMAT = 1;
+const KINDS = [
+  /** `run` adopts an empty cluster. */
+  'automatic',
+  /** `adopt` does. */
+  'confirmed',
+  /** `adopt --overwrite` adopts an ordinary cluster with data. */
+  'overwrite',
+  /** `adopt --overwrite` starts again with a cluster that is a standby already. */
+  'reseed',
+] as const;
+const STEPS = ['reserving', 'adopting', 'fencing', 'checking', 'saving', 'preparing'] as const;
+
+export type AdoptionStep = (typeof STEPS)[number];
+
+/** An unfinished adoption (../setup/steps.ts), which can be resumed while the cluster has no leader. */
+export interface AdoptionRecord {
+  readonly kind: (typeof KINDS)[number];
+  readonly sourceId: bigint;
+  /** With the virtual members that it gets. */
+  readonly cluster: StandbyCluster;
+  /** See `neutralResponse` in core/adoption.ts. */
+  readonly termLimit: number;
+  /** Unix time. It names the folder for the saved data. */
+  readonly startedMs: number;
+  /** undefined until it is stored. */
+  readonly step?: AdoptionStep | 'rolling-back' | undefined;
+  /** From `preparing` on: the revision up to which the cluster may be overwritten. */
+  readonly revision?: number | undefined;
+}
+
+const RECORD = z.object({
+  format: z.literal(FORMAT),
+  kind: z.enum(KINDS),
+  sourceId: HEX_ID,
+  cluster: z.object({
+    clusterId: HEX_ID,
+    real: z.array(MEMBER).min(1),
+    virtual: z.tuple([MEMBER], MEMBER),
+  }),
+  termLimit: NATURAL,
+  startedMs: NATURAL,
+  step: z.enum([...STEPS, 'rolling-back']),
+  revision: NATURAL.optional(),
+});
+
+export function adoptionFile(dataDir: DataDir): AtomicFile<AdoptionRecord> {
+  return new AtomicFile<AdoptionRecord>(dataDir.adoption, {
+    parse: text => {
+      const record = RECORD.safeParse(JSON.parse(text)).data;
+      if (record === undefined) throw new Error('it does not contain a valid adoption record');
+      return record;
+    },
+    print: record => `${JSON.stringify({ format: FORMAT, ...record }, hexIds, 2)}\n`,
+  });
+}

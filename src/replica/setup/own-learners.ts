@@ -1,0 +1,37 @@
+import type { Member } from '../../base/model/changes.ts';
+import type { Context } from '../../config/context.ts';
+import { advertiseUrls } from '../../config/own-urls.ts';
+import { openSourceClient } from '../../config/source-client.ts';
+import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
+import { refuseOtherSource } from '../../sources/raft/learner-member.ts';
+import { listMembers, removeMember } from '../../sources/raft/source-members.ts';
+import { isOwn } from '../cluster/own-members.ts';
+import { readRecordSummary } from '../records/leader-record.ts';
+
+/** Selects this data directory's learner, that of the last active instance, and one at its URLs. */
+export async function ownLearners(
+  { config }: Context,
+  members: readonly Member[],
+): Promise<readonly Member[]> {
+  const stored = [
+    (await config.dataDir.identity.read())?.memberId,
+    (await readRecordSummary(config.dataDir.standby))?.learner,
+  ];
+  return members.filter(
+    member =>
+      member.isLearner && (stored.includes(member.id) || isOwn(member, advertiseUrls(config))),
+  );
+}
+
+/** Returns the IDs that it has removed. Throws SOURCE_CLUSTER_MISMATCH for another source. */
+export async function removeOwnLearners(
+  context: Context,
+  clusterId: bigint,
+): Promise<readonly bigint[]> {
+  using client = await openSourceClient(context);
+  const listed = await tryEachEndpoint(client.endpoints, () => listMembers(client));
+  refuseOtherSource({ clusterId }, listed.clusterId);
+  const ids = (await ownLearners(context, listed.members)).map(({ id }) => id);
+  for (const id of ids) await tryEachEndpoint(client.endpoints, () => removeMember(client, id));
+  return ids;
+}

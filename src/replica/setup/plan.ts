@@ -1,0 +1,223 @@
+import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import type { Member } from '../../base/model/changes.ts';
+import { FROM_KEY } from '../../base/model/ranges.ts';
+import { pause } from '../../base/util/pause.ts';
+import { required } from '../../base/util/required.ts';
+import type { Context } from '../../config/context.ts';
+import { standbyAdvertiseUrls } from '../../config/own-urls.ts';
+import { isWildcard } from '../../config/values.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { readHeader } from '../../etcd/client/header.ts';
+import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
+import { readClusterCheckpoints } from '../../mirror/guards/refuse-reversed.ts';
+import { openSource, type SourceAccess } from '../../sources/raft/source-access.ts';
+import { listMembers } from '../../sources/raft/source-members.ts';
+import type { ClusterView } from '../../transport/discovery.ts';
+import type { MemberClients } from '../adoption/member-clients.ts';
+import { ATTEMPTS, adoptionMembers, reservationId } from '../cluster/adoption-members.ts';
+import { hasPublished } from '../cluster/attributes.ts';
+import { isOwn } from '../cluster/own-members.ts';
+import {
+  followedSources,
+  hasSameMembers,
+  isVirtual,
+  requireDistinctIdSuffixes,
+  type StandbyCluster,
+} from '../cluster/standby-cluster.ts';
+import { findSeedingProblem, requireCompatibleVersions, versionsOf } from '../cluster/versions.ts';
+import {
+  type AdoptRequest,
+  type Destination,
+  EMPTY_REVISION,
+  findDataBlockers,
+  findPairBlocker,
+  type Source,
+} from '../core/adoption-guards.ts';
+import { termLimitAfter } from '../core/claim.ts';
+import type { PeerClient } from '../peer/peer-client.ts';
+import { PeerPorts } from '../peer/peer-ports.ts';
+import type { AdoptionRecord } from '../records/adoption-record.ts';
+import { namesOf } from '../recovery/members.ts';
+import { virtualPortProblem } from '../switchover/connections.ts';
+import { countWatchers, findOrigin, logInAtDestination, readContents } from './destination.ts';
+import { inspectStandby } from './former-standby.ts';
+import { refuse, waitingFor } from './refusals.ts';
+
+/* Plans an adoption. It only reads, from both clusters. */
+
+/** How long a cluster that is to be overwritten is observed for writes. */
+const QUIET_MS = 1_000;
+const TRANSIENT: readonly string[] = [
+  'STANDBY_UNREACHABLE',
+  'DEST_UNREACHABLE',
+  'PEER_UNREACHABLE',
+];
+
+export interface PlanOptions {
+  /** The destination's member list. */
+  readonly view: ClusterView;
+  readonly peers: PeerClient;
+  /** undefined for `run`. */
+  readonly request?: AdoptRequest | undefined;
+  readonly signal: AbortSignal;
+}
+
+export interface AdoptionPlan {
+  readonly record: AdoptionRecord;
+  readonly source: Source & ClusterView;
+  readonly destination: Destination;
+}
+
+/** Throws ADOPTION_REFUSED, or ADOPTION_WAITING if the destination may yet become fit. */
+export async function planAdoption(context: Context, options: PlanOptions): Promise<AdoptionPlan> {
+  const { view, peers, request, signal } = options;
+  const { clusterId, members } = view;
+  using access = await openSource(context);
+  const client = required(access.client, "the source's client");
+  const source = await tryEachEndpoint(client.endpoints, () => readSource(context, client));
+  const hasLearner = members.some(({ isLearner }) => isLearner);
+  refuse(findPairBlocker(source, { clusterId, hasLearner }));
+
+  const isStandby = members.some(isVirtual);
+  const { destination, ...found } = isStandby
+    ? await inspectStandby(context, options, source)
+    : await inspectOrdinary(context, options, source, client);
+  await client.requireRoot();
+  await requireVersions(access, source, await versionsOf(peers.http, found.cluster.real));
+  if (context.config.forwardWrites) requireDistinctIdSuffixes(found.cluster, source.members);
+  refuse(...urlBlockers(found.cluster));
+  refuse(await virtualPortProblem(context, { cluster: found.cluster, peers, signal }, 'standby'));
+  if (request === undefined && source.revision === EMPTY_REVISION)
+    throw waitingFor(
+      'the first write at the source, because two empty clusters do not show which is the primary. To confirm the direction without one, stop etcd-syncer and run `etcd-syncer adopt`',
+    );
+  const kind = isStandby ? 'reseed' : kindOf(request);
+  const record = { ...found, kind, sourceId: source.clusterId, startedMs: Date.now() };
+  return { record, source, destination };
+}
+
+function kindOf(request: AdoptRequest | undefined): AdoptionRecord['kind'] {
+  if (request === undefined) return 'automatic';
+  return request.overwrite === undefined ? 'confirmed' : 'overwrite';
+}
+
+async function readSource({ config }: Context, client: EtcdClient): Promise<Source & ClusterView> {
+  const view = await listMembers(client);
+  const { revision, checkpoints } = await readClusterCheckpoints(client, config.checkpointPrefix);
+  const upstream = [
+    ...followedSources(view.members.map(({ name }) => name)).map(hex => BigInt(`0x${hex}`)),
+    ...checkpoints.filter(({ promoted }) => !promoted).map(({ clusterId }) => clusterId),
+  ];
+  return { ...view, revision, upstream };
+}
+
+/** Checks the data first, so that a wrong cluster is refused even while a member is down. */
+async function inspectOrdinary(
+  context: Context,
+  { view: { clusterId, members: real }, peers, request, signal }: PlanOptions,
+  source: Source,
+  sourceClient: EtcdClient,
+): Promise<{ destination: Destination; cluster: StandbyCluster; termLimit: number }> {
+  const ports = new PeerPorts(peers.http, clusterId, context.logger);
+  const failures = await Promise.all(real.map(member => findFailure(ports, member, real)));
+  const working = real.filter((_, i) => failures[i] === undefined);
+  const notReady = waitingFor(
+    `all members of the destination: ${failures.filter(Boolean).join('; ')}`,
+  );
+  if (working.length === 0) throw notReady;
+
+  using clients = await logIn(context, peers, working);
+  const { client } = required(clients.all[0], "a member's client");
+  const clientPorts = clients.all.map(({ port }) => port);
+  const overwrites = request?.overwrite !== undefined;
+  const contents = await readContents(client, clientPorts, signal);
+  if (overwrites) await pause(QUIET_MS, signal);
+  const { term, revision } = await readHeader(client, FROM_KEY);
+  const query = { destination: client, term, sourceId: source.clusterId };
+  const destination = {
+    clusterId,
+    contents,
+    origin: await findOrigin(context, { ...query, source: overwrites ? sourceClient : undefined }),
+    watchers: await countWatchers(clientPorts),
+    isWritten: revision > contents.revision,
+  };
+  refuse(...findDataBlockers(source, destination, request));
+  if (working.length < real.length) throw notReady;
+
+  const urls = standbyAdvertiseUrls(context.config);
+  const virtual = adoptionMembers(await nextReservation(ports, real), real, urls);
+  return { destination, cluster: { clusterId, real, virtual }, termLimit: termLimitAfter(term) };
+}
+
+/** Returns undefined if the member has a leader, and the list is current. */
+async function findFailure(
+  ports: PeerPorts,
+  member: Member,
+  listed: readonly Member[],
+): Promise<string | undefined> {
+  const name = namesOf([member]);
+  if (!hasPublished(member)) return `${name} has not started`;
+  try {
+    await ports.awaitApplied(member);
+    return hasSameMembers(await ports.listAt(member), listed)
+      ? undefined
+      : `${name} lists other members`;
+  } catch (error) {
+    return `${name} is down or has no leader (${errorText(error)})`;
+  }
+}
+
+async function logIn(
+  context: Context,
+  { http, tls: peerTls }: PeerClient,
+  members: readonly Member[],
+): Promise<MemberClients> {
+  try {
+    return await logInAtDestination(context, { members, http, peerTls });
+  } catch (error) {
+    const { message, cause } = toSyncerError(error);
+    if (TRANSIENT.includes(toSyncerError(cause).code))
+      throw waitingFor(`a client port: ${message}`);
+    const text = `could not check that the destination is empty, so check --dest-endpoints and --dest-user: ${message}`;
+    throw new SyncerError('ADOPTION_REFUSED', text);
+  }
+}
+
+async function nextReservation(ports: PeerPorts, real: readonly Member[]): Promise<bigint> {
+  const member = required(real[0], 'a member');
+  for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {
+    const reservation = reservationId(ports.clusterId, attempt);
+    const planned = adoptionMembers(reservation, real, []);
+    const removed = await Promise.all(planned.map(({ id }) => ports.hasRemoved(member, id)));
+    if (!removed.includes(true)) return reservation;
+  }
+  throw new SyncerError('ADOPTION_REFUSED', 'too many adoptions have failed: use a new cluster');
+}
+
+async function requireVersions(
+  { http, client }: SourceAccess,
+  { members }: ClusterView,
+  standby: readonly string[],
+): Promise<void> {
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  requireCompatibleVersions(await versionsOf(http, voters), standby);
+  const hasAuth = async (): Promise<boolean> => (await client?.authStatus())?.enabled === true;
+  const problem = await findSeedingProblem(standby, hasAuth);
+  if (problem !== undefined) throw new SyncerError('STANDBY_VERSION', problem);
+}
+
+function urlBlockers({ real, virtual }: StandbyCluster): readonly (string | false)[] {
+  const urls = virtual.flatMap(({ peerUrls }) => peerUrls);
+  const isSecure = (url: string): boolean => url.startsWith('https:');
+  return [
+    new Set(urls).size < virtual.length &&
+      `the destination has ${real.length} members, so --virtual-member-ports needs ${2 * virtual.length} ports, or --standby-listen-peer-urls ${virtual.length} URLs`,
+    urls.some(isWildcard) &&
+      'the destination cannot connect to a wildcard address: set --standby-advertise-peer-urls',
+    real.some(member => isOwn(member, urls)) &&
+      "a member of the destination has one of the virtual members' URLs: choose other --virtual-member-ports",
+    real.every(({ peerUrls }) => peerUrls.every(isSecure)) &&
+      !urls.every(isSecure) &&
+      "the destination's peer ports use TLS, and the virtual members would not: use https in --listen-peer-urls or --standby-listen-peer-urls",
+  ];
+}

@@ -1,0 +1,137 @@
+import { mkdir, rm } from 'node:fs/promises';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import type { Context } from '../../config/context.ts';
+import { standbyFilesOf } from '../../config/load.ts';
+import { requireEndpoints } from '../../config/required.ts';
+import { identifyRaftSource } from '../../sources/raft/source-access.ts';
+import { recordLeft } from '../../storage/data-dir/left-learner.ts';
+import { formatId } from '../../transport/peer-http.ts';
+import { belongsTo, reservationIn } from '../cluster/adoption-members.ts';
+import { hasPromotionMark } from '../cluster/promotion-mark.ts';
+import { withStandbyPeers } from '../membership/locate-standby.ts';
+import { openPeerClient } from '../peer/peer-client.ts';
+import { adoptionFile } from '../records/adoption-record.ts';
+import { withStoredDirection } from '../records/direction.ts';
+import { isMarkedPromoted } from '../records/end-markers.ts';
+import { repeatAfterSetbacks } from '../recovery/attempts.ts';
+import { namesOf, sourceIn, withPlannedMembers } from '../recovery/members.ts';
+import { removeVirtualMembers } from '../recovery/remove-virtual.ts';
+import { findListener, type Survey, surveyCluster } from '../recovery/survey.ts';
+import { removeOwnLearners } from './own-learners.ts';
+import { lockStopped, refuseDuringOperation } from './refusals.ts';
+
+export interface ReleasedStandby {
+  readonly clusterId: bigint;
+  readonly members: string;
+  /** False if it had no virtual members. */
+  readonly wasStandby: boolean;
+  /** Those that were removed from the source. */
+  readonly learners: readonly bigint[];
+}
+
+/**
+ * `etcd-syncer leave --release-standby`: ends replication, and leaves two ordinary clusters. Unlike a
+ * promotion, it skips no revisions. Every step can be repeated. Throws RELEASE_REFUSED.
+ *
+ * @param given with the configuration as the operator wrote it
+ */
+export async function releaseStandby(
+  given: Context,
+  signal: AbortSignal,
+): Promise<ReleasedStandby> {
+  requireEndpoints('source', given.config);
+  await using _ = await lockStopped(given.config.dataDir);
+  await refuseDuringOperation(given.config.dataDir);
+  const context = await withStandbyPeers({
+    ...given,
+    config: await withStoredDirection(given.config),
+  });
+  const { config, logger } = context;
+  const { dataDir } = config;
+  using peers = await openPeerClient(standbyFilesOf(config), logger);
+  const readSurvey = async (): Promise<Survey> =>
+    withAdoptionMembers(await surveyCluster(peers.http, config.standbyPeers, logger));
+  const survey = await readSurvey();
+  const sourceId = await identifySource(context);
+  await requireReleasable(survey, sourceId, (await dataDir.clusterId()) ?? sourceId, signal);
+
+  // From here on, `run` does not replicate again.
+  await mkdir(dataDir.path, { recursive: true, mode: 0o700 });
+  const identity = await dataDir.identity.read();
+  if (identity !== undefined) await recordLeft(dataDir, identity.memberId);
+  await adoptionFile(dataDir).remove();
+  await dataDir.standbySaved.remove();
+  const learners = await removeOwnLearners(context, sourceId);
+  const options = { termLimit: Number.POSITIVE_INFINITY, logger, signal };
+  await repeatAfterSetbacks(
+    async () => removeVirtualMembers(await readSurvey(), options),
+    logger,
+    signal,
+  );
+  // With its record, a standby without virtual members would pass for a promoted one.
+  if (!(await isMarkedPromoted(dataDir))) await rm(dataDir.standby, { force: true });
+  const { ports, real, remaining } = survey;
+  return {
+    clusterId: ports.clusterId,
+    members: namesOf(real),
+    wasStandby: remaining.length > 0,
+    learners,
+  };
+}
+
+/** An unfinished adoption's members have no names, and some may still be in flight. */
+function withAdoptionMembers(survey: Survey): Survey {
+  const reservation = reservationIn({ clusterId: survey.ports.clusterId, members: survey.listed });
+  if (reservation === undefined || sourceIn(survey.listed) !== 0n) return survey;
+  const real = survey.real.filter(member => !belongsTo(reservation, member));
+  const listed = survey.virtual.length > 0 ? survey.virtual : [reservation];
+  return {
+    ...survey,
+    real,
+    remaining: listed,
+    virtual: withPlannedMembers({ real, virtual: listed }),
+  };
+}
+
+async function identifySource(context: Context): Promise<bigint> {
+  try {
+    return (await identifyRaftSource(context)).clusterId;
+  } catch (error) {
+    const { code, message } = toSyncerError(error);
+    if (code !== 'SOURCE_UNREACHABLE') throw error;
+    throw refused(
+      `${message}. If the source is lost, use \`etcd-syncer promote --accept-loss\` instead`,
+    );
+  }
+}
+
+/** @param storedId the data directory's source, which a restore may have replaced */
+async function requireReleasable(
+  survey: Survey,
+  sourceId: bigint,
+  storedId: bigint,
+  signal: AbortSignal,
+): Promise<void> {
+  const followed = sourceIn(survey.listed);
+  const { clusterId } = survey.ports;
+  if (clusterId === sourceId || clusterId === storedId)
+    throw refused('the destination is the source: check --source-endpoints and --dest-endpoints');
+  const isNamed = followed !== 0n || reservationIn({ clusterId, members: survey.listed });
+  if (survey.remaining.length > 0 && !isNamed)
+    throw refused(`the members at ${namesOf(survey.remaining)} are not known to be virtual`);
+  if (![0n, sourceId, storedId].includes(followed))
+    throw refused(
+      `the destination is the standby of another source, cluster ${formatId(followed)}`,
+    );
+  if (hasPromotionMark(survey.listed))
+    throw refused('the standby is being promoted: finish that with `etcd-syncer promote`');
+  const listener = await findListener(survey, signal);
+  if (listener !== undefined)
+    throw refused(
+      `etcd-syncer is running at ${listener.peerUrls.join()}: stop every instance first`,
+    );
+}
+
+function refused(reason: string): SyncerError {
+  return new SyncerError('RELEASE_REFUSED', reason);
+}

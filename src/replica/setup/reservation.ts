@@ -1,0 +1,61 @@
+import { toSyncerError } from '../../base/errors/errors.ts';
+import type { Member } from '../../base/model/changes.ts';
+import { pause } from '../../base/util/pause.ts';
+import { required } from '../../base/util/required.ts';
+import { encodeAddition } from '../../etcd/wire/conf-change.ts';
+import { EntryType } from '../../etcd/wire/types.ts';
+import { requestId } from '../../sources/raft/request-id.ts';
+import { reservationIn } from '../cluster/adoption-members.ts';
+import { isOwn } from '../cluster/own-members.ts';
+import { isVirtual, type StandbyCluster } from '../cluster/standby-cluster.ts';
+import type { PeerPorts } from '../peer/peer-ports.ts';
+import { settle } from '../recovery/survey.ts';
+
+const POLL_MS = 100;
+
+/** What has become of a plan's reservation (../cluster/adoption-members.ts). */
+export type Reservation =
+  | 'held'
+  | 'removed'
+  /** The cluster is another process's, has been seeded since, or is gone. It must be left alone. */
+  | 'lost';
+
+/** Proposes the reservation until the cluster has decided on it. */
+export async function reserve(
+  ports: PeerPorts,
+  { real, virtual }: StandbyCluster,
+  signal: AbortSignal,
+): Promise<Reservation> {
+  const planned = required(virtual.at(-1), 'the reservation');
+  // A proposal stays in flight while the member has no leader.
+  const proposingTo = new Set<Member>();
+  for (; ; await pause(POLL_MS, signal)) {
+    const { values, errors } = await settle(real.map(member => readAt(ports, member, planned)));
+    const replaced = errors.filter(error => toSyncerError(error).code === 'PEER_CLUSTER_MISMATCH');
+    if (2 * replaced.length > real.length) return 'lost';
+    const decided = (['lost', 'removed', 'held'] as const).find(each => values.includes(each));
+    if (decided !== undefined) return decided;
+    signal.throwIfAborted();
+    const data = encodeAddition(planned, requestId(planned.id));
+    for (const member of real.filter(each => !proposingTo.has(each))) {
+      proposingTo.add(member);
+      void ports
+        .tryPropose(member, [{ type: EntryType.ConfChange, term: 0, index: 0, data }])
+        .then(() => proposingTo.delete(member));
+    }
+  }
+}
+
+async function readAt(
+  ports: PeerPorts,
+  member: Member,
+  planned: Member,
+): Promise<Reservation | undefined> {
+  const members = await ports.listAt(member);
+  if (members.some(isVirtual)) return 'lost';
+  const listed = reservationIn({ clusterId: ports.clusterId, members });
+  // A member that replays its log may list that of an earlier attempt.
+  if (listed !== undefined && listed.id >= planned.id)
+    return listed.id === planned.id && isOwn(listed, planned.peerUrls) ? 'held' : 'lost';
+  return (await ports.hasRemoved(member, planned.id)) ? 'removed' : undefined;
+}

@@ -1,0 +1,196 @@
+import { mkdir, rm } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { syncDirectory } from '../../base/util/files.ts';
+import { withTimeout } from '../../base/util/pause.ts';
+import { required } from '../../base/util/required.ts';
+import type { Context } from '../../config/context.ts';
+import { downloadSnapshot } from '../../mirror/old-source/save.ts';
+import type { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
+import { formatId } from '../../transport/peer-http.ts';
+import { type FencedMember, RunningCluster } from '../adoption/running-cluster.ts';
+import { describeContents, findWatcherBlocker } from '../core/adoption-guards.ts';
+import { type Operation, StepRunner } from '../core/step-runner.ts';
+import { saveV2Keys, V2_KEYS_FILE } from '../failback/v2-keys.ts';
+import type { PeerClient } from '../peer/peer-client.ts';
+import { PeerPorts } from '../peer/peer-ports.ts';
+import {
+  type AdoptionRecord,
+  type AdoptionStep,
+  adoptionFile,
+} from '../records/adoption-record.ts';
+import { contentsOf, countWatchers, logInAtDestination } from './destination.ts';
+import { type SaveData, saveStandby } from './former-standby.ts';
+import { removeOwnLearners } from './own-learners.ts';
+import { refuse, waitingFor } from './refusals.ts';
+import { type Reservation, reserve } from './reservation.ts';
+
+/** How often a rollback checks that no other process has taken the cluster since. */
+const RECHECK_MS = 10_000;
+
+type Steps = Operation<AdoptionStep>;
+
+/**
+ * Makes the destination a standby that the next session may seed. None of the steps changes its
+ * data, or adds a learner to the source.
+ */
+export class Adoption implements Steps {
+  readonly reversibleSteps: Steps['reversibleSteps'];
+  readonly finalSteps: Steps['finalSteps'] = [{ name: 'preparing', run: () => this.#prepare() }];
+  readonly afterCrash: Steps['afterCrash'];
+  readonly runner: StepRunner<AdoptionStep>;
+  /** The folder for the destination's data. */
+  readonly folder: string;
+  readonly #context: Context;
+  readonly #peers: PeerClient;
+  readonly #halt: AbortSignal;
+  readonly #cluster: RunningCluster;
+  #record: AdoptionRecord;
+  #fenced: FencedMember | undefined;
+
+  /** @param halt aborted when this process must stop working on the adoption */
+  constructor(context: Context, record: AdoptionRecord, peers: PeerClient, halt: AbortSignal) {
+    const { config, logger } = context;
+    this.#context = context;
+    this.#record = record;
+    this.#peers = peers;
+    this.#halt = halt;
+    this.#cluster = new RunningCluster('the destination', { ...record, http: peers.http, logger });
+    this.folder = config.dataDir.overwrittenFolder(new Date(record.startedMs));
+    // The operator has confirmed what a command found then, not what `run` may find much later.
+    this.afterCrash = record.kind === 'automatic' ? 'start-again' : 'roll-back';
+    this.reversibleSteps = this.#stepsFor(record);
+    this.runner = new StepRunner(this, record.step, () => undefined);
+  }
+
+  get waitingFor(): string | undefined {
+    return this.#cluster.waitingFor();
+  }
+
+  /**
+   * Returns false if an earlier process's adoption was rolled back, or another one has the cluster.
+   * Throws ADOPTION_FAILED after any other rollback.
+   */
+  async run(): Promise<boolean> {
+    using _ = this.#cluster;
+    if ((await this.runner.run(this.#halt)) === 'completed') return true;
+    const { failure } = this.runner;
+    if (failure === undefined || toSyncerError(failure).code === 'ADOPTION_WAITING') return false;
+    const text = `the adoption was rolled back, and the destination has its data: ${errorText(failure)}`;
+    throw new SyncerError('ADOPTION_FAILED', text, {}, { cause: failure });
+  }
+
+  /** What the directory knows about an earlier cluster at these addresses no longer holds. */
+  async open(): Promise<void> {
+    const { dataDir } = this.#context.config;
+    await mkdir(dataDir.path, { recursive: true, mode: 0o700 });
+    if (this.#record.step !== undefined) return;
+    if (this.#record.kind === 'automatic') await rm(dataDir.standby, { force: true });
+    await dataDir.standbySaved.remove();
+  }
+
+  async record(step: AdoptionStep | 'rolling-back'): Promise<void> {
+    const { config, logger } = this.#context;
+    await adoptionFile(config.dataDir).write({ ...this.#record, step });
+    logger.info({ step, cluster_id: formatId(this.#record.cluster.clusterId) }, 'adoption');
+  }
+
+  async discard(): Promise<void> {
+    await rm(this.folder, { recursive: true, force: true });
+  }
+
+  /** The reservation is decided first, because its proposal could otherwise take effect later. */
+  async rollBack(): Promise<void> {
+    if (this.#record.kind === 'reseed') return;
+    while ((await this.#reserve(this.#halt)) !== 'lost') {
+      const until = withTimeout(this.#halt, RECHECK_MS);
+      try {
+        return await this.#cluster.release(until);
+      } catch (error) {
+        if (this.#halt.aborted || !until.aborted) throw error;
+        this.#context.logger.warn(`the rollback is waiting for ${this.waitingFor}`);
+      }
+    }
+  }
+
+  async finish(): Promise<void> {
+    await adoptionFile(this.#context.config.dataDir).remove();
+  }
+
+  #stepsFor(record: AdoptionRecord): Steps['reversibleSteps'] {
+    const [context, peers, cluster] = [this.#context, this.#peers, this.#cluster];
+    if (record.kind === 'reseed')
+      return [
+        {
+          name: 'saving',
+          run: signal => saveStandby(context, record, { peers, signal }, this.#save),
+        },
+      ];
+    const onFenced = (work: SaveData) => (signal: AbortSignal) =>
+      work(required(this.#fenced, 'the fenced member'), cluster.clientPorts, signal);
+    return [
+      { name: 'reserving', run: signal => this.#requireReservation(signal) },
+      { name: 'adopting', run: signal => this.#adopt(signal) },
+      { name: 'fencing', run: signal => this.#fence(signal) },
+      record.kind === 'overwrite'
+        ? { name: 'saving', run: onFenced(this.#save) }
+        : { name: 'checking', run: onFenced(this.#requireEmpty) },
+    ];
+  }
+
+  #reserve(signal: AbortSignal): Promise<Reservation> {
+    const { cluster } = this.#record;
+    const ports = new PeerPorts(this.#peers.http, cluster.clusterId, this.#context.logger);
+    return reserve(ports, cluster, signal);
+  }
+
+  async #requireReservation(signal: AbortSignal): Promise<void> {
+    const what = (): string => 'the destination to add the first virtual member';
+    const reservation = await this.#cluster.within(what, signal, until => this.#reserve(until));
+    if (reservation !== 'held')
+      throw waitingFor('another process that has reserved the destination');
+  }
+
+  async #adopt(signal: AbortSignal): Promise<void> {
+    const { http, tls: peerTls } = this.#peers;
+    const options = { members: this.#record.cluster.real, http, peerTls };
+    await this.#cluster.addVirtualMembers(signal);
+    await this.#cluster.logIn(() => logInAtDestination(this.#context, options), signal);
+  }
+
+  async #fence(signal: AbortSignal): Promise<void> {
+    this.#fenced = await this.#cluster.fence(signal);
+  }
+
+  readonly #requireEmpty: SaveData = async (from, ports, signal) => {
+    await using snapshot = await this.#download(from, signal);
+    const data = describeContents(await contentsOf(snapshot, from.client, ports, signal));
+    refuse(data && `a client wrote to it during the adoption (${data})`);
+    await this.discard();
+  };
+
+  readonly #save: SaveData = async (from, ports, signal) => {
+    refuse(findWatcherBlocker(await countWatchers(ports)));
+    await using _ = await this.#download(from, signal);
+    await saveV2Keys(join(this.folder, V2_KEYS_FILE), ports, signal);
+    for (const dir of [this.folder, dirname(this.folder)]) await syncDirectory(dir);
+  };
+
+  async #download(from: Parameters<SaveData>[0], signal: AbortSignal): Promise<SnapshotFile> {
+    const named = { ...from, name: from.member.name };
+    const snapshot = await downloadSnapshot({ from: named, folder: this.folder, signal });
+    this.#record = { ...this.#record, revision: snapshot.meta.revision };
+    return snapshot;
+  }
+
+  /** A command starts again from nothing, because the local log may be of another history or mode. */
+  async #prepare(): Promise<undefined> {
+    const { dataDir } = this.#context.config;
+    const { kind, sourceId, revision } = this.#record;
+    if (kind !== 'automatic') {
+      await removeOwnLearners(this.#context, sourceId);
+      await dataDir.clear();
+    }
+    await dataDir.standbySaved.write(required(revision, 'the checked revision'));
+  }
+}
