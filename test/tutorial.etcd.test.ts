@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { binariesFor } from './kit/binaries.ts';
 import { cleanEnvironment } from './kit/cluster.ts';
 import { MAIN } from './kit/main-file.ts';
-import { freePort } from './kit/ports.ts';
+import { freePort, freePortRange } from './kit/ports.ts';
 
 const END_OF_STEP = '--- end of step ---';
 
@@ -16,6 +16,8 @@ async function readSteps() {
   let page = readFileSync(join(import.meta.dirname, '..', 'docs', 'tutorial.md'), 'utf8');
   const ports = new Map<string, number>();
   for (const [port] of page.matchAll(/(?<=127\.0\.0\.1:)\d+/g)) ports.set(port, await freePort());
+  // The virtual members take the 12 ports after the learner's.
+  ports.set('2390', await freePortRange(13));
   page = page.replaceAll(/(?<=127\.0\.0\.1:)\d+/g, port => String(ports.get(port)));
   const blocks = page.matchAll(/```sh\n([^`]*)```\n(?:\n```text\n([^`]*)```)?/g);
   return [...blocks].map(([, commands = '', expected = '']) => ({ commands, expected }));
