@@ -47,6 +47,8 @@ export interface LinkOptions {
   readonly random?: () => number;
   /** Keeps all traffic in `recorded`. */
   readonly records?: boolean;
+  /** The loopback address to listen on. Defaults to any free port of 127.0.0.1. */
+  readonly address?: { readonly host: string; readonly port: number };
 }
 
 /**
@@ -85,7 +87,7 @@ export class FaultLink {
     server.on('connection', client => link.#accept(client));
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject);
-      server.listen(0, '127.0.0.1', resolve);
+      server.listen(options.address ?? { host: '127.0.0.1', port: 0 }, resolve);
     });
     return link;
   }
@@ -93,7 +95,7 @@ export class FaultLink {
   get url(): string {
     const address = this.#server.address();
     if (address === null || typeof address === 'string') throw new Error('the link has no port');
-    return `http://127.0.0.1:${address.port}`;
+    return `http://${address.address}:${address.port}`;
   }
 
   /** Replaces the current faults. `{}` restores a healthy network. */

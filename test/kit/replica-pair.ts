@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { EtcdBinaries } from './binaries-types.ts';
 import { type ClusterTls, EtcdCluster, EtcdMember } from './cluster.ts';
-import { freePort } from './ports.ts';
+import { freePort, freePortRange } from './ports.ts';
 import { Syncer, type SyncerOptions } from './syncer.ts';
 import { until } from './until.ts';
 
@@ -18,6 +18,8 @@ export interface ReplicaPairOptions {
   readonly standbyPrograms?: EtcdBinaries;
   /** The number of real members in the standby. */
   readonly size?: number;
+  /** Starts an ordinary cluster, which etcd-syncer adopts once the source has had a write. */
+  readonly isAdopted?: boolean;
   readonly sourceSize?: number;
   readonly sourceFlags?: readonly string[];
   readonly standbyFlags?: readonly string[];
@@ -110,7 +112,7 @@ export class ReplicaPair {
     const make: MakeMember = async (name, url, replaced = -1) => {
       const port = Number(new URL(url).port);
       const all = initial.map((member, i) => (i === replaced ? `${name}=${url}` : member));
-      const listed = `--initial-cluster=${all.join(',')}`;
+      const listed = `--initial-cluster=${(options.isAdopted ? all.slice(0, size) : all).join(',')}`;
       const { etcd } = standbyPrograms;
       return new EtcdMember(name, etcd, dir, await freePort(), port, [listed, ...args], standbyTls);
     };
@@ -124,16 +126,19 @@ export class ReplicaPair {
     const switchoverUrls: string[] = [];
     for (let i = 0; i <= source.endpoints.length; i += 1)
       switchoverUrls.push(`${scheme}://127.0.0.1:${await freePort()}`);
-    const replicaArgs = [
-      `--http-token-file=${tokenFile}`,
-      '--mode=replica',
-      '--join',
-      `--source-endpoints=${source.endpoints.join(',')}`,
+    const manualArgs = [
       `--standby-peers=${urls.slice(0, size).join(',')}`,
       `--standby-listen-peer-urls=${urls.slice(size).join(',')}`,
       ...(options.hasSwitchoverPorts === false
         ? []
         : [`--switchover-listen-peer-urls=${switchoverUrls.join(',')}`]),
+    ];
+    const replicaArgs = [
+      `--http-token-file=${tokenFile}`,
+      '--mode=replica',
+      '--join',
+      `--source-endpoints=${source.endpoints.join(',')}`,
+      ...(options.isAdopted ? await adoptionArgs(members) : manualArgs),
       ...syncerArgs,
     ];
     const syncer = await Syncer.create(replicaArgs, options.syncerOptions);
@@ -228,4 +233,13 @@ export class ReplicaPair {
     await this.#ownedSource?.[Symbol.asyncDispose]();
     rmSync(this.#dir, { recursive: true, force: true });
   }
+}
+
+/** The ports after the learner's may belong to other tests, so the range is given. */
+async function adoptionArgs(members: readonly EtcdMember[]): Promise<string[]> {
+  const first = await freePortRange(12);
+  return [
+    `--dest-endpoints=${members.map(({ clientUrl }) => clientUrl).join(',')}`,
+    `--virtual-member-ports=${first}-${first + 11}`,
+  ];
 }

@@ -78,8 +78,8 @@ export async function runSwitchover(
   program: KubernetesProgram,
 ): Promise<SwitchoverResult> {
   const syncerArgs = ['--forward-writes'];
-  await using pair = await ReplicaPair.start({ programs, size, syncerArgs });
-  pair.syncer.start();
+  await using pair = await ReplicaPair.start({ programs, size, syncerArgs, isAdopted: true });
+  await replicate(pair);
   const url = pair.members[0]?.clientUrl ?? '';
   await until(async () => (await pair.ctl(['put', 'first', '1'])) === 'OK\n', 'a write');
   const client = new Etcd3({ hosts: url });
@@ -144,9 +144,8 @@ export interface FailoverResult {
 
 /** Runs a failover: the source is killed while it receives writes. */
 export async function runFailover(programs: EtcdBinaries, size: number): Promise<FailoverResult> {
-  await using pair = await ReplicaPair.start({ programs, size });
-  pair.syncer.start();
-  await pair.syncer.caughtUp();
+  await using pair = await ReplicaPair.start({ programs, size, isAdopted: true });
+  await replicate(pair);
   const source = new Etcd3({ hosts: pair.source.endpoints });
   let [known, isStopping] = [0, false];
   const write = async (): Promise<void> => {
@@ -173,6 +172,12 @@ export async function runFailover(programs: EtcdBinaries, size: number): Promise
   source.close();
   await writing;
   return { awayMs, known, next: Number(header.revision), isRefused };
+}
+
+async function replicate({ source, syncer }: ReplicaPair): Promise<void> {
+  await source.etcdctl(['put', 'before-adoption', '1']);
+  syncer.start();
+  await syncer.caughtUp();
 }
 
 async function promote(pair: ReplicaPair, ...args: readonly string[]): Promise<void> {

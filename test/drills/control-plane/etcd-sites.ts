@@ -37,7 +37,7 @@ export class EtcdSites {
     this.#links = links;
   }
 
-  /** Starts the members. etcd-syncer starts with `replicate`. */
+  /** Starts two ordinary clusters. `replicate` starts etcd-syncer, which adopts the second. */
   static async start(
     resources: Resources,
     source: Site,
@@ -64,6 +64,7 @@ export class EtcdSites {
       await ReplicaPair.start({
         programs: standby.programs,
         source: cluster,
+        isAdopted: true,
         ...tls,
         syncerArgs: [
           ...tls.syncerArgs,
